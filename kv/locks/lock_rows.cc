@@ -57,8 +57,9 @@ bool AddToTable(absl::string_view row_key, const TxnLock& row, LockTable* locks)
   lock.expires = row.vote().expires();
   lock.end = std::string(absl::ClippedSubstr(row.end(), kCollectionIdBytes));
   lock.row_key = std::string(row_key);
-  lock.request_client_id = row.outline().request_id().client_id();
-  lock.request_sequence = row.outline().request_id().sequence();
+  const auto& request = row.has_request_id() ? row.request_id() : row.outline().request_id();
+  lock.request_client_id = request.client_id();
+  lock.request_sequence = request.sequence();
   locks->Add(std::move(lock));
   return true;
 }

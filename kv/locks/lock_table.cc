@@ -11,6 +11,16 @@ const Lock* LockTable::BlocksRead(absl::string_view key) const {
   return it != writes_.end() && it->second->key == key ? it->second : nullptr;
 }
 
+const Lock* LockTable::HomeOfRequest(absl::string_view key, uint64_t client_id,
+                                     uint64_t sequence) const {
+  for (auto it = writes_.lower_bound({key, {}}); it != writes_.end(); ++it) {
+    const Lock* lock = it->second;
+    if (lock->key != key) break;
+    if (lock->request_client_id == client_id && lock->request_sequence == sequence) return lock;
+  }
+  return nullptr;
+}
+
 const Lock* LockTable::BlocksWrite(absl::string_view key, const AttemptId& except) const {
   for (const Index* index : {&writes_, &reads_}) {
     for (auto it = index->lower_bound({key, {}}); it != index->end(); ++it) {

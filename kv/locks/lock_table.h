@@ -67,8 +67,10 @@ class LockTable {
   // Returns all rows. No list is empty.
   const ByAttempt& attempts() const { return attempts_; }
 
-  // Returns the write lock of the key, or null. It holds up reads [T-14].
+  // Returns a write lock of the key, or null. It holds up reads [T-14]. Only a group has several.
   const Lock* BlocksRead(absl::string_view key) const;
+  // Returns the write lock of the key that is the home of this request, or null [T-17].
+  const Lock* HomeOfRequest(absl::string_view key, uint64_t client_id, uint64_t sequence) const;
   // Returns a lock of any kind that covers the key, or null. Those of `except` do not count.
   const Lock* BlocksWrite(absl::string_view key, const AttemptId& except = {}) const;
   // Returns the write lock with the lowest version in [start, end), or null [T-4].

@@ -389,6 +389,14 @@ bool IsLogAppendTo(const RangeScope& scope, absl::string_view head_key, absl::st
 }
 
 // Each batch gets a row of its own, so that no row is too large for a reader's page.
+int64_t CountLogRecords(absl::string_view body) {
+  Appends appends;
+  CHECK(ParseAppends(absl::MakeCordFromExternal(body, [] {}), &appends)) << "[T-66]";
+  uint64_t count = 0;
+  for (const Append& append : appends.list) count += append.count;
+  return static_cast<int64_t>(count);
+}
+
 absl::Status CommitLogAppend(const RangeScope& scope, absl::string_view body, uint64_t version,
                              RowWriter* writer, IndexedBatch* edits) {
   Command command;

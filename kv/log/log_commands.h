@@ -36,6 +36,8 @@ std::string HeadKeyOfLogCommand(const absl::Cord& body);
 
 // [T-66] Returns whether `body` is a LogAppendCommand for this head of this range.
 bool IsLogAppendTo(const RangeScope& scope, absl::string_view head_key, absl::string_view body);
+// Returns how many records such a body has.
+int64_t CountLogRecords(absl::string_view body);
 // Carries out such a body for a transaction that has committed at `version`.
 absl::Status CommitLogAppend(const RangeScope& scope, absl::string_view body, uint64_t version,
                              RowWriter* writer, IndexedBatch* edits);

@@ -53,14 +53,20 @@ uint32_t EncodeResult(TxnOperation::Kind kind, const TxnRow& row, uint64_t versi
   return field;
 }
 
-std::string Encode(const TxnOutline& outline, const TxnVotes& seen, uint64_t version,
-                   ValueLimits (*limits_for)(uint64_t, uint64_t)) {
+using RowsByParticipant = absl::flat_hash_map<uint32_t, const TxnRow*>;
+
+RowsByParticipant IndexRows(const TxnVotes& seen) {
+  RowsByParticipant rows;
+  for (const TxnRow& row : seen.rows()) rows[row.participant()] = &row;
+  return rows;
+}
+
+std::string Encode(const TxnOutline& outline, const RowsByParticipant& by_participant,
+                   uint64_t version, ValueLimits (*limits_for)(uint64_t, uint64_t)) {
   const auto& kinds = outline.result_kinds();
   const ValueLimits limits =
       limits_for(std::count(kinds.begin(), kinds.end(), TxnOperation::KIND_GET),
                  std::count(kinds.begin(), kinds.end(), TxnOperation::KIND_DELETE));
-  absl::flat_hash_map<uint32_t, const TxnRow*> by_participant;
-  for (const TxnRow& row : seen.rows()) by_participant[row.participant()] = &row;
   std::string answer;
   AppendNumberField(1, outline.otherwise() ? 0 : 1, &answer);
   AppendNumberField(2, version, &answer);
@@ -117,17 +123,43 @@ void JoinVotes(TxnVotes more, TxnVotes* all) {
   for (TxnRow& row : *more.mutable_rows()) *all->add_rows() = std::move(row);
 }
 
-uint64_t CommitVersionOf(const TxnVotes& all) {
-  return all.expires() != 0 && all.expires() <= all.version() ? 0 : all.version();
+storage::v1::TxnOutcome OutcomeOfVotes(const TxnOutline& outline, const TxnVotes& all) {
+  storage::v1::TxnOutcome outcome;
+  uint64_t version = all.version();
+  const uint64_t last = version + std::max(outline.members_size(), 1) - 1;
+  if (all.expires() != 0 && all.expires() <= last) return outcome;
+  outcome.set_committed_at(version);
+  const RowsByParticipant rows = IndexRows(all);
+  for (const TxnOutline& member : outline.members())
+    outcome.add_answers(Encode(member, rows, version++, RememberedLimits));
+  if (!outline.members().empty()) return outcome;
+  outcome.set_answer(Encode(outline, rows, version, RememberedLimits));
+  if (outline.carries_answer()) outcome.add_answers(outcome.answer());
+  return outcome;
+}
+
+uint64_t LastVersionOf(const storage::v1::TxnOutcome& outcome) {
+  if (outcome.committed_at() == 0) return 0;
+  return outcome.committed_at() + std::max(outcome.answers_size(), 1) - 1;
+}
+
+std::vector<std::string> EncodeAnswers(const TxnOutline& group, const TxnVotes& seen,
+                                       uint64_t version) {
+  const RowsByParticipant rows = IndexRows(seen);
+  std::vector<std::string> answers;
+  answers.reserve(group.members_size());
+  for (const TxnOutline& member : group.members())
+    answers.push_back(Encode(member, rows, version++, FirstAnswerLimits));
+  return answers;
 }
 
 std::string EncodeAnswer(const TxnOutline& outline, const TxnVotes& seen, uint64_t version) {
-  return Encode(outline, seen, version, FirstAnswerLimits);
+  return Encode(outline, IndexRows(seen), version, FirstAnswerLimits);
 }
 
 std::string EncodeRememberedAnswer(const TxnOutline& outline, const TxnVotes& seen,
                                    uint64_t version) {
-  return Encode(outline, seen, version, RememberedLimits);
+  return Encode(outline, IndexRows(seen), version, RememberedLimits);
 }
 
 }  // namespace rasputin::kv

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -44,8 +45,12 @@ bool HasResult(const storage::v1::TxnOperation& operation);
 uint64_t EarlierExpiry(uint64_t a, uint64_t b);
 // Adds the versions, expiries and rows of `more` to `all`. It does not look at verdicts.
 void JoinVotes(storage::v1::TxnVotes more, storage::v1::TxnVotes* all);
-// Returns the version at which an attempt with these joined yes votes is committed, or 0 [T-10].
-uint64_t CommitVersionOf(const storage::v1::TxnVotes& all);
+// Returns the outcome of an attempt whose joined votes are all yes, with the answers that ranges
+// remember. It is no commit if a row expires too soon [T-10].
+storage::v1::TxnOutcome OutcomeOfVotes(const storage::v1::TxnOutline& outline,
+                                       const storage::v1::TxnVotes& all);
+// Returns the version of the last member of a committed attempt, or 0.
+uint64_t LastVersionOf(const storage::v1::TxnOutcome& outcome);
 
 // Encodes the txn.v1.CommitResponse of the branch that `outline` describes. `seen` has the rows of
 // its participants; a missing one counts as absent.
@@ -54,6 +59,9 @@ std::string EncodeAnswer(const storage::v1::TxnOutline& outline, const storage::
 // Does the same within RememberedLimits.
 std::string EncodeRememberedAnswer(const storage::v1::TxnOutline& outline,
                                    const storage::v1::TxnVotes& seen, uint64_t version);
+// Does what EncodeAnswer does for each member of a group.
+std::vector<std::string> EncodeAnswers(const storage::v1::TxnOutline& group,
+                                       const storage::v1::TxnVotes& seen, uint64_t version);
 
 }  // namespace rasputin::kv
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
 #include "kv/log/log_commands.h"
+#include "kv/range_state/apply_once.h"
 #include "kv/txn/answer.h"
 #include "kv/txn/computed_writes.h"
 #include "kv/txn/judge.h"
@@ -66,8 +67,8 @@ bool ReadResults(const Branch& branch, Judge* judge, TxnOutline* outline, TxnVot
   return true;
 }
 
-// Adds the rows of computed writes to `seen`, and lists the sets that adds amount to. Returns false
-// if an add must fail.
+// Adds the rows of computed writes to `seen`, and lists the sets that writes with KeepsLife amount
+// to. Returns false if an add must fail.
 bool ComputeWrites(const Branch& branch, Judge* judge, TxnVotes* seen,
                    std::vector<TxnOperation>* sets) {
   uint32_t results = 0;
@@ -78,7 +79,13 @@ bool ComputeWrites(const Branch& branch, Judge* judge, TxnVotes* seen,
       const std::optional<OwnedRow> row = judge->Read(operation.key(), kComputedRowBytesMax);
       if (row.has_value()) ShowRow(*row, /*value_bytes_max=*/0, shown);
       if (!judge->Compute(operation, row, shown)) return false;
-      if (operation.kind() == TxnOperation::KIND_ADD) sets->push_back(SetOfAdd(operation, *shown));
+      if (operation.kind() == TxnOperation::KIND_ADD)
+        sets->push_back(PlainSetOf(operation, *shown));
+    } else if (KeepsLife(operation)) {
+      storage::v1::TxnRow found;
+      const std::optional<OwnedRow> row = judge->Read(operation.key(), /*needed_bytes=*/0);
+      if (row.has_value()) ShowRow(*row, /*value_bytes_max=*/0, &found);
+      sets->push_back(PlainSetOf(operation, found));
     }
     results += HasResult(operation) ? 1 : 0;
   }
@@ -87,7 +94,8 @@ bool ComputeWrites(const Branch& branch, Judge* judge, TxnVotes* seen,
 
 }  // namespace
 
-absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTable* sessions) {
+absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, uint32_t fingerprint,
+                                                  SessionTable* sessions) {
   const absl::StatusOr<SessionTable::Admission> admission = sessions->Admit(id);
   if (!admission.ok()) return admission.status();
   if (*admission == SessionTable::Admission::kClockAhead) {
@@ -99,15 +107,11 @@ absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTa
   if (*admission == SessionTable::Admission::kAdmitted) {
     std::string answer;
     const absl::StatusOr<SessionTable::LookupResult> found =
-        sessions->Lookup(id.sequence, Operation::kCommit, &answer);
+        sessions->Lookup(id.sequence, Operation::kCommit, &answer, fingerprint);
     if (!found.ok()) return found.status();
     if (*found == SessionTable::LookupResult::kNew) return std::optional<Outcome>();
     if (*found == SessionTable::LookupResult::kRepeat) return OutcomeOf(std::move(answer));
-    if (*found == SessionTable::LookupResult::kMismatch) {
-      return Outcome{OutcomeCode::kInvalidArgument,
-                     {},
-                     "request_id.sequence was used before for a request of another kind"};
-    }
+    if (*found == SessionTable::LookupResult::kMismatch) return RefuseReusedId();
   }
   return Outcome{OutcomeCode::kSessionExpired,
                  {},
@@ -118,15 +122,20 @@ absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTa
 }
 
 absl::Status WriteRow(const RangeScope& scope, absl::string_view key, const TxnOperation& operation,
-                      uint64_t version, RowWriter* writer, IndexedBatch* edits) {
+                      uint64_t version, absl::string_view answer, RowWriter* writer,
+                      IndexedBatch* edits) {
   if (operation.kind() == TxnOperation::KIND_DELETE)
     return writer->Delete(key, version, /*needed_bytes=*/0).status();
   if (operation.kind() == TxnOperation::KIND_APPEND)
     return CommitLogAppend(scope, operation.value(), version, writer, edits);
   if (operation.kind() != TxnOperation::KIND_SET) return absl::OkStatus();
   RowHeader header{version, operation.expires(), operation.lease_id()};
-  if (header.expires == 0)
-    header.expires = ExpiresAt(VersionAfter(version, scope.lead_ms), operation.expires_after_ms());
+  if (header.expires == 0) {
+    header.expires = ExpiresAt(VersionAfter(version - operation.dated_back(), scope.lead_ms),
+                               operation.expires_after_ms());
+  }
+  if (operation.holds_answer())
+    return writer->Put(key, header, absl::StrCat(operation.value(), answer));
   return writer->Put(key, header, operation.value());
 }
 
@@ -135,12 +144,16 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
                                     IndexedBatch* edits) {
   SessionTable sessions(scope, command.version, edits);
   if (command.session.has_value()) {
-    absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(*command.session, &sessions);
+    absl::StatusOr<std::optional<Outcome>> earlier =
+        FindAnswer(*command.session, transaction.fingerprint(), &sessions);
     if (!earlier.ok()) return earlier.status();
     if (earlier->has_value()) return **std::move(earlier);
   }
   const auto remember = [&](std::string answer) {
-    if (command.session) sessions.Remember(command.session->sequence, Operation::kCommit, answer);
+    if (command.session) {
+      sessions.Remember(command.session->sequence, Operation::kCommit, answer,
+                        transaction.fingerprint());
+    }
     return OutcomeOf(std::move(answer));
   };
   if (transaction.has_remember()) return remember(transaction.remember().answer());
@@ -163,15 +176,16 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
   if (!fits) return Outcome{OutcomeCode::kInvalidArgument, {}, kTxnTooLargeMessage};
   if (!can_add) return Outcome{OutcomeCode::kFailedPrecondition, {}, kCannotAddMessage};
 
+  std::string answer = EncodeRememberedAnswer(outline, seen, command.version);
   RowWriter writer(scope, command.version, edits);
   auto sum = sums.begin();
   for (const TxnOperation& operation : branch) {
-    const TxnOperation& write = operation.kind() == TxnOperation::KIND_ADD ? *sum++ : operation;
+    const TxnOperation& write = KeepsLife(operation) ? *sum++ : operation;
     const absl::Status status =
-        WriteRow(scope, UserPart(operation.key()), write, command.version, &writer, edits);
+        WriteRow(scope, UserPart(operation.key()), write, command.version, answer, &writer, edits);
     if (!status.ok()) return status;
   }
-  Outcome remembered = remember(EncodeRememberedAnswer(outline, seen, command.version));
+  Outcome remembered = remember(std::move(answer));
   if (seen.rows().empty()) return remembered;
   return OutcomeOf(EncodeAnswer(outline, seen, command.version));
 }

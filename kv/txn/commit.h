@@ -28,12 +28,18 @@ absl::StatusOr<Outcome> ApplyCommit(const RangeScope& scope, const Command& comm
 
 // Returns the remembered answer of a request, or the refusal of its id. After nullopt the request
 // is new, and `sessions` may remember its answer as that of a kCommit.
-absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, SessionTable* sessions);
+absl::StatusOr<std::optional<Outcome>> FindAnswer(const RequestId& id, uint32_t fingerprint,
+                                                  SessionTable* sessions);
+
+inline RequestId RequestIdOf(const type::v1::RequestId& id) {
+  return {id.client_id(), id.sequence(), id.acked_below(), id.issued_at_ms()};
+}
 
 // Carries out a set, a deletion or an append at a user's key. Other operations do nothing.
+// `answer` is the transaction's, for a set that holds it.
 absl::Status WriteRow(const RangeScope& scope, absl::string_view key,
                       const storage::v1::TxnOperation& operation, uint64_t version,
-                      RowWriter* writer, IndexedBatch* edits);
+                      absl::string_view answer, RowWriter* writer, IndexedBatch* edits);
 
 }  // namespace rasputin::kv
 

@@ -17,6 +17,20 @@ bool IsComputed(const TxnOperation& write) {
   return write.kind() == TxnOperation::KIND_ADD || write.kind() == TxnOperation::KIND_APPEND;
 }
 
+bool KeepsLife(const TxnOperation& write) {
+  return write.kind() == TxnOperation::KIND_ADD ||
+         (write.kind() == TxnOperation::KIND_SET && write.keeps_expiry());
+}
+
+std::optional<int64_t> SumOf(absl::string_view digits, int64_t amount) {
+  if (digits.size() >= kComputedRowBytesMax) return std::nullopt;
+  int64_t sum = 0;
+  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), sum);
+  if (error != std::errc() || end != digits.end() || __builtin_add_overflow(sum, amount, &sum))
+    return std::nullopt;
+  return sum;
+}
+
 absl::StatusOr<std::optional<int64_t>> ComputeNumber(const TxnOperation& write,
                                                      const std::optional<OwnedRow>& row) {
   using Number = std::optional<int64_t>;
@@ -27,21 +41,26 @@ absl::StatusOr<std::optional<int64_t>> ComputeNumber(const TxnOperation& write,
   }
   if (!row.has_value()) return Number(write.amount());
   if (row->payload_size() >= kComputedRowBytesMax) return Number();
-  const absl::string_view digits = row->payload();
-  int64_t sum = 0;
-  const auto [end, error] = std::from_chars(digits.begin(), digits.end(), sum);
-  if (error != std::errc() || end != digits.end()) return Number();
-  return __builtin_add_overflow(sum, write.amount(), &sum) ? Number() : Number(sum);
+  return SumOf(row->payload(), write.amount());
 }
 
-TxnOperation SetOfAdd(const TxnOperation& add, const storage::v1::TxnRow& seen) {
+TxnOperation PlainSetOf(const TxnOperation& write, const storage::v1::TxnRow& seen) {
   TxnOperation set;
   set.set_kind(TxnOperation::KIND_SET);
-  set.set_value(std::to_string(seen.number()));
+  set.set_value(IsComputed(write) ? std::to_string(seen.number()) : write.value());
   set.set_expires(seen.expires());
   set.set_lease_id(seen.lease_id());
-  if (seen.version() == 0) set.set_expires_after_ms(add.expires_after_ms());
+  if (seen.version() == 0) set.set_expires_after_ms(write.expires_after_ms());
   return set;
+}
+
+std::optional<bool> HoldsAfter(const storage::v1::TxnComparison& comparison,
+                               const TxnOperation& write) {
+  const bool exists = write.kind() != TxnOperation::KIND_DELETE;
+  if (comparison.has_exists()) return exists == comparison.exists();
+  if (comparison.has_version()) return exists ? std::nullopt : std::optional(false);
+  if (!comparison.has_value() || IsComputed(write) || write.holds_answer()) return std::nullopt;
+  return exists && comparison.value() == write.value();
 }
 
 }  // namespace rasputin::kv

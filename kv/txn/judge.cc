@@ -76,7 +76,7 @@ bool Matches(const TxnComparison& comparison, const std::optional<OwnedRow>& row
 // A blind set depends on nothing, not even on when the old row expires.
 bool NeedsRow(const TxnParticipant& participant) {
   if (!participant.comparisons().empty()) return !participant.comparisons(0).has_interval();
-  return IsShown(participant) || !participant.guards().empty();
+  return IsShown(participant) || !participant.guards().empty() || KeepsLife(participant.write());
 }
 
 uint64_t JudgedBytes(const TxnParticipant& participant) {
@@ -227,44 +227,59 @@ bool Judge::Holds(const TxnComparison& comparison) {
   return HasContent(comparison.key(), comparison.interval(), &seen);
 }
 
+// [T-96] Every command raises the floor, also one that only takes a lock.
+bool Judge::IsUnchanged(const storage::v1::TxnUnchanged& since, TxnRow* seen) const {
+  seen->set_expires(EarlierExpiry(seen->expires(), since.expires()));
+  if (since.expires() != 0 && since.expires() <= std::max(scope_.floor, scope_.clock)) return false;
+  return batch_ == nullptr && since.range_id() == scope_.range_id && since.floor() == scope_.floor;
+}
+
+void Judge::InspectOne(const storage::v1::TxnPart& part, const TxnParticipant& participant,
+                       TxnRow* seen, Findings* findings) {
+  const bool may_show = IsShown(participant) && findings->get_bytes <= part.get_bytes_max();
+  const uint64_t shown_max = participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
+  const uint64_t needed = std::max(JudgedBytes(participant), may_show ? shown_max : 0);
+  const std::optional<OwnedRow> row =
+      NeedsRow(participant) ? Read(participant.key(), needed) : std::nullopt;
+  if (row.has_value()) {
+    findings->get_bytes += participant.gets() * row->payload_size();
+    ShowRow(*row, may_show && findings->get_bytes <= part.get_bytes_max() ? shown_max : 0, seen);
+  }
+  for (const TxnComparison& comparison : participant.comparisons()) {
+    const bool matches = comparison.has_interval()
+                             ? HasContent(participant.key(), comparison.interval(), seen)
+                         : comparison.has_unchanged() ? IsUnchanged(comparison.unchanged(), seen)
+                                                      : Matches(comparison, row);
+    if (matches != comparison.negated()) continue;
+    if (findings->failed != nullptr && findings->failed->position() <= comparison.position())
+      continue;
+    findings->failed = &comparison;
+    findings->failed_participant = participant.number();
+  }
+  if (IsComputed(participant.write())) findings->can_add &= Compute(participant.write(), row, seen);
+  for (const uint64_t version : participant.guards())
+    findings->guards_hold &= seen->version() == version;
+}
+
 TxnVotes Judge::Inspect(const storage::v1::TxnPart& part) {
   TxnVotes votes;
   votes.set_version(version_);
-  bool comparisons_hold = true;
-  bool guards_hold = true;
-  bool can_add = true;
-  uint64_t get_bytes = 0;
+  Findings findings;
   for (const TxnParticipant& participant : part.participants()) {
     TxnRow* seen = votes.add_rows();
     seen->set_participant(participant.number());
-    const bool may_show = IsShown(participant) && get_bytes <= part.get_bytes_max();
-    const uint64_t shown_max = participant.gets() > 0 ? kTxnGetBytesMax : part.deleted_bytes_max();
-    const uint64_t needed = std::max(JudgedBytes(participant), may_show ? shown_max : 0);
-    const std::optional<OwnedRow> row =
-        NeedsRow(participant) ? Read(participant.key(), needed) : std::nullopt;
-    if (row.has_value()) {
-      get_bytes += participant.gets() * row->payload_size();
-      ShowRow(*row, may_show && get_bytes <= part.get_bytes_max() ? shown_max : 0, seen);
-    }
-    for (const TxnComparison& comparison : participant.comparisons()) {
-      const bool matches = comparison.has_interval()
-                               ? HasContent(participant.key(), comparison.interval(), seen)
-                               : Matches(comparison, row);
-      if (matches != comparison.negated()) continue;
-      if (!comparisons_hold && votes.failed_comparison() <= comparison.position()) continue;
-      comparisons_hold = false;
-      votes.set_failed_participant(participant.number());
-      votes.set_failed_comparison(comparison.position());
-    }
-    if (IsComputed(participant.write())) can_add &= Compute(participant.write(), row, seen);
-    for (const uint64_t version : participant.guards()) guards_hold &= seen->version() == version;
+    InspectOne(part, participant, seen, &findings);
     votes.set_expires(EarlierExpiry(votes.expires(), seen->expires()));
   }
   votes.set_verdict(TxnVotes::VERDICT_YES);
-  if (!can_add) votes.set_verdict(TxnVotes::VERDICT_CANNOT_ADD);
-  if (get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
-  if (!guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
-  if (!comparisons_hold) votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);
+  if (!findings.can_add) votes.set_verdict(TxnVotes::VERDICT_CANNOT_ADD);
+  if (findings.get_bytes > part.get_bytes_max()) votes.set_verdict(TxnVotes::VERDICT_TOO_LARGE);
+  if (!findings.guards_hold) votes.set_verdict(TxnVotes::VERDICT_GUARD_FAILED);
+  if (findings.failed != nullptr) {
+    votes.set_verdict(TxnVotes::VERDICT_COMPARISON_FAILED);
+    votes.set_failed_participant(findings.failed_participant);
+    votes.set_failed_comparison(findings.failed->position());
+  }
   if (votes.verdict() != TxnVotes::VERDICT_YES) votes.clear_rows();
   return votes;
 }

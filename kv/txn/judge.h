@@ -35,6 +35,15 @@ bool IsShown(const storage::v1::TxnParticipant& participant);
 
 class Judge {
  public:
+  // What speaks against some participants.
+  struct Findings {
+    const storage::v1::TxnComparison* failed = nullptr;  // It has the lowest position.
+    uint32_t failed_participant = 0;
+    bool guards_hold = true;
+    bool can_add = true;
+    uint64_t get_bytes = 0;
+  };
+
   // Judges for the command with this version.
   Judge(const RangeScope& scope, uint64_t version, IndexedBatch& batch)
       : scope_(scope), version_(version), batch_(&batch) {}
@@ -51,6 +60,9 @@ class Judge {
   bool Holds(const storage::v1::TxnComparison& comparison);
   // Judges all participants. A yes has one row for each, in the same order.
   storage::v1::TxnVotes Inspect(const storage::v1::TxnPart& part);
+  // Judges one of them, and describes its row in `seen`.
+  void InspectOne(const storage::v1::TxnPart& part, const storage::v1::TxnParticipant& participant,
+                  storage::v1::TxnRow* seen, Findings* findings);
 
   const absl::Status& status() const { return status_; }
   // Only reads are refused.
@@ -71,6 +83,7 @@ class Judge {
   // Notes the highest version and the first expiry of the rows that it visits in `seen`.
   bool HasContent(const std::string& start, const storage::v1::TxnInterval& content,
                   storage::v1::TxnRow* seen);
+  bool IsUnchanged(const storage::v1::TxnUnchanged& since, storage::v1::TxnRow* seen) const;
 
   const RangeScope& scope_;
   const uint64_t version_;

@@ -110,6 +110,20 @@ bool SuitsRange(const RangeScope& scope, absl::string_view key, const TxnOperati
          IsLogAppendTo(scope, UserPart(key), write.value());
 }
 
+// No two participants share a number. Those of a group ascend by number and member.
+bool HasProperNumbers(const TxnPart& part) {
+  const auto& all = part.participants();
+  const auto is_unordered = [](const auto& a, const auto& b) {
+    return a.number() >= b.number() || a.member() > b.member();
+  };
+  if (std::adjacent_find(all.begin(), all.end(), is_unordered) == all.end())
+    return !all.empty() || !part.of_group();
+  std::set<uint32_t> numbers;
+  return !part.of_group() && std::all_of(all.begin(), all.end(), [&numbers](const auto& one) {
+    return numbers.insert(one.number()).second;
+  });
+}
+
 // A request is routed by its first and last key, so the end of an interval may lie outside.
 template <typename Message>
 std::optional<Outcome> RefuseUnfit(const RangeScope& scope, const Body<Message>& body) {
@@ -157,9 +171,8 @@ absl::StatusOr<Outcome> Prepare(const RangeScope& scope, const Command& command,
   if (std::optional<Outcome> refusal = RefuseUnfit(scope, part)) return *std::move(refusal);
   if (part->attempt().client_id() == 0 || part->home().size() < kCollectionBytes)
     return RefuseMalformed();
-  std::set<uint32_t> numbers;
+  if (!HasProperNumbers(*part)) return RefuseMalformed();
   for (const auto& participant : part->participants()) {
-    if (!numbers.insert(participant.number()).second) return RefuseMalformed();
     if (!SuitsRange(scope, participant.key(), participant.write())) return RefuseMalformed();
   }
   const bool blocked = IsBlocked(scope, *part, command.version);
@@ -234,7 +247,7 @@ absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& reque
 
 uint64_t VersionToExceed(Operation operation, const absl::Cord& body) {
   if (operation != Operation::kResolve) return 0;
-  return Body<storage::v1::TxnResolve>(body)->outcome().committed_at();
+  return LastVersionOf(Body<storage::v1::TxnResolve>(body)->outcome());
 }
 
 bool AddsData(Operation operation, const absl::Cord& body) {
@@ -252,7 +265,9 @@ bool AddsData(Operation operation, const absl::Cord& body) {
 const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
   for (const Claim& claim : claims) {
     const Lock* lock = nullptr;
-    if (claim.kind == LockKind::kInterval) {
+    if (only.has_value()) {
+      lock = locks.HomeOfRequest(claim.key, only->client_id, only->sequence);
+    } else if (claim.kind == LockKind::kInterval) {
       lock = locks.LowestWriteLock(claim.key, claim.end, except);
       if (lock == nullptr) lock = locks.FirstOverdue(claim.key, claim.end, version, except);
     } else if (claim.kind == LockKind::kWrite) {
@@ -261,10 +276,7 @@ const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
       lock = locks.BlocksRead(claim.key);
       if (lock == nullptr) lock = locks.Overdue(claim.key, version, except);
     }
-    if (lock == nullptr || lock->attempt == except) continue;
-    if (!only.has_value()) return lock;
-    if (lock->request_client_id == only->client_id && lock->request_sequence == only->sequence)
-      return lock;
+    if (lock != nullptr && !(lock->attempt == except)) return lock;
   }
   return nullptr;
 }

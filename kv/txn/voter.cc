@@ -14,12 +14,14 @@
 #include "kv/txn/answer.h"
 #include "kv/txn/commit.h"
 #include "kv/txn/computed_writes.h"
+#include "kv/txn/group_judge.h"
 #include "kv/txn/judge.h"
 
 namespace rasputin::kv {
 namespace {
 
 using storage::v1::TxnLock;
+using storage::v1::TxnOperation;
 using storage::v1::TxnOutcome;
 using storage::v1::TxnPart;
 using storage::v1::TxnParticipant;
@@ -62,9 +64,19 @@ Outcome RefuseUnfenced() {
           "the clock of a transaction's coordinator is minutes ahead of the range: set the clocks"};
 }
 
-RequestId RequestOf(const storage::v1::TxnOutline& outline) {
-  const type::v1::RequestId& id = outline.request_id();
-  return {id.client_id(), id.sequence(), id.acked_below(), id.issued_at_ms()};
+// Leaves only the rows that results show.
+void DropUnshownRows(const TxnPart& part, TxnVotes* votes) {
+  CHECK_EQ(votes->rows_size(), part.participants_size()) << "[T-9] all votes are yes";
+  int kept = 0;
+  for (int i = 0; i < part.participants_size(); ++i) {
+    if (IsShown(part.participants(i))) votes->mutable_rows()->SwapElements(i, kept++);
+  }
+  votes->mutable_rows()->DeleteSubrange(kept, votes->rows_size() - kept);
+}
+
+// A row's key ends with the sequence of its vote, which ascends with the members of a group.
+absl::string_view SequenceOf(const Lock& lock) {
+  return absl::string_view(lock.row_key).substr(lock.row_key.size() - sizeof(uint64_t));
 }
 
 }  // namespace
@@ -137,10 +149,12 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
       return AnswerWith(RepeatVotes(part));
     }
   }
+  if (part.of_group()) return AnswerWith(PrepareGroup(part, blocked));
   std::optional<Outcome> earlier;
   if (part.outline().has_request_id()) {
     SessionTable requests(scope_, version_, edits_);
-    absl::StatusOr<std::optional<Outcome>> found = FindAnswer(RequestOf(part.outline()), &requests);
+    absl::StatusOr<std::optional<Outcome>> found = FindAnswer(
+        RequestIdOf(part.outline().request_id()), part.outline().fingerprint(), &requests);
     status_.Update(found.status());
     if (found.ok()) earlier = *std::move(found);
   }
@@ -155,7 +169,6 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
     status_.Update(judge.status());
   }
   if (votes.verdict() == TxnVotes::VERDICT_YES) {
-    CHECK_EQ(votes.rows_size(), part.participants_size()) << "[T-9] all votes are yes";
     TakeLocks(part, &votes);
   } else {
     for (const TxnParticipant& participant : part.participants())
@@ -163,6 +176,23 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
   }
   if (earlier.has_value() && earlier->code != OutcomeCode::kOk) return *std::move(earlier);
   return AnswerWith(votes);
+}
+
+// [T-95] Each copy of this prepare has the same first participant, which keeps the vote for all.
+TxnVotes Voter::PrepareGroup(const TxnPart& part, bool blocked) {
+  GroupJudge judge(scope_, version_, edits_);
+  TxnVotes votes = blocked ? VoteOf(TxnVotes::VERDICT_NO) : judge.Inspect(part);
+  status_.Update(judge.status());
+  const uint32_t first = part.participants(0).number();
+  if (votes.verdict() != TxnVotes::VERDICT_YES) {
+    Remember(first, VoteOf(TxnVotes::VERDICT_NO));
+    return votes;
+  }
+  for (int i = 0; i < part.participants_size(); ++i)
+    TakeLock(part, part.participants(i), votes.rows(i), judge.writes()[i]);
+  DropUnshownRows(part, &votes);
+  Remember(first, votes);
+  return votes;
 }
 
 std::optional<OwnedRow> Voter::ReadAgain(absl::string_view key, uint64_t version,
@@ -173,6 +203,7 @@ std::optional<OwnedRow> Voter::ReadAgain(absl::string_view key, uint64_t version
 }
 
 TxnVotes Voter::RepeatVotes(const TxnPart& part) {
+  if (part.of_group()) return Fence(part.participants(0).number());
   TxnVotes all = VoteOf(TxnVotes::VERDICT_YES);
   for (const TxnParticipant& participant : part.participants()) {
     TxnLock lock;
@@ -194,41 +225,48 @@ TxnVotes Voter::RepeatVotes(const TxnPart& part) {
   return all;
 }
 
-// Leaves only the rows that results show in `votes`.
 void Voter::TakeLocks(const TxnPart& part, TxnVotes* votes) {
-  google::protobuf::RepeatedPtrField<TxnRow> rows;
-  rows.Swap(votes->mutable_rows());
   for (int i = 0; i < part.participants_size(); ++i) {
     const TxnParticipant& participant = part.participants(i);
-    ScratchLock scratch;
-    TxnLock& lock = scratch.get();
-    TxnVotes* vote = lock.mutable_vote();
-    vote->set_verdict(TxnVotes::VERDICT_YES);
-    vote->set_version(version_);
-    vote->set_expires(rows[i].expires());
-    if (IsShown(participant)) {
-      TxnRow* kept = &(*vote->add_rows() = rows[i]);
-      if (kept->value().size() > part.remembered_bytes_max()) {
-        kept->clear_value();
-        kept->set_value_omitted(true);
-      }
-      *votes->add_rows() = std::move(rows[i]);
+    if (KeepsLife(participant.write())) {
+      const TxnOperation set = PlainSetOf(participant.write(), votes->rows(i));
+      TakeLock(part, participant, votes->rows(i), &set);
+    } else {
+      TakeLock(part, participant, votes->rows(i),
+               participant.has_write() ? &participant.write() : nullptr);
     }
-    Remember(participant.number(), *vote);
-    lock.unsafe_arena_set_allocated_attempt(LendToLock(attempt_));
-    lock.set_exclusive(participant.exclusive());
-    lock.set_home(part.home());
-    if (!participant.comparisons().empty())
-      lock.set_end(participant.comparisons(0).interval().end());
-    if (participant.write().kind() == storage::v1::TxnOperation::KIND_ADD) {
-      *lock.mutable_write() = SetOfAdd(participant.write(), vote->rows(0));
-    } else if (participant.has_write()) {
-      lock.unsafe_arena_set_allocated_write(LendToLock(participant.write()));
-    }
-    if (participant.number() == kHome)
-      lock.unsafe_arena_set_allocated_outline(LendToLock(part.outline()));
-    WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
   }
+  DropUnshownRows(part, votes);
+}
+
+void Voter::TakeLock(const TxnPart& part, const TxnParticipant& participant, const TxnRow& row,
+                     const TxnOperation* write) {
+  ScratchLock scratch;
+  TxnLock& lock = scratch.get();
+  TxnVotes* vote = lock.mutable_vote();
+  vote->set_verdict(TxnVotes::VERDICT_YES);
+  vote->set_version(version_);
+  vote->set_expires(row.expires());
+  if (IsShown(participant)) {
+    TxnRow* kept = &(*vote->add_rows() = row);
+    if (kept->value().size() > part.remembered_bytes_max()) {
+      kept->clear_value();
+      kept->set_value_omitted(true);
+    }
+  }
+  if (!part.of_group()) Remember(participant.number(), *vote);
+  lock.unsafe_arena_set_allocated_attempt(LendToLock(attempt_));
+  lock.set_exclusive(participant.exclusive());
+  lock.set_home(part.home());
+  if (!participant.comparisons().empty()) lock.set_end(participant.comparisons(0).interval().end());
+  if (write != nullptr) lock.unsafe_arena_set_allocated_write(LendToLock(*write));
+  if (participant.number() == kHome)
+    lock.unsafe_arena_set_allocated_outline(LendToLock(part.outline()));
+  lock.set_member(participant.member());
+  if (participant.has_request_id())
+    lock.unsafe_arena_set_allocated_request_id(LendToLock(participant.request_id()));
+  lock.set_fingerprint(participant.fingerprint());
+  WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
 }
 
 // A remembered yes without a lock counts as no. Its lock was resolved, so the home is decided or
@@ -253,10 +291,11 @@ Outcome Voter::Check(const storage::v1::TxnCheck& check) {
 }
 
 Outcome Voter::Resolve(const storage::v1::TxnResolve& resolve) {
-  const std::optional<TxnOutcome> stands =
+  std::optional<TxnOutcome> stands =
       resolve.home().empty() ? resolve.outcome() : DecideAtHome(resolve);
   if (!stands.has_value()) return RefuseUnfenced();
-  ReleaseLocks(stands->committed_at());
+  ReleaseLocks(*stands);
+  if (resolve.home().empty()) stands->clear_answers();
   return AnswerWith(*stands);
 }
 
@@ -274,38 +313,50 @@ std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& res
   if (home.committed_at() != 0) {
     TxnOutcome stands = Recall(kHome).outcome();
     stands.set_committed_at(home.committed_at());
+    *stands.mutable_answers() = home.answers();
     return stands;
   }
   const TxnOutcome& wanted = resolve.outcome();
   const bool commits = wanted.committed_at() != 0;
   // A coordinator that has missed a vote or this answer learns the outcome from the home's vote.
-  if ((!commits || resolve.by_finisher()) && Recall(kHome).verdict() == TxnVotes::VERDICT_YES) {
-    *home.mutable_vote()->mutable_outcome() = wanted;
-    Remember(kHome, commits ? home.vote() : VoteOf(TxnVotes::VERDICT_NO));
+  if (!commits || resolve.by_finisher()) {
+    if (TxnVotes vote = Recall(kHome); vote.verdict() == TxnVotes::VERDICT_YES) {
+      *vote.mutable_outcome() = wanted;
+      Remember(kHome, commits ? vote : VoteOf(TxnVotes::VERDICT_NO));
+    }
   }
-  // [H-21] The client may have acknowledged the answer by now. The attempt commits all the same.
   if (commits && home.outline().has_request_id()) {
-    const RequestId request = RequestOf(home.outline());
     SessionTable requests(scope_, version_, edits_);
     requests.DeferSaving();
-    const absl::StatusOr<std::optional<Outcome>> earlier = FindAnswer(request, &requests);
-    status_.Update(earlier.status());
-    if (earlier.ok() && !earlier->has_value()) {
-      requests.Remember(request.sequence, Operation::kCommit, wanted.answer());
-    }
+    RememberAnswer(home.outline().request_id(), home.outline().fingerprint(), wanted.answer(),
+                   &requests);
     requests.Save();
   }
   TxnOutcome stands;
   stands.set_committed_at(wanted.committed_at());
+  *stands.mutable_answers() = wanted.answers();
   return stands;
 }
 
-void Voter::ReleaseLocks(uint64_t committed_at) {
+void Voter::RememberAnswer(const type::v1::RequestId& id, uint32_t fingerprint,
+                           absl::string_view answer, SessionTable* requests) {
+  const absl::StatusOr<std::optional<Outcome>> earlier =
+      FindAnswer(RequestIdOf(id), fingerprint, requests);
+  status_.Update(earlier.status());
+  if (earlier.ok() && !earlier->has_value())
+    requests->Remember(id.sequence(), Operation::kCommit, answer, fingerprint);
+}
+
+void Voter::ReleaseLocks(const TxnOutcome& outcome) {
   if (scope_.locks == nullptr) return;
   std::list<Lock> locks = scope_.locks->Take(id_);
   // A replica that has loaded its table lists the locks in another order than one that has voted.
-  locks.sort([](const Lock& a, const Lock& b) { return a.row_key < b.row_key; });
+  locks.sort([is_group = outcome.answers_size() > 1](const Lock& a, const Lock& b) {
+    return is_group ? SequenceOf(a) < SequenceOf(b) : a.row_key < b.row_key;
+  });
   RowWriter writer(scope_, version_, edits_);
+  SessionTable requests(scope_, version_, edits_);
+  requests.DeferSaving();
   for (Lock& lock : locks) {
     if (lock.kind == LockKind::kOutcome) {
       scope_.locks->Add(std::move(lock));
@@ -313,18 +364,28 @@ void Voter::ReleaseLocks(uint64_t committed_at) {
     }
     ScratchLock scratch;
     TxnLock& row = scratch.get();
-    if (committed_at != 0) {
+    if (outcome.committed_at() != 0) {
       status_.Update(ReadListedLock(lock, *edits_, &row));
-      status_.Update(WriteRow(scope_, lock.key, row.write(), committed_at, &writer, edits_));
+      const auto member = static_cast<int>(row.member());
+      const bool has_answer = member < outcome.answers_size();
+      if (!has_answer && (member > 0 || row.has_request_id() || row.write().holds_answer()))
+        status_.Update(absl::InternalError("[T-95] the outcome lacks the answer of a member"));
+      const absl::string_view answer = has_answer ? outcome.answers(member) : absl::string_view();
+      const uint64_t version = outcome.committed_at() + row.member();
+      status_.Update(WriteRow(scope_, lock.key, row.write(), version, answer, &writer, edits_));
+      if (row.has_request_id())
+        RememberAnswer(row.request_id(), row.fingerprint(), answer, &requests);
     }
     if (!row.has_outline()) {
       edits_->Delete(std::move(lock.row_key));
       continue;
     }
     row.clear_write();
-    row.set_committed_at(committed_at);
+    row.set_committed_at(outcome.committed_at());
+    *row.mutable_answers() = outcome.answers();
     WriteLock(std::move(lock.row_key), row, scope_.locks, edits_);
   }
+  requests.Save();
 }
 
 void Voter::End() {

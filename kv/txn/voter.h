@@ -1,9 +1,9 @@
 // Applies one prepare, check, resolve or end of one attempt to a range [T-9] [T-12].
 //
-// A participant gets a lock only while the session table has nothing for it, and every vote leaves
-// something there. So a participant that has no lock after a check will never get one. The caller
-// has checked that a prepare's keys lie in the range. After each call, it must look at status(): an
-// error there stops the replica [H-18]. Not thread-safe.
+// A prepare takes locks only while the session table has nothing for any of its participants, and
+// every prepare leaves something there. So a participant that has no lock after a check will never
+// get one. The caller has checked that a prepare's keys lie in the range. After each call, it must
+// look at status(): an error there stops the replica [H-18]. Not thread-safe.
 
 #ifndef RASPUTIN_KV_TXN_VOTER_H_
 #define RASPUTIN_KV_TXN_VOTER_H_
@@ -54,10 +54,17 @@ class Voter {
 
   // Answers a prepare of which at least one participant is not new.
   TxnVotes RepeatVotes(const storage::v1::TxnPart& part);
+  TxnVotes PrepareGroup(const storage::v1::TxnPart& part, bool blocked);
   void TakeLocks(const storage::v1::TxnPart& part, TxnVotes* votes);
+  // Writes the lock of a participant that has seen `row`. `write` may be null.
+  void TakeLock(const storage::v1::TxnPart& part, const storage::v1::TxnParticipant& participant,
+                const storage::v1::TxnRow& row, const storage::v1::TxnOperation* write);
+  // [H-21] The client may have acknowledged the answer by now. The attempt commits all the same.
+  void RememberAnswer(const type::v1::RequestId& id, uint32_t fingerprint, absl::string_view answer,
+                      SessionTable* requests);
   // Returns the outcome that stands at the home, or nullopt if the home cannot be fenced.
   std::optional<storage::v1::TxnOutcome> DecideAtHome(const storage::v1::TxnResolve& resolve);
-  void ReleaseLocks(uint64_t committed_at);
+  void ReleaseLocks(const storage::v1::TxnOutcome& outcome);
 
   const RangeScope& scope_;
   const uint64_t version_;

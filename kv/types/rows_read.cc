@@ -119,6 +119,8 @@ class RowLister {
       AddRequestId({id.client_id(), id.sequence(), id.acked_below()});
     }
     for (const auto& participant : part.participants()) {
+      if (const auto& id = participant.request_id(); participant.has_request_id())
+        AddRequestId({id.client_id(), id.sequence(), id.acked_below()});
       AddRequestId({part.attempt().client_id() + participant.number() / kSessionSlots,
                     part.attempt().first_sequence() + participant.number()});
       if (!participant.comparisons().empty() && participant.comparisons(0).has_interval()) {
@@ -151,7 +153,8 @@ class RowLister {
   }
 
   bool IsBlind(const storage::v1::TxnOperation& operation) const {
-    return operation.kind() == storage::v1::TxnOperation::KIND_SET && !keeps_history_;
+    return operation.kind() == storage::v1::TxnOperation::KIND_SET && !operation.keeps_expiry() &&
+           !keeps_history_;
   }
 
   const RangeScope& scope_;

@@ -289,7 +289,7 @@ constexpr MutantInfo kMutants[] = {
     {257,
      "a split takes sessions from before its turn",
      {kStores, "repeats-behind-split", 1, true}},
-    {275, "a job that has waited trusts the queue's hint", {kTxn, "locks", 200, false}},
+    {275, "a job that has met a lock trusts its reads", {kTxn, "locks", 200, false}},
     {280, "two jobs stage one snapshot at a time", {kSim, "changes", 600, false}},
     {300, "a count ignores keys that were deleted later", {kEtcd, "keyspace-reads", 300, false}},
     // The node lets the transaction pass. The replicas then refuse it with a wrong error.

@@ -192,7 +192,7 @@ TEST_F(CommitCalls, AWrongAppendIsRefusedWithItsCause) {
 }
 
 TEST_F(CommitCalls, TheOldestLoserAtAnyNodeGetsTheNextTurn) {
-  EXPECT_EQ(Commit("comparisons {key: 'k' version: 1} operations {set {key: 'l'}}").queue(), "");
+  EXPECT_EQ(Commit("comparisons {key: 'k' version: 1} operations {get {key: 'l'}}").queue(), "");
   txn::v1::CommitRequest commit;
   commit.set_turn(TurnIn(AwaitTurn(0)));
   ASSERT_NE(commit.turn(), "");

@@ -305,11 +305,33 @@ absl::Status Check::Commit() {
       [this](absl::string_view position) { return Item(Demand::kReadAndWriteItem, position); });
 }
 
-// A queue begins with its collection and its key.
+// [T-71] A turn can hold up the writers of all keys that its queue names.
 absl::Status Check::AwaitTurn() {
   if (principal_.has_all_keys()) return absl::OkStatus();
   const auto queue = FindName(request_.Flatten(), txn::v1::AwaitTurnRequest::kQueueFieldNumber);
-  return queue.ok() ? Item(Demand::kReadAndWriteItem, *queue) : queue.status();
+  if (!queue.ok()) return queue.status();
+  storage::v1::TxnTurn turn;
+  if (queue->size() > kQueueBytesMax || !turn.ParseFromString(std::string(*queue))) {
+    return absl::InvalidArgumentError(
+        "the queue is malformed: pass that of a CommitResponse on unchanged");
+  }
+  const auto check = [this](const storage::v1::TxnTurn& named) {
+    const absl::string_view collection = RealName(named.collection());
+    if (!named.is_interval()) {
+      const absl::Status written = Key(kv::Operation::kSet, collection, named.key());
+      return written.ok() ? Key(kv::Operation::kGet, collection, named.key()) : written;
+    }
+    const KeyInterval keys{named.key(), named.end()};
+    const bool may_write = !keys.empty() && grants_.Covers(ACTION_WRITE, collection, keys);
+    const absl::Status written =
+        Require(may_write, "write all keys of this interval in", collection);
+    return written.ok() ? Interval(collection, keys) : written;
+  };
+  absl::Status status = check(turn);
+  for (const storage::v1::TxnTurn& earlier : turn.earlier()) {
+    if (status.ok()) status = check(earlier);
+  }
+  return status;
 }
 
 absl::Status Check::Snapshot() {

@@ -31,6 +31,8 @@ struct TransactionCounters {
   uint64_t aborted = 0;
   uint64_t unknown = 0;
   uint64_t ordered_attempts = 0;
+  uint64_t groups = 0;  // These two count the groups that were committed, and their members.
+  uint64_t grouped = 0;
   uint64_t votes_forgotten = 0;
   uint64_t answers_repeated = 0;  // Counts prepares that found the request's answer at the home.
   uint64_t lock_free_reads = 0;   // These two count branches without writes.

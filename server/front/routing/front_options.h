@@ -97,6 +97,10 @@ struct TransactionOptions {
   uint32_t parallel_attempts = 1;
   // After so many pairs of reads have differed, a branch without writes takes locks [T-16].
   uint32_t lock_free_attempts = 3;
+  // A group has at most so many members [T-95].
+  uint32_t group_members_max = 256;
+  // A run with so many reads gets a summary of them [T-96]. Each row of an interval counts.
+  uint32_t summary_reads_min = 32;
   // A coordinator gives an attempt up if its votes take longer. Each later step gets as long.
   Duration attempt_duration = std::chrono::seconds(4);
   // A finisher leaves an attempt to a coordinator that is at work for at most this long [T-13].

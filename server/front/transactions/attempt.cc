@@ -16,7 +16,6 @@ namespace {
 
 using range::Outcome;
 using storage::v1::TxnOutcome;
-using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 using Kind = AttemptResult::Kind;
 
@@ -55,9 +54,11 @@ Kind KindOf(Outcome failure) {
                                                                        : Kind::kRefused;
 }
 
-// Says what one range's answer means.
-AttemptResult Interpret(const Plan::Part& part, RangeAnswer answer) {
+}  // namespace
+
+AttemptResult InterpretAnswer(const Plan::Part& part, RangeAnswer answer) {
   AttemptResult result;
+  result.range = answer.range;
   range::Response& response = answer.response;
   if (response.outcome == Outcome::kOk) {
     if (!result.votes.ParseFromString(std::string(response.body))) result.votes.Clear();
@@ -69,11 +70,12 @@ AttemptResult Interpret(const Plan::Part& part, RangeAnswer answer) {
         "executed";
   }
   result.kind = IsDivided(part.extent, answer) ? Kind::kStale : KindOf(response.outcome);
+  if (result.kind == Kind::kUnavailable) result.lane = std::max<uint64_t>(answer.range.value(), 1);
   result.failure = std::move(answer);
   return result;
 }
 
-void Combine(AttemptResult one, AttemptResult* all) {
+void CombineResults(AttemptResult one, AttemptResult* all) {
   if (one.kind == Kind::kDone && all->kind == Kind::kDone) {
     kv::JoinVotes(std::move(one.votes), &all->votes);
   } else if (one.kind > all->kind ||
@@ -82,60 +84,6 @@ void Combine(AttemptResult one, AttemptResult* all) {
     *all = std::move(one);
   }
 }
-
-bool HasGets(const Plan::Part& part) {
-  return std::any_of(part.body.participants().begin(), part.body.participants().end(),
-                     [](const auto& participant) { return participant.gets() > 0; });
-}
-
-// Returns what each part has seen.
-Task<std::vector<AttemptResult>> ReadParts(FrontContext context, const Plan* plan,
-                                           Instant deadline) {
-  ParallelCalls<size_t> reads(context);
-  for (size_t i = 0; i < plan->parts.size(); ++i) {
-    const Plan::Part& part = plan->parts[i];
-    reads.Send(
-        CallTo(part.extent, kv::Operation::kTxnRead, part.body.SerializeAsString(), deadline), i);
-  }
-  std::vector<AttemptResult> seen(plan->parts.size());
-  while (reads.under_way() > 0) {
-    auto read = co_await reads.Next();
-    seen[read.subject] = Interpret(plan->parts[read.subject], std::move(read.answer));
-  }
-  co_return seen;
-}
-
-AttemptResult CombineAll(std::vector<AttemptResult> parts) {
-  AttemptResult all;
-  for (AttemptResult& one : parts) Combine(std::move(one), &all);
-  return all;
-}
-
-// An absent key has no version that would show a change, and neither has a gap in an interval.
-bool ShowsAbsence(const Plan& plan, const TxnRow& row) {
-  return row.version() == 0 || !plan.outline.ends(static_cast<int>(row.participant())).empty();
-}
-
-uint64_t HighestVersionSeen(const Plan& plan, const std::vector<AttemptResult>& parts) {
-  uint64_t version = 0;
-  for (const AttemptResult& part : parts) {
-    for (const TxnRow& row : part.votes.rows()) {
-      version = std::max(version, ShowsAbsence(plan, row) ? part.votes.version() : row.version());
-    }
-  }
-  return version;
-}
-
-bool IsUnchanged(const Plan& plan, const TxnVotes& first, const TxnVotes& second) {
-  return std::equal(
-      first.rows().begin(), first.rows().end(), second.rows().begin(), second.rows().end(),
-      [&](const TxnRow& before, const TxnRow& after) {
-        return before.version() == after.version() && before.expires() == after.expires() &&
-               (!ShowsAbsence(plan, before) || second.removed_at() <= first.version());
-      });
-}
-
-}  // namespace
 
 Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
   plan_ = plan;
@@ -148,7 +96,10 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
     CountVotes(*vote.subject, std::move(vote.answer));
   }
   if (sent_ < plan->parts.size()) has_no_ = true;  // The remaining ranges are never asked.
-  const uint64_t version = result_.kind == Kind::kDone ? kv::CommitVersionOf(result_.votes) : 0;
+  result_.objections = std::move(objections_);
+  TxnOutcome outcome;
+  if (result_.kind == Kind::kDone) outcome = kv::OutcomeOfVotes(plan->outline, result_.votes);
+  const uint64_t version = outcome.committed_at();
   if (result_.kind == Kind::kDone && version == 0) {
     result_.kind = Kind::kStale;
     has_no_ = true;
@@ -166,11 +117,8 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
   } else {
     CHECK_EQ(locked_.size(), static_cast<size_t>(plan->outline.keys_size()))
         << "[T-10] all participants have voted yes";
-    resolve.mutable_outcome()->set_committed_at(version);
-    if (plan->outline.has_request_id()) {
-      resolve.mutable_outcome()->set_answer(
-          kv::EncodeRememberedAnswer(plan->outline, result_.votes, version));
-    }
+    if (!plan->outline.has_request_id()) outcome.clear_answer();
+    *resolve.mutable_outcome() = std::move(outcome);
     commit_ = std::move(resolve);
     ++counters_->transactions.committed;
   }
@@ -226,7 +174,7 @@ void VotedAttempt::PrepareNext(Instant deadline) {
     CHECK_EQ(prepares_.under_way(), 0u) << "[T-15] one range is asked after the other";
     CHECK(part[-1].extent.first_key < part->extent.first_key) << "[T-15] by ascending keys";
   }
-  reads_ += HasGets(*part) ? 1 : 0;
+  reads_ += part->has_gets ? 1 : 0;
   *part->body.mutable_attempt() = attempt_;
   part->body.set_home(plan_->outline.keys(0));
   if (part->has_home) *part->body.mutable_outline() = plan_->outline;
@@ -242,11 +190,11 @@ void VotedAttempt::PrepareNext(Instant deadline) {
 
 void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
   const bool sent_before = answer.maybe_executed || answer.outcome() == Outcome::kDataLoss;
-  AttemptResult one = Interpret(part, std::move(answer));
+  AttemptResult one = InterpretAnswer(part, std::move(answer));
   if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++counters_->transactions.votes_forgotten;
   if (one.kind == Kind::kAnswered) ++counters_->transactions.answers_repeated;
   if (one.kind == Kind::kConflict) one.contested = part.extent.first_key;
-  reads_ -= HasGets(part) ? 1 : 0;
+  reads_ -= part.has_gets ? 1 : 0;
   // A missing or forgotten vote is a no only if no prepare can have been executed.
   const bool lacks_vote = one.failure.has_value() || one.kind == Kind::kStale;
   if (one.kind == Kind::kDone || (lacks_vote && sent_before)) {
@@ -254,7 +202,15 @@ void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
   } else {
     has_no_ = true;
   }
-  Combine(std::move(one), &result_);
+  for (TxnVotes& objection : *one.votes.mutable_objections()) {
+    objections_.push_back({std::move(objection), one.range});
+    one.kind = Kind::kStale;  // The other members have met no lock.
+  }
+  if (one.kind != Kind::kDone && part.body.of_group()) {
+    for (const auto& participant : part.body.participants())
+      one.members.push_back(participant.member());
+  }
+  CombineResults(std::move(one), &result_);
   if (get_bytes_ > kv::kTxnGetBytesMax) result_.kind = std::max(result_.kind, Kind::kTooLarge);
 }
 
@@ -274,7 +230,7 @@ void VotedAttempt::NoteOutcome(const TxnOutcome& stands) {
   if (stands.committed_at() == 0 && !stands.unknown()) {
     ++counters_->transactions.aborted;
     result_.aborted = attempt_;
-  } else if (plan_->writes && !stands.answer().empty()) {
+  } else if (plan_->writes && (!stands.answer().empty() || stands.answers_size() > 1)) {
     ++counters_->transactions.committed;
     result_.kind = Kind::kAnswered;
     *result_.votes.mutable_outcome() = stands;
@@ -282,27 +238,6 @@ void VotedAttempt::NoteOutcome(const TxnOutcome& stands) {
     ++counters_->transactions.unknown;
     result_.maybe_committed = plan_->writes;
   }
-}
-
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once,
-                                     Instant deadline) {
-  CHECK(!plan->writes && !plan->parts.empty()) << "[T-16]";
-  std::vector<AttemptResult> first = co_await ReadParts(context, plan, deadline);
-  const auto has_failed = [](const AttemptResult& part) { return part.kind != Kind::kDone; };
-  if (once || first.size() == 1 || std::any_of(first.begin(), first.end(), has_failed)) {
-    co_return CombineAll(std::move(first));
-  }
-  const uint64_t version = HighestVersionSeen(*plan, first);
-  for (Plan::Part& part : plan->parts) part.body.set_closed_at(version);
-  std::vector<AttemptResult> second = co_await ReadParts(context, plan, deadline);
-  for (size_t i = 0; i < second.size(); ++i) {
-    if (second[i].kind == Kind::kDone && !IsUnchanged(*plan, first[i].votes, second[i].votes)) {
-      second[i].kind = Kind::kConflict;
-    }
-  }
-  AttemptResult result = CombineAll(std::move(second));
-  if (result.kind == Kind::kDone) result.votes.set_version(version);
-  co_return result;
 }
 
 RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string body,

@@ -1,4 +1,4 @@
-// Tries once to run one branch of a transaction: by votes and locks, or by reads alone.
+// Tries once to commit a plan by votes and locks.
 //
 // An attempt is not responsible for choosing the branch or for trying again (job.h). Nothing here
 // is thread-safe.
@@ -23,6 +23,12 @@
 
 namespace rasputin::server {
 
+// A range's reason why a member cannot commit in its group [T-95].
+struct Objection {
+  storage::v1::TxnVotes votes;
+  RangeId range;
+};
+
 struct AttemptResult {
   // If ranges answer differently, the highest kind counts.
   enum class Kind : uint8_t {
@@ -44,6 +50,11 @@ struct AttemptResult {
   bool maybe_committed = false;
   storage::v1::TxnAttempt aborted;  // This is set if the attempt took numbers and can never commit.
   std::string contested;            // With kConflict, the first key of a part that voted no.
+  RangeId range;                    // This range has given the result.
+  uint64_t lane = 0;                // If this is not 0, the next attempt belongs there (ballot.h).
+  // For a group, these members have keys in that range. The objections are those of all ranges.
+  std::vector<uint32_t> members;
+  std::vector<Objection> objections;
 };
 
 // Says how an attempt asks its ranges for their votes [T-15].
@@ -98,15 +109,17 @@ class VotedAttempt : public FrontContext {
   size_t reads_ = 0;  // So many parts with gets are under way.
   uint64_t get_bytes_ = 0;
   AttemptResult result_;
+  std::vector<Objection> objections_;
   bool has_no_ = false;           // The attempt can never commit.
   std::vector<LockSite> locked_;  // The participants that have voted yes, or may have.
   std::optional<storage::v1::TxnResolve> commit_;  // This is set if all have voted yes.
   Resolver::Ruling ruling_;
 };
 
-// Runs a branch without writes and without locks [T-16]. With `once`, each range is read only once.
-// A failed comparison is then as certain as ever, but kDone is only a hint.
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once, Instant deadline);
+// Says what one range's answer to a prepare or a read means.
+AttemptResult InterpretAnswer(const Plan::Part& part, RangeAnswer answer);
+// Joins the result of one more range.
+void CombineResults(AttemptResult one, AttemptResult* all);
 
 // Returns a repeatable call to the range that holds the extent.
 RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string body,

@@ -5,14 +5,24 @@
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_CALL_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_COMMIT_CALL_H_
 
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
+
+// What a read within a run has found besides its answer [T-96].
+struct RunReads {
+  bool wants_summary = false;
+  uint64_t read_version = 0;   // It stays 0 if the read has needed locks.
+  uint64_t highest_floor = 0;  // No row that it has seen is newer.
+  std::vector<storage::v1::TxnComparison> summary;
+};
 
 struct CommitCall {
   // Each branch writes a key at most once.
@@ -21,6 +31,10 @@ struct CommitCall {
   Instant deadline;
   // It has waited already [T-67], so it passes this node's other transactions.
   bool has_turn = false;
+  // This makes the call a read within a run. It must live as long as the task of the call.
+  RunReads* run = nullptr;
+  // The coordinator counts the transaction against its limits while a copy of this exists.
+  std::shared_ptr<void> share{};
 };
 
 }  // namespace rasputin::server

@@ -12,6 +12,7 @@
 #include "kv/locks/lock_rows.h"
 #include "server/front/ports/wait_tally.h"
 #include "server/front/transactions/attempt.h"
+#include "server/front/transactions/commit_queue.h"
 #include "server/front/transactions/job.h"
 #include "server/front/transactions/plan.h"
 
@@ -19,8 +20,8 @@ namespace rasputin::server {
 
 Coordinator::Coordinator(const FrontContext& context, Resolver* resolver)
     : FrontPart(context),
-      resolver_(resolver),
-      numbers_(options_->seed ^ (self_.value() << 48), options_->transactions.crowded_sequences) {}
+      numbers_(options_->seed ^ (self_.value() << 48), options_->transactions.crowded_sequences),
+      queue_(std::make_unique<CommitQueue>(context, resolver, &numbers_, &tasks_)) {}
 
 Coordinator::~Coordinator() = default;
 
@@ -48,36 +49,32 @@ Task<RangeAnswer> Coordinator::Commit(CommitCall call) {
 
 Task<RangeAnswer> Coordinator::CommitAsJob(CommitCall call, bool maybe_executed) {
   const TransactionOptions& limits = options_->transactions;
-  if (jobs_.size() >= limits.transactions_max || bytes_ >= limits.bytes_max) {
+  if (transactions_ >= limits.transactions_max || bytes_ >= limits.bytes_max) {
     ++counters_->transactions.refused;
     RangeAnswer refusal =
         RefusedAnswer(range::Outcome::kOverloaded,
-                      absl::StrCat("this node works on ", jobs_.size(), " transactions of ", bytes_,
-                                   " bytes; its limits are ", limits.transactions_max, " and ",
-                                   limits.bytes_max, ": try again later; not executed"));
+                      absl::StrCat("this node works on ", transactions_, " transactions of ",
+                                   bytes_, " bytes; its limits are ", limits.transactions_max,
+                                   " and ", limits.bytes_max, ": try again later; not executed"));
     refusal.response.retry_after = std::chrono::milliseconds(100);
     if (maybe_executed) AdmitUnknown(&refusal);
     co_return refusal;
   }
   const uint64_t ticket = next_ticket_++;
-  const uint64_t bytes = call.transaction->ByteSizeLong();
-  const Job::Shared shared{resolver_, &numbers_, &queue_};
-  jobs_[ticket] = std::make_unique<Job>(*this, shared, ticket, std::move(call), maybe_executed);
-  bytes_ += bytes;
-  const absl::Cleanup abandon = [this, ticket] {
-    if (const auto job = jobs_.find(ticket); job != jobs_.end()) job->second->Abandon();
-  };
-  const Promise<RangeAnswer> answered(scheduler_);
-  tasks_.Spawn(RunJob(ticket, bytes, answered));
-  co_return co_await answered.Take();
+  call.share = TakeShare(call.transaction->ByteSizeLong());
+  Job job(*this, queue_.get(), ticket, std::move(call), maybe_executed);
+  jobs_.emplace_hint(jobs_.end(), ticket, &job);
+  const absl::Cleanup forget = [this, ticket] { jobs_.erase(ticket); };
+  co_return co_await job.Run();
 }
 
-Task<> Coordinator::RunJob(uint64_t ticket, uint64_t bytes, Promise<RangeAnswer> answered) {
-  Job& job = *jobs_.at(ticket);
-  answered.Set(co_await job.Run());
-  co_await job.CleanUp();
-  bytes_ -= bytes;
-  jobs_.erase(ticket);
+std::shared_ptr<void> Coordinator::TakeShare(uint64_t bytes) {
+  ++transactions_;
+  bytes_ += bytes;
+  return {nullptr, [this, bytes](void*) {
+            --transactions_;
+            bytes_ -= bytes;
+          }};
 }
 
 range::Response Coordinator::DescribeAttempt(const absl::Cord& attempt) const {

@@ -16,10 +16,10 @@
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/commit_call.h"
-#include "server/front/transactions/key_queue.h"
 
 namespace rasputin::server {
 
+class CommitQueue;
 class Job;
 class Resolver;
 
@@ -39,13 +39,14 @@ class Coordinator : public FrontPart {
 
  private:
   Task<RangeAnswer> CommitAsJob(CommitCall call, bool maybe_executed);
-  Task<> RunJob(uint64_t ticket, uint64_t bytes, Promise<RangeAnswer> answered);
+  // Counts a transaction against the limits, until the last copy of the result is gone.
+  std::shared_ptr<void> TakeShare(uint64_t bytes);
 
-  Resolver* const resolver_;
   AttemptNumbers numbers_;
-  KeyQueue queue_;
+  const std::unique_ptr<CommitQueue> queue_;
   uint64_t next_ticket_ = 1;
-  std::map<uint64_t, std::unique_ptr<Job>> jobs_;  // By ticket, until they are cleaned up.
+  std::map<uint64_t, const Job*> jobs_;  // They go by ticket, until they are answered.
+  uint64_t transactions_ = 0;
   uint64_t bytes_ = 0;
 };
 

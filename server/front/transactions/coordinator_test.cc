@@ -16,16 +16,15 @@
 #include "absl/strings/str_split.h"
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
+#include "kv/format/key.h"
 #include "kv/locks/lock_rows.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/ports/range_store_port.h"
-#include "server/front/tasks/condition.h"
 #include "server/front/testing/fake_cluster.h"
 #include "server/front/transactions/attempt_numbers.h"
-#include "server/front/transactions/key_queue.h"
 
 namespace rasputin::server {
 namespace {
@@ -35,7 +34,8 @@ using std::chrono::milliseconds;
 using txn::v1::CommitRequest;
 using txn::v1::CommitResponse;
 
-// Reads steps: `k=v` sets, `k` gets, `-k` deletes, `?k=v` and `?k` (absent) compare, and `else`.
+// Reads steps: `k=v` sets, `k` gets, `-k` deletes, `+k` adds 1, `?k=v` and `?k` (absent) compare,
+// and `else`.
 CommitRequest Txn(const std::string& steps, uint64_t sequence = 0) {
   CommitRequest request;
   auto* branch = request.mutable_operations();
@@ -50,6 +50,10 @@ CommitRequest Txn(const std::string& steps, uint64_t sequence = 0) {
       value.empty() ? comparison->set_absent(true) : comparison->set_value(value);
     } else if (key[0] == '-') {
       branch->Add()->mutable_delete_()->set_key(key.substr(1));
+    } else if (key[0] == '+') {
+      auto* add = branch->Add()->mutable_add();
+      add->set_key(key.substr(1));
+      add->set_amount(1);
     } else if (value.empty()) {
       branch->Add()->mutable_get()->set_key(key);
     } else {
@@ -72,7 +76,8 @@ std::string Show(const FakeCall& call) {
   const auto response = call.Body<CommitResponse>();
   std::string text = response.success() ? "ok" : absl::StrCat("else", response.failed_comparison());
   for (const auto& result : response.results()) {
-    if (result.has_set()) continue;
+    if (result.has_add()) absl::StrAppend(&text, " +", result.add().sum());
+    if (result.has_set() || result.has_add()) continue;
     std::string value = result.get().value() + result.delete_().previous_value();
     if (value.size() > 20) value = absl::StrCat("[", value.size(), "]");
     if (result.get().value_omitted() || result.delete_().value_omitted()) value = "~";
@@ -699,6 +704,183 @@ TEST_F(Transactions, NeedTheClusterVersion) {
   EXPECT_EQ(sent_[Operation::kCommit], 0);
 }
 
+class Groups : public Transactions {
+ protected:
+  Groups() {
+    version_ = range::kGroupsClusterVersion;
+    options_.transactions.summary_reads_min = 2;
+    for (const int id : {1, 2, 3}) Restart(id);
+    for (const int id : {2, 3}) LearnRoutes(id);
+    sent_.clear();
+  }
+
+  // Starts the commits at node 2 in one iteration, with the sequences from `first` on.
+  std::vector<FakeCall*> StartAll(const std::vector<std::string>& commits, uint64_t first = 1) {
+    std::vector<FakeCall*> calls;
+    for (const std::string& steps : commits) calls.push_back(&Start(2, Txn(steps, first++)));
+    return calls;
+  }
+  std::string ShowAll(const std::vector<FakeCall*>& calls) {
+    std::string text;
+    for (FakeCall* call : calls)
+      absl::StrAppend(&text, text.empty() ? "" : ", ", Show(Await(*call)));
+    return text;
+  }
+  CommitResponse Answer(int id, const CommitRequest& request) {
+    return Await(Start(id, request)).Body<CommitResponse>();
+  }
+  static CommitRequest WithinRun(const std::string& steps) {
+    CommitRequest request = Txn(steps);
+    request.set_within_run(true);
+    return request;
+  }
+};
+
+TEST_F(Groups, CommitABurstOnOneKeyInOneAttemptAndEachAtItsOwnVersion) {
+  const auto calls = StartAll({"a=1 +i", "b=1 +i", "?a=1 a=2 +i", "c=1 i=7", "d=1 +i"});
+  EXPECT_EQ(ShowAll(calls), "ok +1, ok +2, ok +3, ok, ok +8");
+  EXPECT_EQ(sent_[Operation::kPrepare], 2);
+  const uint64_t first = calls[0]->Body<CommitResponse>().version();
+  for (size_t i = 0; i < calls.size(); ++i)
+    EXPECT_EQ(calls[i]->Body<CommitResponse>().version(), first + i);
+  const CommitResponse read = Answer(3, Txn("a b i"));
+  EXPECT_EQ(Show(calls_.back()), "ok 2 1 8");
+  EXPECT_EQ(read.results(0).get().version(), first + 2);
+  EXPECT_EQ(read.results(1).get().version(), first + 1);
+}
+
+TEST_F(Groups, TakeStrangersOnlyOnTheSameRanges) {
+  EXPECT_EQ(ShowAll(StartAll({"a=1 i=1", "b=1 q=1", "c=1 j=1", "d=1 r=1"})), "ok, ok, ok, ok");
+  EXPECT_EQ(sent_[Operation::kPrepare], 4);
+  EXPECT_EQ(Counters(2).grouped, 4u);
+}
+
+TEST_F(Groups, GoOnWithoutAMemberThatFails) {
+  Commit(3, Txn("j=text"));
+  EXPECT_EQ(
+      ShowAll(StartAll({"a=1 +i", "?b=1 b=2 +i", "c=1 +i +j", "?d=1 d=2 +i else e=1", "f=1 +i"})),
+      "ok +1, else0, FAILED_PRECONDITION, else0, ok +2");
+  EXPECT_EQ(Commit(3, Txn("a b c d e f i")), "ok 1 _ _ _ 1 1 2");
+}
+
+TEST_F(Groups, GiveNoVerdictThatRestsOnAMemberWhichFails) {
+  EXPECT_EQ(ShowAll(StartAll({"?q=1 a=1 i=1", "?a=1 a=2 i=2", "?a a=3 j=3"})), "else0, else0, ok");
+  EXPECT_EQ(Commit(3, Txn("a i j")), "ok 3 _ 3");
+}
+
+TEST_F(Groups, RunARequestOnceAlsoBesideItsRepeat) {
+  std::vector<FakeCall*> calls = StartAll({"a=1 +i", "j=1 +q +i"});
+  calls.push_back(&Start(2, Txn("a=1 +i", 1)));
+  EXPECT_EQ(ShowAll(calls), "ok +1, ok +1 +2, ok +1");
+  EXPECT_EQ(ShowAll(StartAll({"a=1 +i", "j=1 +q +i", "b=1 +i"})), "ok +1, ok +1 +2, ok +3");
+}
+
+TEST_F(Groups, AreFinishedWithAllAnswersWhereverTheirCoordinatorDies) {
+  uint64_t sequence = 1;
+  int sum = 0;
+  for (const bool is_home_resolved : {false, true}) {
+    LearnRoutes(2);
+    is_home_resolved ? HoldRequests(Operation::kResolve, "i")
+                     : HoldReplies(Operation::kPrepare, "i");
+    StartAll({"a=1 +i", "+i +q"}, sequence);
+    RunFor(30);
+    Restart(2);
+    holds_ = [](const Message& m) { return m.asker == 2; };
+    EXPECT_EQ(Commit(3, Txn("+i +q", sequence + 1)),
+              absl::StrCat("ok +", sum + 2, " +", sum / 2 + 1));
+    EXPECT_EQ(Commit(3, Txn("a=1 +i", sequence)), absl::StrCat("ok +", sum + 1));
+    holds_ = nullptr;
+    sequence += 2;
+    sum += 2;
+  }
+  EXPECT_EQ(Commit(3, Txn("i q")), "ok 4 2");
+}
+
+TEST_F(Groups, RepeatALostVoteWithAllItsRows) {
+  Commit(3, Txn("j=old k=5"));
+  HoldReplies(Operation::kPrepare, "i");
+  const auto calls = StartAll({"a=1 +i", "b=1 -j +k +i"});
+  RunFor(1100);
+  holds_ = nullptr;
+  EXPECT_EQ(ShowAll(calls), "ok +1, ok old +6 +2");
+}
+
+TEST_F(Groups, ReturnLongValuesAsSingleCommitsDo) {
+  Commit(3, Txn("j=" + std::string(100'000, 'v')));
+  EXPECT_EQ(ShowAll(StartAll({"a=1 +i", "b=1 -j +i"})), "ok +1, ok [100000] +2");
+}
+
+TEST_F(Groups, KeepTheExpiryThatAnEarlierMemberHasSet) {
+  CommitRequest expiring = Txn("a=1 i=5");
+  expiring.mutable_operations(1)->mutable_set()->set_expires_after_ms(60'000);
+  CommitRequest keeping = Txn("c=1 i=9");
+  keeping.mutable_operations(1)->mutable_set()->set_keep_expiry(true);
+  FakeCall& first = Start(2, expiring);
+  Start(2, Txn("b=1 +i"));
+  EXPECT_EQ(Show(Await(Start(2, keeping))), "ok");
+  const uint64_t expires = kv::VersionAfter(first.Body<CommitResponse>().version(), 60'000);
+  EXPECT_EQ(Counters(2).grouped, 3u);
+  EXPECT_EQ(Answer(3, Txn("i")).results(0).get().expires(), expires);
+  for (const char* other : {"c", "j"}) {  // The commit has two ranges, and then one.
+    keeping.mutable_operations(0)->mutable_set()->set_key(other);
+    EXPECT_EQ(Commit(2, keeping), "ok");
+    EXPECT_EQ(Answer(3, Txn("i")).results(0).get().expires(), expires);
+  }
+}
+
+TEST_F(Groups, DoNotWaitForARangeThatOnlyOneMemberNeeds) {
+  options_.transactions.attempt_duration = milliseconds(200);
+  Restart(2);
+  LearnRoutes(2);
+  HoldRequests(Operation::kPrepare, "q");
+  const auto calls = StartAll({"a=1 +i", "q=1 +i", "b=1 +i"});
+  EXPECT_EQ(ShowAll({calls[0], calls[2]}), "ok +1, ok +2");
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(*calls[1])), "ok +3");
+}
+
+TEST_F(Groups, AReadWithinARunChecksTheOtherRangesAfterItsOwnAndLogsNothing) {
+  Commit(3, Txn("a=0 i=0"));
+  CommitRequest read = WithinRun("?a i");
+  read.mutable_comparisons(0)->set_version(LastVersion());
+  RunFor(50);
+  sent_.clear();
+  EXPECT_EQ(Commit(2, read), "ok 0");
+  EXPECT_EQ(sent_, (std::map<Operation, int>{{Operation::kTxnRead, 2}}));
+  HoldRequests(Operation::kTxnRead, "i");
+  FakeCall& call = Start(2, read);
+  RunFor(20);
+  Commit(3, Txn("a=1 i=1"));
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "else0");
+  EXPECT_NE(call.Body<CommitResponse>().queue(), "");
+}
+
+TEST_F(Groups, AReadWithinARunNoticesAKeyThatCameAndWent) {
+  HoldRequests(Operation::kTxnRead, "i");
+  FakeCall& call = Start(2, WithinRun("?a i"));
+  RunFor(20);
+  Commit(3, Txn("a=1 i=with"));
+  HoldReplies(Operation::kTxnRead, "i");
+  RunFor(20);
+  Commit(3, Txn("-a i=without"));
+  holds_ = nullptr;
+  EXPECT_EQ(Show(Await(call)), "ok without");
+}
+
+TEST_F(Groups, ASummaryHoldsUntilOneOfItsRangesChanges) {
+  RunFor(50);
+  CommitRequest next = WithinRun("r");
+  *next.mutable_comparisons() = Answer(2, WithinRun("?a ?b ?i q")).summary();
+  EXPECT_EQ(next.comparisons_size(), 3);
+  EXPECT_EQ(Commit(2, next), "ok _");
+  Commit(3, Txn("j=1"));
+  EXPECT_EQ(Commit(2, next), "else1");
+  EXPECT_EQ(calls_.back().Body<CommitResponse>().queue(), "");
+  next.set_within_run(false);
+  EXPECT_EQ(Commit(2, next), "INVALID_ARGUMENT");
+}
+
 TEST(LockRows, HaveTheDocumentedKey) {
   EXPECT_EQ(absl::BytesToHexString(kv::LockRowKey(client::FullKey(10, "k1"), {7, 1}, 0)),
             "6c000000000000000a6b31000100000000000000070000000000000001");
@@ -727,32 +909,6 @@ TEST(AttemptNumbers, OpenAnotherClientIdOnlyToSpareVotesThatAreNeeded) {
   EXPECT_NE(numbers.Begin(1).client_id, first.client_id);
   numbers.End(first);
   EXPECT_EQ(numbers.Begin(1), (kv::AttemptId{first.client_id, 1025}));
-}
-
-TEST(KeyQueue, CountsAKeyAsSharedForSomeTurnsAfterAConflict) {
-  Scheduler scheduler;
-  Condition woken(&scheduler);
-  KeyQueue queue;
-  for (uint64_t ticket = 1; ticket <= 40; ++ticket) queue.Enter(ticket, {{"a"}}, &woken);
-  EXPECT_FALSE(queue.HoldsSharedKey(1));
-  queue.NoteConflict(1);
-  for (uint64_t ticket = 1; ticket <= 40; ++ticket) {
-    EXPECT_EQ(queue.HoldsSharedKey(ticket), ticket <= 32) << ticket;
-    queue.Leave(ticket);
-  }
-}
-
-TEST(KeyQueue, DoesNotStarveATransactionWhoseKeysAreNeverFreeTogether) {
-  Scheduler scheduler;
-  Condition woken(&scheduler);
-  KeyQueue queue;
-  ASSERT_TRUE(queue.Enter(10, {{"a"}}, &woken));
-  ASSERT_FALSE(queue.Enter(1, {{"a"}, {"b"}}, &woken));
-  for (uint64_t ticket = 11; ticket < 30 && queue.IsWaiting(1); ++ticket) {
-    ASSERT_TRUE(queue.Enter(ticket, {{ticket % 2 == 0 ? "a" : "b"}}, &woken));
-    queue.Leave(ticket - 1);
-  }
-  EXPECT_TRUE(queue.HasKeys(1));
 }
 
 }  // namespace

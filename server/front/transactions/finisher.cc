@@ -68,12 +68,8 @@ Task<> Finisher::Finish(TxnResolve resolve, uint64_t voted_at) {
   } else if (home->has_outline()) {
     const std::optional<TxnCheckResult> all = co_await resolver_->Check(attempt, SitesOf(outline));
     if (!all.has_value()) co_return;
-    const bool all_yes = all->votes().verdict() == storage::v1::TxnVotes::VERDICT_YES;
-    if (const uint64_t version = all_yes ? kv::CommitVersionOf(all->votes()) : 0; version != 0) {
-      resolve.mutable_outcome()->set_committed_at(version);
-      resolve.mutable_outcome()->set_answer(
-          kv::EncodeRememberedAnswer(outline, all->votes(), version));
-    }
+    if (all->votes().verdict() == storage::v1::TxnVotes::VERDICT_YES)
+      *resolve.mutable_outcome() = kv::OutcomeOfVotes(outline, all->votes());
   } else {
     co_await UndoReported(attempt);
     co_return;

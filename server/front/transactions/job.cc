@@ -6,16 +6,13 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kv/txn/answer.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/wait_tally.h"
+#include "server/front/transactions/reading.h"
 
 namespace rasputin::server {
 namespace {
@@ -30,10 +27,6 @@ constexpr Duration kAbortReserveMax = std::chrono::milliseconds(250);
 // A job that was sent out of the queue so often, and still has not failed, keeps its place.
 constexpr uint32_t kDoubtfulWaitsMax = 8;
 constexpr uint32_t kPauseMsMax = 100;
-// An attempt in key order holds its first lock while it asks all other ranges in turn. So it has
-// at most so many parts, and is expected to take at most this share of an attempt's time.
-constexpr size_t kPartsInKeyOrderMax = 8;
-constexpr int kKeyOrderTimeDivisor = 40;
 
 // The time decides, and the other bits tell the jobs of one millisecond apart. If two jobs had the
 // same rank, they could wait for each other until their attempts end.
@@ -79,193 +72,156 @@ void AdmitUnknown(RangeAnswer* answer) {
   answer->unreachable = false;
 }
 
-Job::Job(const FrontContext& context, Shared shared, uint64_t ticket, CommitCall call,
+Job::Job(const FrontContext& context, CommitQueue* queue, uint64_t ticket, CommitCall call,
          bool maybe_executed)
     : FrontContext(context),
-      resolver_(shared.resolver),
-      numbers_(shared.numbers),
-      queue_(shared.queue),
-      ticket_(ticket),
+      queue_(queue),
       call_(std::move(call)),
       began_(now().boot),
       attempts_until_(call_.deadline - std::min((call_.deadline - began_) / 10, kAbortReserveMax)),
-      rank_(RankOf(store_->ClockVersion(now()), ticket, self_)),
-      shuns_queue_(call_.has_turn),
-      maybe_executed_(maybe_executed) {}
-
-Task<RangeAnswer> Job::Run() {
-  RangeAnswer answer = co_await TryUntilAnswer();
-  answered_ = true;
-  answer.maybe_executed = false;
-  if (maybe_executed_ || undecided_) AdmitUnknown(&answer);
-  co_return answer;
+      maybe_executed_(maybe_executed) {
+  contention_.rank = RankOf(store_->ClockVersion(now()), ticket, self_);
 }
 
-Task<> Job::CleanUp() {
-  co_await attempts_.Join();
-  LeaveQueue();
+Job::~Job() {
+  if (ballot_ != nullptr && ballot_->state == Ballot::State::kWaiting)
+    ballot_->state = Ballot::State::kWithdrawn;
+}
+
+Task<RangeAnswer> Job::Run() {
+  std::optional<RangeAnswer> answer;
+  while (!answer.has_value() && now().boot < attempts_until_) {
+    Next next = co_await TryOnce();
+    if (auto* given = std::get_if<RangeAnswer>(&next)) {
+      answer = std::move(*given);
+    } else if (auto* conclusion = std::get_if<Conclusion>(&next)) {
+      answer = co_await Conclude(std::move(*conclusion));
+    } else if (std::get<Retry>(next) == Retry::kAfterPause) {
+      const Duration pause = std::chrono::milliseconds(std::min(pauses_++, kPauseMsMax));
+      co_await SleepUntil(std::min(now().boot + pause, call_.deadline));
+    }
+  }
+  if (!answer.has_value()) answer = LastFailure();
+  answer->maybe_executed = false;
+  if (maybe_executed_) AdmitUnknown(&*answer);
+  co_return *std::move(answer);
 }
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
   const char* waits_for = nullptr;
-  if (queue_->IsWaiting(ticket_)) {
+  if (ballot_ != nullptr && ballot_->state == Ballot::State::kWaiting) {
     waits_for = "earlier transactions of this node that write the same keys";
-  } else if (conflicts_ > 0) {
+  } else if (contention_.conflicts > 0) {
     waits_for = "transactions that have locked the same keys";
   } else if (now.boot - began_ > options_->transactions.attempt_duration) {
     waits_for = "a range that did not answer its earlier attempts";
   }
-  if (answered_ || waits_for == nullptr) return;
+  if (waits_for == nullptr) return;
   tally->Add({admin::v1::WAITER_TRANSACTION, waits_for, 0, 0, now.boot - began_});
 }
 
-Task<RangeAnswer> Job::TryUntilAnswer() {
-  while (now().boot < attempts_until_ && !abandoned_) {
-    Next next = co_await TryOnce();
-    if (auto* answer = std::get_if<RangeAnswer>(&next)) co_return std::move(*answer);
-    if (auto* conclusion = std::get_if<Conclusion>(&next)) {
-      co_return co_await Conclude(std::move(*conclusion));
-    }
-    if (std::get<Retry>(next) == Retry::kAfterPause) {
-      const Duration pause = std::chrono::milliseconds(std::min(pauses_++, kPauseMsMax));
-      co_await SleepUntil(std::min(now().boot + pause, call_.deadline));
-    } else if (std::get<Retry>(next) == Retry::kAfterQueue) {
-      co_await woken_.Wait(call_.deadline);
-      doubts_ = !queue_->HasKeys(ticket_);
-    }
+Task<Job::Next> Job::TryOnce() {
+  branch_.comparisons_only = doubts_ || guard_failed_;
+  if (!Writes(*call_.transaction, branch_)) {
+    const PlannedCommit commit{call_.transaction.get(), &branch_};
+    Plan plan = MakePlan(absl::MakeSpan(&commit, 1), *router_);
+    if (plan.state != Plan::State::kReady) co_return co_await Mend(&plan);
+    const bool needs_locks =
+        contention_.reads_much || differing_reads_ >= options_->transactions.lock_free_attempts;
+    if (doubts_ || plan.parts.size() <= 1 || !needs_locks) co_return co_await Read(std::move(plan));
+    ++counters_->transactions.locked_reads;
   }
-  co_return LastFailure();
+  std::optional<Voted> voted = co_await AwaitVotes();
+  if (!voted.has_value()) co_return LastFailure();
+  if (voted->plan != nullptr && voted->plan->state != Plan::State::kReady)
+    co_return co_await Mend(voted->plan.get());
+  co_return JudgeVotes(*std::move(voted));
 }
 
-// The plan holds copies of the values, so the long waits are left to the caller.
-Task<Job::Next> Job::TryOnce() {
-  Plan plan = MakePlan(*call_.transaction, {failed_, doubts_ || guard_failed_}, *router_);
-  if (plan.state == Plan::State::kTooWide) co_return TooWide();
-  if (plan.state == Plan::State::kNeedsRoute) co_return co_await FindRoute(plan.unrouted);
-  if (plan.state == Plan::State::kFailedDivided) {
-    failed_.reset();
+Task<Job::Next> Job::Mend(const Plan* plan) {
+  if (plan->state == Plan::State::kTooWide) co_return TooWide();
+  if (plan->state == Plan::State::kFailedDivided) {
+    branch_.failed.reset();
     guard_failed_ = false;
     co_return Retry::kAtOnce;
   }
+  const auto found = co_await meta_->FindRange(plan->unrouted, attempts_until_);
+  if (router_->Locate(plan->unrouted) != nullptr) co_return Retry::kAtOnce;
+  if (IsNotExecuted(found.outcome())) NoteFailure(found);
+  co_return Retry::kAfterPause;
+}
+
+Task<Job::Next> Job::Read(Plan plan) {
   if (plan.parts.empty()) {
     TxnVotes nothing;
     nothing.set_version(store_->ClockVersion(now()));
     co_return JudgeDone(plan, nothing);
   }
-  if (plan.writes) {
-    if (!TakeKeys()) co_return Retry::kAfterQueue;
-  } else {
-    const bool needs_locks =
-        reads_much_ || differing_reads_ >= options_->transactions.lock_free_attempts;
-    if (doubts_ || plan.parts.size() == 1 || !needs_locks) co_return co_await Read(std::move(plan));
-    ++counters_->transactions.locked_reads;
-  }
-  co_return co_await Vote(std::make_shared<Plan>(std::move(plan)));
-}
-
-Task<Job::Next> Job::FindRoute(std::string key) {
-  const auto found = co_await meta_->FindRange(key, attempts_until_);
-  if (router_->Locate(key) != nullptr) co_return Retry::kAtOnce;
-  if (IsNotExecuted(found.outcome())) NoteFailure(found);
-  co_return Retry::kAfterPause;
-}
-
-bool Job::TakeKeys() {
-  if (shuns_queue_ || queue_->HasKeys(ticket_)) return true;
-  std::map<absl::string_view, const storage::v1::TxnComparison*> written;
-  for (const auto* branch : {&call_.transaction->operations(), &call_.transaction->otherwise()}) {
-    for (const auto& operation : *branch) {
-      if (kv::Writes(operation)) written[operation.key()] = nullptr;
-    }
-  }
-  for (const auto& comparison : call_.transaction->comparisons()) {
-    const auto it = written.find(comparison.key());
-    if (it != written.end() && !failed_.has_value() && waits_ < kDoubtfulWaitsMax) {
-      it->second = &comparison;
-    }
-  }
-  std::vector<KeyQueue::Wanted> keys;
-  keys.reserve(written.size());
-  for (const auto& [key, compared] : written) keys.push_back({std::string(key), compared});
-  if (queue_->Enter(ticket_, std::move(keys), &woken_)) return true;
-  ++waits_;
-  ++counters_->transactions.queued;
-  NoteFailure(Conflict());
-  return false;
-}
-
-Instant Job::AttemptDeadline() const {
-  return std::min(attempts_until_, now().boot + options_->transactions.attempt_duration);
-}
-
-Task<Job::Next> Job::Read(Plan plan) {
   if (!doubts_) ++counters_->transactions.lock_free_reads;
-  AttemptResult result =
-      co_await ReadWithoutLocks(*this, &plan, /*once=*/doubts_, AttemptDeadline());
+  const Instant deadline =
+      std::min(attempts_until_, now().boot + options_->transactions.attempt_duration);
+  AttemptResult result;
+  if (call_.run != nullptr) {
+    result = co_await ReadWithinRun(*this, &plan, call_.run, deadline);
+  } else {
+    result = co_await ReadWithoutLocks(*this, &plan, /*once=*/doubts_, deadline);
+  }
   if (result.kind == Kind::kConflict) ++differing_reads_;
   co_return Judge(plan, std::move(result));
 }
 
-VoteOrder Job::OrderFor(const Plan& plan) const {
-  // Without comparisons, a job has nothing to learn from an attempt that is bound to meet locks.
-  const bool expects_locks =
-      call_.transaction->comparisons().empty() && queue_->HoldsSharedKey(ticket_);
-  if (!reads_much_ && !expects_locks && conflicts_ < options_->transactions.parallel_attempts)
-    return {};
-  const Duration time_in_turn = vote_time_ * static_cast<int64_t>(plan.parts.size() - 1);
-  const bool suits_key_order =
-      !lost_in_key_order_ && plan.parts.size() <= kPartsInKeyOrderMax &&
-      time_in_turn <= options_->transactions.attempt_duration / kKeyOrderTimeDivisor;
-  // The leaders of older programs would let attempts wait for each other in a circle.
-  if (suits_key_order || version_->in_force() < range::kRecoveryClusterVersion) {
-    return {VoteOrder::Kind::kByKey, 0, "", false};
-  }
-  return {VoteOrder::Kind::kByRank, rank_, contested_, reads_much_};
+void Job::EnterQueue() {
+  CHECK(ballot_ == nullptr) << "[T-17] the attempt before may still commit";
+  ballot_ = std::make_shared<Ballot>(scheduler_, call_);
+  ballot_->call.run = nullptr;
+  ballot_->branch = branch_;
+  ballot_->until = attempts_until_;
+  ballot_->contention = contention_;
+  ballot_->lane = lane_;
+  ballot_->goes_alone = goes_alone_;
+  ballot_->may_doubt = doubtful_waits_ < kDoubtfulWaitsMax;
+  has_queued_ = queue_->Enter(ballot_);
+  if (has_queued_) ++counters_->transactions.queued;
 }
 
-Task<Job::Next> Job::Vote(std::shared_ptr<Plan> plan) {
-  if (plan->writes && call_.id.has_value()) {
-    type::v1::RequestId* id = plan->outline.mutable_request_id();
-    id->set_client_id(call_.id->client_id);
-    id->set_sequence(call_.id->sequence);
-    id->set_acked_below(call_.id->acked_below);
-    id->set_issued_at_ms(call_.id->issued_at_ms);
+Task<std::optional<Voted>> Job::AwaitVotes() {
+  EnterQueue();
+  Voted* voted = co_await ballot_->voted.Peek(attempts_until_);
+  if (voted == nullptr && ballot_->state == Ballot::State::kWaiting) {
+    ballot_->state = Ballot::State::kWithdrawn;
+    if (has_queued_) NoteFailure(Conflict());
+    co_return std::nullopt;
   }
-  CHECK(!undecided_) << "[T-17] the attempt before may still commit";
-  CHECK(!plan->writes || shuns_queue_ || queue_->HasKeys(ticket_))
-      << "jobs that write one key take turns";
-  undecided_ = plan->writes;
-  const VoteOrder order = OrderFor(*plan);
-  const Instant began = now().boot;
-  const Promise<AttemptResult> decided(scheduler_);
-  attempts_.Spawn(RunAttempt(plan, order, decided));
   // A home that is asked to abort may take longer than the client waits.
-  AttemptResult* const result = co_await decided.Peek(call_.deadline);
-  if (result == nullptr) co_return LastFailure();
-  if (order.kind == VoteOrder::Kind::kAtOnce) vote_time_ = now().boot - began;
-  lost_in_key_order_ |= order.kind == VoteOrder::Kind::kByKey && result->kind == Kind::kConflict;
-  contested_ = result->contested;
-  undecided_ = false;
-  maybe_executed_ |= result->maybe_committed;
-  if (plan->writes) aborted_ = result->aborted;
-  co_return Judge(*plan, std::move(*result));
+  if (voted == nullptr) voted = co_await ballot_->voted.Peek(call_.deadline);
+  if (voted == nullptr) {
+    maybe_executed_ |= Writes(*call_.transaction, branch_);
+    co_return std::nullopt;
+  }
+  const std::shared_ptr<Ballot> answered = std::move(ballot_);
+  co_return std::move(*voted);
 }
 
-// Whoever is woken here continues only when this task next waits. So the prepares of the next
-// attempt or job follow the resolves into the same appends.
-Task<> Job::RunAttempt(std::shared_ptr<Plan> plan, VoteOrder order,
-                       Promise<AttemptResult> decided) {
-  VotedAttempt attempt(*this, resolver_, numbers_, std::move(order));
-  decided.Set(co_await attempt.Decide(plan.get(), AttemptDeadline()));
-  plan.reset();  // The values are not needed for cleaning up, which may take long.
-  const bool committed = co_await attempt.CommitAtHome();
-  // The keys pass on while the last resolves are under way. But the next prepares would vote no for
-  // a request that waits for the locks [T-14], so shared keys stay.
-  if (committed && answered_ && attempts_.size() == 1 && !queue_->HoldsSharedKey(ticket_)) {
-    LeaveQueue();
+Job::Next Job::JudgeVotes(Voted voted) {
+  if (voted.next == Voted::Next::kAnswer) return AnswerOf(std::move(voted.answer));
+  if (voted.next == Voted::Next::kDoubt) {
+    ++doubtful_waits_;
+    doubts_ = true;
+    NoteFailure(Conflict());
+    return Retry::kAtOnce;
   }
-  co_await attempt.CleanUp();
-  if (shuns_queue_ && attempts_.size() == 1) LeaveQueue();
+  const AttemptResult& result = voted.result;
+  if (voted.order == VoteOrder::Kind::kAtOnce) contention_.vote_time = voted.took;
+  contention_.lost_in_key_order |=
+      voted.order == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
+  contention_.contested = result.contested;
+  if (result.lane != 0) lane_ = result.lane;
+  maybe_executed_ |= result.maybe_committed;
+  if (voted.plan->writes) aborted_ = result.aborted;
+  if (voted.next == Voted::Next::kJudge) return Judge(*voted.plan, std::move(voted.result));
+  if (maybe_executed_ && !call_.id.has_value()) return LastFailure();
+  goes_alone_ |= voted.next == Voted::Next::kAlone;
+  return Retry::kAtOnce;
 }
 
 Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
@@ -286,18 +242,17 @@ Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
       guard_failed_ = true;
       return Retry::kAtOnce;
     case Kind::kTooLarge:
-      if (!std::exchange(reads_much_, true) && plan.parts.size() > 1) return Retry::kAtOnce;
+      if (!std::exchange(contention_.reads_much, true) && plan.parts.size() > 1)
+        return Retry::kAtOnce;
       return RefusedAnswer(Outcome::kInvalidArgument, kv::kTxnTooLargeMessage);
     case Kind::kConflict:
-      ++conflicts_;
-      queue_->NoteConflict(ticket_);
+      ++contention_.conflicts;
       NoteFailure(Conflict());
-      doubts_ = plan.writes;
+      // In a group, the conflict has most likely been another member's.
+      doubts_ = plan.writes && plan.outline.members().empty();
       return result.failure.has_value() ? Retry::kAfterPause : Retry::kAtOnce;
     case Kind::kUnavailable:
       NoteFailure(*std::move(result.failure));
-      shuns_queue_ = true;
-      queue_->Leave(ticket_);
       break;
     case Kind::kStale:
       break;
@@ -309,30 +264,23 @@ Job::Next Job::JudgeDone(const Plan& plan, const TxnVotes& seen) {
   if (std::exchange(doubts_, false)) return Retry::kAtOnce;
   if (guard_failed_) return Conclusion();
   std::string answer = kv::EncodeAnswer(plan.outline, seen, seen.version());
-  CHECK_EQ(plan.outline.otherwise(), failed_.has_value()) << "[T-28] the branch that was chosen";
-  if (plan.writes) {
-    committed_at_ = seen.version();
-    return AnswerOf(std::move(answer));
-  }
+  CHECK_EQ(plan.outline.otherwise(), branch_.failed.has_value())
+      << "[T-28] the branch that was chosen";
+  if (plan.writes || !call_.id.has_value()) return AnswerOf(std::move(answer));
   return Conclusion{std::move(answer),
                     kv::EncodeRememberedAnswer(plan.outline, seen, seen.version())};
 }
 
 Job::Next Job::JudgeFailedComparison(const Plan& plan, const TxnVotes& votes) {
-  doubts_ = guard_failed_ = reads_much_ = false;
-  if (failed_.has_value()) {
+  doubts_ = guard_failed_ = contention_.reads_much = false;
+  if (branch_.failed.has_value()) {
     // The comparison that had failed holds again.
-    failed_.reset();
+    branch_.failed.reset();
     NoteFailure(Conflict());
     return Retry::kAfterPause;
   }
-  const auto& otherwise = call_.transaction->otherwise();
-  if (std::none_of(otherwise.begin(), otherwise.end(), kv::Writes)) {
-    shuns_queue_ = true;
-    if (attempts_.size() == 0) LeaveQueue();
-  }
-  if (!otherwise.empty()) {
-    failed_ = plan.FailedComparison(votes);
+  if (!call_.transaction->otherwise().empty()) {
+    branch_.failed = plan.FailedComparison(votes);
     return Retry::kAtOnce;
   }
   storage::v1::TxnOutline outline;
@@ -359,6 +307,7 @@ Task<RangeAnswer> Job::Conclude(Conclusion conclusion) {
   const std::string* home = HomeOf(*call_.transaction);
   if (home == nullptr || !call_.id.has_value()) co_return AnswerOf(std::move(conclusion.answer));
   storage::v1::Transaction body;
+  body.set_fingerprint(call_.transaction->fingerprint());
   body.mutable_remember()->set_home(*home);
   body.mutable_remember()->set_answer(conclusion.remembered);
   *body.mutable_remember()->mutable_aborted() = aborted_;
@@ -368,18 +317,6 @@ Task<RangeAnswer> Job::Conclude(Conclusion conclusion) {
   RangeAnswer stands = co_await dispatcher_->Send(std::move(call));
   if (!stands.ok() || stands.response.body != conclusion.remembered) co_return stands;
   co_return AnswerOf(std::move(conclusion.answer));
-}
-
-void Job::LeaveQueue() {
-  KeyQueue::Committed committed;
-  committed.version = committed_at_;
-  if (committed_at_ != 0 && queue_->HasKeys(ticket_)) {
-    const storage::v1::Transaction& transaction = *call_.transaction;
-    for (const auto& operation : failed_ ? transaction.otherwise() : transaction.operations()) {
-      if (kv::Writes(operation)) committed.writes[operation.key()] = &operation;
-    }
-  }
-  queue_->Leave(ticket_, committed);
 }
 
 }  // namespace rasputin::server

@@ -3,112 +3,128 @@
 #include "server/front/transactions/key_reservations.h"
 
 #include <algorithm>
-#include <chrono>
-#include <iterator>
+#include <utility>
 
+#include "absl/algorithm/container.h"
 #include "client/route/full_key.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/txn/answer.h"
-#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr Duration kDeferredFor = std::chrono::milliseconds(10);
-// A reservation outlasts a loss by this time and by four more runs of the transaction.
-constexpr Duration kReservationSlack = std::chrono::milliseconds(50);
-// For so long, a reservation also serves the transactions that wait behind the first one.
-constexpr Duration kReservationSharedFor = std::chrono::milliseconds(100);
-constexpr Duration kReservationMax = std::chrono::seconds(2);
-constexpr size_t kReservationsMax = 4096;
+// Beyond this, a turn goes without a reservation.
+constexpr size_t kReservationsMax = 256;
 
 }  // namespace
 
 Instant KeyReservations::Reservation::ForgottenAt() const {
-  return ends + std::max<Duration>(ends - began, 2 * kDeferredFor);
+  return defers_since > ends ? ends : ends + std::max(ends - defers_since, 2 * kDeferredFor);
 }
 
-void KeyReservations::OnLoss(Instant now, const std::string& key, Duration ran_for) {
-  if (reservations_.size() >= kReservationsMax && reservations_.count(key) == 0) return;
-  const auto [found, is_new] = reservations_.try_emplace(key);
-  Reservation& reservation = found->second;
-  if (is_new || now >= reservation.ForgottenAt()) {
-    reservation.began = now;
-  } else if (now >= reservation.ends) {
-    return;
+void KeyReservations::Forget(Instant now) {
+  std::erase_if(reservations_, [now](const Reservation& one) { return now >= one.ForgottenAt(); });
+}
+
+// Reservations that overlap end together, or else they could keep a key from its writers for ever.
+std::optional<Duration> KeyReservations::Reserve(Instant now, const storage::v1::TxnTurn& wanted) {
+  Forget(now);
+  const Duration ran =
+      std::chrono::milliseconds(std::min<uint64_t>(wanted.ran_ms(), kDurationMax.count()));
+  Reservation made{wanted.key(), wanted.is_interval() ? wanted.end() : wanted.key() + '\0',
+                   wanted.shared(), now + kDurationMax};
+  Reservation* same = nullptr;
+  for (Reservation& other : reservations_) {
+    if (other.start >= made.end || made.start >= other.end) continue;
+    if (now >= other.ends) return other.ForgottenAt() - now;
+    const bool has_room = other.shared && made.shared && now + ran + ran / 8 < other.ends;
+    if (!has_room && other.turns.count(wanted.number()) == 0) return 2 * kDeferredFor;
+    made.ends = std::min(made.ends, other.ends);
+    if (other.start == made.start && other.end == made.end) same = &other;
   }
-  reservation.ends =
-      std::min(now + kReservationSlack + 4 * ran_for, reservation.began + kReservationMax);
+  if (same == nullptr && reservations_.size() < kReservationsMax)
+    same = &reservations_.emplace_back(std::move(made));
+  if (same != nullptr) same->turns.insert(wanted.number());
+  return std::nullopt;
 }
 
-void KeyReservations::OnSuccess(Instant now, const std::string& key, bool others_wait) {
-  if (!IsReserved(now, key)) return;
-  Reservation& reservation = reservations_.at(key);
-  reservation.ends = others_wait ? std::max(now, reservation.began + kReservationSharedFor) : now;
+void KeyReservations::Release(Instant now, uint64_t turn) {
+  for (Reservation& one : reservations_) {
+    if (one.turns.erase(turn) != 0 && one.turns.empty()) one.ends = std::min(one.ends, now);
+  }
 }
 
-bool KeyReservations::IsReserved(Instant now, absl::string_view key) const {
-  const auto found = reservations_.find(key);
-  return found != reservations_.end() && now < found->second.ends;
+bool KeyReservations::Defers(Instant now, const std::string& key, uint64_t turn) {
+  bool defers = false;
+  for (Reservation& one : reservations_) {
+    if (now >= one.ends || key < one.start || key >= one.end || one.turns.count(turn) != 0)
+      continue;
+    one.defers_since = std::min(one.defers_since, now);
+    defers = true;
+  }
+  return defers;
 }
 
-bool KeyReservations::WritesReservedKey(Instant now, const range::RangeRequest& request) const {
+bool KeyReservations::DefersWrite(Instant now, const range::RangeRequest& request) {
   using kv::Operation;
-  const auto any = [](const auto& list, const auto& holds) {
-    return std::any_of(list.begin(), list.end(), holds);
-  };
   const absl::Cord& body = request.body;
   switch (request.operation) {
     case Operation::kSet:
+    case Operation::kCas:
     case Operation::kDelete:
-      return IsReserved(now, request.first_key);
+      return Defers(now, request.first_key, 0);
     case Operation::kBatch: {
       kv::ParsedRequest batch;
       if (!kv::ParseRequest(request.operation, body, &batch).ok()) return false;
       const uint64_t collection = client::CollectionOf(request.first_key);
-      return any(batch.operations, [&](const kv::ParsedOperation& one) {
-        if (one.kind != Operation::kSet && one.kind != Operation::kDelete) return false;
+      return absl::c_any_of(batch.operations, [&](const kv::ParsedOperation& one) {
+        if (one.kind == Operation::kGet) return false;
         const std::string key(body.Subcord(one.key.offset, one.key.size));
-        return IsReserved(now, client::FullKey(collection, key));
+        return Defers(now, client::FullKey(collection, key), 0);
       });
     }
     case Operation::kCommit: {
       storage::v1::Transaction whole;
       if (!whole.ParseFromString(std::string(body))) return false;
-      return any(whole.operations(), [&](const storage::v1::TxnOperation& one) {
-        return kv::Writes(one) && IsReserved(now, one.key()) &&
-               !any(whole.comparisons(), [&](const auto& is) { return is.key() == one.key(); });
-      });
-    }
-    case Operation::kPrepare: {
-      storage::v1::TxnPart part;
-      if (!part.ParseFromString(std::string(body))) return false;
-      return any(part.participants(), [&](const storage::v1::TxnParticipant& one) {
-        return one.has_write() && one.comparisons().empty() && IsReserved(now, one.key());
-      });
+      const auto defers = [&](const storage::v1::TxnOperation& one) {
+        return kv::Writes(one) && Defers(now, one.key(), whole.turn());
+      };
+      return absl::c_any_of(whole.operations(), defers) ||
+             absl::c_any_of(whole.otherwise(), defers);
     }
     default:
       return false;
   }
 }
 
+// A prepare must not wait, because the reader may need the other keys of its attempt. An answer
+// without a vote ends that attempt, and does not count as a no [T-12].
+std::optional<range::Response> KeyReservations::DeferPrepare(Instant now, const absl::Cord& body) {
+  storage::v1::TxnPart part;
+  if (!part.ParseFromString(std::string(body))) return std::nullopt;
+  storage::v1::TxnVotes deferred;
+  for (const storage::v1::TxnParticipant& one : part.participants()) {
+    if (one.has_write() && Defers(now, one.key(), part.turn()))
+      deferred.add_objections()->set_member(one.member());
+  }
+  if (deferred.objections().empty()) return std::nullopt;
+  range::Response response;
+  if (part.of_group()) response.body = deferred.SerializeAsString();
+  return response;
+}
+
 std::optional<range::Response> KeyReservations::Defer(Instant now,
                                                       const range::RangeRequest& request) {
-  if (reservations_.empty()) return std::nullopt;
-  if (now >= next_sweep_) {
-    next_sweep_ = now + kReservationMax;
-    for (auto it = reservations_.begin(); it != reservations_.end();)
-      it = now >= it->second.ForgottenAt() ? reservations_.erase(it) : std::next(it);
-  }
-  const auto first = reservations_.lower_bound(request.first_key);
-  if (first == reservations_.end() ||
-      first->first > std::max(request.first_key, request.last_key) ||
-      !WritesReservedKey(now, request)) {
-    return std::nullopt;
-  }
-  // A prepare must not wait, because the reader may need the other keys of its attempt. An answer
-  // without a vote ends that attempt, and does not count as a no [T-12].
-  if (request.operation == kv::Operation::kPrepare) return range::Response();
+  if (reservations_.empty() || !kv::IsWrite(request.operation)) return std::nullopt;
+  Forget(now);
+  const std::string& last_key = std::max(request.first_key, request.last_key);
+  const auto is_in_reach = [&](const Reservation& one) {
+    return now < one.ends && one.start <= last_key && request.first_key < one.end;
+  };
+  if (absl::c_none_of(reservations_, is_in_reach)) return std::nullopt;
+  if (request.operation == kv::Operation::kPrepare) return DeferPrepare(now, request.body);
+  if (!DefersWrite(now, request)) return std::nullopt;
   range::Response refusal = range::Refuse(
       range::Outcome::kLocked, "a transaction had its turn on the key: try again; not executed");
   refusal.retry_after = kDeferredFor;

@@ -1,46 +1,58 @@
-// Keeps blind writes off a key for a moment, so that a transaction which reads it can commit
+// Keeps other writes off keys for a moment, so that a transaction which reads them can commit
 // [T-71].
 //
-// A write is blind if it does not compare its key. Reservations live in the memory of the key's
-// leader, and safety does not depend on them. Keys are full keys. The class is not thread-safe.
+// Reservations live in the memory of the keys' leader, and safety does not depend on them. Keys are
+// full keys. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_RESERVATIONS_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_KEY_RESERVATIONS_H_
 
-#include <functional>
-#include <map>
+#include <chrono>
+#include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
-#include "absl/strings/string_view.h"
 #include "range/types/request.h"
+#include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
 
 class KeyReservations {
  public:
-  // A transaction has lost the key in spite of its turn, after running for `ran_for`.
-  void OnLoss(Instant now, const std::string& key, Duration ran_for);
-  // A turn on the key has served its purpose.
-  void OnSuccess(Instant now, const std::string& key, bool others_wait);
+  // It covers a run of two seconds with its commit.
+  static constexpr std::chrono::milliseconds kDurationMax{2250};
+
+  // Reserves the key or the interval of `wanted` for the turn with its number. Returns when to ask
+  // again instead if others have it, or if writers are making up for lost time.
+  std::optional<Duration> Reserve(Instant now, const storage::v1::TxnTurn& wanted);
+  void Release(Instant now, uint64_t turn);
 
   // Returns the answer that makes the sender try again, if the request has to stay out.
   std::optional<range::Response> Defer(Instant now, const range::RangeRequest& request);
 
  private:
   struct Reservation {
-    Instant began;
-    Instant ends;
-    // Blind writes get as much time as they have lost, before the key can be reserved again.
+    // Writers get as much time as they have lost, before the keys can be reserved again.
     Instant ForgottenAt() const;
+
+    std::string start;
+    std::string end;
+    bool shared = false;
+    Instant ends;
+    Instant defers_since = Instant::max();
+    std::set<uint64_t> turns{};
   };
 
-  bool IsReserved(Instant now, absl::string_view key) const;
-  bool WritesReservedKey(Instant now, const range::RangeRequest& request) const;
+  void Forget(Instant now);
+  // Returns true if the key is reserved, but not for this turn, and notes that a write is deferred.
+  bool Defers(Instant now, const std::string& key, uint64_t turn);
+  bool DefersWrite(Instant now, const range::RangeRequest& request);
+  std::optional<range::Response> DeferPrepare(Instant now, const absl::Cord& body);
 
-  std::map<std::string, Reservation, std::less<>> reservations_;
-  Instant next_sweep_;
+  std::vector<Reservation> reservations_;
 };
 
 }  // namespace rasputin::server

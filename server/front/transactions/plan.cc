@@ -11,6 +11,7 @@
 
 #include "absl/strings/string_view.h"
 #include "client/route/full_key.h"
+#include "kv/range_state/session_table.h"
 #include "kv/txn/answer.h"
 
 namespace rasputin::server {
@@ -35,32 +36,58 @@ class Planner {
  public:
   explicit Planner(const client::Router& router) : router_(router) {}
 
-  Plan Make(const Transaction& transaction, const Branch& branch) {
+  Plan Make(absl::Span<const PlannedCommit> commits) {
+    is_group_ = commits.size() > 1;
+    for (const PlannedCommit& commit : commits) {
+      outline_ = is_group_ ? plan_.outline.add_members() : &plan_.outline;
+      by_key_.clear();
+      AddCommit(commit);
+      CHECK(plan_.writes || !is_group_) << "[T-95]";
+      ++member_;
+    }
+    if (ready()) Divide(commits.front().transaction->turn());
+    if (ready()) ShareBytes();
+    if (ready() && plan_.writes)
+      CHECK(plan_.outline.keys(0) == *HomeOf(*commits.front().transaction)) << "[T-11]";
+    return std::move(plan_);
+  }
+
+ private:
+  bool ready() const { return plan_.state == Plan::State::kReady; }
+
+  void AddCommit(const PlannedCommit& commit) {
+    const Transaction& transaction = *commit.transaction;
+    const Branch& branch = *commit.branch;
     const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
-    plan_.writes =
-        !branch.comparisons_only && std::any_of(operations.begin(), operations.end(), kv::Writes);
+    plan_.writes = Writes(transaction, branch);
     // The first participant is the home. Without writes any key will do, but no interval.
-    if (plan_.writes) At(*HomeOf(transaction))->set_exclusive(true);
+    if (plan_.writes) AddHome(commit);
     if (branch.failed.has_value()) {
-      plan_.outline.set_otherwise(true);
-      plan_.outline.set_failed_comparison(branch.failed->position());
+      outline_->set_otherwise(true);
+      outline_->set_failed_comparison(branch.failed->position());
       Compare(*branch.failed, branch.failed->position(), /*negated=*/true);
     } else {
       uint32_t position = 0;
       for (const auto& comparison : transaction.comparisons())
         Compare(comparison, position++, /*negated=*/false);
     }
-    if (!branch.comparisons_only) {
-      for (const TxnOperation& operation : operations) Operate(operation);
-    }
-    if (ready()) Divide();
-    if (ready()) ShareBytes();
-    if (ready() && plan_.writes) CHECK(plan_.outline.keys(0) == *HomeOf(transaction)) << "[T-11]";
-    return std::move(plan_);
+    if (branch.comparisons_only) return;
+    for (const TxnOperation& operation : operations) Operate(operation);
   }
 
- private:
-  bool ready() const { return plan_.state == Plan::State::kReady; }
+  void AddHome(const PlannedCommit& commit) {
+    TxnParticipant* home = At(*HomeOf(*commit.transaction));
+    home->set_exclusive(true);
+    if (!commit.id.has_value()) return;
+    type::v1::RequestId* id =
+        is_group_ ? home->mutable_request_id() : outline_->mutable_request_id();
+    id->set_client_id(commit.id->client_id);
+    id->set_sequence(commit.id->sequence);
+    id->set_acked_below(commit.id->acked_below);
+    id->set_issued_at_ms(commit.id->issued_at_ms);
+    const uint32_t fingerprint = commit.transaction->fingerprint();
+    is_group_ ? home->set_fingerprint(fingerprint) : outline_->set_fingerprint(fingerprint);
+  }
 
   const type::v1::RangeDescriptor* Locate(const std::string& key) {
     const type::v1::RangeDescriptor* range = router_.Locate(key);
@@ -74,6 +101,7 @@ class Planner {
     TxnParticipant& added = participants_.emplace_back();
     added.set_number(static_cast<uint32_t>(participants_.size() - 1));
     added.set_key(key);
+    added.set_member(member_);
     return &added;
   }
 
@@ -128,16 +156,17 @@ class Planner {
       *participant->mutable_write() = operation;
       participant->mutable_write()->clear_key();
     }
+    if (operation.holds_answer()) outline_->set_carries_answer(true);
     if (!kv::HasResult(operation)) return;
-    plan_.outline.add_result_kinds(operation.kind());
-    plan_.outline.add_result_participants(participant->number());
+    outline_->add_result_kinds(operation.kind());
+    outline_->add_result_participants(participant->number());
     if (operation.kind() == TxnOperation::KIND_DELETE) ++deletes_;
     if (operation.kind() != TxnOperation::KIND_GET) return;
     participant->set_gets(participant->gets() + 1);
     ++gets_;
   }
 
-  void Divide() {
+  void Divide(uint64_t turn) {
     // A stale route may span collections, but no range does.
     std::map<std::pair<uint64_t, absl::string_view>, Plan::Part> parts;
     for (TxnParticipant& participant : participants_) {
@@ -148,6 +177,9 @@ class Planner {
       Plan::Part& part = parts[{client::CollectionOf(participant.key()), range->start_key()}];
       part.extent.Add(participant.key(), EndOf(participant));
       part.has_home |= participant.number() == 0;
+      part.has_gets |= participant.gets() > 0;
+      part.body.set_of_group(is_group_);
+      part.body.set_turn(turn);
       *part.body.add_participants() = std::move(participant);
     }
     plan_.parts.reserve(parts.size());
@@ -157,6 +189,12 @@ class Planner {
   // Ranges that are asked at once get shares, so that their answers stay within the limit together.
   void ShareBytes() {
     for (Plan::Part& part : plan_.parts) {
+      if (is_group_) {  // A member with a longer value gets an attempt of its own.
+        part.body.set_get_bytes_max(kv::kTxnGetBytesMax);
+        part.body.set_deleted_bytes_max(kv::kRememberedValueBytesMax);
+        part.body.set_remembered_bytes_max(kv::kRememberedValueBytesMax);
+        continue;
+      }
       uint64_t gets = 0;
       for (const TxnParticipant& participant : part.body.participants()) gets += participant.gets();
       part.body.set_get_bytes_max(gets == 0 ? 0 : kv::kTxnGetBytesMax * gets / gets_);
@@ -167,6 +205,9 @@ class Planner {
 
   const client::Router& router_;
   Plan plan_;
+  bool is_group_ = false;
+  uint32_t member_ = 0;
+  storage::v1::TxnOutline* outline_ = nullptr;  // It is that of the present member.
   std::deque<TxnParticipant> participants_;
   std::map<absl::string_view, TxnParticipant*> by_key_;  // It leaves intervals out.
   uint64_t gets_ = 0;
@@ -211,6 +252,11 @@ const std::string* HomeOf(const Transaction& transaction) {
   return home == nullptr ? nullptr : &home->key();
 }
 
+bool Writes(const Transaction& transaction, const Branch& branch) {
+  const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
+  return !branch.comparisons_only && std::any_of(operations.begin(), operations.end(), kv::Writes);
+}
+
 TxnComparison Plan::FailedComparison(const storage::v1::TxnVotes& votes) const {
   TxnComparison failed;
   for (const Part& part : parts) {
@@ -225,8 +271,8 @@ TxnComparison Plan::FailedComparison(const storage::v1::TxnVotes& votes) const {
   return failed;
 }
 
-Plan MakePlan(const Transaction& transaction, const Branch& branch, const client::Router& router) {
-  return Planner(router).Make(transaction, branch);
+Plan MakePlan(absl::Span<const PlannedCommit> commits, const client::Router& router) {
+  return Planner(router).Make(commits);
 }
 
 }  // namespace rasputin::server

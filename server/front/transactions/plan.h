@@ -1,4 +1,5 @@
-// Turns one branch of a transaction into participants, and divides them over the ranges.
+// Turns one branch of a transaction, or of each member of a group, into participants, and divides
+// them over the ranges.
 //
 // The functions are pure and use only cached routes, which may be stale. Keys are full keys.
 
@@ -10,7 +11,9 @@
 #include <string>
 #include <vector>
 
+#include "absl/types/span.h"
 #include "client/route/router.h"
+#include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::server {
@@ -36,6 +39,9 @@ struct Branch {
   bool comparisons_only = false;  // The operations are left out.
 };
 
+// Returns whether the branch changes anything.
+bool Writes(const storage::v1::Transaction& transaction, const Branch& branch);
+
 struct Plan {
   enum class State : uint8_t {
     kReady = 1,
@@ -48,6 +54,7 @@ struct Plan {
     storage::v1::TxnPart body;
     KeyExtent extent;
     bool has_home = false;
+    bool has_gets = false;
   };
 
   // Returns the comparison that `votes` names as failed, with its key. For an interval this is the
@@ -64,8 +71,14 @@ struct Plan {
 // An attempt has at most so many participants, counting the pieces of intervals.
 inline constexpr size_t kParticipantsMax = 8192;
 
-Plan MakePlan(const storage::v1::Transaction& transaction, const Branch& branch,
-              const client::Router& router);
+struct PlannedCommit {
+  const storage::v1::Transaction* transaction = nullptr;
+  const Branch* branch = nullptr;
+  std::optional<kv::RequestId> id{};
+};
+
+// Several commits form a group [T-95]. Each of them must write then.
+Plan MakePlan(absl::Span<const PlannedCommit> commits, const client::Router& router);
 
 }  // namespace rasputin::server
 

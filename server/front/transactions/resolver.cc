@@ -104,6 +104,7 @@ Task<Resolver::Ruling> Resolver::ResolveHome(TxnResolve resolve, std::vector<Loc
   if (!answer.ok()) co_return ruling;
   resolve.clear_outcome();
   resolve.mutable_outcome()->set_committed_at(ruling.stands.committed_at());
+  *resolve.mutable_outcome()->mutable_answers() = ruling.stands.answers();
   ruling.resolve = std::move(resolve);
   ruling.others = Outside(answer.descriptor, std::move(sites));
   co_return ruling;

@@ -25,11 +25,7 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
     return completion->Done(
         range::Refuse(range::Outcome::kInvalidArgument, "the turn is malformed"));
   }
-  if (request.number() != 0) {
-    NoteResult(now.boot, request);
-    End(now, request.number());
-    return completion->Done({});
-  }
+  if (request.number() != 0) return completion->Done(Change(now, request));
   if (by_waiter_.size() >= kTurnWaitersMax ||
       (queues_.size() >= kTurnQueuesMax && queues_.count(request.key()) == 0)) {
     return completion->Done(range::Refuse(
@@ -39,7 +35,10 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
   const auto [queue, is_new] = queues_.try_emplace(request.key());
   const Place place(now.boot - milliseconds(std::min(request.waited_ms(), kTurnAgeMsMax)),
                     ++arrivals_);
-  queue->second.waiters.emplace(place, completion);
+  // A turn that reserves may first have to wait for its keys.
+  const Duration lasts =
+      request.reserves() ? kWaitMax + KeyReservations::kDurationMax : kTurnDuration;
+  queue->second.waiters.emplace(place, Waiter{completion, lasts});
   by_waiter_.emplace(place, queue);
   if (is_new) return PassOn(now, queue);
   const milliseconds wait(std::min<uint64_t>(request.wait_ms(), kWaitMax.count()));
@@ -49,7 +48,7 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
 uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
 
 void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
-  auto& [turn, given_at, waiters] = queue->second;
+  auto& [turn, waiters] = queue->second;
   by_turn_.erase(turn);
   if (waiters.empty()) {
     queues_.erase(queue);
@@ -58,24 +57,26 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   const auto oldest = waiters.extract(waiters.begin());
   by_waiter_.erase(oldest.key());
   turn = NewNumber();
-  given_at = now.boot;
   by_turn_.emplace(turn, queue);
   CHECK_EQ(by_turn_.size(), queues_.size()) << "[T-67] each queue has one turn";
-  tasks_.Spawn(EndAt(now.boot + kTurnDuration, turn));
+  tasks_.Spawn(EndAt(now.boot + oldest.mapped().turn_duration, turn));
   storage::v1::TxnTurn given;
   given.set_store(self_.value());
   given.set_number(turn);
   range::Response response;
   response.body = given.SerializeAsString();
-  oldest.mapped()->Done(std::move(response));
+  oldest.mapped().completion->Done(std::move(response));
 }
 
-void TurnQueues::NoteResult(Instant now, const storage::v1::TxnTurn& ended) {
-  const auto found = by_turn_.find(ended.number());
-  if (found == by_turn_.end()) return;
-  const auto& [key, queue] = *found->second;
-  if (ended.key().empty()) return reservations_.OnSuccess(now, key, !queue.waiters.empty());
-  if (ended.key() == key) reservations_.OnLoss(now, key, now - queue.given_at);
+range::Response TurnQueues::Change(const ClockReading& now, const storage::v1::TxnTurn& request) {
+  range::Response response;
+  if (request.reserves() && !request.key().empty()) {
+    response.retry_after = reservations_.Reserve(now.boot, request).value_or(Duration());
+    return response;
+  }
+  reservations_.Release(now.boot, request.number());
+  if (!request.reserves()) End(now, request.number());
+  return response;
 }
 
 void TurnQueues::End(const ClockReading& now, uint64_t turn) {
@@ -90,7 +91,7 @@ Task<> TurnQueues::EndAt(Instant at, uint64_t turn) {
 Task<> TurnQueues::GiveUpAt(Instant at, Place place) {
   co_await SleepUntil(at);
   const auto waiter = by_waiter_.extract(place);
-  if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped()->Done({});
+  if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped().completion->Done({});
 }
 
 }  // namespace rasputin::server

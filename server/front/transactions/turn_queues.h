@@ -34,17 +34,21 @@ class TurnQueues : public FrontPart {
 
  private:
   using Place = std::pair<Instant, uint64_t>;  // It begins with the start of the transaction.
+  struct Waiter {
+    range::Completion* completion = nullptr;
+    Duration turn_duration{};
+  };
   struct Queue {
     uint64_t turn = 0;
-    Instant given_at;
-    std::map<Place, range::Completion*> waiters;
+    std::map<Place, Waiter> waiters;
   };
   using Queues = std::map<std::string, Queue>;  // They go by full keys.
 
   uint64_t NewNumber();
   // Ends the present turn, and gives the next one or removes the queue.
   void PassOn(const ClockReading& now, Queues::iterator queue);
-  void NoteResult(Instant now, const storage::v1::TxnTurn& ended);
+  // Reserves the keys of a request with a number, releases them, or ends that turn.
+  range::Response Change(const ClockReading& now, const storage::v1::TxnTurn& request);
   void End(const ClockReading& now, uint64_t turn);
   // These two do nothing if the turn or the wait is over by then.
   Task<> EndAt(Instant at, uint64_t turn);

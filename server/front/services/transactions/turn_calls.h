@@ -1,14 +1,17 @@
-// Serves TxnService.AwaitTurn, and ends turns [T-67].
+// Offers queues, serves TxnService.AwaitTurn, and ends turns [T-67] [T-71].
 //
-// It only finds the store that keeps the queue (server/front/transactions/turn_queues.h). The class
-// is not thread-safe.
+// What a transaction has lost so far travels with the client, in its queue and its turn. The class
+// only finds the stores that keep queues and reservations
+// (server/front/transactions/turn_queues.h). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TURN_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TRANSACTIONS_TURN_CALLS_H_
 
+#include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
-#include "absl/strings/string_view.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_table.h"
@@ -18,22 +21,42 @@ namespace rasputin::server {
 
 class TurnCalls : public FrontPart {
  public:
+  using TxnTurn = storage::v1::TxnTurn;
+
   using FrontPart::FrontPart;
 
   Task<CallResult> AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request);
 
-  // Returns CommitResponse.queue for a user's key. It is empty while older nodes may take part.
-  std::string QueueOf(const std::string& collection, absl::string_view key) const;
-  // Takes CommitRequest.turn, and ignores one that is malformed or has ended. `lost_key` is the
-  // full key for which the transaction has lost a race again, or empty.
-  void End(const std::string& turn, const std::string& lost_key);
+  // Decodes CommitRequest.turn. One that is malformed counts as none.
+  static TxnTurn Decode(const std::string& turn);
+  // Sets `queue` and `too_slow` for a transaction that has lost the user's key or the interval in
+  // `lost`, with the turn `last`. It is `shared` unless the transaction is known to write it. Only
+  // a task may call this.
+  void Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const;
+  // It does nothing if the turn has ended.
+  void End(const TxnTurn& turn);
 
  private:
+  // A request to reserve keys, with the store that leads them.
+  struct Wish {
+    StoreId store;
+    TxnTurn keys;
+  };
+
   bool HasTurns() const;
+  bool HasReservations() const;
+  uint64_t NowMs() const { return store_->ClockVersion(now()) >> 16; }
+  std::string FullKeyOf(const TxnTurn& named) const;
   StoreId KeeperOf(const std::string& full_key) const;
+  std::vector<Wish> WishesOf(const TxnTurn& turn) const;
+
   // Waits in the queue. If the client has gone by then, the turn ends at once.
-  Task<CallResult> TakeTurn(CallId id, storage::v1::TxnTurn queue, Instant deadline);
-  Task<> SendEnd(storage::v1::TxnTurn turn);
+  Task<CallResult> TakeTurn(CallId id, TxnTurn turn, Instant until, Instant deadline);
+  // Returns false if the keys of the turn are not to be had until then.
+  Task<bool> Reserve(const TxnTurn* turn, Instant until);
+  Task<> Send(StoreId store, TxnTurn end);
+
+  uint64_t last_number_ = options_->seed ^ (self_.value() << 48);
 };
 
 }  // namespace rasputin::server

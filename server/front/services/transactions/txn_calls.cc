@@ -2,6 +2,7 @@
 
 #include "server/front/services/transactions/txn_calls.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -123,17 +124,34 @@ void RenumberFailedComparison(const std::vector<uint32_t>& numbers, absl::Cord* 
   *encoded = response.SerializeAsString();
 }
 
-// Returns the key whose comparison has failed if the transaction would write it, and else nothing.
-std::string KeyLostBy(const storage::v1::Transaction& transaction, const absl::Cord& response) {
+// Returns the comparison that has failed, or null.
+const storage::v1::TxnComparison* FailedIn(const storage::v1::Transaction& transaction,
+                                           const absl::Cord& response) {
   using Response = txn::v1::CommitResponse;
-  if (NumberInResponse(response, Response::kSuccessFieldNumber) != 0) return "";
+  if (NumberInResponse(response, Response::kSuccessFieldNumber) != 0) return nullptr;
   const uint64_t failed = NumberInResponse(response, Response::kFailedComparisonFieldNumber);
-  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return "";
-  const std::string& key = transaction.comparisons(static_cast<int>(failed)).key();
-  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
-    if (kv::Writes(operation) && !operation.hidden() && operation.key() == key) return key;
+  if (failed >= static_cast<uint64_t>(transaction.comparisons_size())) return nullptr;
+  return &transaction.comparisons(static_cast<int>(failed));
+}
+
+const TxnRequest::Collection* CollectionOfKey(const TxnRequest& request, const std::string& key) {
+  for (const TxnRequest::Collection& collection : request.collections) {
+    if (collection.id == client::CollectionOf(key)) return &collection;
   }
-  return "";
+  return nullptr;
+}
+
+// [T-96] Adds what the next read of the run needs.
+void DescribeRun(const TxnRequest& request, const RunReads& run, absl::Cord* response) {
+  txn::v1::CommitResponse more;
+  more.set_read_version(run.read_version != 0 ? run.read_version : VersionIn(*response));
+  for (const storage::v1::TxnComparison& summed : run.summary) {
+    txn::v1::Comparison* named = more.add_summary();
+    named->set_collection(CollectionOfKey(request, summed.key())->name);
+    named->set_key(std::string(client::UserKeyOf(summed.key())));
+    named->set_unchanged(summed.unchanged().SerializeAsString());
+  }
+  response->Append(more.SerializeAsString());
 }
 
 bool Fits(const type::v1::Collection& collection, const TxnRequest::Collection& use) {
@@ -158,6 +176,7 @@ std::optional<CallResult> RefusalOfUse(const type::v1::Collection& collection,
 }
 
 uint32_t VersionForCommit(const TxnRequest& request) {
+  if (request.keeps_expiries || request.has_summary) return range::kGroupsClusterVersion;
   return request.has_adds || !request.appends.empty() ? range::kIntegrityClusterVersion
                                                       : range::kTransactionsClusterVersion;
 }
@@ -170,9 +189,11 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
   if (!parsed.ok()) co_return RefuseInvalid(parsed);
   call.request.Clear();
   if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
-  std::string lost_key;
+  const storage::v1::TxnTurn turn = TurnCalls::Decode(request.turn);
+  // A read keeps the turn unless it ends the run.
+  bool ends_turn = !request.within_run;
   absl::Cleanup end_turn = [&] {
-    if (!request.turn.empty()) turns_->End(request.turn, lost_key);
+    if (ends_turn) turns_->End(turn);
   };
 
   if (const uint32_t needed = VersionForCommit(request); version_->in_force() < needed) {
@@ -192,16 +213,28 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
     if (!attached.ok()) co_return ToCallResult(attached, *router_);
   }
 
-  CommitCall commit{request.transaction, request.id, call.deadline, !request.turn.empty()};
+  if (turn.reserves()) transaction->set_turn(turn.number());
+  CommitCall commit{request.transaction, request.id, call.deadline, turn.number() != 0};
+  RunReads run;
+  run.wants_summary =
+      version_->in_force() >= range::kGroupsClusterVersion &&
+      (request.has_summary || transaction->comparisons_size() + request.interval_rows >=
+                                  options_->transactions.summary_reads_min);
+  if (request.within_run) commit.run = &run;
   const RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
   CallResult result = ToCallResult(answer, *router_);
   if (!answer.ok()) co_return result;
-  lost_key = KeyLostBy(*transaction, result.body);
+  const storage::v1::TxnComparison* failed = FailedIn(*transaction, result.body);
+  if (failed == nullptr && request.within_run) DescribeRun(request, run, &result.body);
+  if (failed != nullptr && !failed->has_unchanged()) {
+    ends_turn = true;
+    OfferQueue(request, *failed, turn, &result.body);
+  }
   std::move(end_turn).Invoke();
-  if (!lost_key.empty()) OfferQueue(request, lost_key, &result.body);
   NameAppended(*appended, &result.body);
   RenumberFailedComparison(request.comparison_numbers, &result.body);
-  if (*ordered_by_time) co_await order_->WhenPast(VersionIn(answer.response.body));
+  if (*ordered_by_time)
+    co_await order_->WhenPast(std::max(VersionIn(answer.response.body), run.highest_floor));
   co_return result;
 }
 
@@ -249,13 +282,25 @@ Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant dea
   co_return ordered_by_time;
 }
 
-void TxnCalls::OfferQueue(const TxnRequest& request, const std::string& key,
-                          absl::Cord* response) const {
+// A run that may write nothing needs no turn after its last read.
+void TxnCalls::OfferQueue(const TxnRequest& request, const storage::v1::TxnComparison& failed,
+                          const storage::v1::TxnTurn& turn, absl::Cord* response) const {
+  const TxnRequest::Collection* collection = CollectionOfKey(request, failed.key());
+  const auto& operations = request.transaction->operations();
+  const bool writes = std::any_of(operations.begin(), operations.end(), kv::Writes);
+  if (collection == nullptr || !collection->has_keys || (!writes && !request.within_run)) return;
+  storage::v1::TxnTurn lost;
+  lost.set_collection(collection->name);
+  lost.set_key(std::string(client::UserKeyOf(failed.key())));
+  lost.set_is_interval(failed.has_interval());
+  if (failed.has_interval()) lost.set_end(std::string(client::UserKeyOf(failed.interval().end())));
+  lost.set_shared(std::none_of(operations.begin(), operations.end(), [&](const auto& one) {
+    if (!kv::Writes(one) || one.hidden()) return false;
+    return one.key() == failed.key() ||
+           (one.key() > failed.key() && one.key() < failed.interval().end());
+  }));
   txn::v1::CommitResponse offer;
-  for (const TxnRequest::Collection& collection : request.collections) {
-    if (collection.id == client::CollectionOf(key))
-      offer.set_queue(turns_->QueueOf(collection.name, client::UserKeyOf(key)));
-  }
+  turns_->Offer(std::move(lost), turn, &offer);
   response->Append(offer.SerializeAsString());
 }
 

@@ -40,8 +40,9 @@ class TxnCalls : public FrontPart {
  private:
   // Finds the ids of the collections. The value says whether one has real-time order [T-26].
   Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
-  // Adds the `queue` of a full key to an encoded CommitResponse [T-67].
-  void OfferQueue(const TxnRequest& request, const std::string& key, absl::Cord* response) const;
+  // Adds what a transaction needs to run again after a failed comparison [T-67].
+  void OfferQueue(const TxnRequest& request, const storage::v1::TxnComparison& failed,
+                  const storage::v1::TxnTurn& turn, absl::Cord* response) const;
 
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;

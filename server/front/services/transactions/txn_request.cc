@@ -27,7 +27,7 @@ using kv::WireReader;
 using storage::v1::Transaction;
 using storage::v1::TxnComparison;
 using storage::v1::TxnOperation;
-using Branch = google::protobuf::RepeatedPtrField<TxnOperation>;
+using BranchSteps = google::protobuf::RepeatedPtrField<TxnOperation>;
 
 // txn.proto states these limits to users.
 constexpr uint64_t kKeysMax = 1024;
@@ -38,7 +38,7 @@ constexpr uint64_t kRowsMax = 64'000;
 constexpr uint64_t kTxnNameBytesMax = 255;
 constexpr uint64_t kPositionBytesMax = 8 << 10;
 constexpr uint64_t kAppendedRecordsMax = 65'536;
-constexpr uint64_t kTurnBytesMax = 64;
+constexpr uint64_t kUnchangedBytesMax = 64;
 
 // Keeps the messages of a small transaction in one allocation.
 struct Storage {
@@ -109,7 +109,7 @@ class Parser {
   absl::Status Parse() {
     Transaction& transaction = *request_->transaction;
     Limit(encoded_.size(), limits_.request_bytes_max, "the request", "bytes");
-    Fields fields(WireReader(encoded_), "CommitRequest", "brrrrrb", &status_);
+    Fields fields(WireReader(encoded_), "CommitRequest", "brrrrrbn", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) status_ = kv::ParseRequestId(fields->Message(), &request_->id.emplace());
       if (field == 2) ParseComparison(fields->Message(), transaction.add_comparisons());
@@ -119,6 +119,7 @@ class Parser {
       if (field == 6) ParseAppend(fields->Message(), &request_->appends.emplace_back());
       if (field == 7 && Limit(fields->span().size, kTurnBytesMax, "the turn", "bytes"))
         bytes_.AppendTo(fields->span(), &request_->turn);
+      if (field == 8) request_->within_run = fields->number() != 0;
       Limit(positions_.size(), kKeysMax / 2, "the transaction", "or more positions");
       Limit(transaction.comparisons_size(), kStepsMax, "the transaction", "or more comparisons");
       Limit(std::max(transaction.operations_size(), transaction.otherwise_size()), kStepsMax,
@@ -129,6 +130,7 @@ class Parser {
     CheckWrittenOnce(transaction.otherwise(), "otherwise");
     if (!positions_.empty()) AddPositions(&transaction);
     CheckKeys();
+    CheckRun(transaction);
     return status_;
   }
 
@@ -176,12 +178,13 @@ class Parser {
     kv::ByteSpan name;
     kv::ByteSpan key;
     std::optional<WireReader> interval;
-    Fields fields(reader, "Comparison", "bbBNNBN", &status_);
+    Fields fields(reader, "Comparison", "bbBNNBNB", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) name = fields->span();
       if (field == 2) key = fields->span();
       if (field == 3) CopyValue(fields->span(), comparison->mutable_value());
       if (field == 6) interval = fields->Message();
+      if (field == 8) ParseUnchanged(fields->span(), comparison->mutable_unchanged());
       if (field == 4) {
         Require(fields->number() != 0,
                 "a comparison expects version 0, which no key has: use `absent` for a missing key");
@@ -197,8 +200,17 @@ class Parser {
       ParseInterval(*interval, comparison->key(), comparison->mutable_interval());
     Require(comparison->expected_case() != TxnComparison::EXPECTED_NOT_SET,
             "a comparison has no condition: give value, version, absent, present or interval");
-    Require(key.size > 0 || interval.has_value(), "a key is empty: a key has at least 1 byte");
+    Require(key.size > 0 || interval.has_value() || comparison->has_unchanged(),
+            "a key is empty: a key has at least 1 byte");
     keys_.emplace_back(comparison->key(), comparison->interval().end());
+  }
+
+  void ParseUnchanged(kv::ByteSpan span, storage::v1::TxnUnchanged* unchanged) {
+    request_->has_summary = true;
+    std::string encoded;
+    if (span.size <= kUnchangedBytesMax) bytes_.AppendTo(span, &encoded);
+    Require(unchanged->ParseFromString(encoded) && unchanged->range_id() != 0,
+            "`unchanged` is malformed: pass the summary of a CommitResponse on as it is");
   }
 
   void ParseInterval(const WireReader& reader, const std::string& start,
@@ -238,7 +250,7 @@ class Parser {
     interval->add_keys(std::move(key));
     interval->add_versions(version);
     Limit(interval->keys_size(), kIntervalRowsMax, "an interval", "or more rows");
-    Limit(++rows_, kRowsMax, "the transaction", "or more rows in its intervals");
+    Limit(++request_->interval_rows, kRowsMax, "the transaction", "or more rows in its intervals");
   }
 
   void ParseOperation(const WireReader& reader, TxnOperation* operation) {
@@ -271,13 +283,18 @@ class Parser {
     const bool is_set = operation->kind() == TxnOperation::KIND_SET;
     kv::ByteSpan key;
     Fields fields(reader, is_set ? "SetOperation" : "GetOperation or DeleteOperation",
-                  is_set ? "-b-bnn" : "-b", &status_);
+                  is_set ? "-b-bnnn" : "-b", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 2) key = fields->span();
       if (field == 4) CopyValue(fields->span(), operation->mutable_value());
       if (field == 5) operation->set_expires_after_ms(fields->number());
       if (field == 6) operation->set_lease_id(fields->number());
+      if (field == 7) operation->set_keeps_expiry(fields->number() != 0);
     }
+    request_->keeps_expiries |= operation->keeps_expiry();
+    Require(!operation->keeps_expiry() || operation->lease_id() == 0,
+            "a set has both keep_expiry and lease_id: give only one, because keep_expiry keeps the "
+            "lease too");
     return key;
   }
 
@@ -351,7 +368,7 @@ class Parser {
     }
   }
 
-  void CheckWrittenOnce(const Branch& branch, const char* name) {
+  void CheckWrittenOnce(const BranchSteps& branch, const char* name) {
     absl::InlinedVector<std::pair<absl::string_view, int>, 8> writes;
     for (int i = 0; i < branch.size(); ++i) {
       if (kv::Writes(branch[i])) writes.emplace_back(branch[i].key(), i);
@@ -376,6 +393,17 @@ class Parser {
     Limit(bytes, kKeyBytesMax, "the transaction", "bytes of keys");
   }
 
+  void CheckRun(const Transaction& transaction) {
+    Require(request_->within_run || !request_->has_summary,
+            "a summary needs within_run: send the reads themselves with a commit");
+    if (!request_->within_run) return;
+    const auto& operations = transaction.operations();
+    Require(std::none_of(operations.begin(), operations.end(), kv::Writes) &&
+                transaction.otherwise().empty() && request_->appends.empty(),
+            "a call within_run has more than comparisons and gets: send the rest with the commit");
+    request_->id.reset();
+  }
+
   const absl::Cord& encoded_;
   const kv::CordBytes bytes_;
   const kv::Limits& limits_;
@@ -383,7 +411,6 @@ class Parser {
   absl::Status status_;
   // Every key of the request, with its end if it begins an interval.
   absl::InlinedVector<std::pair<absl::string_view, absl::string_view>, 8> keys_;
-  uint64_t rows_ = 0;
   uint64_t records_ = 0;
   std::vector<kv::ByteSpan> positions_;
 };
@@ -398,7 +425,8 @@ void TxnRequest::BindCollections() {
     std::string* end = comparison.mutable_interval()->mutable_end();
     SetCollection(collection + (client::UserKeyOf(*end).empty() ? 1 : 0), end);
   }
-  for (Branch* branch : {transaction->mutable_operations(), transaction->mutable_otherwise()}) {
+  for (BranchSteps* branch :
+       {transaction->mutable_operations(), transaction->mutable_otherwise()}) {
     for (TxnOperation& operation : *branch) {
       SetCollection(collections[client::CollectionOf(operation.key())].id, operation.mutable_key());
     }
@@ -409,7 +437,11 @@ absl::Status ParseTxnRequest(const absl::Cord& encoded, const kv::Limits& limits
                              TxnRequest* request) {
   const auto storage = std::make_shared<Storage>();
   request->transaction = {storage, Transaction::default_instance().New(&storage->arena)};
-  return Parser(encoded, limits, request).Parse();
+  absl::Status status = Parser(encoded, limits, request).Parse();
+  const uint64_t reads = request->transaction->comparisons_size();
+  if (status.ok() || (reads < kKeysMax && request->interval_rows <= kRowsMax)) return status;
+  return absl::InvalidArgumentError(absl::StrCat(
+      status.message(), ": read less, or read in the read-only mode or at a snapshot's version"));
 }
 
 }  // namespace rasputin::server

@@ -23,6 +23,10 @@
 
 namespace rasputin::server {
 
+// A turn repeats its queue, which may have a key of the greatest length.
+inline constexpr uint64_t kQueueBytesMax = 9 << 10;
+inline constexpr uint64_t kTurnBytesMax = 10 << 10;
+
 // A txn.v1.LogAppend whose records were checked.
 struct TxnAppend {
   struct Record {
@@ -58,7 +62,11 @@ struct TxnRequest {
   // They are not part of `transaction` yet; see txn_appends.h.
   std::vector<TxnAppend> appends;
   bool has_adds = false;
+  bool keeps_expiries = false;
   std::string turn;
+  bool within_run = false;
+  bool has_summary = false;  // A comparison stands for earlier reads [T-96].
+  uint64_t interval_rows = 0;
 };
 
 // Returns INVALID_ARGUMENT with a message for the user. `request` must be newly constructed.

@@ -1,0 +1,268 @@
+// See commit_queue.h.
+
+#include "server/front/transactions/commit_queue.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/algorithm/container.h"
+#include "absl/container/inlined_vector.h"
+#include "kv/range_state/session_client.h"
+#include "kv/txn/answer.h"
+#include "kv/txn/computed_writes.h"
+#include "kv/txn/group_judge.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
+
+namespace rasputin::server {
+namespace {
+
+// The size of a ballot or of a group.
+struct Weight {
+  bool IsWithin(const Weight& limit) const {
+    return steps <= limit.steps && bytes <= limit.bytes && shown <= limit.shown;
+  }
+  Weight operator+(const Weight& more) const {
+    return {steps + more.steps, bytes + more.bytes, shown + more.shown};
+  }
+
+  uint64_t steps = 0;  // Counts comparisons and operations.
+  uint64_t bytes = 0;
+  uint64_t shown = 0;  // Counts the results that may have a value.
+};
+
+constexpr Weight kMemberWeightMax = {64, 64 << 10, 16};
+constexpr Weight kGroupWeightMax = {2 * kv::kSessionSlots, 1 << 20, 128};
+// After a conflict in the ranges, so many groups on the same keys wait for their locks at once.
+constexpr int kSharedGroups = 32;
+// A ballot with this much time left takes part, however slow the attempts before it were.
+constexpr Duration kTimeNeededMax = std::chrono::milliseconds(250);
+
+uint64_t LineOf(const Ballot& ballot, const std::string& key) {
+  return std::hash<std::string>()(key) + ballot.lane;
+}
+
+uint64_t Scatter(uint64_t number) {
+  number *= 0x9e3779b97f4a7c15;
+  return (number ^ (number >> 32)) * 0xbf58476d1ce4e5b9;
+}
+
+const auto& OperationsOf(const Ballot& ballot) {
+  const storage::v1::Transaction& transaction = *ballot.call.transaction;
+  return ballot.branch.failed.has_value() ? transaction.otherwise() : transaction.operations();
+}
+
+}  // namespace
+
+struct CommitQueue::Group {
+  Group(Scheduler* scheduler, uint64_t position) : number(position), free(scheduler) {}
+
+  const uint64_t number;
+  bool is_open = true;
+  uint64_t ranges = 0;  // If this is not 0, `open_by_ranges_` may list the group under it.
+  size_t strangers = 0;
+  Weight weight;
+  GroupAttempt::Members members;
+  GroupAttempt::Members doubters;  // They go back to their jobs when the group is done.
+  std::vector<uint64_t> lines;
+
+  std::vector<Group*> successors;
+  size_t awaited = 0;  // Counts its entries in the `successors` of earlier groups.
+  Condition free;
+  Duration vote_time{};   // That of its own attempt, and until then the longest of those awaited.
+  int shared_groups = 0;  // See kSharedGroups.
+};
+
+struct CommitQueue::Demand {
+  absl::InlinedVector<Group*, 4> awaited;   // They write its keys.
+  absl::InlinedVector<Group*, 2> excluded;  // It cannot be judged within these.
+  absl::InlinedVector<uint64_t, 4> ranges;
+  Group* doubted = nullptr;  // After this group, a comparison is bound to fail.
+  Weight weight;
+  uint64_t lane = 0;
+  bool is_solitary = false;
+};
+
+bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
+  const auto& operations = OperationsOf(*ballot);
+  // [T-71] A commit that is deferred for this very turn may stand in front.
+  const bool queues = !ballot->call.has_turn && Writes(*ballot->call.transaction, ballot->branch);
+  Demand demand;
+  demand.is_solitary = true;
+  if (queues) demand = DemandOf(*ballot);
+  if (demand.doubted != nullptr) {
+    demand.doubted->doubters.push_back(std::move(ballot));
+    return true;
+  }
+  Group* const group = GroupFor(demand);
+  group->weight = group->weight + demand.weight;
+  for (Group* earlier : demand.awaited) {
+    if (earlier == group || (!earlier->successors.empty() && earlier->successors.back() == group))
+      continue;
+    CHECK_LT(earlier->number, group->number) << "[T-95] no groups wait for each other";
+    earlier->successors.push_back(group);
+    ++group->awaited;
+  }
+  for (const storage::v1::TxnOperation& operation : operations) {
+    if (!queues || !kv::Writes(operation)) continue;
+    const uint64_t id = LineOf(*ballot, operation.key());
+    Line& line = lines_[id];
+    if (line.group != group) group->lines.push_back(id);
+    line = {group, ballot.get(), &operation};
+  }
+  group->members.push_back(std::move(ballot));
+  return group->awaited > 0;
+}
+
+const CommitQueue::Line* CommitQueue::NoteKey(const Ballot& ballot, const std::string& key,
+                                              Demand* demand) const {
+  ++demand->weight.steps;
+  demand->weight.bytes += key.size();
+  const range::RangeDescriptor* range = router_->Locate(key);
+  if (range == nullptr) {
+    demand->is_solitary = true;
+  } else if (!absl::c_linear_search(demand->ranges, range->range_id()) &&
+             demand->weight.IsWithin(kMemberWeightMax)) {
+    demand->ranges.push_back(range->range_id());
+  }
+  const auto line = lines_.find(LineOf(ballot, key));
+  if (line == lines_.end()) return nullptr;
+  if (demand->awaited.empty() || demand->awaited.back() != line->second.group)
+    demand->awaited.push_back(line->second.group);
+  return &line->second;
+}
+
+CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
+  Demand demand;
+  demand.lane = ballot.lane;
+  demand.is_solitary = ballot.goes_alone || ballot.contention.reads_much ||
+                       version_->in_force() < range::kGroupsClusterVersion;
+  const auto& failed = ballot.branch.failed;
+  const auto note = [&](const storage::v1::TxnComparison& comparison) {
+    demand.is_solitary |= comparison.has_interval();
+    demand.weight.bytes += comparison.value().size();
+    const Line* line = NoteKey(ballot, comparison.key(), &demand);
+    if (line == nullptr) return;
+    const std::optional<bool> holds = kv::HoldsAfter(comparison, *line->write);
+    if (holds != !failed.has_value()) demand.excluded.push_back(line->group);
+    const bool is_outdated =
+        comparison.has_version() && comparison.version() != line->ballot->committed_at;
+    if ((holds == false || is_outdated) && !failed.has_value() && ballot.may_doubt)
+      demand.doubted = line->group;
+  };
+  if (failed.has_value()) {
+    note(*failed);
+  } else {
+    absl::c_for_each(ballot.call.transaction->comparisons(), note);
+  }
+  for (const storage::v1::TxnOperation& operation : OperationsOf(ballot)) {
+    demand.weight.bytes += operation.value().size();
+    demand.weight.shown += kv::Stores(operation) ? 0 : 1;
+    const Line* line = NoteKey(ballot, operation.key(), &demand);
+    if (line != nullptr && !kv::MayFollowWrite(operation.kind(), *line->write))
+      demand.excluded.push_back(line->group);
+  }
+  demand.is_solitary |= !demand.weight.IsWithin(kMemberWeightMax);
+  return demand;
+}
+
+CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
+  const bool is_stranger = demand.awaited.empty() && !demand.is_solitary;
+  uint64_t ranges = 0;
+  Group* group = nullptr;
+  if (is_stranger) {
+    ranges = demand.lane;
+    for (const uint64_t range : demand.ranges) ranges += Scatter(range);
+    const auto found = open_by_ranges_.find(ranges);
+    if (found != open_by_ranges_.end() && found->second->awaited == 0 &&
+        found->second->strangers < strangers_max_) {
+      group = found->second;
+    }
+  } else if (!demand.is_solitary) {
+    group = *absl::c_max_element(demand.awaited,
+                                 [](Group* a, Group* b) { return a->number < b->number; });
+  }
+  if (group == nullptr || !group->is_open || absl::c_linear_search(demand.excluded, group) ||
+      group->members.size() >= options_->transactions.group_members_max ||
+      !(group->weight + demand.weight).IsWithin(kGroupWeightMax)) {
+    auto made = std::make_unique<Group>(scheduler_, ++last_group_);
+    group = made.get();
+    group->is_open = !demand.is_solitary;
+    group->ranges = ranges;
+    if (ranges != 0) open_by_ranges_[ranges] = group;
+    tasks_->Spawn(Run(std::move(made)));
+  }
+  group->strangers += is_stranger ? 1 : 0;
+  return group;
+}
+
+// Whoever is woken here continues only when this task next waits. So the prepares of the next
+// attempt follow the resolves into the same appends.
+Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
+  while (group->awaited > 0) co_await group->free.Wait();
+  GroupAttempt::Members members = Close(group.get());
+  if (members.empty()) co_return Release(group.get());
+  const bool is_single = members.size() == 1;
+  const Instant began = now().boot;
+  GroupAttempt attempt(*this, resolver_, numbers_);
+  const AttemptResult::Kind kind =
+      co_await attempt.Decide(std::move(members), group->shared_groups > 0);
+  const bool is_done = kind == AttemptResult::Kind::kDone;
+  group->vote_time = is_done ? now().boot - began : Duration();
+  if (kind == AttemptResult::Kind::kConflict) group->shared_groups = kSharedGroups;
+  if (!is_done && group->strangers > 1) {
+    strangers_max_ = std::max<size_t>(strangers_max_ * 3 / 4, 1);
+  } else if (is_done && group->strangers >= strangers_max_) {
+    ++strangers_max_;
+  }
+  const bool committed = co_await attempt.CommitAtHome();
+  // The keys pass on while the last resolves are under way. But a prepare that does not wait would
+  // vote no for a request that waits for the locks [T-14], so shared keys stay.
+  const bool keeps_keys = committed && is_single && group->shared_groups > 0;
+  if (!keeps_keys) Release(group.get());
+  co_await attempt.CleanUp();
+  if (keeps_keys) Release(group.get());
+}
+
+// A ballot without time for an attempt is left out, because its deadline would be that of all.
+GroupAttempt::Members CommitQueue::Close(Group* group) {
+  group->is_open = false;
+  const auto listed = open_by_ranges_.find(group->ranges);
+  if (listed != open_by_ranges_.end() && listed->second == group) open_by_ranges_.erase(listed);
+  GroupAttempt::Members members;
+  members.reserve(group->members.size());
+  const Instant decided_by = now().boot + std::min(2 * group->vote_time, kTimeNeededMax);
+  for (const auto& ballot : group->members) {
+    if (ballot->state == Ballot::State::kWaiting && ballot->until > decided_by)
+      members.push_back(ballot);
+  }
+  return members;
+}
+
+void CommitQueue::Release(Group* group) {
+  CHECK(!group->is_open && group->awaited == 0);
+  for (const uint64_t id : std::exchange(group->lines, {})) {
+    const auto line = lines_.find(id);
+    if (line != lines_.end() && line->second.group == group) lines_.erase(line);
+  }
+  for (Group* next : std::exchange(group->successors, {})) {
+    next->shared_groups = std::max(next->shared_groups, group->shared_groups - 1);
+    next->vote_time = std::max(next->vote_time, group->vote_time);
+    if (--next->awaited == 0) next->free.NotifyAll();
+  }
+  for (const auto& ballot : std::exchange(group->doubters, {})) {
+    Voted voted;
+    voted.next = Voted::Next::kDoubt;
+    ballot->voted.Set(std::move(voted));
+  }
+  group->members.clear();
+}
+
+}  // namespace rasputin::server

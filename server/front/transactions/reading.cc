@@ -1,0 +1,166 @@
+// See reading.h.
+
+#include "server/front/transactions/reading.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <numeric>
+#include <utility>
+#include <vector>
+
+#include "absl/algorithm/container.h"
+#include "server/front/transactions/parallel_calls.h"
+
+namespace rasputin::server {
+namespace {
+
+using PartResults = std::vector<AttemptResult>;  // It has a place for each part.
+
+// Reads the chosen parts at once. Returns true if all of them are kDone.
+Task<bool> ReadParts(FrontContext context, const Plan* plan, std::vector<size_t> chosen,
+                     Instant deadline, PartResults* seen) {
+  if (chosen.empty()) co_return true;
+  ParallelCalls<size_t> reads(context);
+  for (const size_t i : chosen) {
+    const Plan::Part& part = plan->parts[i];
+    reads.Send(
+        CallTo(part.extent, kv::Operation::kTxnRead, part.body.SerializeAsString(), deadline), i);
+  }
+  bool all_done = true;
+  while (reads.under_way() > 0) {
+    auto read = co_await reads.Next();
+    AttemptResult& result = (*seen)[read.subject];
+    result = InterpretAnswer(plan->parts[read.subject], std::move(read.answer));
+    all_done &= result.kind == AttemptResult::Kind::kDone;
+  }
+  co_return all_done;
+}
+
+AttemptResult CombineAll(PartResults parts) {
+  AttemptResult all;
+  for (AttemptResult& one : parts) CombineResults(std::move(one), &all);
+  return all;
+}
+
+// An absent key has no version that would show a change, and neither has a gap in an interval.
+bool ShowsAbsence(const Plan& plan, const storage::v1::TxnRow& row) {
+  return row.version() == 0 || !plan.outline.ends(static_cast<int>(row.participant())).empty();
+}
+
+uint64_t HighestVersionSeen(const Plan& plan, const storage::v1::TxnVotes& part) {
+  uint64_t version = 0;
+  for (const storage::v1::TxnRow& row : part.rows())
+    version = std::max(version, ShowsAbsence(plan, row) ? part.version() : row.version());
+  return version;
+}
+
+// Turns the second read of a part into a conflict unless the part was the same all along.
+void RequireUnchanged(const Plan& plan, const storage::v1::TxnVotes& first, AttemptResult* again) {
+  const storage::v1::TxnVotes& second = again->votes;
+  const auto is_same = [&](const storage::v1::TxnRow& before, const storage::v1::TxnRow& after) {
+    return before.version() == after.version() && before.expires() == after.expires() &&
+           (!ShowsAbsence(plan, before) || second.removed_at() <= first.version());
+  };
+  if (again->kind == AttemptResult::Kind::kDone &&
+      !absl::c_equal(first.rows(), second.rows(), is_same)) {
+    again->kind = AttemptResult::Kind::kConflict;
+  }
+}
+
+template <typename Test>
+bool HasComparison(const Plan::Part& part, Test test) {
+  return absl::c_any_of(part.body.participants(), [&](const auto& participant) {
+    return absl::c_any_of(participant.comparisons(), test);
+  });
+}
+
+// A version or a floor never comes back. So if a part that compares nothing else holds now, it has
+// held since the client saw it.
+bool NeedsFirstRead(const Plan::Part& part) {
+  return part.has_gets || HasComparison(part, [](const storage::v1::TxnComparison& one) {
+           return !one.has_version() && !one.has_unchanged();
+         });
+}
+
+// Returns the version at which the state is the one that was read, or 0.
+uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults& last,
+                   RunReads* run) {
+  uint64_t valid_from = 0;
+  run->read_version = UINT64_MAX;
+  run->summary.clear();
+  for (size_t i = 0; i < last.size(); ++i) {
+    const storage::v1::TxnVotes& votes = last[i].votes;
+    const bool is_summed = HasComparison(
+        plan.parts[i], [](const storage::v1::TxnComparison& one) { return one.has_unchanged(); });
+    const storage::v1::TxnVotes& earliest = first[i].votes.rows().empty() ? votes : first[i].votes;
+    valid_from =
+        std::max(valid_from, is_summed ? votes.version() : HighestVersionSeen(plan, earliest));
+    run->read_version = std::min(run->read_version, votes.version());
+    run->highest_floor = std::max(run->highest_floor, votes.version());
+    if (!run->wants_summary) continue;
+    storage::v1::TxnComparison& summed = run->summary.emplace_back();
+    summed.set_key(plan.parts[i].extent.first_key);
+    summed.mutable_unchanged()->set_range_id(last[i].range.value());
+    summed.mutable_unchanged()->set_floor(votes.version());
+    summed.mutable_unchanged()->set_expires(votes.expires());
+  }
+  return valid_from <= run->read_version ? run->read_version : 0;
+}
+
+}  // namespace
+
+Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once,
+                                     Instant deadline) {
+  CHECK(!plan->writes && !plan->parts.empty()) << "[T-16]";
+  std::vector<size_t> all(plan->parts.size());
+  std::iota(all.begin(), all.end(), 0);
+  PartResults first(all.size());
+  const bool holds = co_await ReadParts(context, plan, all, deadline, &first);
+  if (once || first.size() == 1 || !holds) co_return CombineAll(std::move(first));
+  uint64_t version = 0;
+  for (const AttemptResult& part : first)
+    version = std::max(version, HighestVersionSeen(*plan, part.votes));
+  for (Plan::Part& part : plan->parts) part.body.set_closed_at(version);
+  PartResults second(all.size());
+  co_await ReadParts(context, plan, all, deadline, &second);
+  for (const size_t i : all) RequireUnchanged(*plan, first[i].votes, &second[i]);
+  AttemptResult result = CombineAll(std::move(second));
+  if (result.kind == AttemptResult::Kind::kDone) result.votes.set_version(version);
+  co_return result;
+}
+
+Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, RunReads* run,
+                                  Instant deadline) {
+  const std::vector<Plan::Part>& parts = plan->parts;
+  CHECK(!plan->writes && !parts.empty()) << "[T-96]";
+  auto pivot = absl::c_find_if(parts, [](const Plan::Part& part) { return part.has_gets; });
+  if (pivot == parts.end()) pivot = absl::c_find_if(parts, NeedsFirstRead);
+  std::vector<size_t> before;
+  std::vector<size_t> middle;
+  std::vector<size_t> after;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    const bool is_pivot = pivot != parts.end() && &parts[i] == &*pivot;
+    (is_pivot ? middle : after).push_back(i);
+    if (!is_pivot && NeedsFirstRead(parts[i])) before.push_back(i);
+  }
+  PartResults first(parts.size());
+  PartResults last(parts.size());
+  bool holds = co_await ReadParts(context, plan, before, deadline, &first);
+  if (!holds) co_return CombineAll(std::move(first));
+  holds = co_await ReadParts(context, plan, std::move(middle), deadline, &last);
+  if (holds) co_await ReadParts(context, plan, std::move(after), deadline, &last);
+  if (!holds) co_return CombineAll(std::move(last));
+  for (const size_t i : before) RequireUnchanged(*plan, first[i].votes, &last[i]);
+  const uint64_t version = Summarize(*plan, first, last, run);
+  AttemptResult result = CombineAll(std::move(last));
+  if (result.kind == AttemptResult::Kind::kDone) {
+    result.votes.set_version(version);
+  } else {
+    run->summary.clear();
+    run->read_version = 0;
+  }
+  co_return result;
+}
+
+}  // namespace rasputin::server
