@@ -8,8 +8,8 @@ from runner import Runner
 _SIDES = ("Rasputin, one range", "Rasputin, three ranges", "etcd")
 _LOADS = {
     "txn, one at a time": "--operations txn --outstanding 1",
-    "txn": "--operations txn --outstanding 128",
-    "txn, contended": "--operations txn --outstanding 16 --distribution hot",
+    "txn": "--operations txn --outstanding 256",
+    "txn, contended": "--operations txn --outstanding 256 --distribution hot",
     "transfer": "--operations transfer --outstanding 128",
     "transfer, contended": "--operations transfer --outstanding 16 --distribution hot",
     "one counter": "--operations increment --outstanding 256 --connections 256",
