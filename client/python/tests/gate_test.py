@@ -47,7 +47,8 @@ def test_only_a_transaction_outlasts_its_timeout_in_a_burst():
     async def main():
         gate, first = Gate(1), new_call()
         plain, queued = (Attempts(Rotation(["127.0.0.1:8880"]), 0.05, True) for _ in range(2))
-        deadline, queued.queued_deadline = plain.deadline, queued.deadline + 300
+        deadline = plain.deadline
+        first.queued_deadline = queued.queued_deadline = deadline + 300
         await gate.enter(first, Scope(), None)
         waiting = asyncio.create_task(gate.enter(queued, Scope(), None))
         await gate.enter(plain, Scope(), None)
@@ -56,6 +57,6 @@ def test_only_a_transaction_outlasts_its_timeout_in_a_burst():
         gate.leave(first)
         await waiting
         assert plain.deadline == deadline
-        assert queued.deadline > deadline + 0.1
+        assert first.deadline == queued.deadline == deadline + 300
 
     asyncio.run(main())

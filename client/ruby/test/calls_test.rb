@@ -95,10 +95,14 @@ module Rasputin
       gate = Internal::CommitGate.new(1)
       scope = Internal::Scope.new
       gate.pass(scope, 0) do |place|
+        attempts = Internal::Attempts.new(1, nil, write: true, place:,
+                                                  queued_deadline: Internal::Clock.now + 300)
+        assert_operator attempts.left, :<=, 1
         assert_raises(DeadlineExceededError) { gate.pass(scope, 0.01) { flunk } }
+        assert_operator attempts.left, :>, 200
         waiter = Thread.new { gate.pass(scope, PATIENCE) { :passed } }
         assert_nil waiter.join(0.05)
-        Internal::Attempts.new(1, nil, write: true, place:).note(Internal::Failure.silent, nil)
+        attempts.note(Internal::Failure.silent, nil)
         assert_equal :passed, waiter.value
       end
     end

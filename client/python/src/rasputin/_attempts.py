@@ -41,7 +41,7 @@ class Attempts:
     bound_to: bytes | None = None
     # Refusals for overload end the call only at its timeout [L-16].
     outlasts_overload = False
-    # A conflict or a wait in a burst moves the deadline on, up to this time [L-21].
+    # A conflict or a burst moves the deadline on to this time [L-21].
     queued_deadline = -math.inf
     # The first attempt goes to the leader of this request's key [L-17].
     target: Message = None
@@ -63,10 +63,19 @@ class Attempts:
         self.last = failure.with_traceback(None)
         self.failing_since = min(self.failing_since, time.monotonic())
         if failure.reason is Reason.CONFLICT:
-            self.deadline = max(self.deadline, self.queued_deadline)
+            self.note_queue()
         if self.write and failure.verdict.unknown:
             self.unknown = True
             self.bound_to = identity
+
+    @property
+    def may_queue(self) -> bool:
+        """Tells whether this is the commit of a transaction."""
+        return self.queued_deadline > -math.inf
+
+    def note_queue(self) -> None:
+        """Gives the commit of a transaction the time of one that has queued."""
+        self.deadline = max(self.deadline, self.queued_deadline)
 
     def wait_after(self, failure: Failure, address: Address, *, renewed: bool) -> float | None:
         """Returns the seconds before the next attempt, or None if the call ends.

@@ -132,10 +132,17 @@ class Caller:
         """Is like `run_at_once`, but in a burst the call first waits for its place [L-2]."""
         gate = self.nodes.first_attempts
         try:
+            if attempts.may_queue:
+                await self.nodes.first_commits.enter(attempts, scope or self.scope, None)
             await gate.enter(attempts, scope or self.scope, None)
             return await self.run_at_once(attempts, attempt, scope, attempt_timeout)
         finally:
-            gate.leave(attempts)
+            self._leave_gates(attempts)
+
+    def _leave_gates(self, attempts: Attempts) -> None:
+        self.nodes.first_attempts.leave(attempts)
+        if attempts.may_queue:
+            self.nodes.first_commits.leave(attempts)
 
     async def run_at_once(
         self,
@@ -184,7 +191,7 @@ class Caller:
             finally:
                 if waiting and link is not None:
                     link.waiters.discard(attempts)
-            self.nodes.first_attempts.leave(attempts)
+            self._leave_gates(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 

@@ -133,10 +133,17 @@ class Caller:
         """Is like `run_at_once`, but in a burst the call first waits for its place [L-2]."""
         gate = self.nodes.first_attempts
         try:
+            if attempts.may_queue:
+                self.nodes.first_commits.enter(attempts, scope or self.scope, None)
             gate.enter(attempts, scope or self.scope, None)
             return self.run_at_once(attempts, attempt, scope, attempt_timeout)
         finally:
-            gate.leave(attempts)
+            self._leave_gates(attempts)
+
+    def _leave_gates(self, attempts: Attempts) -> None:
+        self.nodes.first_attempts.leave(attempts)
+        if attempts.may_queue:
+            self.nodes.first_commits.leave(attempts)
 
     def run_at_once(
         self,
@@ -185,7 +192,7 @@ class Caller:
             finally:
                 if waiting and link is not None:
                     link.waiters.discard(attempts)
-            self.nodes.first_attempts.leave(attempts)
+            self._leave_gates(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 

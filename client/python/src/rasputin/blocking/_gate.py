@@ -22,6 +22,8 @@ class Gate:
         self._places = places
         self._lock = runtime.Lock()
         self._inside: set[Attempts] = set()
+        # These came in without waiting, and nobody has had to wait since.
+        self._early: set[Attempts] = set()
         self._line: dict[Attempts, Scope] = {}
         self._last_begun = -math.inf
 
@@ -29,18 +31,22 @@ class Gate:
         """Waits for the call's turn, or until no call has begun for `patience` seconds.
 
         The call gets the time back in which others began. It must leave, even after an exception.
-        Without a patience, it waits until its deadline. Only the commit of a transaction, which has
-        then queued, waits longer and gets the time back [L-21].
+        Without a patience, it waits until its deadline and gets no time back. When a call has
+        to wait, it and those inside count as queued [L-21].
         """
-        came, latest = time.monotonic(), max(call.deadline, call.queued_deadline)
+        came = time.monotonic()
         with self._lock:
             if len(self._inside) < self._places:
                 self._inside.add(call)
+                self._early.add(call)
                 return
+            call.note_queue()
+            while self._early:
+                self._early.pop().note_queue()
             turn = self._line[call] = Scope(scope)
         try:
             while not turn.ended:
-                end = latest if patience is None else max(came, self._last_begun) + patience
+                end = call.deadline if patience is None else max(came, self._last_begun) + patience
                 left = end - time.monotonic()
                 if left <= 0:
                     break
@@ -49,9 +55,7 @@ class Gate:
             with self._lock:
                 self._line.pop(call, None)
             turn.end()
-        if patience is None:
-            call.deadline = min(call.deadline + time.monotonic() - came, latest)
-        else:
+        if patience is not None:
             call.deadline += max(self._last_begun - came, 0)
 
     def leave(self, call: Attempts, *, begun: bool = False) -> None:
@@ -60,6 +64,7 @@ class Gate:
             if begun:
                 self._last_begun = time.monotonic()
             self._inside.discard(call)
+            self._early.discard(call)
             if not self._line or len(self._inside) >= self._places:
                 return
             following = next(iter(self._line))

@@ -31,6 +31,8 @@ _AGE_SECONDS_MIN = 1.0
 _WAITING_CALLS_MAX = 500
 # With more, a busy process would not read the answers in time [L-2].
 _FIRST_ATTEMPTS_MAX = 500
+# Hundreds of threads hold each other up, so the commits of transactions must queue before that.
+_FIRST_COMMITS_MAX = 128
 _NAME_POLL_SECONDS = 0.001
 
 
@@ -176,6 +178,7 @@ class Nodes:
         self.rotation = Rotation(endpoints)
         self.gate = Gate()
         self.first_attempts = Gate(_FIRST_ATTEMPTS_MAX)
+        self.first_commits = Gate(_FIRST_COMMITS_MAX)
         self.outages = Outages(endpoints)
         self._limit = ConnectLimit(self.rotation)
         self._files = files

@@ -45,7 +45,7 @@ module Rasputin
         @last = @principal = @handshakes = @unreached = nil
       end
 
-      def left = @deadline - Clock.now
+      def left = (@place&.queued? ? [@deadline, @queued_deadline].max : @deadline) - Clock.now
 
       def time_for_another? = left >= @time_min
 

@@ -1,24 +1,32 @@
 # frozen_string_literal: true
 
-# This file lets a burst of transactions commit a few hundred at a time [L-2].
+# This file lets a burst of transactions commit some at a time [L-2].
 
 module Rasputin
   module Internal
     # Thousands of calls at once would run out of time inside the gem, and their outcomes would be
     # unknown. The time of a commit begins when it has passed this gate. It is thread-safe.
     class CommitGate
-      PLACES = 500
+      PLACES = 128
 
       # A call leaves its place after its first attempt, so that its repeats hold nobody up.
       class Place
         def initialize(gate)
           @gate = gate
+          @came = Clock.now
         end
+
+        # Tells whether the call is part of a burst, and so counts as queued [L-21].
+        def queued? = @gate.crowded_at >= @came
 
         def leave = @gate.leave(self)
       end
 
+      # The last time at which a call had to wait.
+      attr_reader :crowded_at
+
       def initialize(places = PLACES)
+        @crowded_at = -Float::INFINITY
         @places = places
         @lock = Mutex.new
         @inside = {}
@@ -53,8 +61,10 @@ module Rasputin
       def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
 
       def enter(place, scope)
-        return @line[place] = scope.child if @inside.size >= @places
-
+        if @inside.size >= @places
+          @crowded_at = Clock.now
+          return @line[place] = scope.child
+        end
         @inside[place] = true
         nil
       end
