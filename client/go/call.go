@@ -55,6 +55,17 @@ func (p plan) attemptTime(left time.Duration) time.Duration {
 	return min(p.attemptTimeout, left/time.Duration(max(p.share, 1)))
 }
 
+// noteQueueing prolongs the call of a transaction that has queued [L-21]. So has a commit that has
+// run out of time in a burst. Its repeats need longer attempts, or they would add to the burst.
+func (p *plan) noteQueueing(f *failure, a *attempts, inBurst bool) {
+	late := inBurst && f.err.Code == codes.DeadlineExceeded
+	if (late || f.err.Reason == ReasonConflict) && p.queuedDeadline.After(a.deadline) {
+		if a.deadline = p.queuedDeadline; late {
+			p.attemptTimeout = max(p.attemptTimeout, p.timeout)
+		}
+	}
+}
+
 // An attemptFunc makes one attempt, which lasts until ctx ends. It returns nil for a success.
 type attemptFunc func(ctx context.Context, l link) *failure
 
@@ -62,8 +73,9 @@ type attemptFunc func(ctx context.Context, l link) *failure
 func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 	now := time.Now()
 	a := beginAttempts(ctx, now, p.timeout)
-	leave := func() {}
+	leave, inBurst := func() {}, false
 	if p.needsPlace {
+		inBurst = c.placesAreTaken()
 		if err := c.takePlace(ctx, p, &a); err != nil {
 			return err
 		}
@@ -82,6 +94,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 			return err
 		}
 		f := c.attemptOnce(ctx, p, &a, credentials, attempt)
+		inBurst = inBurst || p.needsPlace && c.placesAreTaken()
 		if leave(); f == nil {
 			c.noteAnswer()
 			if p.stale {
@@ -100,9 +113,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 			return nil
 		}
 		c.noteFailure(f, &a.failingSince)
-		if f.err.Reason == ReasonConflict && p.queuedDeadline.After(a.deadline) {
-			a.deadline = p.queuedDeadline
-		}
+		p.noteQueueing(f, &a, inBurst)
 		if p.outlastsOverload {
 			a.overloads = 0
 		}

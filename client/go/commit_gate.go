@@ -43,4 +43,6 @@ func (c *Client) takePlace(ctx context.Context, p plan, a *attempts) *Error {
 		because(context.DeadlineExceeded)
 }
 
+func (c *Client) placesAreTaken() bool { return len(c.places) == cap(c.places) }
+
 func (c *Client) leavePlace() { <-c.places }

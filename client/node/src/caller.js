@@ -57,6 +57,14 @@ function encode(method, request) {
   return bytes;
 }
 
+/**
+ * A write that began with less time than this would risk an unknown outcome.
+ * @param {Plan} plan
+ */
+function reserveOf(plan) {
+  return plan.write ? Math.min(plan.timeoutMs / 8, plan.attemptMs) : 0;
+}
+
 class Caller {
   /** It ends when the client is closed. */
   scope = new Scope();
@@ -185,18 +193,17 @@ class Caller {
     repeats.outlastsOverload = plan.outlastsOverload ?? false;
     repeats.queuedDeadline = plan.queuedDeadline ?? 0;
     let underWay = false;
+    let { attemptMs } = plan;
     try {
       const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);
-      // A write that began at the last moment would have an unknown outcome.
-      const reserveMs = plan.write ? Math.min(plan.timeoutMs / 8, plan.attemptMs) : 0;
-      if (!free) await this.#gate.wait(repeats, scope, reserveMs);
+      if (!free) await this.#gate.wait(repeats, scope, reserveOf(plan));
       for (;;) {
         scope.check();
         const leader = target && !repeats.last ? this.leaders?.find(target) : undefined;
         const route = leader ?? this.cluster.route(plan.lasting, repeats.refusedBy);
         const now = performance.now();
         if (!repeats.begin(route.credentials, now)) throw repeats.error();
-        const ms = Math.min(plan.attemptMs, (repeats.deadline - now) * plan.attemptShare);
+        const ms = Math.min(attemptMs, (repeats.deadline - now) * plan.attemptShare);
         try {
           underWay = route.link !== undefined;
           if (underWay) {
@@ -209,6 +216,8 @@ class Caller {
         } catch (failure) {
           if (!(failure instanceof Failure)) throw failure;
           underWay = false;
+          repeats.inBurst ||= !free || this.#gate.isFull;
+          if (repeats.blamesBurst(failure)) attemptMs = Math.max(attemptMs, plan.timeoutMs);
           const wait = this.cluster.afterFailure(repeats, route, failure);
           if (wait === undefined) throw repeats.error();
           this.#gate.leave(repeats);

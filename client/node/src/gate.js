@@ -15,12 +15,16 @@ class Gate {
   /** @type {Map<Repeats, () => void>} */
   #line = new Map();
 
+  get isFull() {
+    return this.#inside.size >= PLACES;
+  }
+
   /**
    * Takes a place if one is free.
    * @param {Repeats} call
    */
   tryEnter(call) {
-    if (this.#inside.size >= PLACES) return false;
+    if (this.isFull) return false;
     this.#inside.add(call);
     return true;
   }

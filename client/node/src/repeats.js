@@ -36,6 +36,8 @@ class Repeats {
   outlastsOverload = false;
   /** A conflict moves the deadline on to this time [L-21]. */
   queuedDeadline = 0;
+  /** The call has waited behind a burst, or a burst behind it [L-2]. */
+  inBurst = false;
   /**
    * The journal notes the time of the first failure here.
    * @type {number | undefined}
@@ -81,6 +83,16 @@ class Repeats {
   }
 
   /**
+   * Says whether the commit of a transaction has run out of time in a burst. It has then queued.
+   * Its repeats need longer attempts, or they would only add to the burst.
+   * @param {Failure} failure
+   */
+  blamesBurst(failure) {
+    const commits = this.#write && this.queuedDeadline > 0;
+    return commits && this.inBurst && failure.details.code === 'DEADLINE_EXCEEDED';
+  }
+
+  /**
    * Notes a failed attempt. Returns the wait before the next one, or `undefined` if there is none.
    * @param {Failure} failure
    * @param {Endpoint} endpoint
@@ -91,7 +103,7 @@ class Repeats {
     const { repeat, unknown } = failure.verdict;
     this.last = failure;
     this.unknown ||= this.#write && unknown;
-    if (failure.details.reason === 'CONFLICT') {
+    if (failure.details.reason === 'CONFLICT' || this.blamesBurst(failure)) {
       this.deadline = Math.max(this.deadline, this.queuedDeadline);
     }
     if (repeat === 'no') return undefined;

@@ -4,6 +4,8 @@
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
 const { InvalidArgumentError } = require('..');
+const { Failure } = require('../src/failure');
+const { Repeats } = require('../src/repeats');
 const { answer, connect, refuse } = require('./fake-node');
 
 const PATIENT = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
@@ -38,6 +40,15 @@ test('a conflict leaves no unhandled rejection in reads that are awaited in orde
     return [await a, await b, await c];
   });
   assert.equal(values.join(''), 'bc');
+});
+
+test('a commit that runs out of time in a burst has queued, and gets longer attempts', () => {
+  const late = new Failure('late', { code: 'DEADLINE_EXCEEDED' });
+  for (const inBurst of [false, true]) {
+    const repeats = Object.assign(new Repeats(0, true), { inBurst, queuedDeadline: Infinity });
+    assert.equal(repeats.blamesBurst(late), inBurst);
+    assert.equal(repeats.after(late, {}, [], false) !== undefined, inBurst);
+  }
 });
 
 test('a read-only transaction prolongs its snapshot', async (t) => {

@@ -30,10 +30,13 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   private RequestId id;
   private Future<?> timer;
   private boolean released;
+  private boolean inBurst;
+  private long attemptTimeout;
 
   Call(Caller caller, Method<R> method, boolean write, MessageLite request) {
     this.caller = caller;
     this.method = method;
+    attemptTimeout = caller.attemptTimeout();
     this.request = Limits.request(request);
     repeats = new Repeats(caller.cluster(), write, caller.timeout());
   }
@@ -95,6 +98,11 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
 
   /** Ends the present attempt, and begins another later if the failure allows it. */
   final void retry(Failure failure) {
+    inBurst |= needsPlace && caller.cluster().gate.isFull();
+    if (inBurst && failure.code() == Code.DEADLINE_EXCEEDED && repeats.noteQueueing()) {
+      // The transaction has queued [L-21]. Repeats with short attempts would add to the burst.
+      attemptTimeout = Math.max(attemptTimeout, caller.timeout());
+    }
     long wait = repeats.after(failure, exchange.route, exchange.isConnected());
     exchange = null;
     leavePlace();
@@ -147,6 +155,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
       attempt(true);
       return;
     }
+    inBurst = true;
     // An attempt that began at the last moment would have an unknown outcome.
     long reserve = Math.min(caller.timeout() / 8, caller.attemptTimeout());
     setTimer(repeats.latestDeadline() - reserve - System.nanoTime(), () -> {
@@ -185,7 +194,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     Route route = caller.cluster().route(first ? caller.leader() : null);
     if (first || repeats.mayBegin(route, now)) {
       exchange = new Exchange<>(caller.cluster(), route, serial, this);
-      begin(method, Math.max(1, Math.min(caller.attemptTimeout(), repeats.left(now))));
+      begin(method, Math.max(1, Math.min(attemptTimeout, repeats.left(now))));
     } else {
       release();
       giveUp();

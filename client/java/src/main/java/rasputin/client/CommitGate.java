@@ -23,6 +23,10 @@ final class CommitGate {
     return free;
   }
 
+  synchronized boolean isFull() {
+    return inside.size() == PLACES;
+  }
+
   /** Gives up a place or the wait for one. Returns the call that has got the place, or null. */
   synchronized Call<?, ?> leave(Call<?, ?> call) {
     if (!inside.remove(call) || line.isEmpty()) {

@@ -71,6 +71,13 @@ final class Repeats {
     return queuedDeadline - deadline > 0 ? queuedDeadline : deadline;
   }
 
+  /** Gives the call the time of one that has queued, and tells whether that is more. */
+  boolean noteQueueing() {
+    long before = deadline;
+    deadline = latestDeadline();
+    return deadline != before;
+  }
+
   /** Lets the timeout begin anew after a wait in the client, as far as a queue allows that. */
   void restart(long timeout) {
     long now = System.nanoTime();
@@ -98,8 +105,8 @@ final class Repeats {
     }
     cluster.outage.noteFailure(failure, verdict, failingSince);
     note(failure, route, sent && verdict.unknown());
-    if (failure.reason() == Reason.CONFLICT && queuedDeadline - deadline > 0) {
-      deadline = queuedDeadline;
+    if (failure.reason() == Reason.CONFLICT) {
+      noteQueueing();
     }
     boolean renewed = failure.code() == Code.UNAUTHENTICATED && cluster.renewCredentials(route);
     if (verdict.moveOn() && !renewed) {
