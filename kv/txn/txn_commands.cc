@@ -72,14 +72,16 @@ void ForEachKey(const Transaction& transaction, KeyVisitor visit) {
   }
 }
 
-void ForEachKey(const TxnPart& part, KeyVisitor visit) {
-  for (const auto& participant : part.participants()) {
-    visit(participant.exclusive() ? LockKind::kWrite : LockKind::kRead, participant.key(), {});
-    for (const auto& comparison : participant.comparisons()) {
-      if (!comparison.has_interval()) continue;
-      visit(LockKind::kInterval, participant.key(), comparison.interval().end());
-    }
+void ForEachKey(const storage::v1::TxnParticipant& participant, KeyVisitor visit) {
+  visit(participant.exclusive() ? LockKind::kWrite : LockKind::kRead, participant.key(), {});
+  for (const auto& comparison : participant.comparisons()) {
+    if (!comparison.has_interval()) continue;
+    visit(LockKind::kInterval, participant.key(), comparison.interval().end());
   }
+}
+
+void ForEachKey(const TxnPart& part, KeyVisitor visit) {
+  for (const auto& participant : part.participants()) ForEachKey(participant, visit);
 }
 
 template <typename Message>
@@ -100,9 +102,32 @@ Claims ClaimsOfCommit(const Transaction& transaction, const std::optional<Reques
 
 bool HasLocks(const RangeScope& scope) { return scope.locks != nullptr && !scope.locks->empty(); }
 
-bool IsBlocked(const RangeScope& scope, const TxnPart& part, uint64_t version) {
-  return HasLocks(scope) &&
-         ListClaims(part, part.attempt()).BlockerIn(*scope.locks, version) != nullptr;
+// Returns a lock of another attempt that holds up a claim on these user's keys, or null.
+const Lock* BlockerOf(const LockTable& locks, LockKind kind, absl::string_view key,
+                      absl::string_view end, uint64_t version, const AttemptId& except) {
+  if (kind == LockKind::kWrite) return locks.BlocksWrite(key, except);
+  if (kind == LockKind::kInterval) {
+    const Lock* lock = locks.LowestWriteLock(key, end, except);
+    return lock != nullptr ? lock : locks.FirstOverdue(key, end, version, except);
+  }
+  const Lock* lock = locks.BlocksRead(key);
+  if (lock == nullptr) lock = locks.Overdue(key, version, except);
+  return lock == nullptr || lock->attempt == except ? nullptr : lock;
+}
+
+// Returns the members, in their order, for which a lock stands in the way.
+std::vector<uint32_t> ListBlocked(const RangeScope& scope, const TxnPart& part, uint64_t version) {
+  std::vector<uint32_t> blocked;
+  if (!HasLocks(scope)) return blocked;
+  const AttemptId own = IdOf(part.attempt());
+  for (const auto& participant : part.participants()) {
+    ForEachKey(participant, [&](LockKind kind, absl::string_view key, absl::string_view end) {
+      if (!blocked.empty() && blocked.back() == participant.member()) return;
+      if (BlockerOf(*scope.locks, kind, UserPart(key), UserPart(end), version, own) != nullptr)
+        blocked.push_back(participant.member());
+    });
+  }
+  return blocked;
 }
 
 bool SuitsRange(const RangeScope& scope, absl::string_view key, const TxnOperation& write) {
@@ -175,10 +200,10 @@ absl::StatusOr<Outcome> Prepare(const RangeScope& scope, const Command& command,
   for (const auto& participant : part->participants()) {
     if (!SuitsRange(scope, participant.key(), participant.write())) return RefuseMalformed();
   }
-  const bool blocked = IsBlocked(scope, *part, command.version);
-  if (blocked && part->waits()) return RefuseLocked();
+  const std::vector<uint32_t> blocked = ListBlocked(scope, *part, command.version);
+  if (!blocked.empty() && part->waits()) return RefuseLocked();
   Voter voter(scope, command.version, part->attempt(), edits);
-  return ResultOf(voter, voter.Prepare(*part, blocked || part->yields()));
+  return ResultOf(voter, voter.Prepare(*part, blocked));
 }
 
 absl::StatusOr<Outcome> Check(const RangeScope& scope, const Command& command,
@@ -236,7 +261,7 @@ absl::StatusOr<Outcome> TxnRead(const RangeScope& scope, const absl::Cord& reque
   // The version of an answer is never 0, not even in a range that has had no command.
   const uint64_t closed_at = std::max<uint64_t>(part->closed_at(), 1);
   if (scope.floor < closed_at) return RefuseNotClosed(closed_at);
-  if (IsBlocked(scope, *part, scope.floor)) return RefuseLocked();
+  if (!ListBlocked(scope, *part, scope.floor).empty()) return RefuseLocked();
   Judge judge(scope, engine);
   storage::v1::TxnVotes votes = judge.Inspect(*part);
   if (!judge.status().ok()) return judge.status();
@@ -264,18 +289,9 @@ bool AddsData(Operation operation, const absl::Cord& body) {
 
 const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
   for (const Claim& claim : claims) {
-    const Lock* lock = nullptr;
-    if (only.has_value()) {
-      lock = locks.HomeOfRequest(claim.key, only->client_id, only->sequence);
-    } else if (claim.kind == LockKind::kInterval) {
-      lock = locks.LowestWriteLock(claim.key, claim.end, except);
-      if (lock == nullptr) lock = locks.FirstOverdue(claim.key, claim.end, version, except);
-    } else if (claim.kind == LockKind::kWrite) {
-      lock = locks.BlocksWrite(claim.key, except);
-    } else {
-      lock = locks.BlocksRead(claim.key);
-      if (lock == nullptr) lock = locks.Overdue(claim.key, version, except);
-    }
+    const Lock* lock = only.has_value()
+                           ? locks.HomeOfRequest(claim.key, only->client_id, only->sequence)
+                           : BlockerOf(locks, claim.kind, claim.key, claim.end, version, except);
     if (lock != nullptr && !(lock->attempt == except)) return lock;
   }
   return nullptr;

@@ -143,7 +143,7 @@ bool Voter::FindLock(const std::string& key, uint32_t participant, TxnLock* lock
   return found.value_or(false);
 }
 
-Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
+Outcome Voter::Prepare(const TxnPart& part, absl::Span<const uint32_t> blocked) {
   for (const TxnParticipant& participant : part.participants()) {
     if (Recall(participant.number()).verdict() != TxnVotes::VERDICT_UNSPECIFIED) {
       return AnswerWith(RepeatVotes(part));
@@ -163,7 +163,7 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
   if (earlier.has_value()) {
     votes.set_verdict(TxnVotes::VERDICT_ANSWERED);
     votes.mutable_outcome()->set_answer(std::string(earlier->response));
-  } else if (!blocked) {
+  } else if (blocked.empty() && !part.yields()) {
     Judge judge(scope_, version_, *edits_);
     votes = judge.Inspect(part);
     status_.Update(judge.status());
@@ -179,9 +179,12 @@ Outcome Voter::Prepare(const TxnPart& part, bool blocked) {
 }
 
 // [T-95] Each copy of this prepare has the same first participant, which keeps the vote for all.
-TxnVotes Voter::PrepareGroup(const TxnPart& part, bool blocked) {
+TxnVotes Voter::PrepareGroup(const TxnPart& part, absl::Span<const uint32_t> blocked) {
   GroupJudge judge(scope_, version_, edits_);
-  TxnVotes votes = blocked ? VoteOf(TxnVotes::VERDICT_NO) : judge.Inspect(part);
+  TxnVotes votes =
+      blocked.empty() && !part.yields() ? judge.Inspect(part) : VoteOf(TxnVotes::VERDICT_NO);
+  for (const uint32_t member : blocked)
+    (*votes.add_objections() = VoteOf(TxnVotes::VERDICT_NO)).set_member(member);
   status_.Update(judge.status());
   const uint32_t first = part.participants(0).number();
   if (votes.verdict() != TxnVotes::VERDICT_YES) {
@@ -191,8 +194,21 @@ TxnVotes Voter::PrepareGroup(const TxnPart& part, bool blocked) {
   for (int i = 0; i < part.participants_size(); ++i)
     TakeLock(part, part.participants(i), votes.rows(i), judge.writes()[i]);
   DropUnshownRows(part, &votes);
-  Remember(first, votes);
+  Remember(first, VoteOf(TxnVotes::VERDICT_YES));
   return votes;
+}
+
+// Only the locks have the rows. Once they are gone, the home knows the outcome, or nobody does.
+TxnVotes Voter::RepeatGroupVotes(const TxnPart& part) {
+  TxnVotes all = Fence(part.participants(0).number());
+  if (all.verdict() != TxnVotes::VERDICT_YES) return all;
+  for (const TxnParticipant& participant : part.participants()) {
+    TxnLock lock;
+    if (!FindLock(participant.key(), participant.number(), &lock))
+      return VoteOf(TxnVotes::VERDICT_FORGOTTEN);
+    JoinVotes(std::move(*lock.mutable_vote()), &all);
+  }
+  return all;
 }
 
 std::optional<OwnedRow> Voter::ReadAgain(absl::string_view key, uint64_t version,
@@ -203,7 +219,7 @@ std::optional<OwnedRow> Voter::ReadAgain(absl::string_view key, uint64_t version
 }
 
 TxnVotes Voter::RepeatVotes(const TxnPart& part) {
-  if (part.of_group()) return Fence(part.participants(0).number());
+  if (part.of_group()) return RepeatGroupVotes(part);
   TxnVotes all = VoteOf(TxnVotes::VERDICT_YES);
   for (const TxnParticipant& participant : part.participants()) {
     TxnLock lock;
@@ -381,6 +397,7 @@ void Voter::ReleaseLocks(const TxnOutcome& outcome) {
       continue;
     }
     row.clear_write();
+    row.mutable_outline()->clear_members();
     row.set_committed_at(outcome.committed_at());
     *row.mutable_answers() = outcome.answers();
     WriteLock(std::move(lock.row_key), row, scope_.locks, edits_);

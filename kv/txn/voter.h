@@ -13,6 +13,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/types/span.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/outcome.h"
 #include "kv/history/row_reader.h"
@@ -29,8 +30,8 @@ class Voter {
   Voter(const RangeScope& scope, uint64_t version, const storage::v1::TxnAttempt& attempt,
         IndexedBatch* edits);
 
-  // `blocked` says that a lock of another attempt stands in the way.
-  Outcome Prepare(const storage::v1::TxnPart& part, bool blocked);
+  // `blocked` has the members for which a lock of another attempt stands in the way.
+  Outcome Prepare(const storage::v1::TxnPart& part, absl::Span<const uint32_t> blocked);
   Outcome Check(const storage::v1::TxnCheck& check);
   Outcome Resolve(const storage::v1::TxnResolve& resolve);
   void End();
@@ -54,7 +55,8 @@ class Voter {
 
   // Answers a prepare of which at least one participant is not new.
   TxnVotes RepeatVotes(const storage::v1::TxnPart& part);
-  TxnVotes PrepareGroup(const storage::v1::TxnPart& part, bool blocked);
+  TxnVotes PrepareGroup(const storage::v1::TxnPart& part, absl::Span<const uint32_t> blocked);
+  TxnVotes RepeatGroupVotes(const storage::v1::TxnPart& part);
   void TakeLocks(const storage::v1::TxnPart& part, TxnVotes* votes);
   // Writes the lock of a participant that has seen `row`. `write` may be null.
   void TakeLock(const storage::v1::TxnPart& part, const storage::v1::TxnParticipant& participant,

@@ -128,7 +128,7 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
 Task<bool> VotedAttempt::CommitAtHome() {
   if (!commit_.has_value()) co_return false;
   ruling_ = co_await resolver_->ResolveHome(*std::move(commit_), std::move(locked_));
-  co_return !ruling_.stands.unknown();
+  co_return !ruling_.stands.unknown() && ruling_.stands.committed_at() != 0;
 }
 
 Task<> VotedAttempt::CleanUp() {
@@ -203,8 +203,8 @@ void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
     has_no_ = true;
   }
   for (TxnVotes& objection : *one.votes.mutable_objections()) {
+    if (objection.verdict() != TxnVotes::VERDICT_NO) one.kind = Kind::kStale;  // It met no lock.
     objections_.push_back({std::move(objection), one.range});
-    one.kind = Kind::kStale;  // The other members have met no lock.
   }
   if (one.kind != Kind::kDone && part.body.of_group()) {
     for (const auto& participant : part.body.participants())

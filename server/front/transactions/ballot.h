@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "absl/container/inlined_vector.h"
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/commit_call.h"
@@ -31,7 +32,7 @@ struct Voted {
   enum class Next : uint8_t {
     kJudge = 1,   // `plan` could not be made, or has had `result`.
     kAnswer = 2,  // The transaction is committed with `answer`.
-    kAgain = 3,   // Another member has made the group fail.
+    kAgain = 3,   // Another member has made the group fail, and the group cannot try again.
     kAlone = 4,   // The transaction needs an attempt of its own.
     kDoubt = 5,   // No attempt was made, because a comparison would fail after an earlier commit.
   };
@@ -44,9 +45,9 @@ struct Voted {
   Duration took{};
 };
 
-struct Ballot {
-  enum class State : uint8_t { kWaiting, kVoting, kWithdrawn };
+using RangeIds = absl::InlinedVector<uint64_t, 4>;
 
+struct Ballot {
   Ballot(Scheduler* scheduler, const CommitCall& wanted) : call(wanted), voted(scheduler) {}
 
   CommitCall call;
@@ -57,8 +58,10 @@ struct Ballot {
   uint64_t lane = 0;
   bool goes_alone = false;
   bool may_doubt = true;
+  bool passes_reservations = false;  // It has been deferred for long enough [T-71].
 
-  State state = State::kWaiting;  // The job may withdraw a ballot that waits.
+  bool is_voting = false;
+  bool is_withdrawn = false;  // No further attempt begins for it.
   uint64_t committed_at = 0;
   Promise<Voted> voted;  // A ballot whose time runs out in the queue gets nothing.
 };

@@ -54,10 +54,20 @@ uint64_t Scatter(uint64_t number) {
   return (number ^ (number >> 32)) * 0xbf58476d1ce4e5b9;
 }
 
+RangeIds Intersect(const RangeIds& a, const RangeIds& b) {
+  RangeIds both;
+  for (const uint64_t id : a) {
+    if (absl::c_linear_search(b, id)) both.push_back(id);
+  }
+  return both;
+}
+
 const auto& OperationsOf(const Ballot& ballot) {
   const storage::v1::Transaction& transaction = *ballot.call.transaction;
   return ballot.branch.failed.has_value() ? transaction.otherwise() : transaction.operations();
 }
+
+Task<> CleanUpAfter(std::unique_ptr<GroupAttempt> attempt) { co_await attempt->CleanUp(); }
 
 }  // namespace
 
@@ -69,6 +79,7 @@ struct CommitQueue::Group {
   uint64_t ranges = 0;  // If this is not 0, `open_by_ranges_` may list the group under it.
   size_t strangers = 0;
   Weight weight;
+  RangeIds common;  // Each member has a key in each of these ranges.
   GroupAttempt::Members members;
   GroupAttempt::Members doubters;  // They go back to their jobs when the group is done.
   std::vector<uint64_t> lines;
@@ -83,11 +94,12 @@ struct CommitQueue::Group {
 struct CommitQueue::Demand {
   absl::InlinedVector<Group*, 4> awaited;   // They write its keys.
   absl::InlinedVector<Group*, 2> excluded;  // It cannot be judged within these.
-  absl::InlinedVector<uint64_t, 4> ranges;
+  RangeIds ranges;
   Group* doubted = nullptr;  // After this group, a comparison is bound to fail.
   Weight weight;
   uint64_t lane = 0;
   bool is_solitary = false;
+  bool may_wait = false;  // It has met a lock, for which strangers must not wait with it.
 };
 
 bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
@@ -103,6 +115,7 @@ bool CommitQueue::Enter(std::shared_ptr<Ballot> ballot) {
   }
   Group* const group = GroupFor(demand);
   group->weight = group->weight + demand.weight;
+  group->common = group->members.empty() ? demand.ranges : Intersect(group->common, demand.ranges);
   for (Group* earlier : demand.awaited) {
     if (earlier == group || (!earlier->successors.empty() && earlier->successors.back() == group))
       continue;
@@ -142,6 +155,7 @@ const CommitQueue::Line* CommitQueue::NoteKey(const Ballot& ballot, const std::s
 CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
   Demand demand;
   demand.lane = ballot.lane;
+  demand.may_wait = ballot.contention.conflicts > 0;
   demand.is_solitary = ballot.goes_alone || ballot.contention.reads_much ||
                        version_->in_force() < range::kGroupsClusterVersion;
   const auto& failed = ballot.branch.failed;
@@ -174,7 +188,7 @@ CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
 }
 
 CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
-  const bool is_stranger = demand.awaited.empty() && !demand.is_solitary;
+  const bool is_stranger = demand.awaited.empty() && !demand.is_solitary && !demand.may_wait;
   uint64_t ranges = 0;
   Group* group = nullptr;
   if (is_stranger) {
@@ -185,11 +199,12 @@ CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
         found->second->strangers < strangers_max_) {
       group = found->second;
     }
-  } else if (!demand.is_solitary) {
+  } else if (!demand.is_solitary && !demand.awaited.empty()) {
     group = *absl::c_max_element(demand.awaited,
                                  [](Group* a, Group* b) { return a->number < b->number; });
   }
   if (group == nullptr || !group->is_open || absl::c_linear_search(demand.excluded, group) ||
+      Intersect(group->common, demand.ranges).empty() ||
       group->members.size() >= options_->transactions.group_members_max ||
       !(group->weight + demand.weight).IsWithin(kGroupWeightMax)) {
     auto made = std::make_unique<Group>(scheduler_, ++last_group_);
@@ -208,30 +223,44 @@ CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
 Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
   while (group->awaited > 0) co_await group->free.Wait();
   GroupAttempt::Members members = Close(group.get());
-  if (members.empty()) co_return Release(group.get());
-  const bool is_single = members.size() == 1;
-  const Instant began = now().boot;
-  GroupAttempt attempt(*this, resolver_, numbers_);
-  const AttemptResult::Kind kind =
-      co_await attempt.Decide(std::move(members), group->shared_groups > 0);
-  const bool is_done = kind == AttemptResult::Kind::kDone;
-  group->vote_time = is_done ? now().boot - began : Duration();
-  if (kind == AttemptResult::Kind::kConflict) group->shared_groups = kSharedGroups;
-  if (!is_done && group->strangers > 1) {
-    strangers_max_ = std::max<size_t>(strangers_max_ * 3 / 4, 1);
-  } else if (is_done && group->strangers >= strangers_max_) {
-    ++strangers_max_;
+  const bool expects_locks = group->shared_groups > 0;
+  std::unique_ptr<GroupAttempt> attempt;
+  bool is_single = false;
+  while (!members.empty()) {
+    is_single = members.size() == 1;
+    const Instant began = now().boot;
+    attempt = std::make_unique<GroupAttempt>(*this, resolver_, numbers_, group->common);
+    const AttemptResult::Kind kind = co_await attempt->Decide(&members, expects_locks);
+    NoteResult(kind, now().boot - began, group.get());
+    if (members.empty()) break;
+    // The others keep their place, and no newcomer can make them fail again.
+    tasks_->Spawn(CleanUpAfter(std::move(attempt)));
+    co_await Sleep(Duration());
+    std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }
-  const bool committed = co_await attempt.CommitAtHome();
+  if (attempt == nullptr) co_return Release(group.get());
+  const bool committed = co_await attempt->CommitAtHome();
   // The keys pass on while the last resolves are under way. But a prepare that does not wait would
   // vote no for a request that waits for the locks [T-14], so shared keys stay.
   const bool keeps_keys = committed && is_single && group->shared_groups > 0;
   if (!keeps_keys) Release(group.get());
-  co_await attempt.CleanUp();
+  co_await attempt->CleanUp();
   if (keeps_keys) Release(group.get());
 }
 
-// A ballot without time for an attempt is left out, because its deadline would be that of all.
+void CommitQueue::NoteResult(AttemptResult::Kind kind, Duration took, Group* group) {
+  const bool is_done = kind == AttemptResult::Kind::kDone;
+  if (is_done) group->vote_time = took;
+  if (kind == AttemptResult::Kind::kConflict) group->shared_groups = kSharedGroups;
+  if (!is_done && group->strangers > 1) {
+    strangers_max_ = std::max<size_t>(strangers_max_ * 3 / 4, 1);
+    group->strangers = 0;
+  } else if (is_done && group->strangers >= strangers_max_) {
+    ++strangers_max_;
+  }
+}
+
+// A ballot without time for an attempt is left out, so that it is known not to be executed.
 GroupAttempt::Members CommitQueue::Close(Group* group) {
   group->is_open = false;
   const auto listed = open_by_ranges_.find(group->ranges);
@@ -240,8 +269,7 @@ GroupAttempt::Members CommitQueue::Close(Group* group) {
   members.reserve(group->members.size());
   const Instant decided_by = now().boot + std::min(2 * group->vote_time, kTimeNeededMax);
   for (const auto& ballot : group->members) {
-    if (ballot->state == Ballot::State::kWaiting && ballot->until > decided_by)
-      members.push_back(ballot);
+    if (!ballot->is_withdrawn && ballot->until > decided_by) members.push_back(ballot);
   }
   return members;
 }

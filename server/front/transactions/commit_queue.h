@@ -47,6 +47,7 @@ class CommitQueue : public FrontContext {
   // Returns a group that has room for the demand, if necessary a new one.
   Group* GroupFor(const Demand& demand);
   Task<> Run(std::unique_ptr<Group> group);
+  void NoteResult(AttemptResult::Kind kind, Duration took, Group* group);
   // Ends the time in which ballots may join, and returns those that take part.
   GroupAttempt::Members Close(Group* group);
   // Lets those go on that wait for the group.

@@ -780,7 +780,7 @@ TEST_F(Groups, AreFinishedWithAllAnswersWhereverTheirCoordinatorDies) {
   int sum = 0;
   for (const bool is_home_resolved : {false, true}) {
     LearnRoutes(2);
-    is_home_resolved ? HoldRequests(Operation::kResolve, "i")
+    is_home_resolved ? HoldRequests(Operation::kResolve, "q")
                      : HoldReplies(Operation::kPrepare, "i");
     StartAll({"a=1 +i", "+i +q"}, sequence);
     RunFor(30);
@@ -837,6 +837,48 @@ TEST_F(Groups, DoNotWaitForARangeThatOnlyOneMemberNeeds) {
   EXPECT_EQ(ShowAll({calls[0], calls[2]}), "ok +1, ok +2");
   holds_ = nullptr;
   EXPECT_EQ(Show(Await(*calls[1])), "ok +3");
+}
+
+TEST_F(Groups, DoNotMakeStrangersWaitForALockThatOneMemberMeets) {
+  holds_ = [](const Message& m) { return m.asker == 3 && m.Is(Operation::kPrepare, "q"); };
+  FakeCall& holder = Start(3, Txn("j=0 q=0"));
+  RunFor(20);
+  const auto calls = StartAll({"a=1 i=1", "b=1 j=1", "c=1 k=1"});
+  RunFor(50);
+  EXPECT_EQ(absl::StrCat(Show(*calls[0]), Show(*calls[1]), Show(*calls[2])), "okno answerok");
+  holds_ = nullptr;
+  EXPECT_EQ(ShowAll({&holder, calls[1]}), "ok, ok");
+}
+
+TEST_F(Groups, CommitAtTheirSecondAttemptWhileDoomedJobsKeepComing) {
+  const auto calls = StartAll({"a=1 +i", "?b=1 b=2 +i", "c=1 +i"});
+  for (int ms = 0; ms < 30; ++ms) {
+    Start(2, Txn(absl::StrCat("?d", ms, "=1 d=2 +i")));
+    RunFor(1);
+  }
+  EXPECT_EQ(absl::StrCat(Show(*calls[0]), Show(*calls[2])), "ok +1ok +2");
+  Await(calls_.back());
+}
+
+TEST_F(Groups, AcknowledgeNothingThatRestsOnTheRangesOfOtherMembers) {
+  HoldRequests(Operation::kResolve, "i");
+  const auto calls = StartAll({"a=1 +i", "q=1 +i", "b=1 r=1 +i"});
+  RunFor(50);
+  EXPECT_EQ(sent_[Operation::kResolve], 1) << "the home lies in the range that all have";
+  EXPECT_EQ(absl::StrCat(Show(*calls[0]), Show(*calls[1]), Show(*calls[2])),
+            "no answerno answerok +3");
+  holds_ = nullptr;
+  EXPECT_EQ(ShowAll(calls), "ok +1, ok +2, ok +3");
+}
+
+TEST_F(Groups, OutlastAnImpatientMember) {
+  HoldRequests(Operation::kPrepare, "i");
+  FakeCall& impatient = Start(2, Txn("a=1 +i"), 50);
+  FakeCall& patient = Start(2, Txn("b=1 +i"));
+  RunFor(200);
+  holds_ = nullptr;
+  EXPECT_EQ(ShowAll({&impatient, &patient}), "UNKNOWN, ok +2");
+  EXPECT_EQ(Counters(2).aborted, 0u);
 }
 
 TEST_F(Groups, AReadWithinARunChecksTheOtherRangesAfterItsOwnAndLogsNothing) {

@@ -5,9 +5,11 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "kv/txn/answer.h"
 #include "range/types/formats.h"
 #include "server/front/directory/cluster_version.h"
@@ -19,6 +21,7 @@ namespace {
 // at most so many parts, and is expected to take at most this share of an attempt's time.
 constexpr size_t kPartsInKeyOrderMax = 8;
 constexpr int kKeyOrderTimeDivisor = 40;
+constexpr Duration kGroupTimeMin = std::chrono::seconds(1);
 
 Contention JoinContention(const GroupAttempt::Members& members) {
   Contention all = members.front()->contention;
@@ -33,6 +36,29 @@ Contention JoinContention(const GroupAttempt::Members& members) {
   return all;
 }
 
+// Returns in how many parts each member has a key. That is 0 if it has none in the home's part.
+std::vector<size_t> CountParts(const Plan& plan) {
+  std::vector<size_t> parts(plan.outline.members_size());
+  std::vector<bool> is_at_home(parts.size());
+  for (const Plan::Part& part : plan.parts) {
+    std::optional<uint32_t> last;
+    for (const auto& participant : part.body.participants()) {
+      if (std::exchange(last, participant.member()) != participant.member())
+        ++parts[participant.member()];
+      if (part.has_home) is_at_home[participant.member()] = true;
+    }
+  }
+  for (size_t i = 0; i < parts.size(); ++i) parts[i] = is_at_home[i] ? parts[i] : 0;
+  return parts;
+}
+
+Voted Answered(std::string answer) {
+  Voted voted;
+  voted.next = Voted::Next::kAnswer;
+  voted.answer = std::move(answer);
+  return voted;
+}
+
 void HearObjection(const Objection& objection, Voted* voted) {
   const storage::v1::TxnVotes& votes = objection.votes;
   voted->result.failure.reset();
@@ -42,6 +68,8 @@ void HearObjection(const Objection& objection, Voted* voted) {
     voted->result.kind = AttemptResult::Kind::kAnswered;
   } else if (votes.verdict() == storage::v1::TxnVotes::VERDICT_COMPARISON_FAILED) {
     voted->result.kind = AttemptResult::Kind::kComparisonFailed;
+  } else if (votes.verdict() == storage::v1::TxnVotes::VERDICT_NO) {
+    voted->result.kind = AttemptResult::Kind::kConflict;
   } else if (votes.verdict() == storage::v1::TxnVotes::VERDICT_UNSPECIFIED) {
     voted->result.kind = AttemptResult::Kind::kStale;  // Its key is reserved [T-71].
     voted->result.lane = objection.range.value();
@@ -52,18 +80,20 @@ void HearObjection(const Objection& objection, Voted* voted) {
 
 }  // namespace
 
-Task<AttemptResult::Kind> GroupAttempt::Decide(Members members, bool expects_locks) {
+Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_locks) {
+  const Members members = std::exchange(*undecided, {});
   CHECK(!members.empty() && !attempt_.has_value());
   const Instant began = now().boot;
-  Instant deadline = began + options_->transactions.attempt_duration;
-  for (const auto& member : members) {
-    member->state = Ballot::State::kVoting;
-    deadline = std::min(deadline, member->until);
-  }
+  const Instant deadline = DeadlineFor(members);
+  for (const auto& member : members) member->is_voting = true;
   const auto plan = std::make_shared<Plan>(PlanFor(members));
   Voted common;
   common.plan = plan;
-  if (plan->state != Plan::State::kReady) {
+  // Routes may have changed, so that no range is common any more.
+  if (plan->state == Plan::State::kReady && members.size() > 1 &&
+      absl::c_linear_search(CountParts(*plan), 0))
+    common.next = Voted::Next::kAgain;
+  if (plan->state != Plan::State::kReady || common.next == Voted::Next::kAgain) {
     for (const auto& member : members) member->voted.Set(common);
     co_return AttemptResult::Kind::kStale;
   }
@@ -82,18 +112,55 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members members, bool expects_loc
     counters_->transactions.grouped += members.size();
     AnswerCommitted(members, common);
   } else {
-    AnswerFailed(members, common);
+    *undecided = AnswerFailed(members, common);
   }
   co_return kind;
 }
 
 Task<bool> GroupAttempt::CommitAtHome() {
   if (!attempt_.has_value()) co_return false;
-  co_return co_await attempt_->CommitAtHome();
+  const bool committed = co_await attempt_->CommitAtHome();
+  for (auto& [member, answer] : std::exchange(held_answers_, {})) {
+    Voted voted = Answered(std::move(answer));
+    if (!committed) {
+      voted.next = Voted::Next::kAgain;
+      voted.result.maybe_committed = true;
+    }
+    member->voted.Set(std::move(voted));
+  }
+  co_return committed;
 }
 
 Task<> GroupAttempt::CleanUp() {
   if (attempt_.has_value()) co_await attempt_->CleanUp();
+}
+
+// The attempt ends in time to tell each member that nothing was executed. But a member with little
+// time must not make all fail, so it gets an unknown outcome instead.
+Instant GroupAttempt::DeadlineFor(const Members& members) const {
+  const auto [first, last] =
+      std::minmax_element(members.begin(), members.end(),
+                          [](const auto& a, const auto& b) { return a->until < b->until; });
+  return std::min({std::max((*first)->until, now().boot + kGroupTimeMin), (*last)->until,
+                   now().boot + options_->transactions.attempt_duration});
+}
+
+const std::string* GroupAttempt::AnchorOf(const Ballot& member) const {
+  const auto is_common = [this](const std::string& key) {
+    const range::RangeDescriptor* range = router_->Locate(key);
+    return range != nullptr && absl::c_linear_search(common_, range->range_id());
+  };
+  const storage::v1::Transaction& transaction = *member.call.transaction;
+  if (const std::string* home = HomeOf(transaction); is_common(*home)) return home;
+  const auto& failed = member.branch.failed;
+  for (const auto& operation : failed ? transaction.otherwise() : transaction.operations()) {
+    if (is_common(operation.key())) return &operation.key();
+  }
+  if (failed.has_value()) return &failed->key();
+  for (const auto& comparison : transaction.comparisons()) {
+    if (is_common(comparison.key())) return &comparison.key();
+  }
+  return nullptr;
 }
 
 Plan GroupAttempt::PlanFor(const Members& members) const {
@@ -101,7 +168,13 @@ Plan GroupAttempt::PlanFor(const Members& members) const {
   commits.reserve(members.size());
   for (const auto& member : members)
     commits.push_back({member->call.transaction.get(), &member->branch, member->call.id});
-  return MakePlan(commits, *router_);
+  if (members.size() > 1) commits[0].anchor = AnchorOf(*members[0]);
+  Plan plan = MakePlan(commits, *router_);
+  if (std::any_of(members.begin(), members.end(),
+                  [](const auto& one) { return one->passes_reservations; })) {
+    for (Plan::Part& part : plan.parts) part.body.set_turn(1);
+  }
+  return plan;
 }
 
 VoteOrder GroupAttempt::OrderFor(const Members& members, const Plan& plan,
@@ -124,6 +197,8 @@ VoteOrder GroupAttempt::OrderFor(const Members& members, const Plan& plan,
   return {VoteOrder::Kind::kByRank, contention.rank, contention.contested, contention.reads_much};
 }
 
+// Until the home has the outcome, the loss of any range can undo the attempt. So a member that does
+// not name them all must wait for that, or it would depend on ranges that are not its own.
 void GroupAttempt::AnswerCommitted(const Members& members, const Voted& common) {
   const storage::v1::TxnVotes& votes = common.result.votes;
   const bool by_finisher = common.result.kind == AttemptResult::Kind::kAnswered;
@@ -135,30 +210,31 @@ void GroupAttempt::AnswerCommitted(const Members& members, const Voted& common) 
     answers = kv::EncodeAnswers(common.plan->outline, votes, version);
   }
   CHECK_EQ(answers.size(), members.size()) << "[T-95] each member has an answer";
+  const std::vector<size_t> parts = CountParts(*common.plan);
   for (size_t i = 0; i < members.size(); ++i) {
-    Voted voted;
-    voted.next = Voted::Next::kAnswer;
-    voted.answer = std::move(answers[i]);
     members[i]->committed_at = version + i;
-    members[i]->voted.Set(std::move(voted));
+    if (by_finisher || parts[i] == common.plan->parts.size()) {
+      members[i]->voted.Set(Answered(std::move(answers[i])));
+    } else {
+      held_answers_.emplace_back(members[i], std::move(answers[i]));
+    }
   }
 }
 
 // A failure of one range says nothing about the members that have no key there, and its refusal may
 // be meant for another member.
-void GroupAttempt::AnswerFailed(const Members& members, const Voted& common) {
+GroupAttempt::Members GroupAttempt::AnswerFailed(const Members& members, const Voted& common) {
   using Kind = AttemptResult::Kind;
   const AttemptResult& whole = common.result;
   Voted bystander;
   bystander.plan = common.plan;
   bystander.order = common.order;
   bystander.took = common.took;
-  bystander.result.kind = whole.kind == Kind::kConflict ? Kind::kConflict : Kind::kStale;
+  const bool is_for_all = whole.kind <= Kind::kConflict && whole.objections.empty();
+  bystander.result.kind = is_for_all ? whole.kind : Kind::kDone;
   bystander.result.maybe_committed = whole.maybe_committed;
   bystander.result.aborted = whole.aborted;
   bystander.result.contested = whole.contested;
-  const bool is_for_all =
-      whole.kind == Kind::kConflict || (whole.kind == Kind::kStale && whole.objections.empty());
   if (!is_for_all) bystander.next = Voted::Next::kAgain;
   std::vector<Voted> all(members.size(), bystander);
   if (whole.kind > Kind::kConflict) {
@@ -171,11 +247,19 @@ void GroupAttempt::AnswerFailed(const Members& members, const Voted& common) {
     }
   }
   for (const Objection& objection : whole.objections) {
-    if (objection.votes.member() >= all.size()) continue;
-    Voted& voted = all[objection.votes.member()];
+    Voted& voted = all.at(objection.votes.member());
     if (voted.result.kind != Kind::kAnswered) HearObjection(objection, &voted);
   }
-  for (size_t i = 0; i < members.size(); ++i) members[i]->voted.Set(std::move(all[i]));
+  Members survivors;
+  for (size_t i = 0; i < members.size(); ++i) {
+    if (all[i].next == Voted::Next::kAgain && !whole.maybe_committed && !members[i]->is_withdrawn) {
+      members[i]->is_voting = false;
+      survivors.push_back(members[i]);
+    } else {
+      members[i]->voted.Set(std::move(all[i]));
+    }
+  }
+  return survivors;
 }
 
 }  // namespace rasputin::server

@@ -8,6 +8,8 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "server/front/routing/front_part.h"
@@ -21,25 +23,34 @@ class GroupAttempt : public FrontContext {
  public:
   using Members = std::vector<std::shared_ptr<Ballot>>;
 
-  GroupAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers)
-      : FrontContext(context), resolver_(resolver), numbers_(numbers) {}
+  // Several members must all have a key in each of the `common` ranges.
+  GroupAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
+               RangeIds common)
+      : FrontContext(context), resolver_(resolver), numbers_(numbers), common_(std::move(common)) {}
 
-  // Answers all members, of which there is at least one. With `expects_locks`, other nodes are
+  // Answers the members, of which there is at least one. Only those stay in the list that can try
+  // again without the ones that have made the attempt fail. With `expects_locks`, other nodes are
   // likely to hold their keys. Returns how the attempt as a whole has ended.
-  Task<AttemptResult::Kind> Decide(Members members, bool expects_locks);
-  // See VotedAttempt.
+  Task<AttemptResult::Kind> Decide(Members* members, bool expects_locks);
+  // See VotedAttempt. The first also answers the members that have had to wait for the home.
   Task<bool> CommitAtHome();
   Task<> CleanUp();
 
  private:
+  Instant DeadlineFor(const Members& members) const;
+  // Returns a key of the member in a common range, or null.
+  const std::string* AnchorOf(const Ballot& member) const;
   Plan PlanFor(const Members& members) const;
   VoteOrder OrderFor(const Members& members, const Plan& plan, bool expects_locks) const;
   // `common` describes the whole attempt.
-  static void AnswerCommitted(const Members& members, const Voted& common);
-  static void AnswerFailed(const Members& members, const Voted& common);
+  void AnswerCommitted(const Members& members, const Voted& common);
+  // Returns the members that it has not answered.
+  static Members AnswerFailed(const Members& members, const Voted& common);
 
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
+  const RangeIds common_;
+  std::vector<std::pair<std::shared_ptr<Ballot>, std::string>> held_answers_;
   std::optional<VotedAttempt> attempt_;  // There is none if no plan could be made.
 };
 

@@ -12,6 +12,7 @@
 #include "kv/txn/answer.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/wait_tally.h"
+#include "server/front/transactions/key_reservations.h"
 #include "server/front/transactions/reading.h"
 
 namespace rasputin::server {
@@ -84,8 +85,7 @@ Job::Job(const FrontContext& context, CommitQueue* queue, uint64_t ticket, Commi
 }
 
 Job::~Job() {
-  if (ballot_ != nullptr && ballot_->state == Ballot::State::kWaiting)
-    ballot_->state = Ballot::State::kWithdrawn;
+  if (ballot_ != nullptr) ballot_->is_withdrawn = true;
 }
 
 Task<RangeAnswer> Job::Run() {
@@ -109,7 +109,7 @@ Task<RangeAnswer> Job::Run() {
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
   const char* waits_for = nullptr;
-  if (ballot_ != nullptr && ballot_->state == Ballot::State::kWaiting) {
+  if (ballot_ != nullptr && !ballot_->is_voting) {
     waits_for = "earlier transactions of this node that write the same keys";
   } else if (contention_.conflicts > 0) {
     waits_for = "transactions that have locked the same keys";
@@ -180,6 +180,7 @@ void Job::EnterQueue() {
   ballot_->lane = lane_;
   ballot_->goes_alone = goes_alone_;
   ballot_->may_doubt = doubtful_waits_ < kDoubtfulWaitsMax;
+  ballot_->passes_reservations = deferred_since_ <= now().boot - KeyReservations::kDurationMax;
   has_queued_ = queue_->Enter(ballot_);
   if (has_queued_) ++counters_->transactions.queued;
 }
@@ -187,8 +188,8 @@ void Job::EnterQueue() {
 Task<std::optional<Voted>> Job::AwaitVotes() {
   EnterQueue();
   Voted* voted = co_await ballot_->voted.Peek(attempts_until_);
-  if (voted == nullptr && ballot_->state == Ballot::State::kWaiting) {
-    ballot_->state = Ballot::State::kWithdrawn;
+  ballot_->is_withdrawn = true;
+  if (voted == nullptr && !ballot_->is_voting) {
     if (has_queued_) NoteFailure(Conflict());
     co_return std::nullopt;
   }
@@ -216,8 +217,9 @@ Job::Next Job::JudgeVotes(Voted voted) {
       voted.order == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
   contention_.contested = result.contested;
   if (result.lane != 0) lane_ = result.lane;
+  if (result.kind == Kind::kStale) deferred_since_ = std::min(deferred_since_, now().boot);
   maybe_executed_ |= result.maybe_committed;
-  if (voted.plan->writes) aborted_ = result.aborted;
+  if (voted.plan != nullptr && voted.plan->writes) aborted_ = result.aborted;
   if (voted.next == Voted::Next::kJudge) return Judge(*voted.plan, std::move(voted.result));
   if (maybe_executed_ && !call_.id.has_value()) return LastFailure();
   goes_alone_ |= voted.next == Voted::Next::kAlone;

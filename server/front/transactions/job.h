@@ -86,6 +86,7 @@ class Job : public FrontContext {
   uint64_t lane_ = 0;
   bool goes_alone_ = false;
   bool has_queued_ = false;
+  Instant deferred_since_ = Instant::max();  // An attempt has first lacked a vote then.
 
   bool maybe_executed_;
   storage::v1::TxnAttempt aborted_;

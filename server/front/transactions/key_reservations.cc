@@ -14,13 +14,48 @@ namespace rasputin::server {
 namespace {
 
 constexpr Duration kDeferredFor = std::chrono::milliseconds(10);
+constexpr Duration kReservationSlack = std::chrono::milliseconds(100);
 // Beyond this, a turn goes without a reservation.
 constexpr size_t kReservationsMax = 256;
+
+// A commit with a reservation of its own passes, or two of them could wait for each other.
+std::vector<std::string> DeferrableKeysOf(const range::RangeRequest& request) {
+  using kv::Operation;
+  const absl::Cord& body = request.body;
+  std::vector<std::string> keys;
+  kv::ParsedRequest batch;
+  storage::v1::Transaction whole;
+  if (kv::HasTrait(request.operation, kv::Trait::kOneSequence)) {
+    keys.push_back(request.first_key);
+  } else if (request.operation == Operation::kBatch &&
+             kv::ParseRequest(request.operation, body, &batch).ok()) {
+    for (const kv::ParsedOperation& one : batch.operations) {
+      if (one.kind == Operation::kGet) continue;
+      keys.push_back(client::FullKey(client::CollectionOf(request.first_key),
+                                     std::string(body.Subcord(one.key.offset, one.key.size))));
+    }
+  } else if (request.operation == Operation::kCommit && whole.ParseFromString(std::string(body)) &&
+             whole.turn() == 0) {
+    for (const auto* branch : {&whole.operations(), &whole.otherwise()}) {
+      for (const storage::v1::TxnOperation& one : *branch) {
+        if (kv::Writes(one)) keys.push_back(one.key());
+      }
+    }
+  }
+  return keys;
+}
 
 }  // namespace
 
 Instant KeyReservations::Reservation::ForgottenAt() const {
-  return defers_since > ends ? ends : ends + std::max(ends - defers_since, 2 * kDeferredFor);
+  const Duration lost =
+      defers_since > ends ? Duration() : std::max(ends - defers_since, 2 * kDeferredFor);
+  return std::max(ends + lost, wanted_until);
+}
+
+Duration KeyReservations::DurationFor(uint64_t ran_ms) {
+  const std::chrono::milliseconds ran(std::min<uint64_t>(ran_ms, kDurationMax.count()));
+  return std::min<Duration>(kReservationSlack + 4 * ran, kDurationMax);
 }
 
 void KeyReservations::Forget(Instant now) {
@@ -33,7 +68,7 @@ std::optional<Duration> KeyReservations::Reserve(Instant now, const storage::v1:
   const Duration ran =
       std::chrono::milliseconds(std::min<uint64_t>(wanted.ran_ms(), kDurationMax.count()));
   Reservation made{wanted.key(), wanted.is_interval() ? wanted.end() : wanted.key() + '\0',
-                   wanted.shared(), now + kDurationMax};
+                   wanted.shared(), now + DurationFor(wanted.ran_ms())};
   Reservation* same = nullptr;
   for (Reservation& other : reservations_) {
     if (other.start >= made.end || made.start >= other.end) continue;
@@ -55,57 +90,31 @@ void KeyReservations::Release(Instant now, uint64_t turn) {
   }
 }
 
-bool KeyReservations::Defers(Instant now, const std::string& key, uint64_t turn) {
-  bool defers = false;
+// Without `wanted_until`, two keys that are reserved alternately would shut out a write of both.
+bool KeyReservations::Defers(Instant now, absl::Span<const std::string> keys) {
+  const auto is_written = [&](const Reservation& one) {
+    return absl::c_any_of(
+        keys, [&](const std::string& key) { return one.start <= key && key < one.end; });
+  };
+  if (absl::c_none_of(reservations_,
+                      [&](const Reservation& one) { return now < one.ends && is_written(one); }))
+    return false;
   for (Reservation& one : reservations_) {
-    if (now >= one.ends || key < one.start || key >= one.end || one.turns.count(turn) != 0)
-      continue;
+    if (!is_written(one)) continue;
     one.defers_since = std::min(one.defers_since, now);
-    defers = true;
+    one.wanted_until = now + 4 * kDeferredFor;
   }
-  return defers;
-}
-
-bool KeyReservations::DefersWrite(Instant now, const range::RangeRequest& request) {
-  using kv::Operation;
-  const absl::Cord& body = request.body;
-  switch (request.operation) {
-    case Operation::kSet:
-    case Operation::kCas:
-    case Operation::kDelete:
-      return Defers(now, request.first_key, 0);
-    case Operation::kBatch: {
-      kv::ParsedRequest batch;
-      if (!kv::ParseRequest(request.operation, body, &batch).ok()) return false;
-      const uint64_t collection = client::CollectionOf(request.first_key);
-      return absl::c_any_of(batch.operations, [&](const kv::ParsedOperation& one) {
-        if (one.kind == Operation::kGet) return false;
-        const std::string key(body.Subcord(one.key.offset, one.key.size));
-        return Defers(now, client::FullKey(collection, key), 0);
-      });
-    }
-    case Operation::kCommit: {
-      storage::v1::Transaction whole;
-      if (!whole.ParseFromString(std::string(body))) return false;
-      const auto defers = [&](const storage::v1::TxnOperation& one) {
-        return kv::Writes(one) && Defers(now, one.key(), whole.turn());
-      };
-      return absl::c_any_of(whole.operations(), defers) ||
-             absl::c_any_of(whole.otherwise(), defers);
-    }
-    default:
-      return false;
-  }
+  return true;
 }
 
 // A prepare must not wait, because the reader may need the other keys of its attempt. An answer
 // without a vote ends that attempt, and does not count as a no [T-12].
 std::optional<range::Response> KeyReservations::DeferPrepare(Instant now, const absl::Cord& body) {
   storage::v1::TxnPart part;
-  if (!part.ParseFromString(std::string(body))) return std::nullopt;
+  if (!part.ParseFromString(std::string(body)) || part.turn() != 0) return std::nullopt;
   storage::v1::TxnVotes deferred;
   for (const storage::v1::TxnParticipant& one : part.participants()) {
-    if (one.has_write() && Defers(now, one.key(), part.turn()))
+    if (one.has_write() && Defers(now, absl::MakeSpan(&one.key(), 1)))
       deferred.add_objections()->set_member(one.member());
   }
   if (deferred.objections().empty()) return std::nullopt;
@@ -124,7 +133,7 @@ std::optional<range::Response> KeyReservations::Defer(Instant now,
   };
   if (absl::c_none_of(reservations_, is_in_reach)) return std::nullopt;
   if (request.operation == kv::Operation::kPrepare) return DeferPrepare(now, request.body);
-  if (!DefersWrite(now, request)) return std::nullopt;
+  if (!Defers(now, DeferrableKeysOf(request))) return std::nullopt;
   range::Response refusal = range::Refuse(
       range::Outcome::kLocked, "a transaction had its turn on the key: try again; not executed");
   refusal.retry_after = kDeferredFor;

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/types/span.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/ports/ports.h"
@@ -24,6 +25,9 @@ class KeyReservations {
  public:
   // It covers a run of two seconds with its commit.
   static constexpr std::chrono::milliseconds kDurationMax{2250};
+
+  // Returns for how long a transaction whose last run took `ran_ms` gets its keys.
+  static Duration DurationFor(uint64_t ran_ms);
 
   // Reserves the key or the interval of `wanted` for the turn with its number. Returns when to ask
   // again instead if others have it, or if writers are making up for lost time.
@@ -43,13 +47,13 @@ class KeyReservations {
     bool shared = false;
     Instant ends;
     Instant defers_since = Instant::max();
+    Instant wanted_until = Instant::min();  // A write that waits for other keys needs these too.
     std::set<uint64_t> turns{};
   };
 
   void Forget(Instant now);
-  // Returns true if the key is reserved, but not for this turn, and notes that a write is deferred.
-  bool Defers(Instant now, const std::string& key, uint64_t turn);
-  bool DefersWrite(Instant now, const range::RangeRequest& request);
+  // Returns true if one of the keys is reserved, and then notes that their write is deferred.
+  bool Defers(Instant now, absl::Span<const std::string> keys);
   std::optional<range::Response> DeferPrepare(Instant now, const absl::Cord& body);
 
   std::vector<Reservation> reservations_;

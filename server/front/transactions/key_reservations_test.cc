@@ -28,14 +28,18 @@ class Reservations : public ::testing::Test {
     return !reservations_.Reserve(At(ms), wanted).has_value();
   }
 
-  // The commit compares the key that it writes.
-  bool Defers(int ms, const std::string& key, uint64_t turn = 0) {
+  // The commit compares the key that it writes. It may also write the higher key `other`.
+  bool Defers(int ms, const std::string& key, uint64_t turn = 0, const std::string& other = "") {
     storage::v1::Transaction commit;
     commit.set_turn(turn);
     commit.add_comparisons()->set_key(client::FullKey(2, key));
     commit.add_operations()->set_kind(storage::v1::TxnOperation::KIND_SET);
     commit.mutable_operations(0)->set_key(client::FullKey(2, key));
     range::RangeRequest request;
+    if (!other.empty()) {
+      request.last_key = client::FullKey(2, other);
+      (*commit.add_operations() = commit.operations(0)).set_key(request.last_key);
+    }
     request.operation = kv::Operation::kCommit;
     request.first_key = client::FullKey(2, key);
     request.body = commit.SerializeAsString();
@@ -45,10 +49,11 @@ class Reservations : public ::testing::Test {
   KeyReservations reservations_;
 };
 
-TEST_F(Reservations, DeferAllWritersButTheirOwnUntilTheyEnd) {
+TEST_F(Reservations, DeferAllWritersWithoutAReservationUntilTheyEnd) {
   ASSERT_TRUE(Reserve(0, 7, "k"));
   EXPECT_TRUE(Defers(1, "k"));
-  EXPECT_TRUE(Defers(2000, "k", 9));
+  EXPECT_TRUE(Defers(2000, "k"));
+  EXPECT_FALSE(Defers(2000, "k", 9));
   EXPECT_FALSE(Defers(2000, "k", 7));
   EXPECT_FALSE(Defers(2000, "kk"));
   EXPECT_FALSE(Defers(2250, "k"));
@@ -63,6 +68,22 @@ TEST_F(Reservations, GiveWritersAsMuchTimeAsTheyHaveLost) {
   EXPECT_FALSE(Defers(500, "k"));
   EXPECT_FALSE(Reserve(799, 11, "k"));
   EXPECT_TRUE(Reserve(800, 11, "k"));
+}
+
+TEST_F(Reservations, DoNotAlternateAgainstAWriteOfBothKeys) {
+  ASSERT_TRUE(Reserve(0, 7, "k"));
+  ASSERT_TRUE(Reserve(90, 9, "l"));
+  EXPECT_TRUE(Defers(90, "k", 0, "l"));
+  reservations_.Release(At(100), 7);
+  for (int ms = 100; ms <= 500; ms += 10) EXPECT_TRUE(Defers(ms, "k", 0, "l"));
+  EXPECT_FALSE(Reserve(500, 11, "k"));
+  reservations_.Release(At(505), 9);
+  EXPECT_FALSE(Defers(510, "k", 0, "l"));
+}
+
+TEST_F(Reservations, AreBriefForAQuickTransaction) {
+  EXPECT_EQ(KeyReservations::DurationFor(10), std::chrono::milliseconds(140));
+  EXPECT_EQ(KeyReservations::DurationFor(UINT64_MAX), KeyReservations::kDurationMax);
 }
 
 TEST_F(Reservations, AreSharedOnlyByReadersAndEndTogether) {

@@ -47,7 +47,7 @@ class Planner {
     }
     if (ready()) Divide(commits.front().transaction->turn());
     if (ready()) ShareBytes();
-    if (ready() && plan_.writes)
+    if (ready() && plan_.writes && !is_group_)
       CHECK(plan_.outline.keys(0) == *HomeOf(*commits.front().transaction)) << "[T-11]";
     return std::move(plan_);
   }
@@ -61,6 +61,7 @@ class Planner {
     const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
     plan_.writes = Writes(transaction, branch);
     // The first participant is the home. Without writes any key will do, but no interval.
+    if (commit.anchor != nullptr) At(*commit.anchor);
     if (plan_.writes) AddHome(commit);
     if (branch.failed.has_value()) {
       outline_->set_otherwise(true);

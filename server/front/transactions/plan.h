@@ -75,6 +75,8 @@ struct PlannedCommit {
   const storage::v1::Transaction* transaction = nullptr;
   const Branch* branch = nullptr;
   std::optional<kv::RequestId> id{};
+  // The first member of a group may name one of its keys here, which becomes the attempt's home.
+  const std::string* anchor = nullptr;
 };
 
 // Several commits form a group [T-95]. Each of them must write then.

@@ -36,8 +36,9 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
   const Place place(now.boot - milliseconds(std::min(request.waited_ms(), kTurnAgeMsMax)),
                     ++arrivals_);
   // A turn that reserves may first have to wait for its keys.
-  const Duration lasts =
-      request.reserves() ? kWaitMax + KeyReservations::kDurationMax : kTurnDuration;
+  const Duration lasts = request.reserves()
+                             ? kWaitMax + KeyReservations::DurationFor(request.ran_ms())
+                             : kTurnDuration;
   queue->second.waiters.emplace(place, Waiter{completion, lasts});
   by_waiter_.emplace(place, queue);
   if (is_new) return PassOn(now, queue);

@@ -29,7 +29,7 @@ constexpr uint64_t kLostMsMax = 50;
 // A lost turn counts at least this much, also if the clocks of two nodes differ.
 constexpr uint64_t kLostTurnMsMin = 5;
 // A turn reserves so many keys or intervals, and an interval in so many ranges.
-constexpr int kReservedMax = 8;
+constexpr int kReservedMax = 16;
 constexpr Duration kReservingTime = std::chrono::milliseconds(400);
 
 RangeCall TurnCallTo(StoreId store, const TxnTurn& body, Instant deadline) {
@@ -94,8 +94,14 @@ void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse
     if (NameTheSame(earlier, lost)) {
       // Only those who share a reservation can have written the key in spite of it.
       if (!earlier.shared() || last.reserves()) lost.set_shared(false);
-    } else if (lost.ByteSizeLong() + earlier.ByteSizeLong() < kTurnBytesMax / 2) {
+    } else if (lost.earlier_size() + 1 < kReservedMax &&
+               lost.ByteSizeLong() + earlier.ByteSizeLong() < kTurnBytesMax / 2) {
       *lost.add_earlier() = std::move(earlier);
+    } else if (last.reserves()) {
+      response->set_too_slow(
+          absl::StrCat("the transaction reads more busy keys than the ", kReservedMax,
+                       " that can be reserved for it: read fewer, add to counters without reading "
+                       "them, or use the read-only mode"));
     }
   }
   if (lost.ByteSizeLong() <= kQueueBytesMax) response->set_queue(lost.SerializeAsString());
@@ -164,6 +170,7 @@ Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Ins
     place.set_waited_ms(turn.waited_ms());
     place.set_wait_ms((until - now().boot) / std::chrono::milliseconds(1));
     place.set_reserves(turn.reserves());
+    place.set_ran_ms(turn.ran_ms());
     const RangeAnswer answer =
         co_await dispatcher_->Send(TurnCallTo(KeeperOf(place.key()), place, deadline));
     if (answer.outcome() == range::Outcome::kOverloaded) co_return ToCallResult(answer, *router_);
