@@ -70,6 +70,7 @@ void HearObjection(const Objection& objection, Voted* voted) {
     voted->result.kind = AttemptResult::Kind::kComparisonFailed;
   } else if (votes.verdict() == storage::v1::TxnVotes::VERDICT_NO) {
     voted->result.kind = AttemptResult::Kind::kConflict;
+    voted->result.lane = objection.range.value();
   } else if (votes.verdict() == storage::v1::TxnVotes::VERDICT_UNSPECIFIED) {
     voted->result.kind = AttemptResult::Kind::kStale;  // Its key is reserved [T-71].
     voted->result.lane = objection.range.value();

@@ -217,6 +217,8 @@ Job::Next Job::JudgeVotes(Voted voted) {
       voted.order == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
   contention_.contested = result.contested;
   if (result.lane != 0) lane_ = result.lane;
+  // Newcomers must not join a job that is about to wait for a lock which they may not need.
+  if (result.kind == Kind::kConflict && result.range.IsSet()) lane_ = result.range.value();
   if (result.kind == Kind::kStale) deferred_since_ = std::min(deferred_since_, now().boot);
   maybe_executed_ |= result.maybe_committed;
   if (voted.plan != nullptr && voted.plan->writes) aborted_ = result.aborted;
