@@ -157,6 +157,17 @@ constexpr const char* kNames[] = {
     "[T-25] a key deleted with its client lease",
     "[T-26] a run with real-time order",
     "a new call refused before the upgrade",
+    "[T-95] a group committed",
+    "[T-95] a group aborted",
+    "[T-95] a group that a finisher committed",
+    "[T-95] a split under the locks of a group",
+    "[T-95] a repeat of a member that was committed",
+    "[T-96] a run that ended at a read",
+    "[T-96] a read within a run without a version",
+    "[T-96] a summary that held",
+    "[T-96] a summary that was outdated",
+    "[T-67] a commit that won in its turn",
+    "[T-71] a turn that reserved its key",
 };
 static_assert(sizeof(kNames) / sizeof(kNames[0]) == kSituations, "one name for each");
 

@@ -166,6 +166,17 @@ enum class Situation : uint8_t {
   kLeasedKeyDeleted,
   kRealTimeOrder,
   kRefusedBeforeTheUpgrade,
+  kGroupCommitted,
+  kGroupAborted,
+  kGroupFinished,
+  kSplitUnderAGroup,
+  kMemberRepeated,
+  kRunEndedAtARead,
+  kRunWithoutAVersion,
+  kSummaryHeld,
+  kSummaryOutdated,
+  kWonInATurn,
+  kKeyReserved,
   kCount,
 };
 

@@ -36,6 +36,8 @@ const std::vector<Actions::Kind>& Actions::Kinds() {
       {"old_reads", &Mix::old_reads, &Actions::ReadOld},
       {"watches", &Mix::watches, &Actions::Watch},
       {"leases", &Mix::leases, &Actions::UseLease},
+      {"runs", &Mix::runs, &Actions::RunFunction},
+      {"rushes", &Mix::rushes, &Actions::Rush},
   };
   return kinds;
 }
@@ -45,7 +47,9 @@ Actions::Actions(Stage* stage, Reader* reader, Writer* writer)
       random_(stage->random),
       reader_(reader),
       writer_(writer),
-      leases_(stage, writer) {
+      leases_(stage, writer),
+      runs_(stage, reader, writer),
+      rushes_(stage, writer, &leases_) {
   for (const Kind& kind : Kinds())
     choices_.insert(choices_.end(), stage->load.mix.*kind.weight, &kind);
 }
@@ -147,10 +151,7 @@ Write Actions::SomeWrite(int group) {
   Write write{Stage::Key(group, "free")};
   if (random_.Chance(0.25)) return write;
   write.value = "";
-  if (random_.Chance(stage_->load.expiring)) {
-    write.ttl_ms = 1 + random_.ExponentialNs(stage_->load.ttl_mean) / kMillisecond;
-    ++stage_->totals["sets with a time to live"];
-  }
+  write.ttl_ms = stage_->SomeTtlMs();
   return write;
 }
 
@@ -186,11 +187,10 @@ void Actions::CommitAnything(const Then& then) {
 }
 
 void Actions::CommitWithReceipt(const Then& then) {
-  const int groups = stage_->load.groups;
-  if (receipts_ == groups * kReceiptsInAGroup) return CommitAnything(then);
-  const int group = receipts_ % groups;
+  if (!stage_->HasReceipts()) return CommitAnything(then);
+  const int group = stage_->receipts % stage_->load.groups;
   Plan plan;
-  plan.operations.writes = {{Stage::Key(group, absl::StrCat("receipt", receipts_++ / groups)), ""},
+  plan.operations.writes = {{stage_->NextReceipt(), ""},
                             {Stage::Key(stage_->OtherGroup(group), "free"), ""}};
   plan.into_dropped = stage_->dropped_collection_id != 0;
   plan.without_id = !plan.into_dropped || random_.Chance(0.5);
@@ -213,10 +213,11 @@ void Actions::WriteOne(const Then& then) {
   if (!write.value || random_.Chance(0.5)) return Submit("single write", plan, then);
   if (write.ttl_ms == 0 && random_.Chance(0.5) && unguarded_.insert(write.key).second) {
     plan.without_id = true;
-    return writer_->Submit("single write", plan, [this, write, then](const Op& op) {
+    writer_->Submit("single write", plan, [this, write, then](const Op& op) {
       if (op.fate != Op::Fate::kUnknown) unguarded_.erase(write.key);
       then();
     });
+    return;
   }
   reader_->Get(write.key, {}, [this, plan, then](const Facts& facts, uint64_t) mutable {
     if (facts.empty()) return then();
@@ -275,5 +276,9 @@ void Actions::Watch(const Then& then) {
 }
 
 void Actions::UseLease(const Then& then) { leases_.Act(then); }
+
+void Actions::RunFunction(const Then& then) { runs_.Act(then); }
+
+void Actions::Rush(const Then& then) { rushes_.Act(then); }
 
 }  // namespace rasputin::sim::transactions

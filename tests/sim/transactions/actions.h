@@ -12,6 +12,8 @@
 
 #include "tests/sim/transactions/lease_owners.h"
 #include "tests/sim/transactions/reader.h"
+#include "tests/sim/transactions/runs.h"
+#include "tests/sim/transactions/rushes.h"
 #include "tests/sim/transactions/stage.h"
 #include "tests/sim/transactions/writer.h"
 
@@ -59,15 +61,18 @@ class Actions {
   void ReadOld(const Then& then);
   void Watch(const Then& then);
   void UseLease(const Then& then);
+  void RunFunction(const Then& then);
+  void Rush(const Then& then);
 
   Stage* const stage_;
   Random& random_;
   Reader* const reader_;
   Writer* const writer_;
   LeaseOwners leases_;
+  Runs runs_;
+  Rushes rushes_;
   std::vector<const Kind*> choices_;
   int clients_ = 0;
-  int receipts_ = 0;
   // A set without an id may be under way for these keys. A second one could share its version.
   std::set<std::string> unguarded_;
 };

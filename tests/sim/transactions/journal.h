@@ -1,6 +1,6 @@
 // What the clients of a run asked and were told, in the form that the judge reads.
 //
-// These are plain values. All keys lie in one collection, and no value is written to a key twice.
+// These are plain values. All keys lie in one collection, and only a counter gets a value twice.
 
 #ifndef RASPUTIN_TESTS_SIM_TRANSACTIONS_JOURNAL_H_
 #define RASPUTIN_TESTS_SIM_TRANSACTIONS_JOURNAL_H_
@@ -53,6 +53,8 @@ struct Write {
   std::optional<std::string> value{};  // Without one, the key is deleted.
   uint64_t ttl_ms = 0;
   uint64_t lease_id = 0;
+  bool keeps_expiry = false;
+  std::optional<int64_t> amount{};  // It makes the write an add. The answer gives the value.
 };
 
 // One request with all its repeats.
@@ -75,7 +77,16 @@ struct Op {
   // While the fate is unknown, these say what a success would mean.
   std::vector<Fact> facts;
   std::vector<Write> writes;
-  std::vector<Fact> refuted;  // If there are any, at least one of them was false.
+  std::vector<Fact> refuted;       // If there are any, at least one of them was false.
+  std::optional<uint64_t> offset;  // The commit has appended an event, which holds `what`.
+  std::string queue;               // A loser may wait for its turn here.
+};
+
+// A record of the one partition that commits append to.
+struct Event {
+  uint64_t offset = 0;
+  uint64_t version = 0;
+  std::string what;
 };
 
 struct Change {
@@ -109,6 +120,7 @@ struct Journal {
   std::deque<Op> ops;
   std::deque<Feed> feeds;
   std::map<uint64_t, LeaseLife> leases;
+  std::vector<Event> events;  // The partition had these in the end.
 };
 
 }  // namespace rasputin::sim::transactions

@@ -10,7 +10,9 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "tests/sim/transactions/precedence.h"
 #include "tests/sim/transactions/timeline.h"
 
 namespace rasputin::sim::transactions {
@@ -18,47 +20,6 @@ namespace rasputin::sim::transactions {
 namespace {
 
 using Cause = State::Cause;
-
-// Says which events must come before which.
-class Graph {
- public:
-  void Add(size_t before, size_t after) {
-    if (before == after) return;
-    edges_.resize(std::max({edges_.size(), before + 1, after + 1}));
-    edges_[before].push_back(after);
-  }
-  // Returns the events of one cycle, or nothing.
-  std::vector<size_t> FindCycle() {
-    marks_.assign(edges_.size(), Mark::kNew);
-    for (size_t event = 0; event < edges_.size(); ++event) {
-      if (Visit(event)) break;
-    }
-    return path_;
-  }
-
- private:
-  enum class Mark : uint8_t { kNew, kOnPath, kDone };
-
-  bool Visit(size_t event) {
-    if (marks_[event] == Mark::kDone) return false;
-    if (marks_[event] == Mark::kOnPath) {
-      path_.erase(path_.begin(), std::find(path_.begin(), path_.end(), event));
-      return true;
-    }
-    marks_[event] = Mark::kOnPath;
-    path_.push_back(event);
-    for (const size_t next : edges_[event]) {
-      if (Visit(next)) return true;
-    }
-    path_.pop_back();
-    marks_[event] = Mark::kDone;
-    return false;
-  }
-
-  std::vector<std::vector<size_t>> edges_;
-  std::vector<Mark> marks_;
-  std::vector<size_t> path_;
-};
 
 // Returns the states that the operation may have seen, and in which the fact is `truth`.
 std::vector<size_t> Candidates(const Op& op, const Fact& fact, bool truth,
@@ -70,7 +31,9 @@ std::vector<size_t> Candidates(const Op& op, const Fact& fact, bool truth,
     // A guessed end may lie anywhere in the life of its value.
     const bool at_version =
         i == first || op.reads == Op::Reads::kFrom || (!truth && i == first + 1 && state.guessed);
-    const bool begun = state.not_before <= op.end && (state.guessed || state.from <= op.newest);
+    // The members of a group see each other's writes before any log has reached their versions.
+    const bool reached = state.guessed || state.from <= op.newest || op.reads == Op::Reads::kBefore;
+    const bool begun = state.not_before <= op.end && reached;
     const bool expired = state.row.expires.value_or(0) != 0 && *state.row.expires < op.oldest;
     if (at_version && begun && !expired && Holds(fact, state) == truth) {
       found.insert(found.begin(), i);
@@ -99,6 +62,8 @@ class Trial {
     });
     CheckLeases();
     for (const auto& [key, timeline] : timelines_) OrderWrites(timeline);
+    for (const auto& [key, timeline] : timelines_) CheckAdds(timeline);
+    CheckEvents(done);
     for (const Feed& feed : journal_.feeds) CheckFeed(feed);
     for (const size_t op : done) CheckReads(op);
     for (const size_t op : done) OrderByRealTime(op, done);
@@ -109,10 +74,20 @@ class Trial {
           event < journal_.ops.size() ? ToString(journal_.ops[event]) : "the end of a value");
     }
     if (!cycle.empty()) Fail("Strict Serializability", "each must come before the next:" + cycle);
+    for (const size_t op : done) {
+      if (verdict_.guarantee.empty()) CheckOneMoment(op);
+    }
     return verdict_;
   }
 
  private:
+  // A read that several states explain.
+  struct Choice {
+    const Fact* fact;
+    const Timeline* timeline;
+    std::vector<size_t> states;
+  };
+
   void Fail(const std::string& guarantee, const std::string& details) {
     if (!verdict_.guarantee.empty()) return;
     verdict_.guarantee = guarantee;
@@ -164,6 +139,44 @@ class Trial {
       graph_.Add(earlier, EventOf(timeline[i]));
       if (before.cause != Cause::kWrite || before.from != timeline[i].from) continue;
       FailAt("Versions", "two writes of a key have one version", before.row.key, before.from);
+    }
+  }
+
+  void CheckAdds(const Timeline& timeline) {
+    for (size_t i = 1; i < timeline.size(); ++i) {
+      const State& state = timeline[i];
+      int64_t before = 0;
+      if (!state.amount || (absl::SimpleAtoi(timeline[i - 1].row.value.value_or("0"), &before) &&
+                            state.row.value == absl::StrCat(before + *state.amount))) {
+        continue;
+      }
+      FailAt("Adds",
+             absl::StrCat(ToString(journal_.ops[state.op]), " added ", *state.amount, " and got ",
+                          ToString(state.row)),
+             state.row.key, state.from);
+    }
+  }
+
+  void CheckEvents(std::vector<size_t> done) {
+    const auto& ops = journal_.ops;
+    std::erase_if(done, [&ops](size_t op) { return !ops[op].offset; });
+    std::stable_sort(done.begin(), done.end(),
+                     [&ops](size_t a, size_t b) { return ops[a].version < ops[b].version; });
+    if (done.size() != journal_.events.size()) {
+      return Fail("Events", absl::StrCat(done.size(), " commits have appended ",
+                                         journal_.events.size(), " records"));
+    }
+    for (size_t i = 0; i < done.size(); ++i) {
+      const Op& op = ops[done[i]];
+      const Event& event = journal_.events[i];
+      if (i > 0) graph_.Add(done[i - 1], done[i]);
+      if (op.offset == i && event.offset == i && event.version == op.version &&
+          event.what == op.what && (i == 0 || ops[done[i - 1]].version < op.version)) {
+        continue;
+      }
+      Fail("Events", absl::StrCat(ToString(op), " is append ", i, " and got the offset ",
+                                  *op.offset, ", but the log has ", event.what, " at ",
+                                  event.offset, " and ", VersionText(event.version)));
     }
   }
 
@@ -237,10 +250,47 @@ class Trial {
     first.known_by = std::min(first.known_by, op.end);
     if (first.cause == Cause::kExpiry) ++verdict_.expiries_seen;
     if (op.order != Op::Order::kStrict) return true;
+    if (op.reads == Op::Reads::kFrom && states.size() > 1)
+      choices_[position].push_back({&fact, &timeline, states});
     graph_.Add(EventOf(first), position);
     if (states.back() + 1 < timeline.size())
       graph_.Add(position, EventOf(timeline[states.back() + 1]));
     return true;
+  }
+
+  // Returns whether the state at `i` is over before the event, or with it.
+  bool EndsBy(const Timeline& timeline, size_t i, size_t event) {
+    return i + 1 < timeline.size() && graph_.Leads(EventOf(timeline[i + 1]), event);
+  }
+
+  // Returns whether the operation can have seen the state at `i` together with each of its other
+  // reads.
+  bool Fits(size_t position, const Timeline& timeline, size_t i) {
+    const size_t begin = EventOf(timeline[i]);
+    if (graph_.Leads(position, begin) || EndsBy(timeline, i, position)) return false;
+    const std::vector<Choice>& choices = choices_.at(position);
+    return std::all_of(choices.begin(), choices.end(), [&](const Choice& other) {
+      return std::any_of(other.states.begin(), other.states.end(), [&](size_t j) {
+        return !EndsBy(*other.timeline, j, begin) &&
+               !EndsBy(timeline, i, EventOf((*other.timeline)[j]));
+      });
+    });
+  }
+
+  // A key that was read as absent may have come and gone within the call. The graph only puts the
+  // operation between the first absence and the end of the last, but it must lie within one.
+  void CheckOneMoment(size_t position) {
+    const auto found = choices_.find(position);
+    if (found == choices_.end()) return;
+    for (const Choice& choice : found->second) {
+      const auto fits = [&](size_t i) { return Fits(position, *choice.timeline, i); };
+      if (std::any_of(choice.states.begin(), choice.states.end(), fits)) continue;
+      std::string details = ToString(journal_.ops[position]) + " saw at no single moment";
+      for (const Fact& fact : journal_.ops[position].facts)
+        absl::StrAppend(&details, ", ", ToString(fact));
+      return FailAt("Strict Serializability", details, choice.fact->key,
+                    (*choice.timeline)[choice.states.front() + 1].from);
+    }
   }
 
   void OrderByRealTime(size_t position, const std::vector<size_t>& done) {
@@ -264,8 +314,9 @@ class Trial {
   Timelines timelines_;
   // A single set of these keys may have been done and replaced without anybody seeing its value.
   std::set<std::string> murky_;
-  std::map<const State*, size_t> events_;  // Numbers the states that no operation wrote.
-  Graph graph_;
+  std::map<const State*, size_t> events_;          // Numbers the states that no operation wrote.
+  std::map<size_t, std::vector<Choice>> choices_;  // The key is the operation.
+  Precedence graph_;
   Verdict verdict_;
 };
 

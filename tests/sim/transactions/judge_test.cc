@@ -139,6 +139,57 @@ TEST_F(JudgeTest, FindsMissingAndDoubledChanges) {
   EXPECT_EQ(Broken(), "Changes");
 }
 
+TEST_F(JudgeTest, FindsARunThatSawHalfACommit) {
+  Commit(0, 7, {{"index", "1"}, {"row", "1"}});
+  Commit(10, 9, {{"index", "2"}, {"row"}});
+  Op& read = Add(10, Op::Reads::kFrom, 0, {Row("index", "1", 7), Row("row", "1", 7)});
+  EXPECT_EQ(Broken(), "");
+  read.facts[1] = {"row"};
+  EXPECT_EQ(Broken(), "Strict Serializability");
+}
+
+TEST_F(JudgeTest, FindsARunThatMissedAKeyWhichCameAndWent) {
+  Commit(0, 5, {{"right", "1"}});
+  for (const uint64_t version : {7, 11}) {
+    Commit(10, version, {{"left", std::to_string(version)}, {"right"}});
+    Commit(10, version + 2, {{"left"}, {"right", std::to_string(version)}});
+  }
+  Op& read = Add(10, Op::Reads::kFrom, 0, {{"left"}, Row("right", "7", 9)});
+  EXPECT_EQ(Broken(), "");
+  read.facts[1] = {"right"};
+  EXPECT_EQ(Broken(), "Strict Serializability");
+}
+
+TEST_F(JudgeTest, FindsAnAddThatMissedAnother) {
+  Commit(0, 7, {{"x", "2", 0, 0, false, 2}});
+  Op& second = Commit(0, 8, {{"x", "5", 0, 0, false, 3}});
+  EXPECT_EQ(Broken(), "");
+  second.writes[0].value = "3";
+  EXPECT_EQ(Broken(), "Adds");
+}
+
+TEST_F(JudgeTest, FindsAnExpiryThatWasNotKept) {
+  Commit(0, kMs, {{"x", "1", 5}});
+  Commit(10, 2 * kMs, {{"x", "2", 1, 0, true}});
+  Op& read = Get(20, {"x", true, 2 * kMs, "2", 6 * kMs});
+  EXPECT_EQ(Broken(), "");
+  read.facts[0].expires = 3 * kMs;
+  EXPECT_EQ(Broken(), "Strict Serializability");
+}
+
+TEST_F(JudgeTest, FindsEventsThatAreMissingOrOutOfOrder) {
+  Commit(0, 7, {{"x", "1"}}).offset = 0;
+  Op& second = Commit(0, 8, {{"y", "2"}});
+  second.offset = 1;
+  journal_.events = {{0, 7, ""}, {1, 8, ""}};
+  EXPECT_EQ(Broken(), "");
+  second.version = journal_.events[1].version = 6;
+  EXPECT_EQ(Broken(), "Events");
+  second.version = 8;
+  journal_.events.pop_back();
+  EXPECT_EQ(Broken(), "Events");
+}
+
 TEST_F(JudgeTest, HoldsUnrelatedVersionsToRealTimeOnlyWithThatOption) {
   Commit(0, 9, {{"x", "1"}});
   Commit(10, 7, {{"y", "2"}}).oldest = 1;

@@ -33,8 +33,8 @@ void LeaseOwners::Grant(const Then& then) {
                });
 }
 
-// No plan reads a present leased key and also writes it: the judge allows for an unseen deletion
-// before each write.
+// No plan requires a leased key to be present and also writes it: the judge allows for an unseen
+// deletion before each write that has not read the key's version.
 void LeaseOwners::Attach(uint64_t lease, const Then& then) {
   const std::string key = Stage::Key(stage_->SomeGroup(), "leased");
   Plan plan;

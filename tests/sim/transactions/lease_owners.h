@@ -18,6 +18,8 @@ class LeaseOwners {
 
   // Writes a leased key with a new lease, with one that may have ended, or with none.
   void Act(const Then& then);
+  // Returns the lease that was granted last, or 0.
+  uint64_t latest() const { return latest_; }
 
  private:
   void Grant(const Then& then);

@@ -26,6 +26,8 @@ struct Mix {
   int old_reads = 0;  // Read at an earlier version, or with bounded staleness.
   int watches = 0;
   int leases = 0;
+  int runs = 0;    // Run an interactive transaction.
+  int rushes = 0;  // Send many commits to one node at once.
 };
 
 struct LoadOptions {
@@ -39,7 +41,9 @@ struct LoadOptions {
   double repeated = 0.2;  // This share of the writes goes to two nodes.
   double expiring = 0.3;  // This share of the sets of free keys has a time to live.
   RealTime ttl_mean = 30 * kMillisecond;
-  RealTime clock_offset_max = 0;  // No wall clock is further from the true time.
+  RealTime pause_mean = kMillisecond;  // A transaction's function takes so long for each step.
+  bool events = false;                 // The commits of rushes also append to a log.
+  RealTime clock_offset_max = 0;       // No wall clock is further from the true time.
   RealTime clock_step_interval_mean = 300 * kMillisecond;
   double aimed = 0;      // This share of the prepares is followed by a blow to their coordinator.
   double held_back = 0;  // This share of the new requests between nodes comes late.
@@ -48,6 +52,7 @@ struct LoadOptions {
   bool ends_holds = false;  // The operator keeps ending all holds.
   bool real_time_order = false;
   bool upgrade = false;        // The cluster begins at version 2.
+  bool before_groups = false;  // With `upgrade`, it begins at the last version without groups.
   bool drop = false;           // A second collection takes part in commits, and is dropped.
   bool await_garbage = false;  // The run lasts until all history is deleted.
 };

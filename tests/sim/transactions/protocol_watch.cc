@@ -41,6 +41,25 @@ std::string BodyText(const kv::Command& command) {
   }
 }
 
+// Returns whether the command has anything that needs cluster version 15.
+bool NeedsGroups(kv::Operation operation, const absl::Cord& body) {
+  const auto keeps = [](const storage::v1::TxnOperation& step) { return step.keeps_expiry(); };
+  if (operation == kv::Operation::kCommit) {
+    const auto commit = Parse<storage::v1::Transaction>(body);
+    return std::ranges::any_of(commit.operations(), keeps) ||
+           std::ranges::any_of(commit.otherwise(), keeps);
+  }
+  if (operation != kv::Operation::kPrepare && operation != kv::Operation::kTxnRead) return false;
+  const auto part = Parse<storage::v1::TxnPart>(body);
+  for (const storage::v1::TxnParticipant& participant : part.participants()) {
+    if (keeps(participant.write())) return true;
+    for (const storage::v1::TxnComparison& comparison : participant.comparisons()) {
+      if (comparison.has_unchanged()) return true;
+    }
+  }
+  return part.of_group();
+}
+
 }  // namespace
 
 bool IsNew(kv::Operation operation) {
@@ -72,9 +91,10 @@ void ProtocolWatch::CheckAllowed(kv::Operation operation, const absl::Cord& body
   };
   if (operation == kv::Operation::kGet) is_new = is_old_read(Parse<kv::v1::GetRequest>(body));
   if (operation == kv::Operation::kScan) is_new = is_old_read(Parse<kv::v1::ScanRequest>(body));
+  if (stage_->load.before_groups) is_new = NeedsGroups(operation, body);
   if (!is_new) return;
   stage_->Violate("Cluster Version", absl::StrCat("operation ", static_cast<int>(operation),
-                                                  " uses version 3 before the upgrade"));
+                                                  " uses a new version before the upgrade"));
 }
 
 ProtocolWatch::Attempt& ProtocolWatch::Find(const storage::v1::TxnAttempt& id) {
@@ -104,6 +124,8 @@ void ProtocolWatch::OnCommand(range::RangeId range, const kv::Command& command) 
   }
   stage_->newest = std::max(stage_->newest, command.version);
   CheckAllowed(command.operation, command.body);
+  if (command.operation == kv::Operation::kCommit && command.session)
+    OnRequest({command.session->client_id, command.session->sequence});
   if (command.operation == kv::Operation::kPrepare) OnPrepare(range, command);
   if (command.operation == kv::Operation::kResolve) OnResolve(range, command);
   if (command.operation == kv::Operation::kMeta && !upgraded_)
@@ -118,7 +140,16 @@ void ProtocolWatch::OnPrepare(range::RangeId range, const kv::Command& command) 
   if (part.holds_locks() && part.yields()) ++stage_->totals["prepares that gave way to a rank"];
   if (part.has_outline()) attempt.participants = part.outline().keys_size();
   if (part.outline().otherwise()) stage_->Hit(Situation::kOtherwiseOverRanges);
-  for (const auto& participant : part.participants()) attempt.prepared.insert(participant.number());
+  if (part.has_outline()) attempt.members = part.outline().members_size();
+  OnRequest({part.outline().request_id().client_id(), part.outline().request_id().sequence()});
+  for (const auto& participant : part.participants()) {
+    attempt.prepared.insert(participant.number());
+    if (!participant.has_request_id()) continue;
+    const RequestName name{participant.request_id().client_id(),
+                           participant.request_id().sequence()};
+    OnRequest(name);
+    attempt.requests.insert(name);
+  }
   attempt.leaders.emplace(range, command.origin);
   prepared_(range, attempt.coordinator);
 }
@@ -132,10 +163,24 @@ void ProtocolWatch::OnResolve(range::RangeId range, const kv::Command& command) 
     stage_->Hit(Situation::kLeaderChangedUnderALock);
   if (std::exchange(attempt.resolved, true)) return;
   ++stage_->totals[committed ? "attempts over ranges committed" : "attempts over ranges aborted"];
+  if (attempt.members != 0) OnGroupResolved(attempt, resolve);
   if (stage_->cluster.node(attempt.coordinator).counters().kills == attempt.kills) return;
   stage_->Hit(attempt.prepared.size() == attempt.participants
                   ? Situation::kCoordinatorDeadAfterAllVotes
                   : Situation::kCoordinatorDeadAfterSomeVotes);
+}
+
+void ProtocolWatch::OnGroupResolved(const Attempt& attempt,
+                                    const storage::v1::TxnResolve& resolve) {
+  if (resolve.outcome().committed_at() == 0) return stage_->Hit(Situation::kGroupAborted);
+  stage_->Hit(Situation::kGroupCommitted);
+  if (resolve.by_finisher()) stage_->Hit(Situation::kGroupFinished);
+  stage_->totals["members of committed groups"] += attempt.members;
+  grouped_.insert(attempt.requests.begin(), attempt.requests.end());
+}
+
+void ProtocolWatch::OnRequest(const RequestName& request) {
+  if (grouped_.count(request) != 0) stage_->Hit(Situation::kMemberRepeated);
 }
 
 void ProtocolWatch::OnDescriptor(int node, const range::RangeDescriptor& range) {
@@ -150,6 +195,7 @@ void ProtocolWatch::OnDescriptor(int node, const range::RangeDescriptor& range) 
   for (const auto& lock : LocksIn(stage_->cluster.node(node).engine(), split ? before : range)) {
     if (lock.committed_at() != 0) continue;
     if (split) met.insert(Situation::kSplitUnderALock);
+    if (split && lock.member() != 0) met.insert(Situation::kSplitUnderAGroup);
     if (split && lock.end() == range.end_key()) met.insert(Situation::kSplitOfAnIntervalLock);
     if (merged) met.insert(Situation::kMergeUnderALock);
     if (range.replicas_size() > before.replicas_size()) met.insert(Situation::kMoveUnderALock);

@@ -36,6 +36,8 @@ class ProtocolWatch {
   uint64_t merges() const { return merges_; }
 
  private:
+  using RequestName = std::pair<uint64_t, uint64_t>;  // It has a client id and a sequence.
+
   struct Attempt {
     int coordinator = 0;
     uint64_t kills = 0;       // The coordinator's count when the attempt was first seen.
@@ -44,12 +46,16 @@ class ProtocolWatch {
     std::map<range::RangeId, uint64_t> leaders;  // The stores that proposed the prepares.
     std::set<int> finishers;
     bool resolved = false;
+    size_t members = 0;              // It is 0 unless the home of a group is prepared.
+    std::set<RequestName> requests;  // These belong to the members of a group.
   };
 
   Attempt& Find(const storage::v1::TxnAttempt& id);
   void OnCommand(range::RangeId range, const kv::Command& command);
   void OnPrepare(range::RangeId range, const kv::Command& command);
   void OnResolve(range::RangeId range, const kv::Command& command);
+  void OnGroupResolved(const Attempt& attempt, const storage::v1::TxnResolve& resolve);
+  void OnRequest(const RequestName& request);
   void OnDescriptor(int node, const range::RangeDescriptor& range);
   void CheckAllowed(kv::Operation operation, const absl::Cord& body);
 
@@ -61,6 +67,7 @@ class ProtocolWatch {
   std::map<range::RangeId, consensus::Index> applied_;
   std::map<uint64_t, range::RangeDescriptor> ranges_;
   std::map<std::pair<uint64_t, uint64_t>, Attempt> attempts_;
+  std::set<RequestName> grouped_;  // These requests were committed in groups.
   std::map<std::pair<int, uint64_t>, SituationCounts> counted_;  // The key names a process.
 };
 

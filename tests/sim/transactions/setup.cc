@@ -21,6 +21,8 @@ LoadOptions DrawLoad(Random* random) {
   }
   ++load.mix.payments;
   ++load.mix.mixes;
+  ++load.mix.runs;
+  ++load.mix.rushes;
   load.groups = static_cast<int>(random->Between(2, 3));
   load.clients = static_cast<int>(random->Between(2, 4));
   load.subscribers = random->Chance(0.2) ? 2 : 1;
@@ -38,7 +40,15 @@ LoadOptions DrawLoad(Random* random) {
   load.drop = random->Chance(0.1);
   if (load.drop) load.mix.receipts += 4;
   load.await_garbage = random->Chance(0.1);
+  load.pause_mean = (100 * kMicrosecond) << random->Below(8);
+  load.events = random->Chance(0.3);
+  load.before_groups = random->Chance(0.5);
   return load;
+}
+
+void DrawRunsAndGroups(Random* random, server::TransactionOptions* transactions) {
+  if (random->Chance(0.8)) transactions->summary_reads_min = random->Between(1, 2);
+  if (random->Chance(0.3)) transactions->group_members_max = random->Between(2, 4);
 }
 
 void LeaveOut(const SimulationOptions& options, Setup* setup) {
@@ -51,6 +61,7 @@ void LeaveOut(const SimulationOptions& options, Setup* setup) {
   consider("subscribers", &load.subscribers);
   consider("repeated", &load.repeated);
   consider("expiring", &load.expiring);
+  consider("events", &load.events);
   consider("clock_offset_max", &load.clock_offset_max);
   consider("aimed", &load.aimed);
   consider("held_back", &load.held_back);
@@ -68,8 +79,10 @@ void Reconcile(Setup* setup) {
   ClusterOptions& cluster = setup->cluster;
   LoadOptions& load = setup->load;
   FaultPlan& plan = setup->plan;
-  cluster.cluster_version =
-      load.upgrade ? range::kRightsClusterVersion : range::kNewestClusterVersion;
+  cluster.cluster_version = !load.upgrade        ? range::kNewestClusterVersion
+                            : load.before_groups ? range::kGroupsClusterVersion - 1
+                                                 : range::kRightsClusterVersion;
+  if (cluster.cluster_version < range::kIntegrityClusterVersion) load.events = false;
   if (load.upgrade) load.real_time_order = plan.store_losses = plan.decommissions = false;
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (load.real_time_order) {
@@ -87,6 +100,7 @@ Setup DrawSetup(const SimulationOptions& options) {
   Random random = Random(options.seed).Fork(21);
   Setup setup{DrawCluster(options, &random), DrawLoad(&random), DrawPlan(&random), ""};
   DrawShortRun(options, &random, &setup.cluster, &setup.plan);
+  DrawRunsAndGroups(&random, &setup.cluster.front.transactions);
   if (options.focus != nullptr) options.focus(&setup.cluster, &setup.load, &setup.plan);
   LeaveOut(options, &setup);
   Reconcile(&setup);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <utility>
@@ -25,6 +26,9 @@ Stage::Stage(const ClusterOptions& cluster_options, const LoadOptions& load_opti
       keys.push_back(Key(group, kind));
     for (int i = 0; i < kReceiptsInAGroup; ++i)
       keys.push_back(Key(group, absl::StrCat("receipt", i)));
+    if (load.mix.runs != 0 || load.mix.rushes != 0) keys.push_back(Key(group, "counter"));
+    for (int i = 0; i < kOrdersInAGroup && load.mix.rushes != 0; ++i)
+      keys.push_back(Key(group, absl::StrCat("order", i)));
   }
   std::sort(keys.begin(), keys.end());
 }
@@ -44,6 +48,17 @@ Span Stage::SomeSpan() {
   if (span.end < span.start) std::swap(span.start, span.end);
   if (span.start == span.end || random.Chance(0.5)) span.end += '+';
   return span;
+}
+
+uint64_t Stage::SomeTtlMs() {
+  if (!random.Chance(load.expiring)) return 0;
+  ++totals["sets with a time to live"];
+  return 1 + random.ExponentialNs(load.ttl_mean) / kMillisecond;
+}
+
+std::string Stage::NextReceipt() {
+  const int number = receipts++;
+  return Key(number % load.groups, absl::StrCat("receipt", number / load.groups));
 }
 
 Op* Stage::Begin(const std::string& kind) {

@@ -25,7 +25,13 @@ Fact FactOf(const std::string& key, bool present, const Row& row) {
 
 // Each receipt is a key that one commit writes, so that its fate shows in the end.
 inline constexpr int kReceiptsInAGroup = 4;
+inline constexpr int kOrdersInAGroup = 4;
 inline constexpr char kDroppedCollection[] = "dropped";
+inline constexpr char kEventsCollection[] = "events";
+inline constexpr char kEventsStream[] = "s";
+
+// A counter holds only a number, so that it can be added to.
+inline bool IsCounter(const std::string& key) { return key.ends_with("/counter"); }
 
 struct Stage : FrontStage {
   Stage(const ClusterOptions& cluster_options, const LoadOptions& load_options);
@@ -38,6 +44,10 @@ struct Stage : FrontStage {
   // Prefers keys that were written lately.
   std::string SomeKey();
   Span SomeSpan();
+  // Returns 0 for a value that does not expire.
+  uint64_t SomeTtlMs();
+  bool HasReceipts() const { return receipts < load.groups * kReceiptsInAGroup; }
+  std::string NextReceipt();
 
   // Adds an operation to the journal. Its name ends with a number that no other has.
   Op* Begin(const std::string& kind);
@@ -52,6 +62,7 @@ struct Stage : FrontStage {
   uint64_t collection_id;
   uint64_t dropped_collection_id = 0;  // It is 0 unless that collection may be used.
   std::vector<std::pair<std::string, uint64_t>> written;  // Lists acknowledged keys and versions.
+  int receipts = 0;                                       // So many are used.
   uint64_t newest = 0;  // The highest version that any replica has applied.
 };
 

@@ -53,7 +53,16 @@ State StateOf(const Write& write, const Op& op, size_t position) {
     const uint64_t expires = write.ttl_ms == 0 ? 0 : op.version + (write.ttl_ms << 16);
     row = {write.key, true, op.version, write.value, expires, write.lease_id};
   }
-  return {Cause::kWrite, op.version, row, position, false, op.start, op.end};
+  State state{Cause::kWrite, op.version, row, position, false, op.start, op.end};
+  state.keeps_expiry = write.keeps_expiry || write.amount;
+  state.amount = write.amount;
+  return state;
+}
+
+bool HasRead(const Op& op, const State& state) {
+  return std::any_of(op.facts.begin(), op.facts.end(), [&state](const Fact& fact) {
+    return fact.key == state.row.key && fact.version == state.from;
+  });
 }
 
 uint64_t FirstAbove(const std::set<uint64_t>& versions, uint64_t version) {
@@ -109,9 +118,16 @@ Timelines BuildTimelines(Journal* journal) {
     Timeline& timeline = timelines[key];
     timeline.push_back({Cause::kStart, 0, {key}});
     for (size_t i = 0; i < written.size(); ++i) {
+      if (const Fact& before = timeline.back().row; written[i].keeps_expiry && before.present) {
+        written[i].row.expires = before.expires;
+        written[i].row.lease_id = before.lease_id;
+      }
       timeline.push_back(written[i]);
       const uint64_t next = i + 1 < written.size() ? written[i + 1].from : kNoVersion;
-      if (const auto end = EndOf(written[i], next, seen, *journal)) timeline.push_back(*end);
+      const auto end = EndOf(written[i], next, seen, *journal);
+      const bool lasted =
+          next != kNoVersion && HasRead(journal->ops[written[i + 1].op], written[i]);
+      if (end && !(end->guessed && lasted)) timeline.push_back(*end);
     }
   }
   return timelines;

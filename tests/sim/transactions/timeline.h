@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,7 +28,9 @@ struct State {
   // Nobody was told of this end of a lease. If it happened at all, then at `from` or below.
   bool guessed = false;
   RealTime not_before = 0;
-  RealTime known_by = kNever;  // By then, a client knew of this state.
+  RealTime known_by = kNever;       // By then, a client knew of this state.
+  bool keeps_expiry = false;        // The write leaves an existing key its expiry and its lease.
+  std::optional<int64_t> amount{};  // The write is an add.
 };
 
 using Timeline = std::vector<State>;

@@ -12,9 +12,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/log/v1/log.pb.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/store_fates.h"
 #include "tests/sim/transactions/actions.h"
@@ -43,7 +45,7 @@ class TransactionRun {
  private:
   using Tried = Stage::Tried;
 
-  void CreateCollection(const std::string& name, uint64_t* id);
+  uint64_t CreateCollection(const std::string& name, type::v1::CollectionType kind);
   void Prepare();
   void Tick();
   void Burst();
@@ -51,6 +53,7 @@ class TransactionRun {
   void Disturb();
   void Recover();
   void ReadEverything();
+  void ReadEvents();
   std::string RowsLeft(char space, const char* what);
   void Settle();
   void Count();
@@ -95,29 +98,34 @@ TransactionRun::TransactionRun(const SimulationOptions& options)
   });
 }
 
-void TransactionRun::CreateCollection(const std::string& name, uint64_t* id) {
+uint64_t TransactionRun::CreateCollection(const std::string& name, type::v1::CollectionType kind) {
   admin::v1::CreateCollectionRequest request;
   request.set_name(name);
-  request.set_type(type::v1::COLLECTION_TYPE_KV);
-  request.mutable_options()->set_real_time_order(setup_.load.real_time_order);
+  request.set_type(kind);
+  if (kind == type::v1::COLLECTION_TYPE_KV)
+    request.mutable_options()->set_real_time_order(setup_.load.real_time_order);
+  uint64_t id = 0;
   stage_.Insist("creating a collection", [&](const Tried& tried) {
-    stage_.Call(Rpc::kCollectionCreateCollection, request, [id, tried](const Reply& reply) {
-      if (reply.ok())
-        *id = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
+    stage_.Call(Rpc::kCollectionCreateCollection, request, [&id, tried](const Reply& reply) {
+      if (reply.ok()) id = Parse<admin::v1::CreateCollectionResponse>(reply.body).collection().id();
       tried(reply.ok());
     });
   });
+  return id;
 }
 
 void TransactionRun::Prepare() {
   cluster_.Start();
   Tick();
   const LoadOptions& load = setup_.load;
-  if (load.drop) CreateCollection(kDroppedCollection, &stage_.dropped_collection_id);
+  if (load.events) CreateCollection(kEventsCollection, type::v1::COLLECTION_TYPE_LOG);
+  if (load.drop)
+    stage_.dropped_collection_id =
+        CreateCollection(kDroppedCollection, type::v1::COLLECTION_TYPE_KV);
   // The collection that was created first has the homes.
   if (load.real_time_order || (load.drop && stage_.random.Chance(0.5))) {
     stage_.collection = "created";
-    CreateCollection(stage_.collection, &stage_.collection_id);
+    stage_.collection_id = CreateCollection(stage_.collection, type::v1::COLLECTION_TYPE_KV);
   }
   if (load.real_time_order) stage_.Hit(Situation::kRealTimeOrder);
   for (int group = 1; group < load.groups; ++group) {
@@ -216,6 +224,27 @@ void TransactionRun::ReadEverything() {
   }
 }
 
+void TransactionRun::ReadEvents() {
+  log::v1::ReadRequest request;
+  request.set_collection(kEventsCollection);
+  request.set_stream(kEventsStream);
+  request.set_from_offset(0);
+  stage_.Insist("a read of the events", [&](const Tried& tried) {
+    stage_.Call(Rpc::kLogRead, request, [this, tried](const Reply& reply) {
+      stage_.journal.events.clear();
+      for (const absl::Cord& bytes : reply.pages) {
+        const auto page = Parse<log::v1::ReadResponse>(bytes);
+        for (const log::v1::Batch& batch : page.batches()) {
+          uint64_t offset = batch.first_offset();
+          for (const log::v1::Record& record : batch.records())
+            stage_.journal.events.push_back({offset++, batch.version(), record.value()});
+        }
+      }
+      tried(reply.ok());
+    });
+  });
+}
+
 std::string TransactionRun::RowsLeft(char space, const char* what) {
   for (const auto& [id, range] : cluster_.checkers().ranges()) {
     for (const auto& replica : range.replicas()) {
@@ -270,6 +299,7 @@ Report TransactionRun::Go() {
   if (!stage_.Failed()) Disturb();
   if (!stage_.Failed()) Recover();
   if (!stage_.Failed()) ReadEverything();
+  if (!stage_.Failed() && setup_.load.events) ReadEvents();
   if (!stage_.Failed()) Settle();
   if (!stage_.Failed()) {
     const Verdict verdict = Judge(&stage_.journal);

@@ -28,12 +28,18 @@ void FillSet(const Write& write, Set* set) {
   set->set_key(write.key);
   set->set_value(*write.value);
   set->set_expires_after_ms(write.ttl_ms);
+  set->set_keep_expiry(write.keeps_expiry);
 }
 
 void FillBranch(const Branch& branch, const std::string& collection, Operations* out) {
   for (const Write& write : branch.writes) {
     txn::v1::Operation* operation = out->Add();
-    if (write.value) {
+    if (write.amount) {
+      kv::v1::AddOperation* add = operation->mutable_add();
+      add->set_key(write.key);
+      add->set_amount(*write.amount);
+      add->set_expires_after_ms(write.ttl_ms);
+    } else if (write.value) {
       FillSet(write, operation->mutable_set());
       operation->mutable_set()->set_lease_id(write.lease_id);
     } else {
@@ -44,33 +50,12 @@ void FillBranch(const Branch& branch, const std::string& collection, Operations*
   for (txn::v1::Operation& operation : *out) operation.set_collection(collection);
 }
 
-void FillComparison(const Condition& condition, txn::v1::Comparison* out) {
-  if (condition.span) {
-    out->set_key(condition.span->start);
-    out->mutable_interval()->set_end(condition.span->end);
-    for (const Fact& fact : condition.facts) {
-      if (!fact.present) continue;
-      txn::v1::KeyVersion* row = out->mutable_interval()->add_rows();
-      row->set_key(fact.key);
-      row->set_version(*fact.version);
-    }
-    return;
-  }
-  const Fact& fact = condition.facts[0];
-  out->set_key(fact.key);
-  if (!fact.present) return out->set_absent(true);
-  if (fact.version) return out->set_version(*fact.version);
-  if (fact.value) return out->set_value(*fact.value);
-  out->set_present(true);
-}
-
-txn::v1::CommitRequest CommitOf(const Plan& plan, const std::string& collection) {
+txn::v1::CommitRequest CommitOf(const Plan& plan, const std::string& collection,
+                                const std::string& event) {
   txn::v1::CommitRequest commit;
-  for (const Condition& condition : plan.conditions) {
-    txn::v1::Comparison* comparison = commit.add_comparisons();
-    comparison->set_collection(collection);
-    FillComparison(condition, comparison);
-  }
+  commit.set_turn(plan.turn);
+  for (const Condition& condition : plan.conditions)
+    FillComparison(condition, collection, commit.add_comparisons());
   FillBranch(plan.operations, collection, commit.mutable_operations());
   FillBranch(plan.otherwise, collection, commit.mutable_otherwise());
   if (plan.into_dropped) {
@@ -78,17 +63,24 @@ txn::v1::CommitRequest CommitOf(const Plan& plan, const std::string& collection)
     operation->set_collection(kDroppedCollection);
     FillSet(plan.operations.writes[0], operation->mutable_set());
   }
+  if (plan.has_event) {
+    txn::v1::LogAppend* append = commit.add_appends();
+    append->set_collection(kEventsCollection);
+    append->set_stream(kEventsStream);
+    append->add_records()->set_value(event);
+  }
   return commit;
 }
 
 std::unique_ptr<google::protobuf::Message> MessageOf(const Plan& plan,
                                                      const std::string& collection,
-                                                     const type::v1::RequestId& id) {
+                                                     const type::v1::RequestId& id,
+                                                     const std::string& event) {
   const auto with_id = [&](auto message) {
     if (!plan.without_id) *message.mutable_request_id() = id;
     return std::make_unique<decltype(message)>(std::move(message));
   };
-  if (plan.method == Rpc::kTxnCommit) return with_id(CommitOf(plan, collection));
+  if (plan.method == Rpc::kTxnCommit) return with_id(CommitOf(plan, collection, event));
   const Write& write = plan.operations.writes[0];
   if (plan.method == Rpc::kKvDelete) {
     kv::v1::DeleteRequest deletion;
@@ -134,10 +126,16 @@ void ReadCommit(const Plan& plan, const txn::v1::CommitResponse& response, Op* o
   CHECK_EQ(static_cast<size_t>(response.results_size()),
            branch.writes.size() + branch.gets.size() +
                (plan.into_dropped && response.success() ? 1 : 0));
+  CHECK_EQ(response.appended_size(), plan.has_event && response.success() ? 1 : 0);
   op->version = response.version();
+  op->queue = response.queue();
+  for (const auto& appended : response.appended()) op->offset = appended.first_offset();
   auto result = response.results().begin();
   for (const Write& write : branch.writes) {
-    if (write.value) {
+    if (write.amount) {
+      CHECK_EQ(result->add().version(), response.version());
+      op->writes.emplace_back(write).value = absl::StrCat(result->add().sum());
+    } else if (write.value) {
       CHECK_EQ(result->set().version(), response.version());
       op->writes.push_back(write);
     } else {
@@ -157,6 +155,7 @@ void ReadAnswer(const Plan& plan, const absl::Cord& body, Op* op) {
   op->facts.clear();
   op->refuted.clear();
   op->writes.clear();
+  op->offset.reset();
   if (plan.method == Rpc::kTxnCommit)
     return ReadCommit(plan, Parse<txn::v1::CommitResponse>(body), op);
   const Write& write = plan.operations.writes[0];
@@ -181,6 +180,10 @@ void ReadAnswer(const Plan& plan, const absl::Cord& body, Op* op) {
 std::string Summarise(const Op& op) {
   std::string text = (op.refuted.empty() ? "success at " : "failure at ") + VersionText(op.version);
   for (const Fact& fact : op.facts) absl::StrAppend(&text, ", ", ToString(fact));
+  for (const Write& write : op.writes) {
+    if (write.amount) absl::StrAppend(&text, ", sum ", *write.value);
+  }
+  if (op.offset) absl::StrAppend(&text, ", offset ", *op.offset);
   return text;
 }
 
@@ -189,6 +192,28 @@ uint64_t LeaseOf(const Plan& plan) {
 }
 
 }  // namespace
+
+void FillComparison(const Condition& condition, const std::string& collection,
+                    txn::v1::Comparison* out) {
+  out->set_collection(collection);
+  if (condition.span) {
+    out->set_key(condition.span->start);
+    out->mutable_interval()->set_end(condition.span->end);
+    for (const Fact& fact : condition.facts) {
+      if (!fact.present) continue;
+      txn::v1::KeyVersion* row = out->mutable_interval()->add_rows();
+      row->set_key(fact.key);
+      row->set_version(*fact.version);
+    }
+    return;
+  }
+  const Fact& fact = condition.facts[0];
+  out->set_key(fact.key);
+  if (!fact.present) return out->set_absent(true);
+  if (fact.version) return out->set_version(*fact.version);
+  if (fact.value) return out->set_value(*fact.value);
+  out->set_present(true);
+}
 
 struct Writer::Request {
   Plan plan;
@@ -215,35 +240,40 @@ type::v1::RequestId Writer::NextId() {
   return id;
 }
 
-void Writer::Submit(const std::string& kind, Plan plan, Done done) {
+const Op& Writer::Submit(const std::string& kind, Plan plan, Done done) {
   const auto request = std::make_shared<Request>();
   Op* op = request->op = stage_->Begin(kind);
   const std::string number = op->what.substr(op->what.find('#'));
   for (Write& write : plan.operations.writes) {
-    if (write.value) *write.value += number;
+    if (write.value && !IsCounter(write.key)) *write.value += number;
   }
   for (Write& write : plan.otherwise.writes) {
-    if (write.value) *write.value += number + "-otherwise";
+    if (write.value && !IsCounter(write.key)) *write.value += number + "-otherwise";
   }
   op->reads = Op::Reads::kBefore;
   op->writes = plan.operations.writes;
   AddConditions(plan, op);
   if (op->writes.empty() && plan.otherwise.writes.empty()) plan.without_id = true;
   if (!plan.without_id) request->id = NextId();
-  request->message = MessageOf(plan, stage_->collection, request->id);
+  request->message = MessageOf(plan, stage_->collection, request->id, op->what);
   request->plan = std::move(plan);
   request->done = std::move(done);
   unsettled_[op->what];
-  Send(request, 0);
-  if (request->plan.without_id || !stage_->random.Chance(stage_->load.repeated)) return;
-  Send(request, stage_->random.ExponentialNs((stage_->random.Chance(0.7) ? 1 : 50) * kMillisecond));
+  Send(request, 0, request->plan.node);
+  Random& random = stage_->random;
+  if (request->plan.without_id || !random.Chance(stage_->load.repeated)) return *op;
+  // A repeat at the same node may wait in one queue with its original.
+  const int node = random.Chance(0.5) ? request->plan.node : -1;
+  Send(request, random.ExponentialNs((random.Chance(0.7) ? 1 : 50) * kMillisecond), node);
+  return *op;
 }
 
-void Writer::Send(const std::shared_ptr<Request>& request, RealTime delay) {
+void Writer::Send(const std::shared_ptr<Request>& request, RealTime delay, int node) {
   ++request->under_way;
-  stage_->After(delay, [this, request] {
-    stage_->Call(request->plan.method, *request->message,
-                 [this, request](const Reply& reply) { OnReply(request, reply); });
+  stage_->After(delay, [this, request, node] {
+    stage_->Call(
+        request->plan.method, *request->message,
+        [this, request](const Reply& reply) { OnReply(request, reply); }, 0, node);
   });
 }
 
@@ -259,7 +289,7 @@ void Writer::OnReply(const std::shared_ptr<Request>& request, const Reply& reply
       unsettled_.erase(op->what);
     } else {
       unsettled_[op->what] = reply.message;
-      Send(request, stage_->random.ExponentialNs(100 * kMillisecond));
+      Send(request, stage_->random.ExponentialNs(100 * kMillisecond), -1);
     }
   }
   if (request->done != nullptr) std::exchange(request->done, nullptr)(*op);

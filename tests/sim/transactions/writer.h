@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "rasputin/txn/v1/txn.pb.h"
 #include "rasputin/type/v1/request.pb.h"
 #include "tests/sim/transactions/stage.h"
 
@@ -20,7 +21,7 @@ namespace rasputin::sim::transactions {
 
 struct Branch {
   std::vector<std::string> gets{};
-  std::vector<Write> writes{};  // The writer makes each value unique by a suffix.
+  std::vector<Write> writes{};  // The writer makes values unique by a suffix, except a counter's.
 };
 
 // Compares one key, or with `span` all keys of an interval.
@@ -29,12 +30,18 @@ struct Condition {
   std::optional<Span> span{};
 };
 
+void FillComparison(const Condition& condition, const std::string& collection,
+                    txn::v1::Comparison* out);
+
 struct Plan {
   // A single call takes the first write, and a cas also the first condition.
   Rpc method = Rpc::kTxnCommit;
   std::vector<Condition> conditions;
   Branch operations;
   Branch otherwise;
+  bool has_event = false;  // `operations` also appends a record.
+  std::string turn;
+  int node = -1;  // The request goes there first. With -1 the node is drawn.
   // With either of these the fate may stay unknown, so the plan must be one set or write a receipt.
   bool without_id = false;
   bool into_dropped = false;
@@ -46,8 +53,8 @@ class Writer {
 
   explicit Writer(Stage* stage) : stage_(stage) {}
 
-  // Calls `done` after the first reply, whatever that says.
-  void Submit(const std::string& kind, Plan plan, Done done);
+  // Calls `done` after the first reply, whatever that says. Returns the journal's entry.
+  const Op& Submit(const std::string& kind, Plan plan, Done done);
   // Describes a request that is still being sent, or returns "".
   std::string Unsettled() const;
 
@@ -55,7 +62,7 @@ class Writer {
   struct Request;
 
   type::v1::RequestId NextId();
-  void Send(const std::shared_ptr<Request>& request, RealTime delay);
+  void Send(const std::shared_ptr<Request>& request, RealTime delay, int node);
   void OnReply(const std::shared_ptr<Request>& request, const Reply& reply);
   void OnAnswer(Request* request, const Reply& reply);
 
