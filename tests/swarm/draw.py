@@ -12,6 +12,7 @@ from tests.swarm.operations import OPERATIONS
 from tests.swarm.options import draw_options
 from tests.swarm.order_load import Orders
 from tests.swarm.plan import STORES_MAX, Event, Plan, Shape, Work
+from tests.swarm.run_load import Runs
 from tests.swarm.scene import Kind
 
 LOADS: dict[str, type[Load]] = {
@@ -19,7 +20,7 @@ LOADS: dict[str, type[Load]] = {
     "locks": key_loads.Locks, "backlog": key_loads.Backlog, "log": collection_loads.Log,
     "objects": collection_loads.Objects, "series": collection_loads.Series,
     "etcd": collection_loads.Etcd, "orders": Orders, "stale": key_loads.Stale,
-    "samples": collection_loads.Samples}
+    "samples": collection_loads.Samples, "runs": Runs}
 
 _SECONDS, _SHORT_SECONDS = 150, 14
 _LASTING_SECONDS = 58  # This is enough for a handover, 30 s of suffering, and the samples.

@@ -17,6 +17,7 @@ from tests.swarm.history import History
 from tests.swarm.key_loads import Past, transfers_in
 from tests.swarm.plan import Event, Plan, Shape
 from tests.swarm.record import META, PULSE, Exit, Range, Record, Sample, Step, Stream
+from tests.swarm.run_load import check_runs
 from tests.swarm.tally import Tally
 
 SHAPE = Shape(6, 3, 1, False, 512, 8192, False, [3, 5], [])
@@ -177,6 +178,17 @@ class DataTest(unittest.TestCase):
                 ({}, [*events, (1, 1, 7)], "twice"), ({b"0000/count": b"3"}, events, "counters"),
                 ({b"0400/sum": b"-59"}, events, "counters")):
             self.assertRaisesRegex(Wrong, complaint, check_shop, rows | changed, records)
+
+    def test_each_run_must_see_one_state(self):
+        steps = [{"op": "get", "key": b"0000/index"}, {"op": "sleep"},
+                 {"op": "get", "key": b"0400/row"}, {"op": "scan"}]
+        rows = [{"key": b"0000/index", "value": b"index 3"},
+                {"key": b"0800/row", "value": b"row 3"}]
+        last = [b"index 3", None, rows]
+        check_runs(steps, [b"index 1", b"index 2", b"row 2", *last])
+        for first in ([b"index 2", None], [b"index 2", b"row 4"], [b"index 1", None, rows],
+                      [b"index 3", None, rows[:1]], [None]):
+            self.assertRaisesRegex(Wrong, "a run has read", check_runs, steps, first + last)
 
     def test_a_stale_read_must_keep_its_bound(self):
         past = Past()

@@ -13,12 +13,14 @@ from tests.swarm.load import Load
 from tests.swarm.options import draw_options, flags_of
 
 _LOG = ".log"
+_RUSH_ORDERS, _RUSH_BYTES = 200, 600_000
 
 
 class Orders(Load):
     """Commits orders with their counters and events, beside plain appends to the same partitions.
 
-    A member of a group must find the order of each event at once.
+    A member of a group must find the order of each event at once. Every eighth step is a rush of
+    orders, which the nodes commit in groups [T-95].
     """
 
     writers, has_reader, step_seconds_min = 2, True, 1
@@ -30,6 +32,7 @@ class Orders(Load):
         self._log = self.collection + _LOG
         self._places = Places()
         self._orders, self._others = itertools.count(1, 2), itertools.count(2, 2)
+        self._steps = itertools.count()
         self._certain: set[int] = set()
         self._refused: set[int] = set()
         self._read_to: collections.Counter[int] = collections.Counter()
@@ -53,7 +56,10 @@ class Orders(Load):
               for counter, amount in adds_of(number).items())]}
 
     def write(self, client: Client) -> int:
-        numbers = [*itertools.islice(self._orders, self.width), next(self._others)]
+        count = self.width
+        if next(self._steps) % 8 == 1:
+            count = max(count, min(_RUSH_ORDERS, _RUSH_BYTES // self.work.value_bytes))
+        numbers = [*itertools.islice(self._orders, count), next(self._others)]
         commands = [self._command(number) for number in numbers]
         answers = client.together(commands)
         for number, answer in zip(numbers, answers, strict=True):
@@ -64,7 +70,7 @@ class Orders(Load):
         expect_any(answers[-1:])
         self._places.see(commands[-1]["partition"], answers[-1].ok.first_offset or 0, numbers[-1])
         expect_any(answers[:-1])
-        return 2 * self.width + 1
+        return 2 * count + 1
 
     def read(self, client: Client) -> None:
         if not (got := client.follow("member", collection=self._log, stream=STREAM, group="mail")):
