@@ -225,6 +225,67 @@ void Upgrade(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->upgrade = true;
 }
 
+// Commits change several ranges between the reads of a run.
+void Runs(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.summary_reads_min = 1;
+  load->mix.runs = 2;
+  load->mix.payments = load->mix.mixes = 1;
+  load->actions = 6;
+  load->clock_offset_max = 20 * kMillisecond;
+}
+
+// A token moves there and back within one read of a run.
+void AbsentKeys(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.summary_reads_min = 1000;
+  cluster->front.transactions.lock_free_attempts = 3;
+  load->groups = 2;
+  load->mix.runs = 1;
+  load->mix.tokens = 2;
+  load->actions = 12;
+  HoldBack(0.3, 10, load);
+}
+
+// Rows expire during a slow run, in ranges that nobody writes meanwhile.
+void QuietRuns(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.summary_reads_min = 1;
+  cluster->front.transactions.lock_free_attempts = 3;
+  load->mix.runs = load->mix.writes = 1;
+  load->clients = 1;
+  load->burst_interval_mean = 400 * kMillisecond;
+  load->actions = 6;
+  load->expiring = 1;
+  load->ttl_mean = 60 * kMillisecond;
+  load->pause_mean = 30 * kMillisecond;
+}
+
+// Members build on each other and are repeated, in ranges whose clocks differ.
+void Rushes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  cluster->front.transactions.group_members_max = 256;
+  load->mix.rushes = 2;
+  load->mix.gets = 1;
+  load->clients = 1;
+  load->repeated = load->expiring = 0.5;
+  load->clock_offset_max = 20 * kMillisecond;
+}
+
+// A finisher meets the outcome row of a group whose other locks are left.
+void FinishedGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Finishers(cluster, load, plan);
+  load->mix = {};
+  load->mix.rushes = 1;
+  load->actions = 3;
+}
+
+// Clients rush before the upgrade to the version with groups is finished.
+void EarlyGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Rushes(cluster, load, plan);
+  load->upgrade = load->before_groups = true;
+}
+
 constexpr Focus kFocuses[] = {
     {"finishers", Finishers},
     {"lost-votes", LostVotes},
@@ -245,6 +306,12 @@ constexpr Focus kFocuses[] = {
     {"client-leases", ClientLeases},
     {"upgrade", Upgrade},
     {"late-resolves", LateResolves},
+    {"runs", Runs},
+    {"absent-keys", AbsentKeys},
+    {"quiet-runs", QuietRuns},
+    {"rushes", Rushes},
+    {"finished-groups", FinishedGroups},
+    {"early-groups", EarlyGroups},
 };
 
 }  // namespace

@@ -406,6 +406,20 @@ constexpr MutantInfo kMutants[] = {
     {604, "a trim removes held records", {Instrument::kRestores, "", 300, false}},
     {605, "any history of a backup is accepted", {Instrument::kRestores, "", 300, false}},
     {606, "the revision of a name is forgotten", {Instrument::kRestores, "", 300, false}},
+    {640, "a read within a run skips the other ranges", {kTxn, "runs", 200, false}},
+    {641, "a read within a run ignores removals", {kTxn, "absent-keys", 400, false}},
+    {642, "an absent key is only read after the pivot", {kTxn, "absent-keys", 400, false}},
+    {643, "a summary ignores the floor", {kTxn, "runs", 200, false}},
+    {644, "a summary ignores the expiry", {kTxn, "quiet-runs", 200, false}},
+    {645, "a read within a run always claims a version", {kTxn, "runs", 200, false}},
+    {646, "the members of a group share one version", {kTxn, "rushes", 200, false}},
+    {647, "a member does not see the add of an earlier one", {kTxn, "rushes", 200, false}},
+    {648, "a resolve does not remember a member's answer", {kTxn, "rushes", 200, false}},
+    {649, "the outcome row loses the answers", {kTxn, "finished-groups", 200, false}},
+    {650, "a kept expiry counts from the later member", {kTxn, "rushes", 200, false}},
+    {651, "a resolve lies only above the first member", {kTxn, "rushes", 200, false}},
+    {652, "a set does not keep the expiry", {kTxn, "rushes", 200, false}},
+    {653, "groups are formed before the upgrade", {kTxn, "early-groups", 200, false}},
 };
 
 }  // namespace
