@@ -71,16 +71,17 @@ bool TurnCalls::HasReservations() const {
   return version_->in_force() >= range::kGroupsClusterVersion;
 }
 
-TxnTurn TurnCalls::Decode(const std::string& turn) {
+TxnTurn TurnCalls::Receive(const std::string& turn) const {
   TxnTurn decoded;
   if (!turn.empty() && !decoded.ParseFromString(turn)) decoded.Clear();
+  if (decoded.given_at_ms() != 0)
+    decoded.set_ran_ms(NowMs() - std::min(NowMs(), decoded.given_at_ms()));
   return decoded;
 }
 
 void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const {
   if (!HasTurns() || ((lost.shared() || lost.is_interval()) && !HasReservations())) return;
-  const uint64_t now_ms = NowMs();
-  const uint64_t ran_ms = now_ms - std::min(now_ms, last.given_at_ms());
+  const uint64_t ran_ms = last.ran_ms();
   if (last.given_at_ms() != 0 && ran_ms >= KeyReservations::kDurationMax.count()) {
     response->set_too_slow(absl::StrCat("a run of the transaction took ", ran_ms,
                                         " ms, and others changed what it had read; they "
@@ -176,7 +177,7 @@ Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Ins
     if (answer.outcome() == range::Outcome::kOverloaded) co_return ToCallResult(answer, *router_);
     if (answer.ok() && answer.response.body.empty()) co_return OkResult(response);
     // If the keeper has failed, the client runs without a real turn, and so finds the next leader.
-    if (answer.ok()) given = Decode(std::string(answer.response.body));
+    if (answer.ok()) given = Receive(std::string(answer.response.body));
   }
   turn.set_store(given.store());
   turn.set_number(given.number());

@@ -27,8 +27,9 @@ class TurnCalls : public FrontPart {
 
   Task<CallResult> AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request);
 
-  // Decodes CommitRequest.turn. One that is malformed counts as none.
-  static TxnTurn Decode(const std::string& turn);
+  // Decodes CommitRequest.turn, and notes how long its run has taken so far. One that is malformed
+  // counts as none. Only a task may call this.
+  TxnTurn Receive(const std::string& turn) const;
   // Sets `queue` and `too_slow` for a transaction that has lost the user's key or the interval in
   // `lost`, with the turn `last`. It is `shared` unless the transaction is known to write it. Only
   // a task may call this.

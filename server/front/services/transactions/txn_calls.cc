@@ -189,7 +189,7 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
   if (!parsed.ok()) co_return RefuseInvalid(parsed);
   call.request.Clear();
   if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
-  const storage::v1::TxnTurn turn = TurnCalls::Decode(request.turn);
+  const storage::v1::TxnTurn turn = turns_->Receive(request.turn);
   // A read keeps the turn unless it ends the run.
   bool ends_turn = !request.within_run;
   absl::Cleanup end_turn = [&] {
