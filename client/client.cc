@@ -50,11 +50,16 @@ struct ScanRun {
   const std::function<bool(const kv::v1::KeyValue&)>& row;
   uint64_t rows_left = 0;  // 0 means no limit.
   uint64_t* read_version = nullptr;
+  kv::v1::ScanResponse* first = nullptr;  // It gets a part of the first response, and may be null.
   uint64_t pages = 0;
 };
 
 // Returns true if the scan has all that is wanted.
 bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
+  if (scan->pages == 0 && scan->first != nullptr && page.has_covered()) {
+    *scan->first->mutable_covered() = page.covered();
+    scan->first->set_read_version(page.read_version());
+  }
   if (scan->pages == 0 || page.read_version() < *scan->read_version) {
     *scan->read_version = page.read_version();
   }
@@ -143,11 +148,17 @@ CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& calle
     plan.key = &key;
     plan.mutation = writes;
   };
-  for (const auto& one : request.comparisons()) consider(one.collection(), one.key(), false);
+  for (const auto& one : request.comparisons()) {
+    if (!one.has_unchanged()) consider(one.collection(), one.key(), false);
+  }
   for (const auto* branch : {&request.operations(), &request.otherwise()}) {
     for (const auto& one : *branch) consider(one.collection(), KeyOf(one), !one.has_get());
   }
   plan.mutation |= !request.positions().empty() || !request.appends().empty();
+  // An idempotency key alone is a question. With anything else, a success uses it up.
+  plan.mutation |= !request.idempotency_key().empty() && plan.key != nullptr;
+  // Others wait for the commit that has a turn.
+  plan.queues = plan.mutation && request.turn().empty();
   return plan;
 }
 
@@ -286,7 +297,14 @@ absl::StatusOr<int64_t> Client::Add(std::string key, int64_t amount,
 
 absl::StatusOr<kv::v1::AddResponse> Client::Add(kv::v1::AddOperation add,
                                                 const std::string& collection) {
+  return Add(std::move(add), collection, "");
+}
+
+absl::StatusOr<kv::v1::AddResponse> Client::Add(kv::v1::AddOperation add,
+                                                const std::string& collection,
+                                                const std::string& idempotency_key) {
   txn::v1::CommitRequest request;
+  request.set_idempotency_key(idempotency_key);
   txn::v1::Operation* const operation = request.add_operations();
   operation->set_collection(collection);
   operation->mutable_add()->Swap(&add);
@@ -352,6 +370,15 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
   if (!within.ok()) return within;
   const uint64_t limit = request.limit();
   return impl_->Scan({std::move(request), row, limit, read_version});
+}
+
+absl::Status Client::ScanNotingFirst(kv::v1::ScanRequest request,
+                                     const std::function<bool(const kv::v1::KeyValue&)>& row,
+                                     kv::v1::ScanResponse* first) {
+  if (absl::Status within = impl_->Check(request); !within.ok()) return within;
+  const uint64_t limit = request.limit();
+  uint64_t read_version = 0;
+  return impl_->Scan({std::move(request), row, limit, &read_version, first});
 }
 
 absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {

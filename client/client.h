@@ -62,6 +62,10 @@ class Client {
   absl::StatusOr<int64_t> Add(std::string key, int64_t amount, const std::string& collection = "");
   absl::StatusOr<kv::v1::AddResponse> Add(kv::v1::AddOperation add,
                                           const std::string& collection = "");
+  // With the same idempotency key, any process may repeat the call for 24 hours [L-33]. The other
+  // writes have a field for it in their requests.
+  absl::StatusOr<kv::v1::AddResponse> Add(kv::v1::AddOperation add, const std::string& collection,
+                                          const std::string& idempotency_key);
   // Sends the batch again while an operation has an error that allows a repeat [L-5]. An operation
   // keeps its first success.
   absl::StatusOr<kv::v1::BatchResponse> Batch(kv::v1::BatchRequest request);
@@ -90,7 +94,8 @@ class Client {
   absl::StatusOr<uint64_t> DeleteInterval(const txn::v1::Interval& interval);
 
   // Runs a transaction at most once. A failed comparison is an answer, so check `success`.
-  // transaction.h builds the request from reads and writes.
+  // transaction.h builds the request from reads and writes. While 512 commits of the client that
+  // write are under way, further ones wait.
   absl::StatusOr<txn::v1::CommitResponse> Commit(txn::v1::CommitRequest request);
   // Lets the caller repeat a commit whose outcome is unknown. `id` works as for Batch.
   absl::StatusOr<txn::v1::CommitResponse> Commit(txn::v1::CommitRequest request,
@@ -138,8 +143,14 @@ class Client {
   absl::Status ReleaseLock(const lock::v1::ReleaseRequest& request);
 
  private:
+  friend class Transaction;
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
+
+  // Also gives `covered` and `read_version` of the first response, which was read at one instant.
+  absl::Status ScanNotingFirst(kv::v1::ScanRequest request,
+                               const std::function<bool(const kv::v1::KeyValue&)>& row,
+                               kv::v1::ScanResponse* first);
 
   std::unique_ptr<Impl> impl_;
 };

@@ -266,6 +266,10 @@ absl::StatusOr<uint32_t> Log::PartitionFor(
   if (keyless && (!spread || request.has_expected_offset())) return 0;
   const absl::StatusOr<uint32_t> count = count_partitions();
   if (!count.ok()) return AsNotExecuted(count.status());
+  // A repeat must meet the same partition, also in another process.
+  if (keyless && !request.idempotency_key().empty()) {
+    return PartitionOfKey(request.idempotency_key(), *count);
+  }
   if (keyless) return static_cast<uint32_t>(impl_->NextTurn() % *count);
   const uint32_t partition = PartitionOfKey(first->key(), *count);
   for (const log::v1::Record& record : request.records()) {

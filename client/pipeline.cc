@@ -12,6 +12,7 @@
 #include <mutex>
 #include <optional>
 #include <thread>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,7 @@
 #include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/limits.h"
+#include "client/status.h"
 #include "client/streams/dispatcher.h"
 #include "client/streams/pending_operation.h"
 #include "client/streams/window.h"
@@ -62,6 +64,12 @@ class PipelineThread {
     const RequestSizes sizes = SizesOf(*request);
     operation->size_bytes = sizes.request_bytes;
     operation->error = CheckLimits(sizes, limits_);
+    if constexpr (!std::is_same_v<Request, kv::v1::GetRequest>) {
+      if (!request->idempotency_key().empty()) {
+        operation->error =
+            InvalidRequestError("a pipeline takes no idempotency key; use a single call");
+      }
+    }
     Request* const kept = (operation->message.*field)();
     kept->Swap(request);
     operation->collection = &kept->collection();

@@ -611,6 +611,51 @@ TEST_F(Scripted, AValidationWithinARunKeepsTheTurnForItsCommit) {
   EXPECT_THAT(node_.Requests("Commit"), ElementsAre(without, without, without, HasSubstr("turn")));
 }
 
+// The node has found the keys below "m" empty at an earlier moment.
+TEST_F(Scripted, AFirstScanIsCheckedUnlessOneResponseCoversAllOfIt) {
+  node_.On("Scan", {Say("rows {key: 'n'} covered {start: 'a' end: 'z'} read_version: 5"),
+                    Say("rows {key: 'n'} covered {start: 'm' end: 'z'} read_version: 6")});
+  node_.On("Commit", {Say("success: true version: 7")});
+  const auto body = [](Transaction* transaction) { return transaction->Scan("a", "z").status(); };
+  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 5u);
+  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 7u);
+  EXPECT_THAT(node_.Requests("Commit"), ElementsAre(HasSubstr("within_run")));
+}
+
+TEST_F(Scripted, AReaderWhoseVersionIsUnknownAsksForItButNeverRunsAgain) {
+  node_.On("Get", {Say("read_version: 5")});
+  const Reply checked = Say("success: true results {get {}} read_version: 6");
+  node_.On("Commit", {checked, Say("success: true version: 8"), checked, Say(""), checked});
+  const auto body = [](Transaction* transaction) {
+    transaction->Get("a").IgnoreError();
+    return transaction->Get("b").status();
+  };
+  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 8u);
+  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 6u);
+  TransactionOptions options;
+  options.needs_version = false;
+  EXPECT_TRUE(RunTransaction(&client_, options, body).ok());
+  EXPECT_EQ(node_.Requests("Commit").size(), 5u);
+}
+
+TEST_F(Scripted, ATransactionOfTheProgramsOwnLearnsOfAConflictFromItsCommit) {
+  node_.On("Get", {Say("")});
+  node_.On("Commit", {Say("")});
+  Transaction transaction(&client_);
+  EXPECT_TRUE(transaction.Get("a").ok() && transaction.Get("b").ok());
+  EXPECT_TRUE(IsConflict(transaction.Commit().status()));
+}
+
+TEST_F(Scripted, ASpreadAppendWithAnIdempotencyKeyKeepsItsPartition) {
+  Log log(options_);
+  const auto request = Parse<log::v1::AppendRequest>("idempotency_key: 'order' records {}");
+  const auto count = []() -> absl::StatusOr<uint32_t> { return 16; };
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(log.PartitionFor(request, count, /*spread=*/true).value(),
+              PartitionOfKey("order", 16));
+  }
+}
+
 // The node does not know Acquire.
 TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim) {
   node_.On("Get", {Say("found: true version: 2 lease_id: 3 read_version: 5"), Say(""),

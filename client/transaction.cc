@@ -13,11 +13,26 @@
 #include "client/internal/delivery_time.h"
 #include "client/internal/queued_deadline.h"
 #include "client/internal/request_stamp.h"
+#include "client/internal/run_checks.h"
+#include "client/internal/run_snapshot.h"
 #include "client/internal/scan_pages.h"
 #include "client/route/retry_policy.h"
 #include "client/status.h"
 
 namespace rasputin::client {
+
+// What one run of a function has beyond a transaction that the program makes itself.
+struct TransactionRun {
+  TransactionRun(Client* client, TransactionOptions given, std::string turn)
+      : options(std::move(given)),
+        checks([client](txn::v1::CommitRequest one) { return client->Commit(std::move(one)); },
+               std::move(turn)) {}
+
+  const TransactionOptions options;
+  RunChecks checks;
+  std::optional<RunSnapshot> snapshot;  // Only a read-only transaction has one.
+};
+
 namespace {
 
 using Clock = std::chrono::steady_clock;
@@ -29,6 +44,8 @@ constexpr size_t kKeyBytesMax = 1 << 20;
 constexpr auto kPauseMax = std::chrono::milliseconds(64);
 // With less time left, a transaction does not ask for a turn again.
 constexpr auto kTurnTimeMin = std::chrono::milliseconds(50);
+// A turn that nobody ends is soon over by itself.
+constexpr std::chrono::milliseconds kTurnEndTimeMax = std::chrono::seconds(1);
 
 constexpr char kEnded[] = "a transaction cannot be used after Commit; make a new one";
 
@@ -55,19 +72,21 @@ absl::Status AddToText(int64_t amount, std::string* text) {
   return status;
 }
 
-// Returns "" if the time is over or the call has failed.
-std::string WaitForTurn(Client* client, const std::string& queue, Clock::time_point began,
-                        Clock::time_point end) {
-  txn::v1::AwaitTurnRequest request;
-  request.set_queue(queue);
-  while (Clock::now() + kTurnTimeMin < end) {
-    const auto age = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - began);
-    request.set_waited_ms(static_cast<uint64_t>(age.count()));
-    const auto response = client->AwaitTurn(request, {nullptr, end});
-    if (!response.ok()) break;
-    if (!response->turn().empty()) return response->turn();
-  }
-  return "";
+absl::Status KeyWasUsedError() {
+  v1::ErrorDetail detail;
+  detail.set_reason(v1::ERROR_REASON_ALREADY_EXISTS);
+  return ToAbslStatus({absl::StatusCode::kAlreadyExists,
+                       "a transaction with this idempotency key was committed before, so nothing "
+                       "was done again; read its result, or use a new key for new work",
+                       detail});
+}
+
+// A node leaves out most responses without rows, so even a single one may cover only a part.
+bool CoversAtOneInstant(const kv::v1::ScanResponse& response, const std::string& start,
+                        const std::string& end) {
+  const kv::v1::KeySpan& covered = response.covered();
+  return response.has_covered() && covered.start() <= start &&
+         (covered.end().empty() || (!end.empty() && end <= covered.end()));
 }
 
 }  // namespace
@@ -75,6 +94,7 @@ std::string WaitForTurn(Client* client, const std::string& queue, Clock::time_po
 absl::StatusOr<std::optional<std::string>> Transaction::Get(const std::string& key,
                                                             const std::string& collection) {
   CHECK(!outcome_.has_value()) << kEnded;
+  if (run_ != nullptr && !run_->checks.conflict().ok()) return run_->checks.conflict();
   const Place place{NameOf(collection), key};
   const auto written = writes_.find(place);
   if (written == writes_.end()) return Read(place);
@@ -95,62 +115,91 @@ absl::Status Transaction::ShowSum(const Place& place, std::string* value) const 
 
 absl::StatusOr<std::optional<std::string>> Transaction::Read(const Place& place) {
   if (const auto known = values_.find(place); known != values_.end()) return known->second;
-  kv::v1::GetRequest request;
-  request.set_collection(place.first);
-  request.set_key(place.second);
-  absl::StatusOr<kv::v1::GetResponse> response = client_->Get(request);
+  absl::StatusOr<kv::v1::GetResponse> response = Fetch(place);
   if (!response.ok()) return response.status();
+  std::optional<std::string> value;
+  if (response->found()) value = std::move(*response->mutable_value());
+  if (run_ != nullptr && run_->snapshot.has_value()) return value;
   txn::v1::Comparison& read = reads_.emplace_back();
   read.set_collection(place.first);
   read.set_key(place.second);
-  std::optional<std::string>& value = values_[place];
   if (response->found()) {
     read.set_version(response->version());
-    value = std::move(*response->mutable_value());
   } else {
     read.set_absent(true);
   }
-  return value;
+  return values_[place] = std::move(value);
+}
+
+absl::StatusOr<kv::v1::GetResponse> Transaction::Fetch(const Place& place) {
+  if (run_ != nullptr && !reads_.empty()) {
+    return run_->checks.CheckAndGet(reads_, place.first, place.second);
+  }
+  kv::v1::GetRequest request;
+  request.set_collection(place.first);
+  request.set_key(place.second);
+  if (run_ != nullptr && run_->snapshot.has_value()) {
+    const absl::StatusOr<uint64_t> at = run_->snapshot->VersionFor(place.first, Clock::now());
+    if (!at.ok()) return at.status();
+    request.set_at(*at);
+  }
+  absl::StatusOr<kv::v1::GetResponse> response = client_->Get(request);
+  if (response.ok() && run_ != nullptr) run_->checks.OnFirstRead(response->read_version());
+  return response;
+}
+
+size_t Transaction::OwnRows(const Place& start, const std::string& end, Rows* rows) const {
+  size_t deletions = 0;
+  for (auto own = writes_.lower_bound(start); own != writes_.end(); ++own) {
+    if (own->first.first != start.first || (!end.empty() && own->first.second >= end)) break;
+    if (own->second.has_set()) {
+      (*rows)[own->first.second] = own->second.set().value();
+    } else if (own->second.has_add()) {
+      (*rows)[own->first.second] = std::string("0");
+    } else {
+      ++deletions;
+    }
+  }
+  return deletions;
 }
 
 absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
                                                     const std::string& end, size_t limit,
                                                     const std::string& collection) {
   CHECK(!outcome_.has_value()) << kEnded;
+  if (run_ != nullptr && !run_->checks.conflict().ok()) return run_->checks.conflict();
   Rows rows;
   if (!end.empty() && start >= end) return rows;
   const std::string name = NameOf(collection);
-  size_t deletions = 0;
-  for (auto own = writes_.lower_bound({name, start}); own != writes_.end(); ++own) {
-    if (own->first.first != name || (!end.empty() && own->first.second >= end)) break;
-    if (own->second.has_set()) {
-      rows[own->first.second] = own->second.set().value();
-    } else if (own->second.has_add()) {
-      rows[own->first.second] = std::string("0");
-    } else {
-      ++deletions;
-    }
-  }
+  const size_t deletions = OwnRows({name, start}, end, &rows);
   kv::v1::ScanRequest request;
   request.set_collection(name);
   request.set_start(start);
   request.set_end(end);
   if (limit != 0) request.set_limit(std::max(limit, limit + deletions));
+  const bool read_only = run_ != nullptr && run_->snapshot.has_value();
+  if (read_only) {
+    const absl::StatusOr<uint64_t> at = run_->snapshot->VersionFor(name, Clock::now());
+    if (!at.ok()) return at.status();
+    request.set_at(*at);
+  }
   std::vector<txn::v1::KeyVersion> seen;
   size_t key_bytes = 0;
-  const absl::Status status = client_->Scan(request, [&](const kv::v1::KeyValue& row) {
-    seen.emplace_back().set_key(row.key());
-    seen.back().set_version(row.version());
+  const auto take = [&](const kv::v1::KeyValue& row) {
     const auto own = writes_.find({name, row.key()});
     if (own == writes_.end() || own->second.has_add()) rows[row.key()] = row.value();
+    if (read_only) return true;
+    seen.emplace_back().set_key(row.key());
+    seen.back().set_version(row.version());
     key_bytes += row.key().size();
     return key_bytes <= kKeyBytesMax;
-  });
-  if (!status.ok()) return status;
+  };
+  kv::v1::ScanResponse first;
+  if (absl::Status read = client_->ScanNotingFirst(request, take, &first); !read.ok()) return read;
   if (key_bytes > kKeyBytesMax) {
-    return InvalidRequestError(absl::StrCat(
-        "the scan has more than ", kKeyBytesMax,
-        " bytes of keys, which a commit cannot compare; give it a limit, or read a snapshot"));
+    return InvalidRequestError(absl::StrCat("the scan has more than ", kKeyBytesMax,
+                                            " bytes of keys, which a commit cannot compare; give "
+                                            "it a limit, or read a snapshot with `read_only`"));
   }
   const bool full = limit != 0 && rows.size() >= limit;
   if (full) {
@@ -158,11 +207,31 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     while (rows.size() > limit) rows.erase(--rows.end());
     while (!seen.empty() && seen.back().key() > rows.rbegin()->first) seen.pop_back();
   }
-  Protect({name, start}, full ? KeyAfter(rows.rbegin()->first) : end, std::move(seen));
+  const std::string seen_end = full ? KeyAfter(rows.rbegin()->first) : end;
+  if (run_ == nullptr) {
+    Protect({name, start}, seen_end, std::move(seen));
+  } else if (!read_only) {
+    absl::Status checked = ProtectInRun({name, start}, seen_end, std::move(seen), first);
+    if (!checked.ok()) return checked;
+  }
   for (auto& [key, value] : rows) {
     if (absl::Status shown = ShowSum({name, key}, &value); !shown.ok()) return shown;
   }
   return rows;
+}
+
+absl::Status Transaction::ProtectInRun(const Place& start, const std::string& end,
+                                       std::vector<txn::v1::KeyVersion> seen,
+                                       const kv::v1::ScanResponse& first) {
+  const size_t earlier = reads_.size();
+  Protect(start, end, std::move(seen));
+  if (earlier == 0 && CoversAtOneInstant(first, start.second, end)) {
+    run_->checks.OnFirstRead(first.read_version());
+    return absl::OkStatus();
+  }
+  absl::Status checked = run_->checks.Check(reads_);
+  if (!checked.ok()) reads_.resize(earlier);
+  return checked;
 }
 
 void Transaction::Protect(const Place& start, const std::string& end,
@@ -199,7 +268,14 @@ void Transaction::Set(std::string key, std::string value, const std::string& col
 }
 
 void Transaction::Set(kv::v1::SetOperation set, const std::string& collection) {
-  WriteOf(set.key(), collection)->mutable_set()->Swap(&set);
+  txn::v1::Operation* const write = WriteOf(set.key(), collection);
+  // With a lease the flag stays, so that the node refuses the two together.
+  if (set.keep_expiry() && set.lease_id() == 0) {
+    if (write->has_set()) return write->mutable_set()->mutable_value()->swap(*set.mutable_value());
+    if (write->has_add()) set.set_expires_after_ms(write->add().expires_after_ms());
+    if (write->has_delete_()) set.set_keep_expiry(false);
+  }
+  write->mutable_set()->Swap(&set);
 }
 
 void Transaction::Delete(const std::string& key, const std::string& collection) {
@@ -248,7 +324,11 @@ void Transaction::SetPosition(txn::v1::LogPosition position) {
 
 absl::StatusOr<uint64_t> Transaction::Commit() {
   if (outcome_.has_value() && open_id_.client_id() == 0) return *outcome_;
-  outcome_ = Send(/*with_writes=*/failed_add_.ok(), turn_);
+  if (run_ != nullptr && !outcome_.has_value()) {
+    outcome_ = OutcomeWithoutCommit();
+    if (outcome_.has_value()) return *outcome_;
+  }
+  outcome_ = Send(/*with_writes=*/failed_add_.ok(), /*ends_run=*/true);
   // An add may have failed only because the reads behind it are out of date.
   if (!failed_add_.ok())
     outcome_ = outcome_->ok() ? failed_add_ : AsNotExecuted(outcome_->status());
@@ -257,10 +337,33 @@ absl::StatusOr<uint64_t> Transaction::Commit() {
 
 absl::Status Transaction::Validate() {
   CHECK(!outcome_.has_value()) << kEnded;
-  return Send(/*with_writes=*/false, /*turn=*/"").status();
+  if (run_ != nullptr && !run_->checks.conflict().ok()) return run_->checks.conflict();
+  return Send(/*with_writes=*/false, /*ends_run=*/false).status();
 }
 
-absl::StatusOr<uint64_t> Transaction::Send(bool with_writes, const std::string& turn) {
+bool Transaction::OnlyReads() const {
+  return writes_.empty() && appends_.empty() && positions_.empty() && required_.empty();
+}
+
+std::optional<absl::StatusOr<uint64_t>> Transaction::OutcomeWithoutCommit() {
+  using Outcome = absl::StatusOr<uint64_t>;
+  RunChecks& checks = run_->checks;
+  if (!checks.conflict().ok()) return Outcome(checks.conflict());
+  if (run_->snapshot.has_value()) {
+    if (OnlyReads()) return Outcome(run_->snapshot->version());
+    return Outcome(UnmetConditionError(
+        "a read-only transaction cannot write, append, set a position or require a condition; "
+        "run it without `read_only`"));
+  }
+  if (!OnlyReads()) return std::nullopt;
+  if (checks.version() != 0 || reads_.empty() || !run_->options.needs_version) {
+    return Outcome(checks.version());
+  }
+  // The run has taken effect at its last read, so this call cannot make it fail.
+  return Outcome(Send(/*with_writes=*/false, /*ends_run=*/true).value_or(checks.read_version()));
+}
+
+absl::StatusOr<uint64_t> Transaction::Send(bool with_writes, bool ends_run) {
   txn::v1::CommitRequest request;
   for (const txn::v1::Comparison& condition : required_) *request.add_comparisons() = condition;
   for (const txn::v1::Comparison& read : reads_) *request.add_comparisons() = read;
@@ -273,8 +376,13 @@ absl::StatusOr<uint64_t> Transaction::Send(bool with_writes, const std::string& 
       request.positions().empty() && request.appends().empty()) {
     return uint64_t{0};
   }
-  request.set_turn(turn);
+  if (run_ != nullptr && ends_run) request.set_turn(run_->checks.UseTurn());
+  if (run_ != nullptr && with_writes) request.set_idempotency_key(run_->options.idempotency_key);
+  const bool named = !request.idempotency_key().empty();
   const auto response = client_->Commit(std::move(request), &open_id_);
+  if (named && (response.ok() ? response->repeated() : absl::IsAlreadyExists(response.status()))) {
+    return KeyWasUsedError();
+  }
   if (!response.ok()) return response.status();
   appended_.assign(response->appended().begin(), response->appended().end());
   if (response->success()) return response->version();
@@ -288,9 +396,138 @@ absl::StatusOr<uint64_t> Transaction::Send(bool with_writes, const std::string& 
         "the claim or the position of a partition has changed, so nothing was written; join the "
         "group anew");
   }
-  queue_ = response->queue();
-  return ConflictError("others have changed what the transaction read; run it again");
+  return run_ == nullptr ? ConflictOf(*response) : run_->checks.Lose(*response);
 }
+
+// Runs a function until it has committed, has failed or has no time left.
+class TransactionRunner {
+ public:
+  using Body = std::function<absl::Status(Transaction*)>;
+
+  TransactionRunner(Client* client, const TransactionOptions& options, const Body& body)
+      : client_(client),
+        options_(options),
+        body_(body),
+        usual_end_(EndAfter(client->options().deadline)),
+        queued_end_(EndAfter(DeliveryTimeOf(client->options()))),
+        end_(usual_end_),
+        backoff_(Pauses(), RandomId()) {}
+
+  absl::StatusOr<uint64_t> ReadSnapshot() {
+    std::vector<std::string> names;
+    for (const std::string& name : options_.collections) names.push_back(NameOf(name));
+    if (names.empty()) names.push_back(NameOf(""));
+    const auto run = std::make_shared<TransactionRun>(client_, options_, "");
+    run->snapshot.emplace([client = client_](const auto& one) { return client->Snapshot(one); },
+                          names, options_.timeout.value_or(client_->options().deadline));
+    if (absl::Status held = run->snapshot->Hold(Clock::now()); !held.ok()) {
+      return AsNotExecuted(held);
+    }
+    return RunOnce(run);
+  }
+
+  absl::StatusOr<uint64_t> RunUntilDone() {
+    if (absl::Status unused = AskAboutKey(); !unused.ok()) return unused;
+    while (true) {
+      const auto run =
+          std::make_shared<TransactionRun>(client_, options_, std::exchange(turn_, ""));
+      absl::StatusOr<uint64_t> version = RunOnce(run);
+      if (!IsConflict(version.status())) return version;
+      absl::Status waited = WaitAfter(version.status(), run->checks);
+      if (!waited.ok()) return waited;
+    }
+  }
+
+ private:
+  static RetryOptions Pauses() {
+    RetryOptions pauses;
+    pauses.backoff_max = kPauseMax;
+    return pauses;
+  }
+
+  Clock::time_point EndAfter(std::chrono::milliseconds by_default) const {
+    return std::min(began_ + options_.timeout.value_or(by_default), client_->options().ends_at);
+  }
+
+  absl::StatusOr<uint64_t> RunOnce(const std::shared_ptr<TransactionRun>& run) {
+    Transaction transaction(client_);
+    transaction.run_ = run;
+    const absl::Status returned = body_(&transaction);
+    const bool failed = !returned.ok() && !transaction.ended() && run->checks.conflict().ok();
+    absl::StatusOr<uint64_t> version = uint64_t{0};
+    if (failed) {
+      version = AsNotExecuted(returned);
+    } else {
+      const QueuedDeadline queued(queued_end_);
+      version = transaction.Commit();
+    }
+    EndTurn(&run->checks);
+    // The run may have failed only because it has met the writes of an earlier try.
+    if (failed || absl::IsFailedPrecondition(version.status())) {
+      if (absl::Status unused = AskAboutKey(); !unused.ok()) return unused;
+    }
+    return version;
+  }
+
+  // Fails unless the idempotency key is known to be unused.
+  absl::Status AskAboutKey() {
+    if (options_.idempotency_key.empty()) return absl::OkStatus();
+    txn::v1::CommitRequest request;
+    request.set_idempotency_key(options_.idempotency_key);
+    const absl::StatusOr<txn::v1::CommitResponse> response = client_->Commit(std::move(request));
+    if (!response.ok()) return AsNotExecuted(response.status());
+    return response->repeated() ? KeyWasUsedError() : absl::OkStatus();
+  }
+
+  void EndTurn(RunChecks* checks) {
+    if (!checks->has_turn()) return;
+    txn::v1::CommitRequest request;
+    request.set_turn(checks->UseTurn());
+    const CallOptions briefly{std::min(kTurnEndTimeMax, client_->options().deadline)};
+    client_->With(briefly).Commit(std::move(request)).IgnoreError();
+  }
+
+  // Returns OK when the next run may begin, and otherwise the result of the transaction.
+  absl::Status WaitAfter(const absl::Status& conflict, const RunChecks& lost) {
+    if (lost.too_slow() && Clock::now() >= usual_end_) return conflict;
+    if (!lost.queue().empty()) {
+      if (!absl::IsPermissionDenied(WaitForTurn(lost.queue()))) end_ = queued_end_;
+      if (!turn_.empty()) return absl::OkStatus();
+      if (Clock::now() + kTurnTimeMin >= end_) return conflict;
+    }
+    AttemptResult result;
+    result.failure = Failure::kHeldUp;
+    result.time_left = end_ - Clock::now();
+    const RetryDecision next = backoff_.Next(result);
+    if (!next.retry) return conflict;
+    if (WaitOptions{client_->cancellation()}.Pause(next.wait)) return absl::OkStatus();
+    return AsNotExecuted(CancelledByCaller());
+  }
+
+  // Leaves `turn_` empty if the time is over or the call has failed.
+  absl::Status WaitForTurn(const std::string& queue) {
+    txn::v1::AwaitTurnRequest request;
+    request.set_queue(queue);
+    while (turn_.empty() && Clock::now() + kTurnTimeMin < queued_end_) {
+      const auto age = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - began_);
+      request.set_waited_ms(static_cast<uint64_t>(age.count()));
+      const auto response = client_->AwaitTurn(request, {nullptr, queued_end_});
+      if (!response.ok()) return response.status();
+      turn_ = response->turn();
+    }
+    return absl::OkStatus();
+  }
+
+  Client* const client_;
+  const TransactionOptions& options_;
+  const Body& body_;
+  const Clock::time_point began_ = Clock::now();
+  const Clock::time_point usual_end_;
+  const Clock::time_point queued_end_;
+  Clock::time_point end_;  // It is the later one once the transaction has queued.
+  Backoff backoff_;
+  std::string turn_;  // The next run has it.
+};
 
 absl::StatusOr<uint64_t> RunTransaction(Client* client,
                                         const std::function<absl::Status(Transaction*)>& body) {
@@ -300,44 +537,20 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
 absl::StatusOr<uint64_t> RunTransaction(Client* client,
                                         const std::function<absl::Status(Transaction*)>& body,
                                         std::optional<std::chrono::milliseconds> timeout) {
-  const ClientOptions& options = client->options();
-  const Clock::time_point began = Clock::now();
-  Clock::time_point end = std::min(began + timeout.value_or(options.deadline), options.ends_at);
-  const Clock::time_point queued_end =
-      std::min(began + timeout.value_or(DeliveryTimeOf(options)), options.ends_at);
-  RetryOptions pauses;
-  pauses.backoff_max = kPauseMax;
-  Backoff backoff(pauses, RandomId());
-  std::string turn;
-  while (true) {
-    Transaction transaction(client);
-    transaction.turn_.swap(turn);
-    absl::Status status = body(&transaction);
-    if (const QueuedDeadline queued(queued_end); status.ok() || transaction.ended()) {
-      absl::StatusOr<uint64_t> version = transaction.Commit();
-      if (version.ok()) return version;
-      status = version.status();
-    } else {
-      absl::Status valid = transaction.Send(/*with_writes=*/false, transaction.turn_).status();
-      if (!valid.ok()) status = std::move(valid);
-      status = AsNotExecuted(status);
-    }
-    if (!IsConflict(status)) return status;
-    if (!transaction.queue_.empty()) {
-      end = queued_end;
-      turn = WaitForTurn(client, transaction.queue_, began, end);
-      if (!turn.empty()) continue;
-      if (Clock::now() + kTurnTimeMin >= end) return status;
-    }
-    AttemptResult result;
-    result.failure = Failure::kHeldUp;
-    result.time_left = end - Clock::now();
-    const RetryDecision next = backoff.Next(result);
-    if (!next.retry) return status;
-    if (!WaitOptions{client->cancellation()}.Pause(next.wait)) {
-      return AsNotExecuted(CancelledByCaller());
-    }
+  return RunTransaction(client, TransactionOptions{timeout}, body);
+}
+
+absl::StatusOr<uint64_t> RunTransaction(Client* client, const TransactionOptions& options,
+                                        const std::function<absl::Status(Transaction*)>& body) {
+  if (options.read_only && !options.idempotency_key.empty()) {
+    return InvalidRequestError("a read-only transaction takes no idempotency key; leave it out");
   }
+  if (!options.read_only && !options.collections.empty()) {
+    return InvalidRequestError(
+        "only a read-only transaction names its collections; set `read_only`, or leave them out");
+  }
+  TransactionRunner runner(client, options, body);
+  return options.read_only ? runner.ReadSnapshot() : runner.RunUntilDone();
 }
 
 }  // namespace rasputin::client

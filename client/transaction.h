@@ -1,8 +1,9 @@
 // An interactive transaction: it reads, collects writes, and commits if nothing that it read has
 // changed [T-8]. It takes no locks before the commit, so an abandoned one holds nobody up.
 //
-// Reads see the transaction's own writes. Reads of different keys may not fit together, but such a
-// transaction never commits. Not thread-safe.
+// Reads see the transaction's own writes. Within RunTransaction, all reads show one state of the
+// store [L-31]. In a transaction that the program makes itself, only Validate and Commit report a
+// conflict, so reads of different keys may not fit together until then. Not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_TRANSACTION_H_
 #define RASPUTIN_CLIENT_TRANSACTION_H_
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -26,6 +28,8 @@
 
 namespace rasputin::client {
 
+struct TransactionRun;
+
 // In all methods, an empty collection means `default`.
 class Transaction {
  public:
@@ -34,7 +38,8 @@ class Transaction {
   // The client must outlive the transaction.
   explicit Transaction(Client* client) : client_(client) {}
 
-  // Returns the value, or nothing if the key is absent. A second get returns the same.
+  // Returns the value, or nothing if the key is absent. A second get returns the same. Within
+  // RunTransaction, a read fails with a conflict if an earlier one is out of date. Return that.
   absl::StatusOr<std::optional<std::string>> Get(const std::string& key,
                                                  const std::string& collection = "");
   // Returns the first `limit` rows from `start` to before `end`. 0 and "" set no bound. A new key
@@ -44,7 +49,8 @@ class Transaction {
 
   // The last write of a key counts.
   void Set(std::string key, std::string value, const std::string& collection = "");
-  // Writes a value that expires or has a client lease.
+  // Writes a value that expires or has a client lease. With `keep_expiry`, it keeps those that the
+  // key has after the transaction's own earlier writes [L-34].
   void Set(kv::v1::SetOperation set, const std::string& collection = "");
   void Delete(const std::string& key, const std::string& collection = "");
   // Adds to a decimal 64-bit integer as Client::Add does. That reads nothing, and so causes no
@@ -71,19 +77,27 @@ class Transaction {
   const std::vector<txn::v1::LogAppended>& appended() const { return appended_; }
 
  private:
-  friend absl::StatusOr<uint64_t> RunTransaction(Client*,
-                                                 const std::function<absl::Status(Transaction*)>&,
-                                                 std::optional<std::chrono::milliseconds>);
+  friend class TransactionRunner;
   using Place = std::pair<std::string, std::string>;  // Holds a collection and a key.
 
   // Returns the value without the transaction's own writes.
   absl::StatusOr<std::optional<std::string>> Read(const Place& place);
+  absl::StatusOr<kv::v1::GetResponse> Fetch(const Place& place);
+  // Puts the transaction's own sets and adds into `rows`, and returns the number of its deletions.
+  size_t OwnRows(const Place& start, const std::string& end, Rows* rows) const;
   // Applies the transaction's own add to a value that was read, if there is such an add.
   absl::Status ShowSum(const Place& place, std::string* value) const;
   txn::v1::Operation* WriteOf(const std::string& key, const std::string& collection);
   // Has the commit compare an interval with the rows that it had.
   void Protect(const Place& start, const std::string& end, std::vector<txn::v1::KeyVersion> seen);
-  absl::StatusOr<uint64_t> Send(bool with_writes, const std::string& turn);
+  // Does the same within a run, if the rows show one state together with the earlier reads.
+  absl::Status ProtectInRun(const Place& start, const std::string& end,
+                            std::vector<txn::v1::KeyVersion> seen,
+                            const kv::v1::ScanResponse& first);
+  bool OnlyReads() const;
+  // Returns the outcome of a run that needs no commit, or must not have one.
+  std::optional<absl::StatusOr<uint64_t>> OutcomeWithoutCommit();
+  absl::StatusOr<uint64_t> Send(bool with_writes, bool ends_run);
 
   Client* const client_;
   std::vector<txn::v1::Comparison> required_;
@@ -94,17 +108,32 @@ class Transaction {
   std::vector<txn::v1::LogAppend> appends_;
   std::vector<txn::v1::LogAppended> appended_;
   absl::Status failed_add_;
-  std::string turn_;             // The commit that ends this run hands it on [L-21].
-  std::string queue_;            // A conflict has named it.
-  type::v1::RequestId open_id_;  // It is set while a repeat can find the outcome.
+  std::shared_ptr<TransactionRun> run_;  // It is null outside of RunTransaction.
+  type::v1::RequestId open_id_;          // It is set while a repeat can find the outcome.
   std::optional<absl::StatusOr<uint64_t>> outcome_;
 };
 
+struct TransactionOptions {
+  // No run begins after this time. It replaces the client's deadline, and the five minutes below.
+  std::optional<std::chrono::milliseconds> timeout{};
+  // If a transaction with this key was committed in the last 24 hours, nothing is done, and the
+  // result is ALREADY_EXISTS [L-33]. A run that only reads does not use the key up.
+  std::string idempotency_key{};
+  // The function runs exactly once, and reads a snapshot without any limit on its reads [L-32]. A
+  // write or a required condition makes the result FAILED_PRECONDITION.
+  bool read_only = false;
+  // The snapshot covers these collections, or `default` if there are none.
+  std::vector<std::string> collections{};
+  // With false, a run that only reads may return 0 as its version, which can save a call.
+  bool needs_version = true;
+};
+
 // Runs `body` and commits, and does both again after a conflict, until the client's deadline. So
-// `body` must have no effect outside the transaction. If it returns an error, nothing is written,
-// and that error is the result unless the reads behind it are out of date. An unknown outcome is
-// returned as such, and never leads to another run. If `body` calls Commit itself, that outcome
-// counts instead of what `body` returns.
+// `body` must have no effect outside the transaction. After a read has failed with a conflict, it
+// runs again whatever it returns. Otherwise an error that it returns is the result, and nothing is
+// written. A run that only reads needs no commit. An unknown outcome is returned as such, and never
+// leads to another run. If `body` calls Commit itself, that outcome counts instead of what `body`
+// returns.
 //
 // Transactions on a busy key take turns. One that has queued for a turn gets five minutes in all,
 // unless the client's deadline was changed from its default [L-21].
@@ -114,6 +143,9 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client,
 absl::StatusOr<uint64_t> RunTransaction(Client* client,
                                         const std::function<absl::Status(Transaction*)>& body,
                                         std::optional<std::chrono::milliseconds> timeout);
+// Does the same with options.
+absl::StatusOr<uint64_t> RunTransaction(Client* client, const TransactionOptions& options,
+                                        const std::function<absl::Status(Transaction*)>& body);
 
 }  // namespace rasputin::client
 

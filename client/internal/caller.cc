@@ -8,12 +8,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
+#include "client/internal/commit_gate.h"
 #include "client/internal/either_cancellation.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/nearest_endpoint.h"
 #include "client/internal/queued_deadline.h"
 #include "client/internal/request_stamp.h"
+#include "client/status.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -23,6 +25,20 @@ namespace {
 // How long a directory lookup may take, besides the time to connect, before the call simply goes to
 // any node.
 constexpr auto kLookupPatience = std::chrono::milliseconds(500);
+
+// This leaves room for other calls among the 1,024 of a connection.
+constexpr size_t kCommitsUnderWayMax = 512;
+
+absl::Status NoPlaceError() {
+  v1::ErrorDetail detail;
+  detail.set_reason(v1::ERROR_REASON_DEADLINE_EXCEEDED);
+  return ToAbslStatus(
+      {absl::StatusCode::kDeadlineExceeded,
+       absl::StrCat("the commit was not sent, because its time ran out behind ",
+                    kCommitsUnderWayMax,
+                    " others of this client; try again, or give it a longer deadline"),
+       detail});
+}
 
 // A node that is cut off from the others answers like this.
 bool MayBeCutOff(const std::optional<v1::ErrorDetail>& detail) {
@@ -49,6 +65,7 @@ struct Caller::Shared {
   std::atomic<uint64_t> seed{RandomId()};
   LeaderCache leaders;
   NearestEndpoint nearest{&endpoints};
+  CommitGate commits{kCommitsUnderWayMax};
 };
 
 Caller::Caller(const ClientOptions& options)
@@ -73,10 +90,28 @@ Caller Caller::WithoutCancellation() const {
 }
 
 absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
+  const Clock::time_point end = std::min(options_->ends_at, plan.wait.until);
+  if (!plan.queues || !shared_->endpoints.fork_guard().Check().ok()) {
+    return CallUntil(end, plan, attempt);
+  }
+  // The commit of a transaction may queue here as long as it may queue for its keys [L-21].
+  const Clock::time_point queued_end =
+      std::min(end, QueuedDeadline::Extend(Clock::now() + options_->deadline));
+  // A commit that left at the last moment would have an unknown outcome.
+  const WaitOptions wait{cancellation_, queued_end - options_->deadline / 10};
+  if (!shared_->commits.Enter(wait, options_->deadline)) {
+    return wait.IsCancelled() ? AsNotExecuted(CancelledByCaller()) : NoPlaceError();
+  }
+  absl::Status status = CallUntil(queued_end, plan, attempt);
+  shared_->commits.Leave(status.ok());
+  return status;
+}
+
+absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
+                               const Attempt& attempt) const {
   const EitherCancellation cancellation(cancellation_, plan.wait.cancellation);
   AttemptOptions options;
-  options.deadline = std::min(
-      {Clock::now() + options_->deadline + plan.time_added, options_->ends_at, plan.wait.until});
+  options.deadline = std::min(Clock::now() + options_->deadline + plan.time_added, end);
   options.attempt_time_max = plan.attempt_time_max.value_or(options_->attempt_time_max);
   if (options.attempt_time_max.count() != 0) options.attempt_time_max += plan.time_added;
   options.connect_time_max = options_->connect_time_max;

@@ -52,6 +52,8 @@ struct CallPlan {
   const uint64_t* progress = nullptr;
   // It is a read with a bound on its staleness, for which a near endpoint pays [L-25].
   bool stale = false;
+  // It is a commit that waits in the client while many others are under way.
+  bool queues = false;
 };
 
 CallPlan PlanOfSnapshot(const ClientOptions& options);
@@ -82,6 +84,7 @@ class Caller {
  private:
   struct Shared;
 
+  absl::Status CallUntil(Clock::time_point end, const CallPlan& plan, const Attempt& attempt) const;
   // Waits for the directory only if the key's range is unknown.
   LeaderCache::Route RouteFor(const CallPlan& plan, bool follower, const WaitOptions& wait) const;
   void LookUp(const std::string& collection, const std::string& key, const WaitOptions& wait) const;

@@ -85,6 +85,12 @@ std::string Arguments::Collection(const char* name) {
   return name == nullptr ? "" : Text(rasputin_text(name), "the name of the collection");
 }
 
+std::string Arguments::IdempotencyKey(const char* key) {
+  if (key == nullptr) return "";
+  Require(*key != '\0', "the idempotency key is empty or has a zero byte; give a text, or none");
+  return Text(rasputin_text(key), "the idempotency key");
+}
+
 void Arguments::CopyPairs(const rasputin_pair* pairs, size_t count, const char* name,
                           Labels* copy) {
   for (const rasputin_pair& pair : Items(pairs, count, name)) {

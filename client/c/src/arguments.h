@@ -82,6 +82,8 @@ class Arguments {
   std::string Text(rasputin_bytes text, const char* name);
   // Returns "" for null.
   std::string Collection(const char* name);
+  // Returns "" for null. An empty key is refused, because it would not protect the call.
+  std::string IdempotencyKey(const char* key);
   void CopyPairs(const rasputin_pair* pairs, size_t count, const char* name, Labels* copy);
   // Returns the start and the end. The end is empty if there is none.
   std::pair<std::string, std::string> Bounds(const rasputin_interval& keys);

@@ -17,6 +17,7 @@ void FillSet(rasputin_bytes key, rasputin_bytes value, const Options& options, A
   set->set_value(arguments->Value(value));
   set->set_expires_after_ms(arguments->NotNegative(options.expires_after_ms, "the expiry"));
   set->set_lease_id(arguments->IfPresent(options.lease, "the lease"));
+  set->set_keep_expiry(options.keep_expiry != 0);
 }
 
 template <typename Options, typename Cas>
@@ -38,8 +39,9 @@ void FillCas(rasputin_bytes key, rasputin_bytes value, const rasputin_condition&
 
 template <typename Options>
 std::string BareKey(rasputin_bytes key, const Options& options, Arguments* arguments) {
-  arguments->Require(options.expires_after_ms == 0 && !IsPresent(options.lease),
-                     "a get or a delete takes neither an expiry nor a lease");
+  arguments->Require(
+      options.expires_after_ms == 0 && !IsPresent(options.lease) && options.keep_expiry == 0,
+      "a get or a delete takes neither an expiry nor a lease");
   return arguments->Key(key);
 }
 
@@ -53,6 +55,8 @@ void RefuseIgnoredFields(const rasputin_operation& operation, Arguments* argumen
                      "only a set and a compare-and-set take a value");
   arguments->Require(operation.amount == 0 || operation.kind == RASPUTIN_ADD,
                      "only an add takes an amount");
+  arguments->Require(operation.keep_expiry == 0 || operation.kind == RASPUTIN_SET,
+                     "only a set in a commit takes `keep_expiry`; leave it out");
 }
 
 template <typename Response>
@@ -88,6 +92,7 @@ kv::v1::SetRequest SetRequestOf(rasputin_bytes key, rasputin_bytes value,
     request.set_collection(arguments->Collection(options.collection));
   FillSet(key, value, options, arguments, &request);
   request.set_durability(DurabilityOf(options.quorum));
+  request.set_idempotency_key(arguments->IdempotencyKey(options.idempotency_key));
   return request;
 }
 
@@ -98,6 +103,8 @@ kv::v1::CasRequest CasRequestOf(rasputin_bytes key, rasputin_bytes value,
   request.set_collection(arguments->Collection(options.collection));
   FillCas(key, value, condition, options, arguments, &request);
   request.set_lease_id(arguments->IfPresent(options.lease, "the lease"));
+  request.set_keep_expiry(options.keep_expiry != 0);
+  request.set_idempotency_key(arguments->IdempotencyKey(options.idempotency_key));
   return request;
 }
 
@@ -106,6 +113,7 @@ kv::v1::DeleteRequest DeleteRequestOf(rasputin_bytes key, const rasputin_write_o
   kv::v1::DeleteRequest request;
   request.set_collection(arguments->Collection(options.collection));
   request.set_key(BareKey(key, options, arguments));
+  request.set_idempotency_key(arguments->IdempotencyKey(options.idempotency_key));
   return request;
 }
 

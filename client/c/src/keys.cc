@@ -114,8 +114,9 @@ rasputin_error* rasputin_add(rasputin_client* client, rasputin_bytes key, int64_
   const rasputin_write_options& given = call.Options(options);
   const std::string collection = call.Collection(given.collection);
   kv::v1::AddOperation add = AddOperationOf(key, amount, given, &call);
+  const std::string idempotency_key = call.IdempotencyKey(given.idempotency_key);
   if (rasputin_error* error = call.Begin()) return error;
-  const absl::StatusOr<kv::v1::AddResponse> done = call.keys().Add(std::move(add), collection);
+  const auto done = call.keys().Add(std::move(add), collection, idempotency_key);
   if (done.ok() && sum != nullptr) *sum = done->sum();
   return call.End(done.status(), Effect::kWrites);
 }
@@ -126,8 +127,10 @@ rasputin_error* rasputin_delete_interval(rasputin_client* client, rasputin_inter
   Call call(client, options);
   call.Clear(count);
   const rasputin_write_options& given = call.Options(options);
-  call.Require(given.expires_after_ms == 0 && !IsPresent(given.lease),
+  call.Require(given.expires_after_ms == 0 && !IsPresent(given.lease) && given.keep_expiry == 0,
                "a delete takes neither an expiry nor a lease");
+  call.Require(given.idempotency_key == nullptr,
+               "the removal of an interval is not one write, so leave the idempotency key out");
   txn::v1::Interval interval;
   interval.set_collection(call.Collection(given.collection));
   std::tie(*interval.mutable_start(), *interval.mutable_end()) = call.Bounds(keys);
@@ -152,6 +155,8 @@ rasputin_error* rasputin_batch(rasputin_client* client, const rasputin_operation
        call.Items(operations, count, "the batch", ClientLimits().batch_operations_max)) {
     call.Require(call.Collection(operation.collection).empty(),
                  "the collection of a batch belongs into its options");
+    call.Require(operation.keep_expiry == 0,
+                 "a batch takes no `keep_expiry`; use single calls or a commit");
     *request.add_operations() = BatchOperationOf(operation, &call);
     effect = std::max(effect, EffectOf(operation));
   }

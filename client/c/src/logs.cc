@@ -122,6 +122,7 @@ rasputin_error* rasputin_log_append(rasputin_client* client, rasputin_stream str
   }
   request.set_time_ms(call.NotNegative(given.time_ms, "the time"));
   request.set_durability(DurabilityOf(given.quorum));
+  request.set_idempotency_key(call.IdempotencyKey(given.idempotency_key));
   call.Require(given.partition.value <= UINT32_MAX, "the partition must fit into 32 bits");
   if (rasputin_error* error = call.Begin()) return error;
   Log log = call.log();

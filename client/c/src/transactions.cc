@@ -117,7 +117,17 @@ txn::v1::CommitRequest CommitRequestOf(const rasputin_commit_request& given, Arg
     *request.add_appends() = CommitAppendOf(&one, arguments);
     *effect = Effect::kWrites;
   }
+  request.set_idempotency_key(arguments->IdempotencyKey(given.idempotency_key));
   return request;
+}
+
+const rasputin_write_options& OptionsOfWrite(const rasputin_write_options* options,
+                                             Arguments* arguments) {
+  const rasputin_write_options& given = arguments->Options(options);
+  arguments->NoCall(given.call);
+  arguments->Require(given.idempotency_key == nullptr,
+                     "give the idempotency key to the transaction, not to its writes");
+  return given;
 }
 
 }  // namespace
@@ -139,6 +149,7 @@ rasputin_error* rasputin_commit(rasputin_client* client, const rasputin_commit_r
   held->success = held->message.success();
   held->failed_comparison = held->message.failed_comparison();
   held->version = held->message.version();
+  held->repeated = held->message.repeated();
   held->lists.Add(held->message.results(), &held->results, &held->count,
                   [](const kv::v1::BatchResult& one) { return ResultOf(one); });
   held->lists.Add(held->message.appended(), &held->appended, &held->appended_count, ViewOfAppended);
@@ -153,10 +164,29 @@ void rasputin_commit_result_free(rasputin_commit_result* result) noexcept {
 rasputin_error* rasputin_transact(rasputin_client* client, rasputin_transaction_function function,
                                   void* context, const rasputin_call_options* options,
                                   uint64_t* version) noexcept {
+  rasputin_transact_options all{};
+  if (options != nullptr) all.call = *options;
+  return rasputin_transact_with(client, function, context, &all, version);
+}
+
+rasputin_error* rasputin_transact_with(rasputin_client* client,
+                                       rasputin_transaction_function function, void* context,
+                                       const rasputin_transact_options* options,
+                                       uint64_t* version) noexcept {
   Call call(client, options);
   call.Clear(version);
   call.Require(function != nullptr, "the function must not be null");
+  const rasputin_transact_options& given = call.Options(options);
+  TransactionOptions wanted;
+  wanted.idempotency_key = call.IdempotencyKey(given.idempotency_key);
+  wanted.read_only = given.read_only;
+  for (const char* name :
+       call.Items(given.collections, given.collection_count, "the list of collections")) {
+    wanted.collections.push_back(call.Collection(name));
+  }
+  wanted.needs_version = version != nullptr;
   if (rasputin_error* error = call.Begin()) return error;
+  wanted.timeout = call.named_timeout();
   Client keys = call.keys();
   CallbackError failure;
   Effect effect = Effect::kReads;
@@ -167,7 +197,7 @@ rasputin_error* rasputin_transact(rasputin_client* client, rasputin_transaction_
     effect = status.ok() ? transaction.effect : Effect::kReads;
     return status;
   };
-  const absl::StatusOr<uint64_t> committed = RunTransaction(&keys, body, call.named_timeout());
+  const absl::StatusOr<uint64_t> committed = RunTransaction(&keys, wanted, body);
   if (rasputin_error* error = failure.ReleaseFor(committed.status())) return error;
   if (committed.ok() && version != nullptr) *version = *committed;
   return call.End(committed.status(), effect);
@@ -210,8 +240,7 @@ void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes 
                               rasputin_bytes value,
                               const rasputin_write_options* options) noexcept {
   Arguments arguments;
-  const rasputin_write_options& given = arguments.Options(options);
-  arguments.NoCall(given.call);
+  const rasputin_write_options& given = OptionsOfWrite(options, &arguments);
   kv::v1::SetRequest request = SetRequestOf(key, value, given, &arguments);
   if (transaction == nullptr || !transaction->Accepts(arguments)) return;
   kv::v1::SetOperation set;
@@ -219,6 +248,7 @@ void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes 
   set.mutable_value()->swap(*request.mutable_value());
   set.set_expires_after_ms(request.expires_after_ms());
   set.set_lease_id(request.lease_id());
+  set.set_keep_expiry(request.keep_expiry());
   transaction->run.Set(std::move(set), request.collection());
   transaction->effect = Effect::kWrites;
 }
@@ -236,8 +266,7 @@ void rasputin_transaction_delete(rasputin_transaction* transaction, const char* 
 void rasputin_transaction_add(rasputin_transaction* transaction, rasputin_bytes key, int64_t amount,
                               const rasputin_write_options* options) noexcept {
   Arguments arguments;
-  const rasputin_write_options& given = arguments.Options(options);
-  arguments.NoCall(given.call);
+  const rasputin_write_options& given = OptionsOfWrite(options, &arguments);
   const std::string name = arguments.Collection(given.collection);
   kv::v1::AddOperation add = AddOperationOf(key, amount, given, &arguments);
   if (transaction == nullptr || !transaction->Accepts(arguments)) return;

@@ -133,7 +133,7 @@ static void conditions_are_never_dropped(void) {
 }
 
 static void fields_of_a_later_version_are_refused(void) {
-  CHECK_REFUSED(rasputin_delete(client, key, &(rasputin_write_options){.reserved[3] = 1}, NULL));
+  CHECK_REFUSED(rasputin_delete(client, key, &(rasputin_write_options){.reserved[1] = 1}, NULL));
   CHECK_REFUSED(rasputin_lease_revoke_id(client, 7, &(rasputin_call_options){.reserved[0] = 1}));
 }
 
@@ -204,6 +204,30 @@ static void a_transaction_fails_with_its_own_error_or_its_bad_write(void) {
   rasputin_error_free(own);
 }
 
+static rasputin_error* write_with(void* options, rasputin_transaction* transaction) {
+  rasputin_transaction_set(transaction, key, key, options);
+  return NULL;
+}
+
+static void idempotency_keys_and_kept_expiries_are_never_dropped(void) {
+  rasputin_write_options named = {.idempotency_key = "order-7"};
+  CHECK_REFUSED(rasputin_transact(client, write_with, &named, NULL, NULL));
+  CHECK_REFUSED(rasputin_delete_interval(client, rasputin_prefix(key), &named, NULL));
+  rasputin_pipeline* pipeline;
+  CHECK(rasputin_pipeline_new(client, NULL, &pipeline) == NULL);
+  CHECK_REFUSED(rasputin_pipeline_set(pipeline, key, key, &named, never_called, NULL));
+  rasputin_pipeline_free(pipeline);
+  rasputin_transact_options reading = {.idempotency_key = "order-7", .read_only = true};
+  CHECK_REFUSED(rasputin_transact_with(client, write_with, NULL, &reading, NULL));
+  named.idempotency_key = "";
+  CHECK_REFUSED(rasputin_set(client, key, key, &named, NULL));
+  named.idempotency_key = "\xff";
+  CHECK_REFUSED(rasputin_add(client, key, 1, &named, NULL));
+  CHECK_REFUSED(rasputin_delete(client, key, &(rasputin_write_options){.keep_expiry = 1}, NULL));
+  const rasputin_operation set = {.kind = RASPUTIN_SET, .key = key, .keep_expiry = 1};
+  CHECK_REFUSED(rasputin_batch(client, &set, 1, NULL, &(rasputin_batch_result*){NULL}));
+}
+
 static rasputin_error* overflow(void* unused, char* buffer, size_t capacity, size_t* size) {
   *buffer = 0;
   *size = capacity + 1;
@@ -237,6 +261,7 @@ int main(void) {
   a_read_begins_in_one_way();
   a_pipeline_refuses_without_calling_back();
   a_transaction_fails_with_its_own_error_or_its_bad_write();
+  idempotency_keys_and_kept_expiries_are_never_dropped();
   a_source_cannot_claim_more_than_its_room();
   codes_and_reasons_have_names();
   rasputin_client_free(client);

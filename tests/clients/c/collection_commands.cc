@@ -92,6 +92,7 @@ Json RunAppend(const Fields& in, const Stream& stream) {
   options.spread = in.Flag("spread");
   options.quorum = in.Flag("quorum");
   options.time = in.Instant("time_ms");
+  options.idempotency_key = in.idempotency_key();
   return Answer(stream.Append(RecordsOf(in), options), [](const AppendResult& done) -> Json {
     return {{"success", done.success},
             {"partition", done.partition},

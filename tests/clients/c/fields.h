@@ -41,6 +41,9 @@ class Fields {
   std::string key() const { return Bytes("key"); }
   std::uint32_t partition() const { return static_cast<std::uint32_t>(Number("partition")); }
   std::int64_t amount() const { return Get("amount").get<std::int64_t>(); }
+  std::optional<std::string> idempotency_key() const {
+    return Has("idempotency_key") ? std::optional(Text("idempotency_key")) : std::nullopt;
+  }
   Interval interval() const { return {Bytes("prefix"), Bytes("start"), Bytes("end")}; }
   // Reads the fields that begin with `expected_`.
   Condition expected() const;

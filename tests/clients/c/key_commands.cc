@@ -1,7 +1,9 @@
 // Carries out the driver's commands for keys, transactions, changes and leases.
 
+#include <chrono>
 #include <future>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "tests/clients/c/session.h"
@@ -55,8 +57,13 @@ GetOptions GetOptionsOf(const Fields& in) {
 }
 
 WriteOptions WriteOptionsOf(const Fields& in) {
-  return {in.call(), in.collection(), in.Milliseconds("expires_after_ms"), in.IfGiven("lease"),
-          in.Flag("quorum")};
+  return {in.call(),
+          in.collection(),
+          in.Milliseconds("expires_after_ms"),
+          in.IfGiven("lease"),
+          in.Flag("quorum"),
+          in.idempotency_key(),
+          in.Flag("keep_expiry")};
 }
 
 // `Target` is a client or a pipeline.
@@ -79,6 +86,7 @@ std::vector<Operation> OperationsOf(const std::vector<Fields>& list) {
     one.expires_after = in.Milliseconds("expires_after_ms");
     one.lease = in.IfGiven("lease");
     one.collection = in.collection();
+    one.keep_expiry = in.Flag("keep_expiry");
     operations.push_back(std::move(one));
   }
   return operations;
@@ -147,10 +155,12 @@ Json RunCommit(const Fields& command, const Client& client) {
   request.operations = OperationsOf(command.List("operations"));
   request.otherwise = OperationsOf(command.List("otherwise"));
   for (const Fields& in : command.List("appends")) request.appends.push_back(LogAppendOf(in));
+  request.idempotency_key = command.idempotency_key();
   return Answer(client.Commit(request, command.call()), [&](const CommitResult& done) -> Json {
     const std::vector<Fields> branch = command.List(done.success ? "operations" : "otherwise");
     return {{"success", done.success},
             {"version", done.version},
+            {"repeated", done.repeated},
             {"failed_comparison", done.failed_comparison},
             {"appended", ListOf(done.appended, ShowAppended)},
             {"results", AnswersTo(branch, done.results)}};
@@ -159,9 +169,23 @@ Json RunCommit(const Fields& command, const Client& client) {
 
 constexpr char kFunctionFails[] = "the driver's function fails";
 
+// A transaction is not thread-safe, so the gets follow each other.
+Status GetEach(const Fields& step, Transaction& transaction, Json* reads) {
+  Json values = Json::array();
+  for (const Json& key : step.Get("keys")) {
+    const auto value = transaction.Get(Decode(key));
+    if (!value) return value.error();
+    values.push_back(Encode(*value));
+  }
+  reads->insert(reads->end(), values.begin(), values.end());
+  return {};
+}
+
 Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
   const std::string op = step.op();
   if (op == "fail") return Error{Code::kAborted, kFunctionFails};
+  if (op == "get_at_once") return GetEach(step, transaction, reads);
+  if (op == "sleep") std::this_thread::sleep_for(std::chrono::milliseconds(step.Number("wait_ms")));
   if (op == "set") transaction.Set(step.key(), step.Bytes("value"), WriteOptionsOf(step));
   if (op == "delete") transaction.Delete(step.key(), step.collection());
   if (op == "atomic_add") transaction.Add(step.key(), step.amount(), WriteOptionsOf(step));
@@ -192,14 +216,25 @@ Status RunStep(const Fields& step, Transaction& transaction, Json* reads) {
 Json RunTransaction(const Fields& command, const Client& client) {
   int runs = 0;
   Json reads;
+  Json all_reads = Json::array();
   const auto function = [&](Transaction& transaction) -> Status {
     ++runs;
     reads = Json::array();
-    return RunSteps(command, transaction, &reads);
+    Status status = RunSteps(command, transaction, &reads);
+    all_reads.insert(all_reads.end(), reads.begin(), reads.end());
+    return status;
   };
-  const Result<std::uint64_t> done = client.Transact(function, command.call());
+  TransactOptions options{command.call(), command.idempotency_key(), command.Flag("read_only")};
+  for (const Json& name : command.Get("collections")) {
+    options.collections.push_back(name.get<std::string>());
+  }
+  const Result<std::uint64_t> done = client.Transact(options, function);
   if (!done && done.error().message != kFunctionFails) return Failure(done.error());
-  return Ok({{"runs", runs}, {"failed", !done}, {"reads", reads}});
+  return Ok({{"runs", runs},
+             {"failed", !done},
+             {"reads", reads},
+             {"all_reads", all_reads},
+             {"version", done ? *done : 0}});
 }
 
 Json ShowChanges(const ChangeBatch& batch) {
@@ -222,7 +257,8 @@ Json ShowLease(const LeaseInfo& info) {
 
 Status RunSteps(const Fields& command, Transaction& transaction, Json* reads) {
   for (const Fields& step : command.List("steps")) {
-    if (Status status = RunStep(step, transaction, reads); !status) return status;
+    Status status = RunStep(step, transaction, reads);
+    if (!status && (!command.Flag("swallow") || step.op() == "fail")) return status;
   }
   return {};
 }

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -94,7 +95,8 @@ Result Delete(const Invocation& call) {
 
 Result AtomicAdd(const Invocation& call) {
   return ResultOf(call.command, call.clients->keys.Add(call.As<kv::v1::AddOperation>(),
-                                                       call.command.value("collection", "")));
+                                                       call.command.value("collection", ""),
+                                                       call.command.value("idempotency_key", "")));
 }
 
 Result Counted(const absl::StatusOr<uint64_t>& count) {
@@ -163,6 +165,7 @@ Result Snapshot(const Invocation& call) {
 
 Result Commit(const Invocation& call) {
   txn::v1::CommitRequest request;
+  request.set_idempotency_key(call.command.value("idempotency_key", ""));
   for (const Json& one : ListIn(call.command, "comparisons")) Fill(one, request.add_comparisons());
   for (const Json& one : ListIn(call.command, "appends")) Fill(one, request.add_appends());
   for (const auto& [name, branch] : {std::pair("operations", request.mutable_operations()),
@@ -175,7 +178,7 @@ Result Commit(const Invocation& call) {
   }
   const auto response = call.clients->keys.Commit(request);
   if (!response.ok()) return response.status();
-  Json result = Pick(*response, {"success", "version", "failed_comparison"});
+  Json result = Pick(*response, {"success", "version", "repeated", "failed_comparison"});
   const char* const branch = response->success() ? "operations" : "otherwise";
   result["appended"] = PickEach(response->appended(), {"stream", "partition", "first_offset"});
   result["results"] = AnswersOf(ListIn(call.command, branch), response->results());
@@ -195,12 +198,26 @@ absl::Status ScanStep(const Json& step, client::Transaction* transaction, Json* 
   return absl::OkStatus();
 }
 
+// A transaction is not thread-safe, so the gets follow each other.
+absl::Status GetEach(const Json& step, client::Transaction* transaction, Json* reads) {
+  Json values = Json::array();
+  for (const Json& key : step["keys"]) {
+    const auto value = transaction->Get(BytesIn(Json{{"key", key}}, "key"));
+    if (!value.ok()) return value.status();
+    values.push_back(value->has_value() ? Encoded(**value) : Json());
+  }
+  reads->insert(reads->end(), values.begin(), values.end());
+  return absl::OkStatus();
+}
+
 absl::Status Step(const Json& step, client::Transaction* transaction, Json* reads) {
   const std::string name = step["op"];
   const std::string key = BytesIn(step, "key");
   const std::string collection = step.value("collection", "");
   if (name == "fail") return absl::AbortedError(kOwnError);
   if (name == "scan") return ScanStep(step, transaction, reads);
+  if (name == "get_at_once") return GetEach(step, transaction, reads);
+  if (name == "sleep") std::this_thread::sleep_until(EndOfWait(step));
   if (name == "set") transaction->Set(MessageOf<kv::v1::SetOperation>(step), collection);
   if (name == "delete") transaction->Delete(key, collection);
   if (name == "atomic_add") transaction->Add(MessageOf<kv::v1::AddOperation>(step), collection);
@@ -222,21 +239,36 @@ absl::Status Step(const Json& step, client::Transaction* transaction, Json* read
 Result Transact(const Invocation& call) {
   int runs = 0;
   Json reads;
-  const auto version = RunTransaction(&call.clients->keys, [&](client::Transaction* transaction) {
+  Json all_reads = Json::array();
+  const auto body = [&](client::Transaction* transaction) {
     ++runs;
     reads = Json::array();
-    return RunSteps(call.command, transaction, &reads);
-  });
+    absl::Status status = RunSteps(call.command, transaction, &reads);
+    all_reads.insert(all_reads.end(), reads.begin(), reads.end());
+    return status;
+  };
+  client::TransactionOptions options;
+  options.idempotency_key = call.command.value("idempotency_key", "");
+  options.read_only = Has(call.command, "read_only");
+  for (const Json& name : ListIn(call.command, "collections")) {
+    options.collections.push_back(name.get<std::string>());
+  }
+  const auto version = RunTransaction(&call.clients->keys, options, body);
   const bool failed = version.status().message() == kOwnError;
   if (!version.ok() && !failed) return version.status();
-  return Json{{"runs", runs}, {"failed", failed}, {"reads", reads}};
+  return Json{{"runs", runs},
+              {"failed", failed},
+              {"reads", reads},
+              {"all_reads", all_reads},
+              {"version", version.value_or(0)}};
 }
 
 }  // namespace
 
 absl::Status RunSteps(const Json& command, client::Transaction* transaction, Json* reads) {
   for (const Json& step : ListIn(command, "steps")) {
-    if (absl::Status done = Step(step, transaction, reads); !done.ok()) return done;
+    absl::Status done = Step(step, transaction, reads);
+    if (!done.ok() && (!Has(command, "swallow") || step["op"] == "fail")) return done;
   }
   return absl::OkStatus();
 }

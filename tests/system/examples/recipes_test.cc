@@ -39,9 +39,10 @@ void InParallel(int threads, const std::function<void(int)>& work) {
   for (int i = 0; i < threads; ++i) running.push_back(std::async(std::launch::async, work, i));
 }
 
-void Add(Transaction* transaction, const std::string& key, int amount) {
-  transaction->Set(key,
-                   std::to_string(std::stoi(transaction->Get(key).value().value_or("0")) + amount));
+absl::Status Add(Transaction* transaction, const std::string& key, int amount) {
+  const absl::StatusOr<std::optional<std::string>> value = transaction->Get(key);
+  if (value.ok()) transaction->Set(key, std::to_string(std::stoi(value->value_or("0")) + amount));
+  return value.status();
 }
 
 class Recipes : public ::testing::Test {
@@ -74,9 +75,8 @@ class Recipes : public ::testing::Test {
 
   uint64_t Transfer(int from, int to) {
     const auto body = [&](Transaction* transaction) {
-      Add(transaction, "bank/" + std::to_string(from), -1);
-      Add(transaction, "bank/" + std::to_string(to), 1);
-      return absl::OkStatus();
+      const absl::Status taken = Add(transaction, "bank/" + std::to_string(from), -1);
+      return taken.ok() ? Add(transaction, "bank/" + std::to_string(to), 1) : taken;
     };
     return RunTransaction(&client_, body).value();
   }
@@ -134,14 +134,14 @@ TEST_F(Recipes, OfTwoTransactionsWithWriteSkewOnlyOneCommits) {
   EXPECT_TRUE(IsConflict(second.Commit().status()));
 }
 
-TEST_F(Recipes, AnErrorOfTheBodyCountsOnlyIfItsReadsStillHold) {
+TEST_F(Recipes, AnErrorOfTheBodyComesOutAtOnce) {
   const auto result = RunTransaction(&client_, [&](Transaction* transaction) {
     transaction->Set("never", "written");
     const std::optional<std::string> value = transaction->Get("verdict").value();
     if (!value.has_value()) Set("verdict", "current");
-    return absl::OutOfRangeError(value.value_or("out of date"));
+    return absl::OutOfRangeError(value.value_or("as it was read"));
   });
-  EXPECT_EQ(result.status().message(), "current");
+  EXPECT_EQ(result.status().message(), "as it was read");
   EXPECT_FALSE(OutcomeIsUnknown(result.status()));
   EXPECT_FALSE(Get("never").found());
 }
@@ -209,8 +209,7 @@ TEST_F(Recipes, AFormerHolderIsToldAndCanNeitherWriteNorReleaseTheLock) {
   const auto write_under = [&](const Lock& lock) {
     return RunTransaction(&client_, [&](Transaction* transaction) {
       transaction->Require(lock.guard());
-      Add(transaction, "writes", 1);
-      return absl::OkStatus();
+      return Add(transaction, "writes", 1);
     });
   };
   EXPECT_TRUE(absl::IsFailedPrecondition(write_under(*former).status()));

@@ -156,7 +156,7 @@ class Client {
 
   // Runs `function` and commits, and does both again if what it read has changed. Returns the
   // version of the commit. An error or an exception of the function writes nothing, and comes out
-  // unless its reads were out of date or cannot be checked.
+  // unless a read of that run has failed with a conflict. See rasputin_transact.
   Result<std::uint64_t> Transact(const std::function<Status(Transaction&)>& function,
                                  const CallOptions& call = {}) const {
     Attempt attempt{function};
@@ -164,6 +164,25 @@ class Client {
     std::uint64_t version = 0;
     const Status status =
         attempt.relay.Finish(rasputin_transact(native_handle(), Run, &attempt, &plain, &version));
+    if (!status) return status.error();
+    return version;
+  }
+  // Does the same with an idempotency key, or reads a snapshot.
+  Result<std::uint64_t> Transact(const TransactOptions& options,
+                                 const std::function<Status(Transaction&)>& function) const {
+    Attempt attempt{function};
+    std::vector<const char*> names;
+    names.reserve(options.collections.size());
+    for (const std::string& name : options.collections) names.push_back(detail::Text(name));
+    const rasputin_transact_options plain = {detail::ToC(options.call),
+                                             detail::IdempotencyKey(options.idempotency_key),
+                                             options.read_only,
+                                             names.data(),
+                                             names.size(),
+                                             {}};
+    std::uint64_t version = 0;
+    const Status status = attempt.relay.Finish(
+        rasputin_transact_with(native_handle(), Run, &attempt, &plain, &version));
     if (!status) return status.error();
     return version;
   }

@@ -69,7 +69,13 @@ typedef struct rasputin_write_options {
   rasputin_optional lease;
   // Rules out an early answer.
   bool quorum;
-  uint64_t reserved[4];
+  // With the same key, any process may repeat the call for 24 hours, and gets the first answer
+  // [L-33]. It is UTF-8 of 1 to 256 bytes, or null. Only single calls take it.
+  const char* idempotency_key;
+  // Unless this is 0, a set or a compare-and-set leaves an existing key its expiry and its lease.
+  // `expires_after_ms` then applies only to a new key [L-34].
+  uint64_t keep_expiry;
+  uint64_t reserved[2];
 } rasputin_write_options;
 
 // Reads a key. Check `found`.
@@ -125,7 +131,9 @@ typedef struct rasputin_operation {
   const char* collection;
   // Only an add takes it.
   int64_t amount;
-  uint64_t reserved[3];
+  // Only a set in a commit takes it.
+  uint64_t keep_expiry;
+  uint64_t reserved[2];
 } rasputin_operation;
 
 // The options of a batch.

@@ -63,6 +63,8 @@ struct WriteOptions {
   Duration expires_after{};
   std::optional<std::uint64_t> lease{};
   bool quorum = false;
+  std::optional<std::string> idempotency_key{};
+  bool keep_expiry = false;
 };
 
 // One operation of a batch or a commit. See rasputin_operation.
@@ -93,6 +95,8 @@ struct Operation {
   std::string collection{};
   // Only an add takes it.
   std::int64_t amount = 0;
+  // Only a set in a commit takes it.
+  bool keep_expiry = false;
 };
 
 // The options of a batch. See rasputin_batch_options.
@@ -186,19 +190,20 @@ inline rasputin_get_options ToC(const GetOptions& in) {
 }
 
 inline rasputin_write_options ToC(const WriteOptions& in) {
-  return {ToC(in.call), Text(in.collection), in.expires_after.ms(), ToC(in.lease), in.quorum, {}};
+  return {ToC(in.call),
+          Text(in.collection),
+          in.expires_after.ms(),
+          ToC(in.lease),
+          in.quorum,
+          IdempotencyKey(in.idempotency_key),
+          in.keep_expiry,
+          {}};
 }
 
 inline rasputin_operation ToC(const Operation& in) {
-  return {in.kind,
-          Bytes(in.key),
-          Bytes(in.value),
-          ToC(in.condition),
-          in.expires_after.ms(),
-          ToC(in.lease),
-          Text(in.collection),
-          in.amount,
-          {}};
+  return {
+      in.kind,       Bytes(in.key),       Bytes(in.value), ToC(in.condition), in.expires_after.ms(),
+      ToC(in.lease), Text(in.collection), in.amount,       in.keep_expiry,    {}};
 }
 
 inline rasputin_batch_options ToC(const BatchOptions& in) {

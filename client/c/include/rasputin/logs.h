@@ -45,7 +45,9 @@ typedef struct rasputin_append_options {
   bool quorum;
   // Unless this is 0, appends without a key and `expected_offset` take the partitions in turn.
   uint64_t spread;
-  uint64_t reserved[3];
+  // It works as in rasputin_write_options, but not with `expected_offset` or `time_ms`.
+  const char* idempotency_key;
+  uint64_t reserved[2];
 } rasputin_append_options;
 
 // What an append did.

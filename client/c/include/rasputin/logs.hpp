@@ -36,6 +36,7 @@ struct AppendOptions {
   Time time{};
   bool quorum = false;
   bool spread = false;
+  std::optional<std::string> idempotency_key{};
 };
 
 // What an append did. See rasputin_append_result.
@@ -151,6 +152,7 @@ inline rasputin_append_options ToC(const AppendOptions& in) {
           ToC(in.time),
           in.quorum,
           in.spread,
+          IdempotencyKey(in.idempotency_key),
           {}};
 }
 

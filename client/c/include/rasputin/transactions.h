@@ -55,7 +55,9 @@ typedef struct rasputin_commit_request {
   // These run together with `operations`.
   const rasputin_commit_append* appends;
   size_t append_count;
-  uint64_t reserved[2];
+  // It works as in rasputin_write_options. `otherwise` must not write then.
+  const char* idempotency_key;
+  uint64_t reserved[1];
 } rasputin_commit_request;
 
 // What a commit did.
@@ -72,6 +74,8 @@ typedef struct rasputin_commit_result {
   // There is one for each partition that has got records.
   const rasputin_appended* appended;
   size_t appended_count;
+  // The idempotency key was used before, and this is the answer of that commit.
+  bool repeated;
 } rasputin_commit_result;
 
 // Runs a transaction atomically and at most once. Check `success`.
@@ -90,8 +94,10 @@ typedef rasputin_error* (*rasputin_transaction_function)(void* context,
                                                          rasputin_transaction* transaction);
 
 // Runs `function`, and commits if nothing that it read has changed. Otherwise it runs it again,
-// until the timeout ends the call with CONFLICT. An error of the function comes back unless its
-// reads were out of date or cannot be checked. `version` gets that of the commit, and may be null.
+// until the timeout ends the call with CONFLICT. Each run sees one state of the store [L-31]: a
+// read fails with CONFLICT if an earlier one is out of date, and the function then runs again
+// whatever it returns. Otherwise its error comes back. A run that only reads needs no commit.
+// `version` gets that of the commit, and may be null.
 // Transactions on a busy key take turns. One that has queued for a turn gets five minutes in all,
 // unless the call or the client names a timeout [L-21].
 RASPUTIN_NODISCARD rasputin_error* rasputin_transact(rasputin_client* client,
@@ -99,6 +105,28 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_transact(rasputin_client* client,
                                                      void* context,
                                                      const rasputin_call_options* call,
                                                      uint64_t* version) RASPUTIN_NOEXCEPT;
+
+// The options of a transaction.
+typedef struct rasputin_transact_options {
+  rasputin_call_options call;
+  // If a transaction with this key was committed in the last 24 hours, nothing is done, and the
+  // call fails with ALREADY_EXISTS [L-33]. A run that only reads does not use the key up.
+  const char* idempotency_key;
+  // The function runs exactly once, and reads a snapshot without any limit on its reads [L-32]. A
+  // write or a required condition makes the call fail with FAILED_PRECONDITION.
+  bool read_only;
+  // The snapshot covers these collections, or `default` if there are none.
+  const char* const* collections;
+  size_t collection_count;
+  uint64_t reserved[4];
+} rasputin_transact_options;
+
+// Works like rasputin_transact, with more options.
+RASPUTIN_NODISCARD rasputin_error* rasputin_transact_with(rasputin_client* client,
+                                                          rasputin_transaction_function function,
+                                                          void* context,
+                                                          const rasputin_transact_options* options,
+                                                          uint64_t* version) RASPUTIN_NOEXCEPT;
 
 // Reads a key. The value is lent until the function returns, and its `data` is null if the key is
 // absent.
@@ -114,7 +142,7 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_transaction_scan(rasputin_transactio
                                                              size_t* count) RASPUTIN_NOEXCEPT;
 
 // The next six only take notes. If an argument is wrong, rasputin_transact fails with that error
-// and writes nothing. This one writes a key. The field `call` of its options must be zero.
+// and writes nothing. This one writes a key. Its options have no `call` and no idempotency key.
 void rasputin_transaction_set(rasputin_transaction* transaction, rasputin_bytes key,
                               rasputin_bytes value,
                               const rasputin_write_options* options) RASPUTIN_NOEXCEPT;

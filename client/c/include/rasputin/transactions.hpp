@@ -49,6 +49,7 @@ struct CommitRequest {
   std::vector<Operation> otherwise{};
   std::vector<LogPosition> positions{};
   std::vector<LogAppend> appends{};
+  std::optional<std::string> idempotency_key{};
 };
 
 // What a commit did. See rasputin_commit_result.
@@ -58,6 +59,15 @@ struct CommitResult {
   std::uint64_t version = 0;
   std::vector<Outcome> results{};
   std::vector<LogAppended> appended{};
+  bool repeated = false;
+};
+
+// The options of a transaction. See rasputin_transact_options.
+struct TransactOptions {
+  CallOptions call{};
+  std::optional<std::string> idempotency_key{};
+  bool read_only = false;
+  std::vector<std::string> collections{};
 };
 
 // A part of the keys of a collection.
@@ -96,22 +106,15 @@ class CommitLists {
       : comparisons_(AllToC<rasputin_comparison>(in.comparisons, ToC)),
         operations_(AllToC<rasputin_operation>(in.operations, ToC)),
         otherwise_(AllToC<rasputin_operation>(in.otherwise, ToC)),
-        positions_(AllToC<rasputin_log_position>(in.positions, ToC)) {
+        positions_(AllToC<rasputin_log_position>(in.positions, ToC)),
+        idempotency_key_(IdempotencyKey(in.idempotency_key)) {
     for (const LogAppend& append : in.appends) appends_.push_back(ToC(append, &records_));
   }
 
   rasputin_commit_request request() const {
-    return {comparisons_.data(),
-            comparisons_.size(),
-            operations_.data(),
-            operations_.size(),
-            otherwise_.data(),
-            otherwise_.size(),
-            positions_.data(),
-            positions_.size(),
-            appends_.data(),
-            appends_.size(),
-            {}};
+    return {comparisons_.data(), comparisons_.size(), operations_.data(), operations_.size(),
+            otherwise_.data(),   otherwise_.size(),   positions_.data(),  positions_.size(),
+            appends_.data(),     appends_.size(),     idempotency_key_,   {}};
   }
 
  private:
@@ -119,6 +122,7 @@ class CommitLists {
   std::vector<rasputin_operation> operations_;
   std::vector<rasputin_operation> otherwise_;
   std::vector<rasputin_log_position> positions_;
+  const char* idempotency_key_;
   std::vector<rasputin_commit_append> appends_;
   RecordLists records_;
 };
@@ -128,9 +132,12 @@ inline LogAppended From(const rasputin_appended& in) {
 }
 
 inline CommitResult From(const rasputin_commit_result& in) {
-  return {in.success, in.failed_comparison, in.version,
+  return {in.success,
+          in.failed_comparison,
+          in.version,
           AllFrom<Outcome>(in.results, in.count, From),
-          AllFrom<LogAppended>(in.appended, in.appended_count, From)};
+          AllFrom<LogAppended>(in.appended, in.appended_count, From),
+          in.repeated};
 }
 
 }  // namespace detail

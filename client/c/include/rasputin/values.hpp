@@ -114,6 +114,12 @@ inline const char* Text(const std::string& name) {
   return name.find('\0') == std::string::npos ? name.c_str() : "(a name with a zero byte)";
 }
 
+// A key with a zero byte would be cut short, so it becomes one that all calls refuse.
+inline const char* IdempotencyKey(const std::optional<std::string>& key) {
+  if (!key) return nullptr;
+  return key->find('\0') == std::string::npos ? key->c_str() : "";
+}
+
 inline rasputin_bytes ToC(const std::string& bytes) { return Bytes(bytes); }
 
 template <typename Name>

@@ -1,0 +1,88 @@
+// See run_checks.h.
+
+#include "client/internal/run_checks.h"
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "client/status.h"
+
+namespace rasputin::client {
+namespace {
+
+bool RefusesWithinRun(const absl::Status& status) {
+  return absl::IsInvalidArgument(status) &&
+         absl::StrContains(status.message(), "field 8 of CommitRequest");
+}
+
+}  // namespace
+
+absl::Status ConflictOf(const txn::v1::CommitResponse& response) {
+  return ConflictError(
+      absl::StrCat("others have changed what the transaction read; ",
+                   response.too_slow().empty() ? "run it again" : response.too_slow()));
+}
+
+absl::Status RunChecks::Check(const Reads& reads) { return Ask(reads, {}).status(); }
+
+absl::StatusOr<kv::v1::GetResponse> RunChecks::CheckAndGet(const Reads& reads,
+                                                           const std::string& collection,
+                                                           const std::string& key) {
+  txn::v1::CommitRequest request;
+  txn::v1::Operation* const get = request.add_operations();
+  get->set_collection(collection);
+  get->mutable_get()->set_key(key);
+  absl::StatusOr<txn::v1::CommitResponse> response = Ask(reads, request);
+  if (!response.ok()) return response.status();
+  if (response->results_size() != 1 || !response->results(0).has_get() ||
+      response->results(0).get().value_omitted()) {
+    summary_.clear();
+    return absl::InternalError("the node has answered a read without its value; try again");
+  }
+  ++summarized_;
+  return std::move(*response->mutable_results(0)->mutable_get());
+}
+
+absl::Status RunChecks::Lose(const txn::v1::CommitResponse& response) {
+  queue_ = response.queue();
+  too_slow_ = !response.too_slow().empty();
+  return conflict_ = ConflictOf(response);
+}
+
+absl::StatusOr<txn::v1::CommitResponse> RunChecks::Ask(const Reads& reads,
+                                                       const txn::v1::CommitRequest& request) {
+  absl::StatusOr<txn::v1::CommitResponse> response = AskOnce(reads, request);
+  if (response.ok() && !response->success() && response->failed_comparison() < summary_.size()) {
+    summary_.clear();
+    response = AskOnce(reads, request);
+  }
+  if (!node_is_older_ && RefusesWithinRun(response.status())) {
+    node_is_older_ = true;
+    summary_.clear();
+    response = AskOnce(reads, request);
+  }
+  if (!response.ok()) return response;
+  if (!response->success()) {
+    turn_ended_ |= !node_is_older_;
+    return Lose(*response);
+  }
+  summary_.assign(response->summary().begin(), response->summary().end());
+  summarized_ = reads.size();
+  version_ = response->version();
+  if (response->read_version() != 0) read_version_ = response->read_version();
+  return response;
+}
+
+absl::StatusOr<txn::v1::CommitResponse> RunChecks::AskOnce(const Reads& reads,
+                                                           txn::v1::CommitRequest request) const {
+  if (!node_is_older_) {
+    request.set_within_run(true);
+    request.set_turn(turn_);
+  }
+  for (const txn::v1::Comparison& one : summary_) *request.add_comparisons() = one;
+  for (size_t i = summary_.empty() ? 0 : summarized_; i < reads.size(); ++i) {
+    *request.add_comparisons() = reads[i];
+  }
+  return send_(std::move(request));
+}
+
+}  // namespace rasputin::client
