@@ -28,6 +28,7 @@
 #include "client/cli/collections/log_group_text.h"
 #include "client/cli/context/async_flags.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/idempotency_flag.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/line_reader.h"
 #include "client/cli/context/progress.h"
@@ -186,8 +187,10 @@ int AppendOne(const Context& context, log::v1::AppendRequest request, Log* log) 
   if (!context.line.Has("partition") && (!key.empty() || context.line.Has("spread"))) {
     const absl::StatusOr<uint32_t> count = log->PartitionCount(request.collection());
     if (!count.ok()) return context.Fail(count.status(), false);
-    request.set_partition(key.empty() ? std::random_device()() % std::max(*count, 1u)
-                                      : PartitionOfKey(key, *count));
+    // A repeat with an idempotency key must meet the same partition.
+    const std::string& placing = key.empty() ? request.idempotency_key() : key;
+    request.set_partition(placing.empty() ? std::random_device()() % std::max(*count, 1u)
+                                          : PartitionOfKey(placing, *count));
   }
   const auto response = log->Append(request);
   if (!response.ok()) return context.Fail(response.status(), true);
@@ -420,7 +423,10 @@ int LogAppend(const Context& context) {
   flags.Require(flags.Count({"key", "key-separator"}) <= 1, "give either --key or --key-separator");
   flags.Require(!line.Has("spread") || flags.Count({"partition", "expect"}) == 0,
                 "flags --partition and --expect are for one partition: leave --spread out");
+  flags.Require(!line.Has("idempotency-key") || (one && !line.Has("expect")),
+                "flag --idempotency-key names one append: give a VALUE, and leave --expect out");
   auto request = flags.NewRequest<log::v1::AppendRequest>();
+  request.set_idempotency_key(flags.Take(IdempotencyKeyFlag(line)));
   request.set_partition(flags.Partition());
   if (line.Has("expect")) request.set_expected_offset(flags.Number("expect"));
   request.set_durability(flags.Take(DurabilityFlag(line)));

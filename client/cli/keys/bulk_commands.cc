@@ -18,6 +18,7 @@
 #include "client/cli/context/scan_range.h"
 #include "client/cli/context/text_input.h"
 #include "client/cli/keys/row_input.h"
+#include "client/cli/keys/row_lives.h"
 #include "client/cli/keys/row_output.h"
 
 namespace rasputin::client {
@@ -42,7 +43,8 @@ class Import {
       : context_(context),
         client_(context.options),
         writer_(&client_, BulkOptionsOf(context)),
-        progress_(context, "rows read") {}
+        progress_(context, "rows read"),
+        lives_(context.line.Has("keep-expiry")) {}
 
   // `file_bytes` is 0 unless the text comes from `file`, and that has a size.
   int Run(RowInput* rows, const TextInput& text, std::streambuf* file, uint64_t file_bytes) {
@@ -52,6 +54,7 @@ class Import {
       const absl::StatusOr<bool> more = rows->Next(&row);
       if (!more.ok()) {
         Leave(rows->line(), more.status());
+        cannot_go_on_ = absl::IsFailedPrecondition(more.status());
         continue;
       }
       if (!*more) break;
@@ -66,6 +69,7 @@ class Import {
     TakeRefusals();
     progress_.End();
     for (const std::string& remark : rows->Remarks()) context_.Note(remark);
+    for (const std::string& remark : lives_.Remarks()) context_.Note(remark);
     return Conclude(status, text.failed());
   }
 
@@ -82,7 +86,11 @@ class Import {
       Leave(line, within);
       return absl::OkStatus();
     }
+    const auto life = lives_.Judge(*row, line, Context::NowMs());
+    if (!life.ok()) Leave(line, life.status());
+    if (!life.ok() || !life->has_value()) return absl::OkStatus();
     kv::v1::BatchOperation operation;
+    operation.mutable_set()->set_expires_after_ms(**life);
     operation.mutable_set()->set_key(std::move(*checked.mutable_key()));
     operation.mutable_set()->set_value(std::move(*checked.mutable_value()));
     const absl::Status status = writer_.Add(std::move(operation), line);
@@ -107,6 +115,7 @@ class Import {
     Json json;
     json["rows_written"] = status.ok() ? rows_ : writer_.done();
     json["lines_left_out"] = bad_;
+    lives_.AddCounts(&json);
     context_.Write(json,
                    absl::StrCat(status.ok() ? rows_ : writer_.done(), " rows written",
                                 bad_ == 0 ? "" : absl::StrCat(", ", bad_, " left out"), "\n"));
@@ -120,7 +129,7 @@ class Import {
       return kRefused;
     }
     if (bad_ == 0) return kDone;
-    if (!context_.line.Has("keep-going")) {
+    if (!context_.line.Has("keep-going") && !cannot_go_on_) {
       context_.Note(
           "stopped there: correct the line and run the command again, or add --keep-going to leave "
           "such lines out");
@@ -132,7 +141,9 @@ class Import {
   Client client_;
   BulkWriter writer_;
   Progress progress_;
-  uint64_t rows_ = 0;  // Added, and not refused.
+  RowLives lives_;
+  bool cannot_go_on_ = false;  // The rest of the input cannot be understood.
+  uint64_t rows_ = 0;          // Added, and not refused.
   uint64_t bad_ = 0;
 };
 
@@ -164,6 +175,8 @@ absl::StatusOr<RowInputOptions> RowInputOptionsOf(const Context& context) {
     options.format = *form == RowForm::kJsonLines ? "jsonl" : "csv";
   }
   options.trim = line.Has("trim");
+  options.one_header = line.Has("one-header");
+  options.needs_lives = line.Has("keep-expiry");
   const absl::StatusOr<std::optional<char>> separator = SeparatorOf(context);
   if (!separator.ok()) return separator.status();
   options.separator = *separator;
@@ -234,7 +247,9 @@ int KvExport(const Context& context) {
   }
   RowOutput output(options, context.streams.out);
   Progress progress(context, "rows written", Progress::kItemsOfOutput);
+  uint64_t short_lived = 0;
   const auto write = [&](const kv::v1::KeyValue& row) {
+    if (row.expires() != 0 || row.lease_id() != 0) ++short_lived;
     if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
     return output.Write(row);
   };
@@ -249,6 +264,12 @@ int KvExport(const Context& context) {
     return code;
   }
   if (!context.streams.out->good()) return kDone;
+  if (short_lived != 0 && *form != RowForm::kJsonLines) {
+    context.Note(absl::StrCat("CSV has no expiries or client leases, so an import makes ",
+                              short_lived,
+                              " of these keys permanent, even if they are held locks; use --format "
+                              "jsonl, and import it with --keep-expiry"));
+  }
   if (request->snapshot() || request->at() != 0) {
     context.Note(absl::StrCat(output.rows(), " rows written"));
   } else {
@@ -289,6 +310,10 @@ int KvImport(const Context& context) {
 int KvDelPrefix(const Context& context) {
   if (!context.line.operands().empty()) {
     return context.FailUsage(absl::InvalidArgumentError("give either KEY or --prefix PREFIX"));
+  }
+  if (context.line.Has("idempotency-key")) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "--idempotency-key names one write, and --prefix makes many: leave one of them out"));
   }
   if (context.line.Text("prefix").empty()) {
     return context.FailUsage(

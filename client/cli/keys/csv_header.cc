@@ -169,6 +169,17 @@ std::optional<CsvHeader> CsvHeader::OfNextFile(const RowInputOptions& options,
   return *std::move(next);
 }
 
+bool CsvHeader::ReadsRowsLike(const CsvHeader& other, const RowInputOptions& options) const {
+  const auto in_same_place = [](const Column& a, const Column& b) {
+    return a.text == b.text && a.base64 == b.base64;
+  };
+  if (!options.whole_row) return in_same_place(key, other.key) && in_same_place(value, other.value);
+  for (size_t i = 0; i < std::min(names.size(), other.names.size()); ++i) {
+    if (!absl::EqualsIgnoreCase(BareName(names[i]), BareName(other.names[i]))) return false;
+  }
+  return true;
+}
+
 absl::StatusOr<CsvHeader> CsvHeader::Read(const RowInputOptions& options, CsvRecords* records) {
   const std::optional<char> named = NamedSeparator(records);
   const std::optional<char> known = named.has_value() ? named : options.separator;

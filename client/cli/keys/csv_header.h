@@ -33,6 +33,8 @@ struct CsvHeader {
   // same names, in any case and order. Behind a byte order mark, the wanted columns are enough.
   std::optional<CsvHeader> OfNextFile(const RowInputOptions& options,
                                       const CsvRecord& record) const;
+  // Returns whether the columns that are imported stand in the same places in both headers.
+  bool ReadsRowsLike(const CsvHeader& other, const RowInputOptions& options) const;
 
   uint64_t line = 0;
   char separator = ',';

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/cli/keys/csv_header.h"
 #include "client/cli/keys/csv_records.h"
+#include "client/cli/keys/remarked_lines.h"
 #include "client/cli/keys/row_input.h"
 #include "client/cli/keys/sheet_cells.h"
 #include "client/output/output.h"
@@ -23,27 +24,6 @@ bool NamesSum(absl::string_view key) {
   const auto is = [key](absl::string_view word) { return absl::EqualsIgnoreCase(key, word); };
   return is("total") || is("grand total") || is("sum") || is("summe") || is("gesamt");
 }
-
-// The lines that deserve one remark.
-class RemarkedLines {
- public:
-  void Add(uint64_t line) {
-    if (line == last_) return;
-    if (count_++ == 0) first_ = line;
-    last_ = line;
-  }
-  void Tell(absl::string_view remark, std::vector<std::string>* remarks) const {
-    if (count_ == 0) return;
-    remarks->push_back(absl::StrCat("line ", first_,
-                                    count_ > 1 ? absl::StrCat(" and ", count_ - 1, " more") : "",
-                                    ": ", remark));
-  }
-
- private:
-  uint64_t first_ = 0;
-  uint64_t last_ = 0;
-  uint64_t count_ = 0;
-};
 
 class CsvRows : public RowInput {
  public:
@@ -59,11 +39,18 @@ class CsvRows : public RowInput {
   }
 
   absl::StatusOr<bool> Next(InputRow* row) override {
+    if (order_is_unknown_) return false;
     do {
       absl::StatusOr<bool> more = records_.Next(header_.separator, &record_);
       line_ = record_.line;
       if (!more.ok() || !*more) return more;
     } while (IsEmptyRecord(record_) || IsRuleBelowHeader() || TakeNextHeader());
+    if (order_is_unknown_) {
+      return absl::FailedPreconditionError(
+          "it has the names of the columns in another order, so nothing from here on was read. If "
+          "it is the header of another file, import each file by itself; if it is a row, add "
+          "--one-header");
+    }
     absl::Status status = FitCells();
     if (status.ok()) status = Take(header_.key, &row->key);
     if (status.ok())
@@ -90,7 +77,10 @@ class CsvRows : public RowInput {
         "quotes make one cell of several lines with tabs; if those are rows, put each "
         "text with a quote in quotes, and write its own quotes twice",
         &remarks);
-    headers_.Tell("the names of the columns stand here again, and were left out", &remarks);
+    headers_.Tell(
+        "the names of the columns stand here again, and were left out; --one-header takes such "
+        "lines as rows",
+        &remarks);
     namesakes_.Tell("it looks like the names of the columns, but was taken as a row", &remarks);
     if (sum_line_ != 0) {
       remarks.push_back(
@@ -128,8 +118,13 @@ class CsvRows : public RowInput {
 
   // Returns whether the record is the header of another file, which holds for the rows below it.
   bool TakeNextHeader() {
+    if (options_.one_header) return false;
     std::optional<CsvHeader> next = header_.OfNextFile(options_, record_);
     if (!next.has_value()) return false;
+    // Only a byte order mark shows that a file begins. Without one, the line may as well be a row,
+    // such as `Target,Source` in a glossary, and a wrong guess would swap all later rows.
+    order_is_unknown_ = !record_.marked && !header_.ReadsRowsLike(*next, options_);
+    if (order_is_unknown_) return false;
     header_ = *std::move(next);
     is_below_first_row_ = false;
     headers_.Add(line_);
@@ -211,6 +206,7 @@ class CsvRows : public RowInput {
   uint64_t sum_line_ = 0;    // The last row stands here, if it looks like the sum of a report.
   uint64_t titles_end_ = 0;  // The first header stands here, if text is above it.
   bool is_below_first_row_ = false;
+  bool order_is_unknown_ = false;
   RemarkedLines padded_;
   RemarkedLines controls_;
   RemarkedLines rules_;

@@ -82,7 +82,7 @@ class RowField {
   WantedField encoded_;
 };
 
-// Checks a row, and keeps two of its fields. It builds no tree, so any depth is fine.
+// Checks a row, and keeps a few of its fields. It builds no tree, so any depth is fine.
 class RowParser final : public nlohmann::json_sax<Json> {
  public:
   explicit RowParser(const RowInputOptions& options)
@@ -96,6 +96,8 @@ class RowParser final : public nlohmann::json_sax<Json> {
           status.message(), has_array_ ? ". If a field holds all rows, take it out with `jq .FIELD`"
                                        : ". If its names are the keys, use `jq to_entries`"));
     }
+    row->expires = std::move(expires_);
+    row->lease_id = std::move(lease_id_);
     if (whole_row) row->value = object;
     if (!whole_row) status.Update(value_.Take(&row->value));
     return status;
@@ -134,6 +136,8 @@ class RowParser final : public nlohmann::json_sax<Json> {
     if (depth_ != 1) return true;
     key_.Offer(name_, text);
     value_.Offer(name_, text);
+    if (text != nullptr && name_ == "expires") expires_ = *text;
+    if (text != nullptr && name_ == "lease_id") lease_id_ = *text;
     return true;
   }
 
@@ -156,6 +160,8 @@ class RowParser final : public nlohmann::json_sax<Json> {
 
   RowField key_;
   RowField value_;
+  std::string expires_;
+  std::string lease_id_;
   std::string name_;
   size_t depth_ = 0;
   bool has_array_ = false;

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/cli/context/async_flags.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/idempotency_flag.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/records.h"
 #include "client/cli/context/scan_range.h"
@@ -146,9 +147,25 @@ Client OneCallClient(const Context& context) {
   return Client(options);
 }
 
-absl::StatusOr<uint64_t> LeaseIdOf(const CommandLine& line) {
-  if (!line.Has("lease")) return uint64_t{0};
-  return line.Number("lease", 1, std::numeric_limits<uint64_t>::max());
+// Reads the flags that a set and a cas share.
+template <typename Request>
+absl::Status ReadFlagsOfWrite(const CommandLine& line, Request* request) {
+  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(line, "ttl");
+  if (!ttl.ok()) return ttl.status();
+  request->set_expires_after_ms(*ttl);
+  request->set_keep_expiry(line.Has("keep-expiry"));
+  if (line.Has("lease")) {
+    const auto lease_id = line.Number("lease", 1, std::numeric_limits<uint64_t>::max());
+    if (!lease_id.ok()) return lease_id.status();
+    if (request->keep_expiry()) {
+      return absl::InvalidArgumentError(
+          "give either --lease or --keep-expiry, which keeps the key's own lease");
+    }
+    request->set_lease_id(*lease_id);
+  }
+  const absl::StatusOr<std::string> idempotency_key = IdempotencyKeyFlag(line);
+  if (idempotency_key.ok()) request->set_idempotency_key(*idempotency_key);
+  return idempotency_key.status();
 }
 
 // Takes a snapshot unless the request names a version, and prolongs it while the scans go on.
@@ -238,15 +255,11 @@ int KvSet(const Context& context) {
   absl::StatusOr<std::string> value = ValueOf(context, "VALUE");
   if (!value.ok()) return context.FailUsage(value.status());
   kv::v1::SetRequest request;
-  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
-  if (!ttl.ok()) return context.FailUsage(ttl.status());
-  request.set_expires_after_ms(*ttl);
+  const absl::Status flags = ReadFlagsOfWrite(context.line, &request);
+  if (!flags.ok()) return context.FailUsage(flags);
   const absl::StatusOr<type::v1::Durability> durability = DurabilityFlag(context.line);
   if (!durability.ok()) return context.FailUsage(durability.status());
   request.set_durability(*durability);
-  const absl::StatusOr<uint64_t> lease_id = LeaseIdOf(context.line);
-  if (!lease_id.ok()) return context.FailUsage(lease_id.status());
-  request.set_lease_id(*lease_id);
   request.set_collection(context.line.Text("collection"));
   request.set_key(*key);
   request.set_value(*std::move(value));
@@ -265,12 +278,8 @@ int KvCas(const Context& context) {
   absl::StatusOr<std::string> key = KeyOf(context);
   if (!key.ok()) return context.FailUsage(key.status());
   kv::v1::CasRequest request;
-  const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
-  if (!ttl.ok()) return context.FailUsage(ttl.status());
-  request.set_expires_after_ms(*ttl);
-  const absl::StatusOr<uint64_t> lease_id = LeaseIdOf(context.line);
-  if (!lease_id.ok()) return context.FailUsage(lease_id.status());
-  request.set_lease_id(*lease_id);
+  const absl::Status flags = ReadFlagsOfWrite(context.line, &request);
+  if (!flags.ok()) return context.FailUsage(flags);
   const absl::Status expectation = SetExpectation(context, &request);
   if (!expectation.ok()) return context.FailUsage(expectation);
   absl::StatusOr<std::string> value = ValueOf(context, "NEW");
@@ -294,11 +303,14 @@ int KvAdd(const Context& context) {
   }
   const absl::StatusOr<uint64_t> ttl = MillisecondsFlag(context.line, "ttl");
   if (!ttl.ok()) return context.FailUsage(ttl.status());
+  const absl::StatusOr<std::string> idempotency_key = IdempotencyKeyFlag(context.line);
+  if (!idempotency_key.ok()) return context.FailUsage(idempotency_key.status());
   kv::v1::AddOperation add;
   add.set_key(*key);
   add.set_amount(amount);
   add.set_expires_after_ms(*ttl);
-  const auto response = OneCallClient(context).Add(std::move(add), context.line.Text("collection"));
+  const auto response =
+      OneCallClient(context).Add(std::move(add), context.line.Text("collection"), *idempotency_key);
   if (!response.ok()) return context.Fail(response.status(), true);
   const int64_t sum = response->sum();
   Json json = KeyJson(*key);
@@ -321,7 +333,10 @@ int KvDel(const Context& context) {
   }
   absl::StatusOr<std::string> key = KeyOf(context);
   if (!key.ok()) return context.FailUsage(key.status());
+  const absl::StatusOr<std::string> idempotency_key = IdempotencyKeyFlag(context.line);
+  if (!idempotency_key.ok()) return context.FailUsage(idempotency_key.status());
   kv::v1::DeleteRequest request;
+  request.set_idempotency_key(*idempotency_key);
   request.set_collection(context.line.Text("collection"));
   request.set_key(*key);
   const absl::StatusOr<kv::v1::DeleteResponse> response =

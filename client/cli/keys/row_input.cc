@@ -70,6 +70,10 @@ absl::StatusOr<std::unique_ptr<RowInput>> RowInput::Open(const RowInputOptions& 
   }
   const bool is_json = options.format.empty() ? LooksLikeJson(text) : options.format == "jsonl";
   if (is_json) return OpenJsonRows(options, text);
+  if (options.needs_lives) {
+    return absl::InvalidArgumentError(
+        "CSV has no expiries, so --keep-expiry needs the JSON of `kv export --format jsonl`");
+  }
   return OpenCsvRows(options, text);
 }
 

@@ -33,11 +33,18 @@ struct RowInputOptions {
   std::string value_column = "value";
   // The value is the whole row as a JSON object, and `value_column` is not looked at.
   bool whole_row = false;
+  // No line below the header of CSV is taken for the header of another file.
+  bool one_header = false;
+  // The fields `expires` and `lease_id` are needed, so CSV is refused.
+  bool needs_lives = false;
 };
 
 struct InputRow {
   std::string key;
   std::string value;
+  // These have the fields of that name in JSON as they are written, or are empty.
+  std::string expires;
+  std::string lease_id;
 };
 
 class RowInput {
@@ -47,7 +54,8 @@ class RowInput {
                                                         TextInput* text);
   virtual ~RowInput() = default;
 
-  // False: the end. An error is that of one row; the next call goes on behind it.
+  // False: the end. An error is that of one row; the next call goes on behind it. After
+  // FAILED_PRECONDITION the rest cannot be understood, and the next call gives the end.
   virtual absl::StatusOr<bool> Next(InputRow* row) = 0;
   // Returns sentences about what was read although it may not be meant so.
   virtual std::vector<std::string> Remarks() const { return {}; }

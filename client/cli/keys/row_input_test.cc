@@ -147,6 +147,23 @@ TEST(RowInput, RemarksOnCsvThatMayNotBeMeantSo) {
   EXPECT_THAT(Read(padded, options), ElementsAre("a=1", "b=2"));
 }
 
+TEST(RowInput, NeverGuessesANewOrderOfColumns) {
+  const std::string glossary = "key,value\na,1\nValue,Key\nb,2\n";
+  const auto stops = HasSubstr("3: it has the names of the columns in another order");
+  EXPECT_THAT(Read(glossary), ElementsAre("a=1", stops));
+  EXPECT_THAT(Read("key,value\na,1\n,key,value\nx,b,2\n"), ElementsAre("a=1", stops));
+  EXPECT_THAT(Read("key,value\na,1\n\uFEFFvalue,key\n2,b\n"),
+              ElementsAre("a=1", "b=2", HasSubstr("stand here again")));
+  const std::string others_swapped = "key,value,x,y\na,1,,\nkey,value,y,x\nb,2,,\n";
+  EXPECT_THAT(Read(others_swapped), ElementsAre("a=1", "b=2", HasSubstr("stand here again")));
+  RowInputOptions options;
+  options.whole_row = true;
+  EXPECT_THAT(Read(others_swapped, options), ElementsAre(HasSubstr("a={"), stops));
+  options.whole_row = false;
+  options.one_header = true;
+  EXPECT_THAT(Read(glossary, options), ElementsAre("a=1", "Value=Key", "b=2"));
+}
+
 TEST(RowInput, LeavesOutOnlyTheRuleThatUnderlinesTheHeader) {
   for (const char* text : {"| key | value |\n|:---|---:|\n| a | 1 |\n", "key,value\n---,-----\na,1",
                            " key | value\n-----+------\n a   | 1\n"}) {

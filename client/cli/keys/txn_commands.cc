@@ -12,6 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/idempotency_flag.h"
 #include "client/cli/context/records.h"
 #include "client/cli/context/scan_range.h"
 #include "client/cli/context/text_input.h"
@@ -114,8 +115,11 @@ absl::Status RefuseBackupVerb(const CommandLine& line) {
 }  // namespace
 
 int Txn(const Context& context) {
-  const absl::StatusOr<TxnText> text = TextOf(context);
+  const absl::StatusOr<std::string> idempotency_key = IdempotencyKeyFlag(context.line);
+  if (!idempotency_key.ok()) return context.FailUsage(idempotency_key.status());
+  absl::StatusOr<TxnText> text = TextOf(context);
   if (!text.ok()) return context.FailUsage(text.status());
+  text->request.set_idempotency_key(*idempotency_key);
   const auto response = Client(context.options).Commit(text->request);
   if (!response.ok()) return context.Fail(response.status(), Writes(text->request));
   const bool success = response->success();
@@ -123,6 +127,10 @@ int Txn(const Context& context) {
   json["success"] = success;
   json["version"] = absl::StrCat(response->version());
   json["results"] = Json::array();
+  if (response->repeated()) {
+    json["repeated"] = true;
+    context.Note("the idempotency key was used before, so nothing was done again");
+  }
   std::string table;
   const auto& branch = success ? text->request.operations() : text->request.otherwise();
   for (int i = 0; i < std::min(branch.size(), response->results_size()); ++i) {

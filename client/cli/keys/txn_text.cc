@@ -129,9 +129,14 @@ void ReadSet(TxnWords* words, kv::v1::SetOperation* set) {
       set->set_expires_after_ms(ReadTimeToLive(words));
     } else if (option == "--lease") {
       set->set_lease_id(words->Number("ID"));
+    } else if (option == "--keep-expiry") {
+      set->set_keep_expiry(true);
     } else {
       words->Fail(kTooManyWords);
     }
+  }
+  if (set->keep_expiry() && set->lease_id() != 0) {
+    words->Fail("give either --lease or --keep-expiry, which keeps the key's own lease");
   }
 }
 

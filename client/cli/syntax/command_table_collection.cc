@@ -72,6 +72,7 @@ std::vector<CommandRow> LogCommands() {
          "line feeds."},
         {"header", "NAME=VALUE", "", "Header of the records. It may be repeated."},
         {"expect", "OFFSET", "", "Appends VALUE only if it gets this offset."},
+        kIdempotencyKey,
         {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
         {"durability", "MODE", "", "quorum waits for the quorum even in an async collection."}}},
       {"log read",

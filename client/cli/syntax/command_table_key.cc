@@ -14,6 +14,9 @@ const FlagRow kSnapshot = {"snapshot", "", "",
                            "Reads all rows at one version, which it names on standard error."};
 const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
 const FlagRow kLease = {"lease", "ID", "", "The key is deleted when this client lease ends."};
+const FlagRow kKeepExpiry = {
+    "keep-expiry", "", "",
+    "A key that exists keeps its expiry and its client lease; --ttl applies only to a new one."};
 
 CommandRow KvScanRow() {
   return {
@@ -59,7 +62,9 @@ std::vector<CommandRow> KvCommands() {
         kTtl,
         {"durability", "MODE", "",
          "With quorum, the write waits for a quorum even in an async collection."},
-        kLease}},
+        kLease,
+        kKeepExpiry,
+        kIdempotencyKey}},
       {"kv cas",
        "KEY [NEW]",
        "Writes a key if it holds what is expected. NEW '-' is read from standard input; if the "
@@ -69,6 +74,8 @@ std::vector<CommandRow> KvCommands() {
         kFile,
         kTtl,
         kLease,
+        kKeepExpiry,
+        kIdempotencyKey,
         {"expect", "VALUE", "", "The key must hold this value."},
         {"expect-version", "VERSION", "", "The key must have this version."},
         {"absent", "", "", "The key must not exist."}}},
@@ -78,7 +85,8 @@ std::vector<CommandRow> KvCommands() {
        "be negative. A missing key counts as 0.",
        {kCollection,
         kHex,
-        {"ttl", "TIME", "", "If this creates the key, it expires after this time, such as 1m."}}},
+        {"ttl", "TIME", "", "If this creates the key, it expires after this time, such as 1m."},
+        kIdempotencyKey}},
       {"kv del",
        "[KEY]",
        "Removes a key and shows the value it had; exit code 1 if there was none. With --prefix "
@@ -89,6 +97,7 @@ std::vector<CommandRow> KvCommands() {
         {"raw", "", "", "Writes the bytes of the value alone."},
         {"prefix", "PREFIX", "", "Removes every key that begins with this."},
         {"dry-run", "", "", "Only counts what --prefix would remove."},
+        kIdempotencyKey,
         kYes}},
       KvScanRow(),
       {"kv count",
@@ -120,10 +129,11 @@ std::vector<CommandRow> BulkCommands() {
         {"separator", "CHARACTER", ",", "What stands between columns: a comma, ;, | or tab."}}},
       {"kv import",
        "[FILE]",
-       "Writes the rows of a file, or of standard input, replacing existing values. The input is "
-       "JSON objects in lines or in an array, or CSV with a line that names the columns. It names "
-       "each line that is wrong, and stops at the first one; exit code 1 if there was any. It "
-       "gives up after a minute without progress; you can then run it again.",
+       "Writes the rows of a file, or of standard input, replacing existing keys with their "
+       "expiries and leases. The input is JSON objects in lines or in an array, or CSV with a line "
+       "that names the columns. It names each line that is wrong, and stops at the first one; exit "
+       "code 1 if there was any. It gives up after a minute without progress; you can then run it "
+       "again.",
        {kCollection,
         {"format", "FORMAT", "",
          "jsonl or csv. By default, the format is detected from the first character."},
@@ -136,6 +146,10 @@ std::vector<CommandRow> BulkCommands() {
         {"encoding", "NAME", "",
          "The input's encoding as `iconv --list` names it, for example windows-1252. The default "
          "is UTF-8, or what a byte order mark says."},
+        {"keep-expiry", "", "",
+         "Keys from the JSON of `kv export` expire when they would have. Those that have expired "
+         "or had a client lease, such as locks, are left out. Otherwise all become permanent."},
+        {"one-header", "", "", "All lines below the header of CSV are rows, whatever they hold."},
         {"keep-going", "", "", "Leaves wrong lines out and goes on."}}},
   };
 }
@@ -273,7 +287,7 @@ std::vector<CommandRow> TxnCommands() {
        "",
        "Runs lines from standard input as one transaction. They have these forms:\n\n"
        "  if KEY value VALUE | version VERSION | absent | present\n"
-       "  set KEY VALUE [--ttl TIME] [--lease ID]\n"
+       "  set KEY VALUE [--ttl TIME] [--lease ID] [--keep-expiry]\n"
        "  add KEY AMOUNT [--ttl TIME]\n"
        "  append STREAM VALUE [--key KEY] [--partition NUMBER] [--header NAME=VALUE]\n"
        "  del KEY\n"
@@ -286,6 +300,7 @@ std::vector<CommandRow> TxnCommands() {
        {kCollection,
         kHex,
         {"file", "PATH", "", "Reads the lines from this file."},
+        kIdempotencyKey,
         {"encoding", "NAME", "",
          "Names the encoding of a text that is not UTF-8 and has no byte order mark."}}},
       {"snapshot",

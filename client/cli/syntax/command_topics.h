@@ -15,6 +15,10 @@ inline const FlagRow kCollection = {"collection", "NAME", "default",
                                     "Collection that holds the keys."};
 inline const FlagRow kHex = {"hex", "", "",
                              "Keys and values are given, and shown in tables, in hexadecimal."};
+inline const FlagRow kIdempotencyKey = {
+    "idempotency-key", "TEXT", "",
+    "Your own name for this write. For 24 hours, a repeat with it changes nothing and shows the "
+    "first answer."};
 inline const FlagRow kYes = {"yes", "", "", "Really."};
 inline const FlagRow kAt = {
     "at", "VERSION", "",

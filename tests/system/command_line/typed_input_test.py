@@ -34,7 +34,8 @@ class TypedInputTest(unittest.TestCase):
         self.cli("collection", "create", "joined")
         for value, second in enumerate((
                 "key,value\nb,%d\n", "Key,VALUE\r\nb,%d\r\n", '"key","value"\n"b","%d"\n',
-                "value,key\n%d,b\n", "key, value,\nb, %d,\n", "\ufeffnote,key,value\nx,b,%d\n")):
+                "\ufeffvalue,key\n%d,b\n", "key, value,\nb, %d,\n",
+                "\ufeffnote,key,value\nx,b,%d\n")):
             done = self.cli("kv", "import", "--collection=joined",
                             text="key,value\na,key\n" + second % value)
             self.assertIn("line 3: the names of the columns", done.stderr)
