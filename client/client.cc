@@ -21,6 +21,7 @@
 #include "client/internal/scan_pages.h"
 #include "client/internal/session.h"
 #include "client/internal/started_reader.h"
+#include "client/route/prefix.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/lease/v1/lease.grpc.pb.h"
@@ -91,6 +92,20 @@ grpc::Status ReadPages(Stub* stub, grpc::ClientContext* context, ScanRun* scan) 
     return grpc::Status::OK;
   }
   return reader->Finish();
+}
+
+void NarrowToPrefix(const std::string& prefix, std::string* start, std::string* end) {
+  if (*start < prefix) *start = prefix;
+  const std::string behind = EndOfPrefix(prefix);
+  if (end->empty() || (!behind.empty() && behind < *end)) *end = behind;
+}
+
+// A call that goes on must move a bound, which no prefix may accompany. Older nodes know none.
+template <typename Span>
+void ReplacePrefixByBounds(Span* span) {
+  if (span->prefix().empty()) return;
+  NarrowToPrefix(span->prefix(), span->mutable_start(), span->mutable_end());
+  span->clear_prefix();
 }
 
 // Any key of the batch will do: mostly all are in one range.
@@ -353,6 +368,7 @@ absl::Status StatusOf(const kv::v1::OperationError& error) {
 }
 
 std::unique_ptr<Reader<kv::v1::ScanResponse>> Client::OpenScan(kv::v1::ScanRequest request) {
+  ReplacePrefixByBounds(&request);
   return OpenScanPages(impl_->caller(), std::move(request));
 }
 
@@ -366,6 +382,7 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
+  ReplacePrefixByBounds(&request);
   const absl::Status within = impl_->Check(request);
   if (!within.ok()) return within;
   const uint64_t limit = request.limit();
@@ -393,7 +410,7 @@ absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {
 }
 
 absl::StatusOr<uint64_t> Client::DeleteInterval(const txn::v1::Interval& interval) {
-  if (interval.start().empty() && interval.end().empty()) {
+  if (interval.start().empty() && interval.end().empty() && interval.prefix().empty()) {
     return InvalidRequestError(
         "this would delete all keys; give a prefix, a start or an end, or drop the collection");
   }
@@ -401,6 +418,7 @@ absl::StatusOr<uint64_t> Client::DeleteInterval(const txn::v1::Interval& interva
   scan.set_collection(interval.collection());
   scan.set_start(interval.start());
   scan.set_end(interval.end());
+  scan.set_prefix(interval.prefix());
   scan.set_keys_only(true);
   const auto pages = OpenScan(std::move(scan));
   uint64_t count = 0;
@@ -467,18 +485,22 @@ absl::StatusOr<txn::v1::AwaitTurnResponse> Client::AwaitTurn(
 
 absl::StatusOr<txn::v1::SnapshotResponse> Client::Snapshot(
     const txn::v1::SnapshotRequest& request) {
-  return impl_->Call(PlanOfSnapshot(options()), &TxnStub::Snapshot, request);
+  txn::v1::SnapshotRequest bounded = request;
+  for (txn::v1::Interval& one : *bounded.mutable_intervals()) ReplacePrefixByBounds(&one);
+  return impl_->Call(PlanOfSnapshot(options()), &TxnStub::Snapshot, bounded);
 }
 
 absl::Status Client::Subscribe(
     change::v1::SubscribeRequest request,
     const std::function<bool(const change::v1::SubscribeResponse&)>& take,
     const WaitOptions& wait) {
+  ReplacePrefixByBounds(&request);
   return OpenChanges(impl_->caller(), std::move(request), wait)->ForEach(take);
 }
 
 std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
     change::v1::SubscribeRequest request, const WaitOptions& wait) {
+  ReplacePrefixByBounds(&request);
   const auto open = [&](const WaitOptions& own) {
     return OpenChanges(impl_->caller(), std::move(request), own);
   };
@@ -489,6 +511,11 @@ std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
 
 absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,
                                                         const WaitOptions& wait) {
+  if (!request.prefix().empty()) {
+    NarrowToPrefix(request.prefix(), request.mutable_key(), request.mutable_end());
+    request.set_to_end(request.end().empty());
+    request.clear_prefix();
+  }
   return RunWatch(impl_->caller(), std::move(request), wait);
 }
 
