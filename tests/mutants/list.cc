@@ -406,7 +406,7 @@ constexpr MutantInfo kMutants[] = {
     {604, "a trim removes held records", {Instrument::kRestores, "", 300, false}},
     {605, "any history of a backup is accepted", {Instrument::kRestores, "", 300, false}},
     {606, "the revision of a name is forgotten", {Instrument::kRestores, "", 300, false}},
-    {640, "a read within a run skips the other ranges", {kTxn, "runs", 200, false}},
+    {640, "a read within a run skips the other ranges", {kTxn, "absent-keys", 200, false}},
     {641, "a read within a run ignores removals", {kTxn, "absent-keys", 400, false}},
     {642, "an absent key is only read after the pivot", {kTxn, "absent-keys", 400, false}},
     {643, "a summary ignores the floor", {kTxn, "runs", 200, false}},
