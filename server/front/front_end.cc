@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "client/route/router.h"
+#include "server/front/access/prefixes.h"
 #include "server/front/admission/admission.h"
 #include "server/front/autopilot/autopilot.h"
 #include "server/front/autopilot/backup_watch.h"
@@ -23,6 +24,7 @@
 #include "server/front/autopilot/quota_watch.h"
 #include "server/front/autopilot/settings_keeper.h"
 #include "server/front/calls/call_deadline.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
@@ -252,6 +254,11 @@ FrontEnd::~FrontEnd() = default;
 
 CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
   const CallId id = impl_->calls.Add(call.completion, call.caller);
+  const absl::Status expanded = ExpandPrefixes(RowOf(call.method).rule.demand, &call.request);
+  if (!expanded.ok()) {
+    impl_->calls.Finish(id, RefuseInvalid(expanded));
+    return id;
+  }
   Instant deadline = AnswerBy(impl_->options, now.boot, call.deadline);
   if (deadline == Instant::max() && !RowOf(call.method).Has(RpcRow::kOwnDeadline)) {
     deadline = now.boot + impl_->options.call_duration_max;

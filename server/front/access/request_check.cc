@@ -27,6 +27,7 @@
 #include "server/front/access/grants.h"
 #include "server/front/access/item_names.h"
 #include "server/front/access/key_set.h"
+#include "server/front/access/prefixes.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/ports/otlp_envelope.h"
@@ -570,6 +571,10 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
                           absl::Cord* results, Denials* denials) {
   if (request->size() > kSmallRequestBytesMax && !MayBeLarge(demand) && !principal.has_all_keys()) {
     return TooLarge(request->size());
+  }
+  // The commit of a caller who has all keys is not read here, so the front end expands it.
+  if (demand != Demand::kCommit || !principal.has_all_keys()) {
+    if (absl::Status status = ExpandPrefixes(demand, request); !status.ok()) return status;
   }
   const Grants& grants = principal.grants();
   Check check(principal, request, denials);

@@ -27,7 +27,8 @@ struct Denials {
 // Returns PERMISSION_DENIED or INVALID_ARGUMENT if no part of the request may be executed.
 //
 // The operations of a pipeline's message are judged one by one. Those that are refused are removed
-// from `request`, and `results` becomes a PipelineResponse with their errors.
+// from `request`, and `results` becomes a PipelineResponse with their errors. Prefixes in
+// `request` may be replaced by their intervals.
 absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
                           absl::Cord* results, Denials* denials);
 

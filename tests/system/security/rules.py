@@ -87,7 +87,7 @@ NEUTRAL_FIELDS = {
     "CollectionOptions": "replication_factor placement history_retention_ms real_time_order "
                          "durability quota_bytes retention_ms retention_bytes partitions keep_ms "
                          "levels restore_note keyspace resource_attributes "
-                         "resource_attributes_changed_ms",
+                         "resource_attributes_changed_ms no_record_isolation",
     "SplitThresholds": "requests_per_second cpu_millicores read_bytes_per_second "
                        "written_bytes_per_second",
     "Role": "revision",
@@ -240,6 +240,14 @@ def _history_cases():
         yield Case("TxnService/Snapshot", every(rule, covers("read", **inside)),
                    dict(intervals=[inside, keys]), codes)
         yield Case("ChangeService/Subscribe", rule, keys, codes)
+    for prefix, end in ((b"k4", END), (b"k4\xff", END), (END, b"k6"), (b"k", b"l"), (b"\xff", b"")):
+        keys, rule = dict(collection="orders", prefix=prefix), covers("read", "orders", prefix, end)
+        yield Case("KvService/Scan", rule, keys)
+        yield Case("ChangeService/Watch", rule, dict(after=1, **keys))
+        yield Case("ChangeService/Subscribe", rule, keys)
+        yield Case("TxnService/Snapshot", rule, dict(intervals=[keys]))
+        yield Case("TxnService/Commit", rule,
+                   dict(comparisons=[dict(collection="orders", interval=dict(prefix=prefix))]))
     for key in (START, END):
         yield Case("ChangeService/Watch", on_key("read", "orders", key),
                    dict(collection="orders", key=key, after=1))
@@ -402,7 +410,8 @@ def _auth_cases(token_of_other):
     refused = dict(key_id="ab" * 32, note="lost")
     saved = dict(secret_hash=bytes(32), parent_id="cd" * 32, token=dict(
         id="cd" * 8, user="other", created_at_seconds=1, expires_at_seconds=1 << 40))
-    grants = [dict(action="ACTION_READ", collection="orders", start=START, end=END)]
+    grants = [dict(action="ACTION_READ", collection="orders", start=START, end=END),
+              dict(action="ACTION_WRITE", collection="orders", prefix=START)]
     for name, *rest in (
             ("WhoAmI", _anybody, {}),
             ("ListRoles", admin, dict(after="a")),

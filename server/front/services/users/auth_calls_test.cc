@@ -178,10 +178,22 @@ TEST_F(AuthCallsTest, ConditionsAndReferencesAreChecked) {
   EXPECT_EQ(CODE(PutRole, "role {name: 'shop'} expected_revision: 0"), Code::kOk);
 }
 
+TEST_F(AuthCallsTest, APrefixIsStoredAsItsInterval) {
+  ASSERT_EQ(CODE(PutRole, "role {name: 'r' grants {action: 1 collection: 'a' prefix: 'b\\377'}}"),
+            Code::kOk);
+  const auto listed = BODY(ListRoles, "name: 'r'");
+  const type::v1::Grant& grant = listed.roles(0).grants(0);
+  EXPECT_EQ(grant.start(), "b\xff");
+  EXPECT_EQ(grant.end(), "c");
+  EXPECT_EQ(grant.prefix(), "");
+}
+
 TEST_F(AuthCallsTest, MalformedRequestsAreRefused) {
   for (const char* grant :
        {"", "action: 7", "action: ACTION_READ", "action: ACTION_READ collection: 'a*b'",
         "action: ACTION_WRITE collection: 'a' start: 'b' end: 'b'",
+        "action: ACTION_WRITE collection: 'a' prefix: 'b' end: 'c'", "action: 6 prefix: 'b'",
+        "action: ACTION_MANAGE collection: 'a' prefix: 'b'",
         "action: ACTION_MANAGE collection: 'a' end: 'b'", "action: ACTION_ADMIN collection: 'a'"}) {
     EXPECT_EQ(CODE(PutRole, "role {name: 'r' grants {", grant, "}}"), Code::kInvalidArgument)
         << grant;

@@ -14,6 +14,7 @@
 #include "client/identity/identity.h"
 #include "client/identity/names.h"
 #include "client/identity/token.h"
+#include "client/route/prefix.h"
 #include "range/meta/access_keys.h"
 
 namespace rasputin::server {
@@ -55,6 +56,19 @@ absl::Status CheckPattern(absl::string_view pattern) {
         "only at its end");
   }
   return CheckLimit("the name of the collection", pattern.size(), "bytes", kCollectionBytesMax);
+}
+
+// Nodes of older releases would take a stored prefix for a grant on the whole collection.
+absl::Status ExpandGrantPrefix(type::v1::Grant* grant) {
+  if (grant->prefix().empty()) return absl::OkStatus();
+  if (!grant->start().empty() || !grant->end().empty()) {
+    return InvalidArgumentError(
+        "`prefix` is combined with `start` or `end`; give either the prefix or the bounds");
+  }
+  grant->set_start(grant->prefix());
+  grant->set_end(client::EndOfPrefix(grant->prefix()));
+  grant->clear_prefix();
+  return absl::OkStatus();
 }
 
 absl::Status CheckGrant(const type::v1::Grant& grant) {
@@ -143,16 +157,19 @@ absl::StatusOr<AuthChange> RestoreToken(const auth::v1::CreateTokenRequest& requ
 }  // namespace
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::PutRoleRequest& request, const AuthContext&) {
-  const type::v1::Role& role = request.role();
-  absl::Status status = client::CheckName("role", role.name());
-  status.Update(CheckLimit("the role", role.grants().size(), "grants", kGrantsPerRoleMax));
-  status.Update(CheckLimit("the role", role.ByteSizeLong(), "bytes", kRoleBytesMax));
+  absl::Status status = client::CheckName("role", request.role().name());
+  status.Update(
+      CheckLimit("the role", request.role().grants().size(), "grants", kGrantsPerRoleMax));
   if (!status.ok()) return status;
+  type::v1::Role role = request.role();
   for (int i = 0; i < role.grants_size(); ++i) {
-    status = CheckGrant(role.grants(i));
+    status = ExpandGrantPrefix(role.mutable_grants(i));
+    status.Update(CheckGrant(role.grants(i)));
     if (status.ok()) continue;
     return InvalidArgumentError(absl::StrCat("grant ", i + 1, ": ", status.message()));
   }
+  status = CheckLimit("the role", role.ByteSizeLong(), "bytes", kRoleBytesMax);
+  if (!status.ok()) return status;
   AuthChange change = ChangeOf(AccessKind::kRole, role.name());
   *change.command.mutable_entry()->mutable_role() = role;
   if (request.has_expected_revision()) {
