@@ -416,6 +416,15 @@ groups:
           description: Run `rasputin doctor` to find it. Add members, or raise the retention.
           runbook: docs/operate/troubleshooting.md#log-group-behind
 
+      - alert: RasputinLogStreamLopsided
+        expr: max by (job) (rasputin_problem{id="log-stream-lopsided"}) > 0
+        for: 15m
+        labels: {id: log-stream-lopsided, severity: warning}
+        annotations:
+          summary: A stream of {{ $labels.job }} is trimmed while its other partitions are empty.
+          description: Run `rasputin doctor` to find it. Spread its records, or raise the retention.
+          runbook: docs/operate/troubleshooting.md#log-stream-lopsided
+
       - alert: RasputinEtcdNotCompacted
         expr: max by (job) (rasputin_problem{id="etcd-not-compacted"}) > 0
         for: 15m

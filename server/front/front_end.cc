@@ -424,6 +424,7 @@ std::vector<backup::v1::Backup> FrontEnd::ListBackups(const ClockReading& now) c
 
 void FrontEnd::ReportLogGroups(const ClockReading& now, inspection::v1::StoreHealth* health) const {
   impl_->log_calls.monitor().Report(now, health);
+  impl_->log_calls.lopsided().Report(health);
 }
 
 std::vector<inspection::v1::LargeMetric> FrontEnd::ListLargeMetrics(const ClockReading& now) const {

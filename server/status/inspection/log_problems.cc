@@ -20,18 +20,19 @@ using inspection::v1::LogGroupWarning;
 
 constexpr size_t kGroupsNamedMax = 10;
 
+std::string QuoteLogName(const std::string& name) {
+  return absl::StrCat("'", ToUtf8(absl::Utf8SafeCHexEscape(name)), "'");
+}
+
 // The groups that have one kind of problem.
 class TroubledGroups {
  public:
   void Add(const LogGroupWarning& group, const std::string& trouble) {
-    const auto quoted = [](const std::string& name) {
-      return absl::StrCat("'", ToUtf8(absl::Utf8SafeCHexEscape(name)), "'");
-    };
     ids_.insert(group.collection_id());
     const size_t rank = counts_[{group.collection_id(), group.stream(), group.group()}]++;
-    lines_.emplace(
-        rank, absl::StrCat("Group ", quoted(group.group()), " of stream ", quoted(group.stream()),
-                           " in collection ", quoted(group.collection()), " ", trouble, "."));
+    lines_.emplace(rank, absl::StrCat("Group ", QuoteLogName(group.group()), " of stream ",
+                                      QuoteLogName(group.stream()), " in collection ",
+                                      QuoteLogName(group.collection()), " ", trouble, "."));
   }
 
   void Report(const char* key, const char* trouble, Problems* problems) const {
@@ -68,6 +69,29 @@ void FindGroupStalls(const Survey& survey, Problems* problems) {
                  problems);
   hung.Report("log-group-stuck/hung", "have members that have unread records and do not move on.",
               problems);
+}
+
+// After a change of leader, two stores may report the same stream.
+void FindLopsidedStreams(const Survey& survey, Problems* problems) {
+  std::set<std::string> lines;
+  for (const SurveyedStore& store : survey.stores) {
+    if (!store.answered()) continue;
+    for (const auto& one : store.answer.health().store().lopsided_streams()) {
+      lines.insert(absl::StrCat("Stream ", QuoteLogName(one.stream()), " in collection ",
+                                QuoteLogName(one.collection()), " has records only in partition ",
+                                one.partition(), " of its ", one.partition_count(), "."));
+    }
+  }
+  if (lines.empty()) return;
+  admin::v1::Problem problem =
+      MakeProblem("log-stream-lopsided", 0,
+                  "Streams are trimmed for their size while their other partitions are empty.");
+  size_t named = 0;
+  for (const std::string& line : lines) {
+    if (++named <= kGroupsNamedMax) problem.add_details(line);
+  }
+  if (named > kGroupsNamedMax) problem.add_details("There are more such cases.");
+  problems->push_back(std::move(problem));
 }
 
 }  // namespace
@@ -108,6 +132,7 @@ void FindLogProblems(const Survey& survey, Problems* problems) {
   FindGroupStalls(survey, problems);
   behind.Report("log-group-behind", "have unread records that have used 80% of their retention.",
                 problems);
+  FindLopsidedStreams(survey, problems);
 }
 
 }  // namespace rasputin::server

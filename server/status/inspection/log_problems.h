@@ -1,4 +1,5 @@
-// Finds the groups of readers that cannot go on, or are about to lose records.
+// Finds the groups of readers that cannot go on or are about to lose records, and the streams that
+// are trimmed although most of their partitions are empty.
 //
 // Only the details have names, because the console shows the other texts even where it hides
 // names. The function is pure.

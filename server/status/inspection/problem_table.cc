@@ -349,6 +349,15 @@ constexpr ProblemKind kProblemTable[] = {
      {GeneralAdvice("Start more members, or raise the retention with `rasputin collection update "
                     "NAME` and --retention or --retention-bytes. For a group that nobody needs, "
                     "remove the positions with `rasputin log set-position STREAM 0`.")}},
+    {"log-stream-lopsided",
+     ProblemKind::kWarning,
+     "One partition of a stream is trimmed for its size while the others are empty, so the stream "
+     "keeps only a part of what it could.",
+     {GeneralAdvice(
+         "Records without a key [go to partition 0](../guide/logs.md#partitions). Give the records "
+         "different keys, or append them with the option `spread`. If one partition is meant, "
+         "raise the limit with `rasputin collection update NAME` and --retention-bytes. This "
+         "report goes an hour after the last such trim.")}},
     {"metrics-refused",
      ProblemKind::kWarning,
      "A node has refused values that were sent to a collection of time series.",

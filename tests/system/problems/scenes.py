@@ -580,6 +580,18 @@ def _log_group_behind(stage: Stage, watch: Watch) -> None:
     watch.see_end("log-group-behind")
 
 
+@scene("log-stream-lopsided")
+def _log_stream_lopsided(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create narrow --type log --partitions 4 --retention-bytes 500")
+    for _ in range(10):
+        stage.do(f"log append sales {'x' * 100} --collection narrow")
+    details = watch.see("log-stream-lopsided", "other partitions are empty")["details"]
+    assert details == [
+        "Stream 'sales' in collection 'narrow' has records only in partition 0 of its 4."], details
+    stage.do("log append sales x --collection narrow --partition 3")
+    watch.see_end("log-stream-lopsided")
+
+
 @scene("log-group-stuck")
 def _log_group_stuck(stage: Stage, watch: Watch) -> None:
     stream = _let_a_group_lag(stage, "trimmed")
@@ -780,7 +792,8 @@ PLAYS = {
                       ["etcd-port-closed", "collection-near-quota", "etcd-not-compacted",
                        "etcd-open-elsewhere", "etcd-tls-differs"]),
     "logs": Play(26700, _plain("--group-stall-seconds=5"),
-                 ["log-group-behind", "log-group-stuck", "metrics-refused", "samples-slow"]),
+                 ["log-group-behind", "log-group-stuck", "log-stream-lopsided", "metrics-refused",
+                  "samples-slow"]),
     "series": Play(26850, _plain("--metric-series-max=5"),
                    ["metric-many-series", "metric-at-series-limit", "backup-overdue",
                     "backup-failing"]),

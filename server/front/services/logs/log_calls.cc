@@ -46,7 +46,8 @@ LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner,
       groups_(context, items, coordinator, leases),
       polls_(context, {items, inner, &ranges_, &groups_, leases}),
       monitor_(context, &ranges_),
-      retention_(context, upkeep, &ranges_, &monitor_) {}
+      lopsided_(context, &ranges_),
+      retention_(context, upkeep, &ranges_, &monitor_, &lopsided_) {}
 
 Task<CallResult> LogCalls::Trim(OpenCall open) {
   log::v1::TrimRequest request;

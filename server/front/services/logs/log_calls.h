@@ -20,6 +20,7 @@
 #include "server/front/services/logs/log_ranges.h"
 #include "server/front/services/logs/log_readers.h"
 #include "server/front/services/logs/log_retention.h"
+#include "server/front/services/logs/lopsided_streams.h"
 #include "server/front/services/logs/retention_limits.h"
 #include "server/front/services/logs/saved_batches.h"
 
@@ -35,6 +36,7 @@ class LogCalls : public FrontPart {
   Task<CallResult> List(OpenCall open);
 
   GroupMonitor& monitor() { return monitor_; }
+  const LopsidedStreams& lopsided() const { return lopsided_; }
 
  private:
   // Sets `expiring_before` in the partitions of a page that some group has not read to the end. One
@@ -52,6 +54,7 @@ class LogCalls : public FrontPart {
   LogGroups groups_;
   LogPolls polls_;
   GroupMonitor monitor_;
+  LopsidedStreams lopsided_;
   LogRetention retention_;
 };
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/log/log_keys.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/services/logs/retention_limits.h"
 
@@ -34,11 +35,12 @@ constexpr uint64_t kLooksPerRetention = 20;
 class Visit : FrontContext {
  public:
   Visit(const FrontContext& context, const UpkeepRange* range, LogRanges* ranges,
-        GroupMonitor* monitor)
+        GroupMonitor* monitor, LopsidedStreams* lopsided)
       : FrontContext(context),
         range_(range),
         ranges_(ranges),
         monitor_(monitor),
+        lopsided_(lopsided),
         findings_(range->collection) {
     const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
     trims_ = RetentionLimits::OfTrims(range->collection.options(), now_ms);
@@ -101,8 +103,10 @@ class Visit : FrontContext {
       const LogAnswer kept = co_await ranges_->Read(partition.collection, *find, Instant::max());
       if (!kept.ok()) co_return;
       ++counters_->logs.retention_trims;
+      const bool is_too_large = answer.result.head().oldest().size_bytes() < find->size_bytes();
       answer = co_await ranges_->MoveOldest(partition, kept.result.found(), Instant::max());
       if (!answer.ok()) co_return;
+      if (is_too_large) lopsided_->NoteTrim(range_->collection, kv::LogHeadKey(partition.key));
     }
     const storage::v1::LogHead& head = answer.result.head();
     if (head.removed_before() < head.oldest().offset()) co_await ranges_->Remove(partition);
@@ -124,6 +128,7 @@ class Visit : FrontContext {
   const UpkeepRange* const range_;
   LogRanges* const ranges_;
   GroupMonitor* const monitor_;
+  LopsidedStreams* const lopsided_;
   GroupMonitor::Findings findings_;
   RetentionLimits trims_;
   RetentionLimits warnings_;
@@ -135,15 +140,15 @@ class Visit : FrontContext {
 }  // namespace
 
 LogRetention::LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
-                           GroupMonitor* monitor)
-    : FrontPart(context), ranges_(ranges), monitor_(monitor) {
+                           GroupMonitor* monitor, LopsidedStreams* lopsided)
+    : FrontPart(context), ranges_(ranges), monitor_(monitor), lopsided_(lopsided) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_LOG, std::bind_front(&LogRetention::VisitRange, this));
 }
 
 Task<Duration> LogRetention::VisitRange(UpkeepRange range) {
   const uint64_t id = range.descriptor.range_id();
   if (pausing_.contains(id)) co_return kOnePeriod;
-  Visit visit(*this, &range, ranges_, monitor_);
+  Visit visit(*this, &range, ranges_, monitor_, lopsided_);
   const Duration rest = co_await visit.Run();
   if (visit.work() > kWorkPerPeriod) {
     pausing_.insert(id);

@@ -12,13 +12,14 @@
 #include "server/front/calls/upkeep.h"
 #include "server/front/services/logs/group_monitor.h"
 #include "server/front/services/logs/log_ranges.h"
+#include "server/front/services/logs/lopsided_streams.h"
 
 namespace rasputin::server {
 
 class LogRetention : public FrontPart {
  public:
   LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
-               GroupMonitor* monitor);
+               GroupMonitor* monitor, LopsidedStreams* lopsided);
 
  private:
   Task<Duration> VisitRange(UpkeepRange range);
@@ -26,6 +27,7 @@ class LogRetention : public FrontPart {
 
   LogRanges* const ranges_;
   GroupMonitor* const monitor_;
+  LopsidedStreams* const lopsided_;
   std::set<uint64_t> pausing_;  // The last visits of these ranges had much work.
 };
 
