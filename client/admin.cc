@@ -86,6 +86,7 @@ void ListUnmetOptions(const type::v1::CollectionOptions& asked,
   compare("retention_ms", asked.retention_ms(), stored.retention_ms());
   compare("retention_bytes", asked.retention_bytes(), stored.retention_bytes());
   compare("partitions", asked.partitions(), stored.partitions());
+  compare("no_record_isolation", asked.no_record_isolation(), stored.no_record_isolation());
   compare("keep_ms", asked.keep_ms(), stored.keep_ms());
   compare("size_bytes", asked.split().size_bytes(), stored.split().size_bytes());
   compare("requests_per_second", asked.split().requests_per_second(),

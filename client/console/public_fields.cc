@@ -25,7 +25,7 @@ void AllowSharedTypes(FieldSet* fields) {
   Allow<Collection>("id type ready options dropping over_quota", fields);
   Allow<CollectionOptions>(
       "replication_factor split history_retention_ms real_time_order durability quota_bytes "
-      "retention_ms retention_bytes partitions keep_ms levels keyspace",
+      "retention_ms retention_bytes partitions keep_ms levels keyspace no_record_isolation",
       fields);
   Allow<KeyspaceOptions>("slot_number request_bytes_max operations_max", fields);
   Allow<Level>("interval_ms keep_ms buckets_joined", fields);

@@ -62,6 +62,7 @@ absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOption
       {"retention_ms", options.retention_ms() != 0, is_log || is_keyspace},
       {"retention_bytes", options.retention_bytes() != 0, is_log},
       {"partitions", options.partitions() != 0, is_log},
+      {"no_record_isolation", options.no_record_isolation(), is_log},
       {"keep_ms", options.keep_ms() != 0, is_object},
       {"levels", !options.levels().empty(), is_series},
       {"resource_attributes", !options.resource_attributes().empty(), is_series},

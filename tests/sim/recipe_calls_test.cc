@@ -115,10 +115,11 @@ class RecipeCalls : public testing::Test {
     return keys;
   }
 
-  void CreateJobs(uint32_t partitions) {
+  void CreateJobs(uint32_t partitions, const type::v1::CollectionOptions& options = {}) {
     admin::v1::CreateCollectionRequest create;
     create.set_name("jobs");
     create.set_type(type::v1::COLLECTION_TYPE_LOG);
+    *create.mutable_options() = options;
     create.mutable_options()->set_partitions(partitions);
     ASSERT_EQ(CodeOf(Rpc::kCollectionCreateCollection, create), StatusCode::kOk);
   }
@@ -360,6 +361,49 @@ class FailingMembers : public RecipeCalls {
     }
     Revoke(member.lease_id());
   }
+  // Restarts a process with four members, which poll at the same time. The poison ends them all
+  // before any is done. Their leases end one by one, while the next process already runs.
+  void SuperviseProcess(uint64_t sum) {
+    std::vector<PollRequest> members(4);
+    std::vector<uint64_t> ended;
+    for (PollRequest& member : members) member = NewMember();
+    for (int rounds = 0; SumOfPositions() < sum; ++rounds) {
+      ASSERT_LT(rounds, 300);
+      if (!ended.empty()) {
+        Revoke(ended.back());
+        ended.pop_back();
+      }
+      if (PollTogether(&members)) continue;
+      for (PollRequest& member : members)
+        ended.push_back(std::exchange(member, NewMember()).lease_id());
+      if (rounds % 2 == 0) std::reverse(ended.begin(), ended.end());
+    }
+  }
+  // Returns false if the process has crashed.
+  bool PollTogether(std::vector<PollRequest>* members) {
+    std::vector<const Pending*> calls;
+    calls.reserve(members->size());
+    for (const PollRequest& member : *members) calls.push_back(&Start(Rpc::kLogPoll, member));
+    bool lives = true;
+    for (size_t i = 0; i < calls.size(); ++i) {
+      Take(*calls[i], &(*members)[i]);
+      const auto response = As<PollResponse>(*calls[i]);
+      for (const log::v1::Delivery& delivery : response.deliveries()) lives &= Handle(delivery, 3);
+    }
+    return lives;
+  }
+  // Brings the first record of each partition into the hands of a member of its own.
+  std::vector<PollRequest> HandOutToTwo() {
+    std::vector<PollRequest> members = {NewMember(), NewMember()};
+    for (const PollRequest& member : members) {
+      auto join = Jobs<log::v1::JoinRequest>();
+      join.set_group(member.group());
+      join.set_lease_id(member.lease_id());
+      EXPECT_EQ(CodeOf(Rpc::kLogJoin, join), StatusCode::kOk);
+    }
+    for (PollRequest& member : members) EXPECT_EQ(Receive(&member).deliveries(0).failures(), 0u);
+    return members;
+  }
   uint64_t SumOfPositions() {
     const log::v1::DescribeResponse stream = Describe();
     uint64_t sum = 0;
@@ -394,6 +438,82 @@ TEST_F(FailingMembers, OtherPartitionsGoOnAndOnlyThePoisonIsBlamed) {
   Supervise(UINT32_MAX, 3 + 50 + 27 + 50);
   Supervise(3, 200);
   EXPECT_EQ(failures_.size(), poison_.size());
+}
+
+// [C-42]
+TEST_F(FailingMembers, OnlyThePoisonIsBlamedInAProcessWithFourMembers) {
+  CreateJobs(4);
+  for (uint32_t partition = 0; partition < 4; ++partition) Append(partition, 3);
+  poison_ = {{0, 0}, {2, 1}};
+  SuperviseProcess(12);
+  EXPECT_EQ(failures_, (std::map<Place, uint32_t>{{{0, 0}, 3}, {{2, 1}, 3}}));
+}
+
+TEST_F(FailingMembers, SuspectsOfOneEndComeOneByOneUnlessAMemberIsStuck) {
+  CreateJobs(2);
+  for (const uint32_t partition : {0, 1}) Append(partition, 2);
+  for (int i = 0; i < 3; ++i) {
+    for (const PollRequest& member : HandOutToTwo()) Revoke(member.lease_id());
+  }
+  const RealTime before = cluster_->scheduler().now();
+  HandOutToTwo();
+  EXPECT_EQ((cluster_->scheduler().now() - before) / (5 * kSecond), 4);
+}
+
+TEST_F(FailingMembers, AJobThatHasFailedTwiceGetsOneRecordOnlyOnce) {
+  CreateJobs(1);
+  Append(0, 50);
+  for (int i = 0; i < 2; ++i) Crash();
+  for (const uint64_t position : {1, 50}) {
+    PollRequest member = NewMember();
+    const PollResponse response = Receive(&member);
+    *member.add_processed() = response.deliveries(0).progress();
+    member.set_leaving(true);
+    Poll(&member);
+    Revoke(member.lease_id());
+    EXPECT_EQ(SumOfPositions(), position);
+  }
+}
+
+TEST_F(FailingMembers, AnOptionTurnsIsolationOffAndForgetsAllSuspicion) {
+  CreateJobs(2);
+  for (const uint32_t partition : {0, 1}) Append(partition, 5);
+  for (int i = 0; i < 4; ++i) Crash();
+  const auto turn_off = [this](bool off) {
+    admin::v1::UpdateCollectionRequest update;
+    update.set_name("jobs");
+    update.mutable_options()->set_no_record_isolation(off);
+    ASSERT_EQ(CodeOf(Rpc::kCollectionUpdateCollection, update), StatusCode::kOk);
+    Run(30 * kSecond);
+  };
+  turn_off(true);
+  for (int i = 0; i < 6; ++i) {
+    if (i == 5) turn_off(false);
+    PollRequest member = NewMember();
+    const PollResponse response = Receive(&member);
+    ASSERT_EQ(response.deliveries_size(), 2);
+    for (const log::v1::Delivery& delivery : response.deliveries()) {
+      EXPECT_EQ(delivery.progress().next_offset(), 5u);
+      EXPECT_EQ(delivery.failures(), 0u);
+    }
+    Revoke(member.lease_id());
+  }
+}
+
+TEST_F(FailingMembers, AStreamIsReportedWhileOnlyItsTrimmedPartitionHasRecords) {
+  type::v1::CollectionOptions options;
+  options.set_retention_bytes(200);
+  CreateJobs(4, options);
+  Append(2);
+  EXPECT_EQ(HealthAfter(10 * kSecond).lopsided_streams_size(), 0);
+  for (int i = 0; i < 5; ++i) Append(2, 10);
+  const auto health = HealthAfter(10 * kSecond);
+  ASSERT_EQ(health.lopsided_streams_size(), 1);
+  EXPECT_EQ(health.lopsided_streams(0).stream(), "work");
+  EXPECT_EQ(health.lopsided_streams(0).partition(), 2u);
+  Append(0);
+  for (int i = 0; i < 5; ++i) Append(2, 10);
+  EXPECT_EQ(HealthAfter(10 * kSecond).lopsided_streams_size(), 0);
 }
 
 TEST_F(FailingMembers, ThePauseDoublesUpToItsBoundAndTheRecordIsReported) {
@@ -529,6 +649,14 @@ TEST_F(FailingMembersBeforeTheUpgrade, NothingIsCounted) {
   CreateJobs(1);
   Append(0);
   for (int i = 0; i < 5; ++i) EXPECT_EQ(Crash(), 0u);
+}
+
+TEST_F(FailingMembersBeforeTheUpgrade, IsolationCannotBeTurnedOff) {
+  CreateJobs(1);
+  admin::v1::UpdateCollectionRequest update;
+  update.set_name("jobs");
+  update.mutable_options()->set_no_record_isolation(true);
+  EXPECT_EQ(CodeOf(Rpc::kCollectionUpdateCollection, update), StatusCode::kFailedPrecondition);
 }
 
 TEST_F(RecipeCalls, BadRequestsAreRefused) {

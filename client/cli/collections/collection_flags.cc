@@ -53,6 +53,8 @@ constexpr TypeFlag kTypeFlags[] = {
      type::v1::COLLECTION_TYPE_ETCD},
     {"retention-bytes", type::v1::COLLECTION_TYPE_LOG, "--quota-bytes limits the size"},
     {"partitions", type::v1::COLLECTION_TYPE_LOG, "ranges split by themselves"},
+    {"record-isolation", type::v1::COLLECTION_TYPE_LOG, nullptr},
+    {"no-record-isolation", type::v1::COLLECTION_TYPE_LOG, nullptr},
     {"keep", type::v1::COLLECTION_TYPE_OBJECT,
      "--history says how long replaced and deleted values are kept"},
     {"levels", type::v1::COLLECTION_TYPE_TIMESERIES, nullptr},
@@ -173,6 +175,10 @@ absl::Status ReadTypeOptions(const CommandLine& line, CollectionOptions* options
     if (!count.ok()) return count.status();
     options->set_partitions(static_cast<uint32_t>(*count));
   }
+  if (line.Has("record-isolation") && line.Has("no-record-isolation"))
+    return absl::InvalidArgumentError("give either --record-isolation or --no-record-isolation");
+  if (line.Has("record-isolation")) options->set_no_record_isolation(false);
+  if (line.Has("no-record-isolation")) options->set_no_record_isolation(true);
   if (line.Has("levels") && !ParseLevels(line.Text("levels"), options)) {
     return Refuse(line, "levels", "a list of INTERVAL:KEEP:BUCKETS_JOINED like 10s:6h:1,5m:7d:2");
   }
@@ -200,6 +206,8 @@ void AddTypeOptions(const CollectionOptions& options, Columns* columns) {
                  one.kind == NumberOption::kBytes ? absl::StrCat(value) : MillisecondsText(value));
   }
   if (options.partitions() != 0) columns->Add("partitions", "partitions", options.partitions());
+  if (options.no_record_isolation())
+    columns->Add("record-isolation", "no_record_isolation", true, "off");
   Json levels;
   std::string text;
   for (const type::v1::Level& level : options.levels()) {

@@ -88,6 +88,7 @@ function settings({options = {}, type}, shortened) {
     set('partitions') && count(options.partitions, 'partition'),
     set('retention_ms') && `keeps ${kept} for ${duration(options.retention_ms)}`,
     set('retention_bytes') && `keeps ${size(options.retention_bytes)} a partition`,
+    options.no_record_isolation && 'isolates no records',
     set('keep_ms') && `keeps replaced objects for ${duration(options.keep_ms)}`,
     options.levels?.map((level) => `${duration(level.interval_ms)} steps for ` +
         (level.keep_ms === '0' ? 'ever' : duration(level.keep_ms))).join(', '),

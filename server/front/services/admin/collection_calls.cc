@@ -44,6 +44,7 @@ constexpr Duration kBackupSilenceMin = std::chrono::seconds(30);
 
 uint32_t ClusterVersionFor(type::v1::CollectionType type,
                            const type::v1::CollectionOptions& options) {
+  if (options.no_record_isolation()) return range::kGroupsClusterVersion;
   if (!options.placement().leader_labels().empty()) return range::kBackupsClusterVersion;
   if (kv::AllowsLargeRequests(options.keyspace())) return range::kKeyspaceUsersClusterVersion;
   if (!options.resource_attributes().empty()) return range::kSeriesClusterVersion;

@@ -137,15 +137,23 @@ Task<CallResult> LogGroups::Release(OpenCall open) {
   co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
-Task<CallResult> LogGroups::ChangePartitions(const LogCall& call,
-                                             const log::v1::PollRequest& member,
-                                             const Changes& changes) {
-  Transaction transaction;
-  for (const auto& [partition, change] : changes) {
+Task<RefusalOr<CommitResponse>> LogGroups::ChangePartitions(
+    const LogCall& call, const log::v1::PollRequest& member, const Changes& changes,
+    const std::map<uint32_t, std::string>& suspicions) {
+  const auto key_of = [&](uint32_t partition, LogRow row) {
     const std::string prefix =
         client::FullKey(call.collection, kv::LogPartitionKey(member.stream(), partition));
-    const std::string claim = kv::LogGroupKey(prefix, member.group(), LogRow::kClaim);
-    const std::string suspicion = kv::LogGroupKey(prefix, member.group(), LogRow::kSuspicion);
+    return kv::LogGroupKey(prefix, member.group(), row);
+  };
+  Transaction transaction;
+  for (const auto& [partition, row] : suspicions) {
+    storage::v1::TxnComparison* unchanged = transaction.add_comparisons();
+    unchanged->set_key(key_of(partition, LogRow::kSuspicion));
+    unchanged->set_value(row);
+  }
+  for (const auto& [partition, change] : changes) {
+    const std::string claim = key_of(partition, LogRow::kClaim);
+    const std::string suspicion = key_of(partition, LogRow::kSuspicion);
     CompareClaim(claim, change.claim, &transaction);
     if (change.claim == 0)
       *transaction.add_operations() =
@@ -161,7 +169,7 @@ Task<CallResult> LogGroups::ChangePartitions(const LogCall& call,
       *transaction.add_operations() = GroupOperation(TxnOperation::KIND_DELETE, suspicion);
     }
   }
-  return CommitSilently(call, std::move(transaction));
+  return Commit(call, std::move(transaction));
 }
 
 bool LogGroups::HasSuspicions() const {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
@@ -41,9 +42,11 @@ class LogGroups : public FrontPart {
   Task<CallResult> Join(OpenCall open);
   Task<CallResult> Claim(OpenCall open);
   Task<CallResult> Release(OpenCall open);
-  // Makes all changes, or none if a claim is not as expected. The result does not say which.
-  Task<CallResult> ChangePartitions(const LogCall& call, const log::v1::PollRequest& member,
-                                    const Changes& changes);
+  // Makes all changes, or none if a claim is not as expected. The partitions in `suspicions` must
+  // also still have these encoded rows.
+  Task<RefusalOr<txn::v1::CommitResponse>> ChangePartitions(
+      const LogCall& call, const log::v1::PollRequest& member, const Changes& changes,
+      const std::map<uint32_t, std::string>& suspicions);
 
  private:
   bool HasSuspicions() const;

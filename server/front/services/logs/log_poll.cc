@@ -24,6 +24,7 @@
 #include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/services/leases/client_lease_calls.h"
+#include "server/front/services/logs/group_suspicions.h"
 #include "server/front/services/logs/log_requests.h"
 #include "server/front/services/logs/poll_cursor.h"
 #include "server/front/services/logs/suspicion.h"
@@ -43,8 +44,6 @@ constexpr uint64_t kDeliveredBytesWanted = 2 << 20;
 constexpr uint64_t kDeliveredBytesMax = (4 << 20) - (64 << 10);
 
 uint64_t WholeMsOf(Duration duration) { return duration / std::chrono::milliseconds(1); }
-
-Suspicion SuspicionOf(const LogGroupRows::Partition& rows) { return {rows.suspicion, rows.next()}; }
 
 // A partition of the member in which the group has not reached the end.
 struct Backlog {
@@ -111,7 +110,7 @@ class MemberPoll : FrontContext {
       const Group group = co_await Balance(/*is_member=*/share.has_value());
       share = ShareIn(group);
       if (const std::optional<uint32_t> suspect = ChooseSuspect(group); suspect.has_value()) {
-        if (repeat_balances_) co_await DeliverAlone(*suspect, group.partitions.at(*suspect));
+        if (repeat_balances_) co_await DeliverAlone(*suspect, &group);
         co_return Answer();
       }
     }
@@ -124,6 +123,7 @@ class MemberPoll : FrontContext {
 
  private:
   using Group = LogGroupRows;
+  using Rivals = std::map<uint32_t, std::string>;
   using Span = PollCursor::Span;
 
   // Ends the call, which cancels all tasks of this poll. So it never returns.
@@ -206,8 +206,17 @@ class MemberPoll : FrontContext {
         });
         co_return std::move(group);
       }
-      co_await Require(uses_.groups->ChangePartitions(call_, request_, changes));
+      const Rivals none;
+      co_await Change(changes, none);
     }
+  }
+
+  // Returns false if a row was not as expected, so that nothing has changed.
+  Task<bool> Change(LogGroups::Changes changes, Rivals rivals) {
+    RefusalOr<txn::v1::CommitResponse> commit =
+        co_await uses_.groups->ChangePartitions(call_, request_, changes, rivals);
+    if (!commit.ok()) co_await Fail(std::move(commit.refusal));
+    co_return commit->success();
   }
 
   Task<> Join() {
@@ -231,13 +240,15 @@ class MemberPoll : FrontContext {
         changes[own[i - 1]] = {rows.claim, releases, rows.suspicion.has_value(), suspicion.row()};
     }
     const Group::Partition unused;
+    const GroupSuspicions suspects(group);
     size_t claims = own.size();
     for (uint32_t i = 0; i < partitions_ && claims < share && changes.size() < kClaimsAtOnce; ++i) {
       const auto found = group.partitions.find(i);
       const Group::Partition& rows = found == group.partitions.end() ? unused : found->second;
       if (rows.claim != 0) continue;
       Suspicion suspicion = SuspicionOf(rows);
-      if (IsReadable(rows)) suspicion.Claim(BacklogOf(i, rows).records, WallMs());
+      if (Isolates() && IsReadable(rows))
+        suspicion.Claim(BacklogOf(i, rows).records, WallMs(), suspects.CausesBeside(i, suspicion));
       changes[i] = {0, false, rows.suspicion.has_value(), suspicion.row()};
       ++claims;
     }
@@ -253,13 +264,17 @@ class MemberPoll : FrontContext {
       const Group::Partition& rows = group.partitions.at(partition);
       return IsReadable(rows) && !IsSuspect(rows);
     });
+    const GroupSuspicions suspects(group);
+    const uint64_t stuck_before_ms =
+        WallMs() - std::min(WallMs(), WholeMsOf(options_->logs.stall_duration));
     std::map<std::tuple<bool, uint64_t, uint32_t>, uint32_t> due;
     for (const uint32_t partition : own) {
       const Group::Partition& rows = group.partitions.at(partition);
       if (!IsSuspect(rows)) continue;
       const Suspicion suspicion = SuspicionOf(rows);
-      const Duration pause = std::chrono::milliseconds(
+      Duration pause = std::chrono::milliseconds(
           suspicion.PauseLeftMs(WallMs(), is_busy ? rows.claim >> 16 : 0, WholeMsOf(wait_)));
+      if (suspects.MustWait(suspicion, stuck_before_ms)) pause = std::max(pause, wait_ / 2);
       if (pause < kWaitsPerBalance * wait_) cursor_.balanced_at_ms = 0;
       until_ = std::min(until_, now().boot + pause);
       if (pause == Duration::zero())
@@ -270,17 +285,20 @@ class MemberPoll : FrontContext {
   }
 
   // The note follows the read, so that records which cannot be read are not blamed.
-  Task<> DeliverAlone(uint32_t partition, Group::Partition rows) {
+  Task<> DeliverAlone(uint32_t partition, const Group* group) {
     CHECK(backlogs_.empty()) << "[C-40]";
+    const Group::Partition& rows = group->partitions.at(partition);
     Suspicion suspicion = SuspicionOf(rows);
     Backlog& backlog = backlogs_[0] = BacklogOf(partition, rows);
     backlog.records = std::min(backlog.records, suspicion.RecordsMax());
     backlog.failures = suspicion.failures();
     co_await ReadBacklog(&backlog);
     if (suspicion.in_hand() == backlog.records || backlog.pages.empty()) co_return;
-    suspicion.Deliver(backlog.records);
+    const Rivals rivals = GroupSuspicions(*group).RivalsOf(partition, suspicion);
+    suspicion.Deliver(backlog.records, WallMs());
     const LogGroups::Changes note = {{partition, {rows.claim, false, true, suspicion.row()}}};
-    co_await Require(uses_.groups->ChangePartitions(call_, request_, note));
+    const bool is_noted = co_await Change(note, rivals);
+    if (!is_noted) backlogs_.clear();
   }
 
   // Looks for backlogs until there are some, or the time is up.
@@ -468,6 +486,11 @@ class MemberPoll : FrontContext {
   bool SkipsTrimmed(const Group::Partition& rows) const {
     return rows.position <= rows.bounds.end_offset() &&
            (rows.position == 0 || request_.skip_trimmed());
+  }
+  bool Isolates() const { return !call_.options.no_record_isolation(); }
+  // Without isolation a stored row counts as settled, so the next balance removes it.
+  Suspicion SuspicionOf(const Group::Partition& rows) const {
+    return {Isolates() ? rows.suspicion : std::nullopt, rows.next()};
   }
   bool IsSuspect(const Group::Partition& rows) const {
     return IsReadable(rows) && SuspicionOf(rows).comes_alone();

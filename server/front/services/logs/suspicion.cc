@@ -31,8 +31,10 @@ Suspicion::Suspicion(Row stored, uint64_t next) : row_(std::move(stored)), next_
     row_.reset();
     return;
   }
+  if (in_hand() != 0) processed_delivery_ms_ = delivered_ms();
   row_->set_offset(next);
   row_->clear_in_hand();
+  row_->clear_delivered_ms();
   row_->clear_failures();
   row_->clear_failed_ms();
 }
@@ -49,13 +51,16 @@ uint64_t Suspicion::PauseLeftMs(uint64_t now_ms, uint64_t busy_since_ms, uint64_
                   MsLeftOf(busy_since_ms, head_start_ms, now_ms));
 }
 
-void Suspicion::Claim(uint64_t records, uint64_t now_ms) {
+void Suspicion::Claim(uint64_t records, uint64_t now_ms, const OtherCauses& others) {
   if (records == 0) return;
   if (!row_.has_value()) return row_.emplace().set_offset(next_);
   if (!comes_alone()) return row_->set_alone_before(next_ + records);
+  // No suspect has ended this member. It may be a job that takes one delivery in each run.
+  if (processed_delivery_ms_.has_value() && *processed_delivery_ms_ >= others.last_delivered_ms)
+    row_->clear_single_before();
   if (in_hand() == 0) return;
   if (next_ < row_->single_before()) {
-    row_->set_failures(failures() + 1);
+    if (is_exclusive() || !others.overlapped) row_->set_failures(failures() + 1);
     row_->set_failed_ms(now_ms);
   } else {
     row_->set_single_before(next_ + in_hand());
@@ -69,9 +74,10 @@ void Suspicion::Release() {
   if (row_.has_value()) row_->clear_in_hand();
 }
 
-void Suspicion::Deliver(uint64_t records) {
+void Suspicion::Deliver(uint64_t records, uint64_t now_ms) {
   CHECK(comes_alone() && records <= RecordsMax()) << "[C-40]";
   row_->set_in_hand(records);
+  row_->set_delivered_ms(now_ms);
 }
 
 }  // namespace rasputin::server
