@@ -207,6 +207,7 @@ install_tools() {
     "RASPUTIN_TEST_TOOLS=$RASPUTIN_TEST_TOOLS" "RASPUTIN_TEST_PYTHON=$RASPUTIN_TEST_PYTHON" \
     "RASPUTIN_BUF=$(third_party/buf.sh)" "RASPUTIN_SEAWEEDFS=$(third_party/conda.sh --lock s3)" \
     "RASPUTIN_AXE=$(third_party/axe.sh)" "RASPUTIN_KUSTOMIZE=$(third_party/kustomize.sh)" \
+    "RASPUTIN_GRPCURL=$(third_party/conda.sh --lock grpcurl)" \
     "RASPUTIN_KUBERNETES_TYPES=$(third_party/kubernetes_types.sh)" >"$events/tools"
   if $with_long_tools; then
     printf -- '--test_env=%s\n' "RASPUTIN_H2SPEC=$(third_party/h2spec.sh)" \
