@@ -25,6 +25,7 @@
 #include "api/restores/revision_rule.h"
 #include "client/archive/pruning.h"
 #include "client/archive/threads.h"
+#include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/live_writes.h"
 #include "client/backup/restore_point.h"
@@ -102,7 +103,14 @@ class Restorer {
     if (options_.dry_run) return status;
     if (status.ok() && can_close_)
       status = ForEach([this](size_t i) { return targets_[i]->Seal(); });
-    if (status.ok()) status = ForEach([this](size_t i) { return targets_[i]->Begin(can_close_); });
+    // [T-97] Nodes trust restored idempotency keys only for collections with lower ids.
+    for (const bool of_keys : {false, true}) {
+      if (!status.ok()) break;
+      status = ForEach([this, of_keys](size_t i) {
+        const bool is_due = (targets_[i]->name() == kIdempotencyCollection) == of_keys;
+        return is_due ? targets_[i]->Begin(can_close_) : absl::OkStatus();
+      });
+    }
     result_->in_place = !can_close_;
     result_->begun = std::any_of(targets_.begin(), targets_.end(),
                                  [](const auto& target) { return target->is_begun(); });
@@ -407,6 +415,18 @@ absl::Status Restore(const ClientOptions& cluster, const BackupReader& reader,
   result->mark = *mark;
   const auto chosen = ChooseCollections(reader.manifest(), options, result);
   if (!chosen.ok()) return chosen.status();
+  const auto has_keys = [](const SavedCollection& saved) {
+    return saved.collection().name() == kIdempotencyCollection;
+  };
+  const auto& saved = reader.manifest().collections();
+  if (!options.collections.empty() && options.into.empty() &&
+      !chosen->contains(kIdempotencyCollection) &&
+      std::any_of(saved.begin(), saved.end(), has_keys)) {
+    options.on_note(absl::StrCat(
+        "the idempotency keys are not restored, so a cluster that lacks them executes a repeated "
+        "write again; for a new cluster, add ",
+        kIdempotencyCollection, " to --collection"));
+  }
   return Restorer(cluster, reader, options, *chosen, result).Run();
 }
 

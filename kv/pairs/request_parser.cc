@@ -212,6 +212,10 @@ absl::Status ParseInner(WireReader reader, ParsedOperation* operation) {
     const uint32_t field = reader.field();
     if (field > 8) return UnknownField("BatchOperation", field);
     if (!seen.Add(field)) return Repeated("BatchOperation", field);
+    if (field == 7 && operation->kind == Operation::kSet) {
+      return absl::InvalidArgumentError(
+          "a batch takes no keep_expiry: use Set or Commit for that key");
+    }
     if (!ParseOperationField(reader, operation, &expectations)) {
       return UnknownField("an operation of BatchOperation", field);
     }

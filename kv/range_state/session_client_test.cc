@@ -40,16 +40,17 @@ struct TwoTables {
     scope.bounded = bounded;
     return SessionTable(scope, now_ms << 16, &batch);
   }
-  // Returns "new", "expired" or the remembered outcome.
+  // Returns "new", "expired", "reused" or the remembered outcome.
   std::string Run(RequestId id, const std::string& outcome = "done", uint64_t range = 0,
-                  Operation kind = Operation::kSet) {
+                  Operation kind = Operation::kSet, uint32_t fingerprint = 0) {
     if (id.issued_at_ms == 0) id.issued_at_ms = now_ms;
     SessionTable table = Open(range);
     if (table.Admit(id).value() != SessionTable::Admission::kAdmitted) return "expired";
     std::string remembered = "expired";
-    if (table.Lookup(id.sequence, kind, &remembered).value() != SessionTable::LookupResult::kNew)
-      return remembered;
-    table.Remember(id.sequence, kind, outcome);
+    const auto found = table.Lookup(id.sequence, kind, &remembered, fingerprint).value();
+    if (found == SessionTable::LookupResult::kMismatch) return "reused";
+    if (found != SessionTable::LookupResult::kNew) return remembered;
+    table.Remember(id.sequence, kind, outcome, fingerprint);
     return "new";
   }
   // Begins anew after `crash_after` slices.
@@ -100,6 +101,48 @@ TEST(SessionClient, HasTheDocumentedBytesAndRefusesThemCutShort) {
   EXPECT_EQ(client.Encode(), row);
   for (const size_t size : {0, 16, 18, 21, 24, 31})
     EXPECT_TRUE(absl::IsDataLoss(client.Decode(row.substr(0, size)))) << size;
+}
+
+// [H-26]
+TEST(SessionClient, KeepsAFingerprintForEachListedSequence) {
+  SessionClient client;
+  client.Acknowledge(5, [](uint64_t) {});
+  EXPECT_TRUE(client.Hold(6, Operation::kSet, "o"));
+  for (const uint32_t sequence : {9, 5, 10}) client.Hold(sequence, Operation::kSet, "o", sequence);
+  client.ListInSlot(7);
+  client.Acknowledge(6, [](uint64_t) {});
+  const std::string row = client.Encode();
+  EXPECT_EQ(absl::BytesToHexString(row.substr(0, 1) + row.substr(17, 19)),
+            "03010604"
+            "0000000000000000000000090000000a");
+  ASSERT_TRUE(client.Decode(row).ok());
+  for (uint32_t sequence = 4; sequence < 12; ++sequence)
+    EXPECT_EQ(client.FingerprintOf(sequence), sequence == 9 || sequence == 10 ? sequence : 0);
+  for (size_t size = 0; size < row.size(); ++size)
+    EXPECT_TRUE(absl::IsDataLoss(client.Decode(row.substr(0, size)))) << size;
+}
+
+// [H-26] The outcomes lie in the row, in listed slots, in unlisted ones and in value slots.
+TEST(SessionClient, RefusesAReusedIdAlsoAfterAMerge) {
+  for (const uint64_t acked_below : {0, 1}) {
+    for (const size_t size : {10, 3000}) {
+      TwoTables tables;
+      std::string outcome;
+      AppendBytesField(4, std::string(size, 'v'), &outcome);
+      const auto run = [&](uint32_t sequence, uint32_t fingerprint, uint64_t range) {
+        return tables.Run({7, sequence, acked_below}, outcome, range, Operation::kCas, fingerprint);
+      };
+      EXPECT_EQ(run(9, 0, 0), "new");
+      for (const uint32_t n : {4, 1, 3, 2}) EXPECT_EQ(run(n, 100 + n, n % 2), "new");
+      tables.Do(MergeSessions(1, 0, tables.now_ms << 16));
+      for (uint32_t n = 1; n <= 4; ++n) {
+        EXPECT_EQ(run(n, 101 + n, 0), "reused");
+        EXPECT_EQ(run(n, 100 + n, 0), outcome);
+        EXPECT_EQ(run(n, 0, 0), outcome);
+      }
+      EXPECT_EQ(run(9, 109, 0), outcome);
+    }
+  }
 }
 
 TEST(SessionClient, WithOneOpenCallKeepsOneOutcome) {

@@ -91,6 +91,7 @@
 #include "server/front/services/timeseries/query_calls.h"
 #include "server/front/services/timeseries/record_calls.h"
 #include "server/front/services/timeseries/roll_up_job.h"
+#include "server/front/services/transactions/idempotency_keys.h"
 #include "server/front/services/transactions/snapshot_calls.h"
 #include "server/front/services/transactions/turn_calls.h"
 #include "server/front/services/transactions/txn_calls.h"
@@ -181,7 +182,8 @@ class FrontEnd::Impl {
   KvSender kv_sender{context, &order};
   SetCombiner combiner{context, &kv_sender};
   TurnCalls turn_calls{context};
-  TxnCalls txn_calls{context, &coordinator, &order, &lease_ranges, &turn_calls};
+  IdempotencyKeys idempotency_keys{context, &inner_calls, &order};
+  TxnCalls txn_calls{context, &coordinator, &order, &lease_ranges, &turn_calls, &idempotency_keys};
   KvCalls kv_calls{context, &kv_sender, &combiner, &holds, &txn_calls};
   KvPipelineCalls pipeline_calls{context, &kv_calls};
   SnapshotCalls snapshot_calls{context, &holds, &order};

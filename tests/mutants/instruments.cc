@@ -23,6 +23,7 @@
 #include "tests/sim/disasters/disaster_run.h"
 #include "tests/sim/founding_run.h"
 #include "tests/sim/recovery_run.h"
+#include "tests/sim/repeats_run.h"
 #include "tests/sim/restores_run.h"
 #include "tests/sim/settings_run.h"
 #include "tests/sim/sickness_run.h"
@@ -132,6 +133,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     }
     case Instrument::kSettings:
       return sim::RunSettings(seed);
+    case Instrument::kRepeats:
+      return sim::RunRepeats(seed);
     case Instrument::kRestores:
       return sim::RunRestores(seed);
     case Instrument::kRecoveries:

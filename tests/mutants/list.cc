@@ -420,6 +420,9 @@ constexpr MutantInfo kMutants[] = {
     {651, "a resolve lies only above the first member", {kTxn, "rushes", 200, false}},
     {652, "a set does not keep the expiry", {kTxn, "rushes", 200, false}},
     {653, "groups are formed before the upgrade", {kTxn, "early-groups", 200, false}},
+    {670, "a reused request id passes for a repeat", {Instrument::kRepeats, "", 20, false}},
+    {671, "an idempotency key may be present", {Instrument::kRepeats, "", 20, false}},
+    {672, "a repeat reports its own failed comparison", {Instrument::kRepeats, "", 20, false}},
 };
 
 }  // namespace
@@ -440,6 +443,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, upgrades";
     case Instrument::kDisasters:
       return "simulator, disasters";
+    case Instrument::kRepeats:
+      return "simulator, repeats";
     case Instrument::kRestores:
       return "simulator, restores";
     case Instrument::kSettings:

@@ -19,6 +19,7 @@ enum class Instrument : uint8_t {
   kDisasters,     // tests/sim/disasters/disaster_run.h
   kSettings,      // tests/sim/settings_run.h
   kRestores,      // tests/sim/restores_run.h
+  kRepeats,       // tests/sim/repeats_run.h
   kRecoveries,    // A lost majority (tests/sim/recovery_run.h); `with`: "keyspace" or empty.
   kFoundings,     // New collections in the simulator (tests/sim/founding_run.h).
   kSickness,      // Gray failures (tests/sim/sickness_run.h); `with`: "machines" or empty.

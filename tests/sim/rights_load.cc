@@ -268,7 +268,7 @@ void RightsLoad::Write() {
   const Credential by = SomeCredential();
   kv::v1::SetRequest request;
   request.set_key(key);
-  request.set_value(by.user);
+  request.set_value("v");  // [H-26] With values that differ, a shared id would be refused.
   type::v1::RequestId* id = request.mutable_request_id();
   id->set_client_id(kSharedClientId);
   id->set_sequence(sequence);

@@ -54,6 +54,42 @@ class CallCheckTest : public ::testing::Test {
   Denials denials_;
 };
 
+TEST_F(CallCheckTest, AWriteThatBecomesACommitIsJudgedByItsKey) {
+  Set(BookOf({Allow(kWrite, "default", "a", "b")}));
+  for (const std::string key : {"a", "b"}) {
+    kv::v1::PipelineRequest pipeline;
+    kv::v1::SetRequest& set = *pipeline.add_operations()->mutable_set();
+    set.set_key(key);
+    set.set_keep_expiry(true);
+    set.set_idempotency_key("order");
+    const auto check = [this](Rpc rpc, const google::protobuf::MessageLite& message) {
+      absl::Cord request(message.SerializeAsString());
+      return CallCheck(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule)
+          .Check(now_, &request, &results_, &denials_)
+          .code();
+    };
+    EXPECT_EQ(check(Rpc::kKvSet, set), key == "a" ? Code::kOk : Code::kPermissionDenied);
+    EXPECT_EQ(check(Rpc::kKvPipeline, pipeline), Code::kOk);
+    EXPECT_EQ(results_.empty(), key == "a");
+    kv::v1::DeleteRequest remove;  // It returns the old value, which the user may not read.
+    remove.set_key(key);
+    remove.set_idempotency_key("order");
+    EXPECT_EQ(check(Rpc::kKvDelete, remove), Code::kPermissionDenied);
+  }
+}
+
+// [T-97]
+TEST(Grants, ReachIdempotencyKeysOnlyByNameOrForEverything) {
+  const auto reads = [](const type::v1::Grant& grant) {
+    return PrincipalOf(BookOf({grant}))->grants().CoversKey(kRead, "_rasputin_idempotency", "k");
+  };
+  EXPECT_TRUE(reads(Allow(kRead, "_rasputin_idempotency")));
+  EXPECT_TRUE(reads(Allow(kRead, "*")));
+  EXPECT_FALSE(reads(Allow(kWrite, "*")));
+  EXPECT_FALSE(reads(Allow(kRead, "*", "a", "z")));
+  EXPECT_FALSE(reads(Allow(kRead, "_*")));
+}
+
 TEST_F(CallCheckTest, ALargeRequestOutsideKvServiceIsRefusedUnparsed) {
   Set(BookOf({}));
   for (const Rpc rpc : {Rpc::kAuthWhoAmI, Rpc::kHealthCheck, Rpc::kCollectionDropCollection}) {

@@ -8,6 +8,7 @@
 
 #include "absl/strings/strip.h"
 #include "api/restores/closed_name.h"
+#include "server/front/services/transactions/idempotency_row.h"
 
 namespace rasputin::server {
 
@@ -21,6 +22,8 @@ RoleIndex::RoleIndex(type::v1::Role role) : role_(std::move(role)) {
       case type::v1::ACTION_WRITE:
       case type::v1::ACTION_MANAGE:
         by_pattern[grant.collection()][grant.action()].push_back({grant.start(), grant.end()});
+        if (grant.collection() == "*" && grant.start().empty() && grant.end().empty())
+          by_pattern[kIdempotencyCollection][grant.action()].emplace_back();
         [[fallthrough]];
       case type::v1::ACTION_INSPECT:
       case type::v1::ACTION_OPERATE:
@@ -52,6 +55,9 @@ bool Grants::AnyScope(absl::string_view collection, Test test) const {
   for (const auto& role : roles_) {
     const auto named = role->by_name_.find(collection);
     if (named != role->by_name_.end() && test(named->second)) return true;
+    // [T-97] Its rows show the values of all users. So only its name or a grant for everything
+    // reaches it, and no pattern or interval that was meant for other data.
+    if (collection == kIdempotencyCollection) continue;
     for (const size_t size : role->prefix_sizes_) {
       if (size > collection.size()) break;
       const auto matched = role->by_prefix_.find(collection.substr(0, size));

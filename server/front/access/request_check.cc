@@ -32,6 +32,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/keys/pipeline_message.h"
+#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/txn_request.h"
 
 namespace rasputin::server {
@@ -157,7 +158,9 @@ class Check {
   absl::Status AllKeys(absl::string_view collection) {
     return Require(grants_.Covers(ACTION_READ, collection, {}), "read all keys in", collection);
   }
-  absl::Status Operations(const kv::ParsedRequest& parsed);
+  absl::Status Operations(const absl::Cord& request, const kv::ParsedRequest& parsed);
+  // Judges a request that the parser has refused with `refusal`, as KvCalls would carry it out.
+  absl::Status AsCommit(kv::Operation operation, absl::Cord request, const absl::Status& refusal);
   absl::Status Entry(absl::string_view message, const PipelineEntry& entry);
 
   const Principal& principal_;
@@ -204,8 +207,8 @@ absl::Status Check::Interval(absl::string_view collection, KeyInterval keys) {
                  collection);
 }
 
-absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
-  const kv::CordBytes bytes(request_);
+absl::Status Check::Operations(const absl::Cord& request, const kv::ParsedRequest& parsed) {
+  const kv::CordBytes bytes(request);
   std::string name_copy;
   std::string key_copy;
   const absl::string_view collection = RealName(bytes.View(parsed.collection, &name_copy));
@@ -216,6 +219,14 @@ absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
   return absl::OkStatus();
 }
 
+absl::Status Check::AsCommit(kv::Operation operation, absl::Cord request,
+                             const absl::Status& refusal) {
+  if (!TakeCommitFields(operation, &request).has_value()) return refusal;
+  kv::ParsedRequest parsed;
+  const absl::Status read = kv::ParseRequest(operation, request, &parsed);
+  return read.ok() ? Operations(request, parsed) : read;
+}
+
 absl::Status Check::Keys(kv::Operation operation) {
   if (principal_.has_all_keys()) return absl::OkStatus();
   if (operation == kv::Operation::kBatch && request_.size() > kUncountedBatchBytesMax) {
@@ -224,8 +235,8 @@ absl::Status Check::Keys(kv::Operation operation) {
     if (absl::Status within = kv::CheckLimits(counted, kv::Limits()); !within.ok()) return within;
   }
   kv::ParsedRequest parsed;
-  if (absl::Status read = kv::ParseRequest(operation, request_, &parsed); !read.ok()) return read;
-  return Operations(parsed);
+  const absl::Status read = kv::ParseRequest(operation, request_, &parsed);
+  return read.ok() ? Operations(request_, parsed) : AsCommit(operation, request_, read);
 }
 
 absl::Status Check::Scan() {
@@ -245,8 +256,8 @@ absl::Status Check::Entry(absl::string_view message, const PipelineEntry& entry)
                           entry.request.size()};
   kv::ParsedRequest parsed;
   absl::Status read = kv::ParseRequestAt(OperationOf(entry.kind), request_, span, &parsed);
-  if (!read.ok()) return read;
-  return Operations(parsed);
+  if (!read.ok()) return AsCommit(OperationOf(entry.kind), absl::Cord(entry.request), read);
+  return Operations(request_, parsed);
 }
 
 absl::Status Check::Pipeline(absl::Cord* results) {

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -17,6 +18,7 @@
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"
+#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/txn_calls.h"
 
 namespace rasputin::server {
@@ -73,11 +75,11 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
   const CallId id = call.id;
   if (call.rpc == Rpc::kKvSet && combiner_->Add(id, &call.request, call.deadline)) return;
   absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(OperationOf(call.rpc), call.request);
-  if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
+  if (!fields.ok()) return StartAsCommit(now, std::move(call), fields.status());
   const absl::Status within = kv::CheckLimits(*fields, options_->limits);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
   if (call.rpc == Rpc::kKvCas && fields->needs_version_3 && HasLeaseField(call.request))
-    return calls_->Serve(id, txn_calls_->Cas(std::move(call)));
+    return calls_->Serve(id, txn_calls_->Cas(std::move(call), {}));
   if (fields->needs_version_4) {
     if (version_->in_force() < range::kCollectionsClusterVersion)
       return StartAfterUpgrade(range::kCollectionsClusterVersion, std::move(call));
@@ -86,7 +88,7 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
   }
   if (fields->needs_version_3) {
     if (call.rpc == Rpc::kKvSet && fields->lease_id != 0)
-      return calls_->Serve(id, txn_calls_->Set(std::move(call)));
+      return calls_->Serve(id, txn_calls_->Set(std::move(call), {}));
     if (version_->in_force() < range::kTransactionsClusterVersion)
       return StartAfterUpgrade(range::kTransactionsClusterVersion, std::move(call));
     const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
@@ -99,6 +101,21 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
   if (known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV)
     return Begin(now, std::move(call), *std::move(fields), *known);
   calls_->Spawn(id, AwaitCollection(std::move(call), *std::move(fields)));
+}
+
+void KvCalls::StartAsCommit(const ClockReading& now, OpenCall call, const absl::Status& refusal) {
+  const CallId id = call.id;
+  const Rpc rpc = call.rpc;
+  std::optional<CommitFields> more = TakeCommitFields(OperationOf(rpc), &call.request);
+  if (!more.has_value()) return calls_->Finish(id, RefuseInvalid(refusal));
+  const absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(OperationOf(rpc), call.request);
+  const absl::Status valid =
+      fields.ok() ? kv::CheckLimits(*fields, options_->limits) : fields.status();
+  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
+  if (!more->keep_expiry && more->idempotency_key.empty()) return Start(now, std::move(call));
+  if (rpc == Rpc::kKvSet) return calls_->Serve(id, txn_calls_->Set(std::move(call), *more));
+  if (rpc == Rpc::kKvCas) return calls_->Serve(id, txn_calls_->Cas(std::move(call), *more));
+  calls_->Serve(id, txn_calls_->Delete(std::move(call), *more));
 }
 
 void KvCalls::StartAfterUpgrade(uint32_t version, OpenCall call) {

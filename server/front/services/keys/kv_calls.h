@@ -37,6 +37,8 @@ class KvCalls : public FrontPart {
   void Start(const ClockReading& now, OpenCall call);
 
  private:
+  // Serves a request that ranges would refuse with `refusal`, if a commit can carry it out.
+  void StartAsCommit(const ClockReading& now, OpenCall call, const absl::Status& refusal);
   // Starts the call again once the cluster version is known to be in force.
   void StartAfterUpgrade(uint32_t version, OpenCall call);
   Task<> AwaitUpgrade(uint32_t version, OpenCall call);

@@ -2,6 +2,8 @@
 
 #include "server/front/services/logs/log_appends.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <iterator>
@@ -22,6 +24,7 @@
 #include "kv/pairs/request_parser.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/services/logs/record_check.h"
@@ -134,6 +137,27 @@ class LogAppends::Parser {
       : is_produce_(is_produce), request_(*request), bytes_(request->Flatten()), append_(append) {}
 
   absl::string_view collection() const { return collection_; }
+  bool has_idempotency_key() const { return !idempotency_key_.empty(); }
+
+  // Returns the parsed append as a CommitRequest, which has the same field for the records.
+  absl::Cord ToCommit() const {
+    using txn::v1::CommitRequest;
+    static_assert(int{txn::v1::LogAppend::kRecordsFieldNumber} ==
+                  int{AppendRequest::kRecordsFieldNumber});
+    txn::v1::LogAppend place;
+    place.set_stream(std::string(stream_));
+    place.set_partition(append_->partition);
+    std::string fields = place.SerializeAsString();
+    kv::AppendBytesField(txn::v1::LogAppend::kCollectionFieldNumber, collection_, &fields);
+    std::string head;
+    kv::AppendBytesField(CommitRequest::kRequestIdFieldNumber, request_id_, &head);
+    kv::AppendBytesField(CommitRequest::kIdempotencyKeyFieldNumber, idempotency_key_, &head);
+    kv::AppendBytesHeader(CommitRequest::kAppendsFieldNumber,
+                          fields.size() + append_->records.size(), &head);
+    absl::Cord commit(head + fields);
+    commit.Append(append_->records);
+    return commit;
+  }
 
   absl::Status Parse() {
     api::FlatFields fields(bytes_);
@@ -154,6 +178,10 @@ class LogAppends::Parser {
                      kBatchContentBytesMax);
     }
     if (absl::Status status = CheckItemName("stream", stream_); !status.ok()) return status;
+    if (has_idempotency_key() && (append_->expected_successor != 0 || append_->time_ms != 0)) {
+      return Invalid("an idempotency_key cannot be combined with expected_offset or time_ms: ",
+                     "leave one of them out");
+    }
     if (is_produce_ && append_->id.has_value()) {
       kv::RequestId last = *append_->id;
       last.sequence += append_->count - 1;
@@ -202,7 +230,8 @@ class LogAppends::Parser {
   absl::Status TakeField(const api::FlatFields& field) {
     if (is_produce_ && (field.tag() == api::NumberTag(AppendRequest::kPartitionFieldNumber) ||
                         field.tag() == api::NumberTag(AppendRequest::kExpectedOffsetFieldNumber) ||
-                        field.tag() == api::NumberTag(AppendRequest::kTimeMsFieldNumber))) {
+                        field.tag() == api::NumberTag(AppendRequest::kTimeMsFieldNumber) ||
+                        field.tag() == api::BytesTag(AppendRequest::kIdempotencyKeyFieldNumber))) {
       return Unknown(field);
     }
     absl::Status status;
@@ -213,7 +242,11 @@ class LogAppends::Parser {
       case api::BytesTag(AppendRequest::kStreamFieldNumber):
         stream_ = field.bytes();
         break;
+      case api::BytesTag(AppendRequest::kIdempotencyKeyFieldNumber):
+        idempotency_key_ = field.bytes();
+        break;
       case api::BytesTag(AppendRequest::kRequestIdFieldNumber):
+        request_id_ = field.bytes();
         status = kv::ParseRequestId(kv::WireReader(request_).At(SpanOf(field.bytes())),
                                     &append_->id.emplace());
         break;
@@ -248,13 +281,15 @@ class LogAppends::Parser {
   Append* const append_;
   absl::string_view collection_;
   absl::string_view stream_;
+  absl::string_view request_id_;
+  absl::string_view idempotency_key_;
   uint32_t seen_ = 0;
   uint64_t content_bytes_ = 0;
   kv::ByteSpan run_;  // Spans the latest records that no other field stands between.
 };
 
-LogAppends::LogAppends(const FrontContext& context, Items* items)
-    : FrontPart(context), items_(items), command_bytes_max_(CommandBytesMax(options_->fair)) {
+LogAppends::LogAppends(const FrontContext& context, Items* items, InnerCalls* inner)
+    : FrontPart(context), items_(items), inner_(inner), command_bytes_max_(CommandBytesMax(options_->fair)) {
   tasks_.Spawn(SendGathered());
 }
 
@@ -268,6 +303,8 @@ void LogAppends::Start(const ClockReading& now, OpenCall call) {
   Parser parser(is_produce, &call.request, &append);
   if (const absl::Status valid = parser.Parse(); !valid.ok())
     return calls_->Finish(call.id, RefuseInvalid(valid));
+  if (parser.has_idempotency_key())
+    return calls_->Serve(call.id, AppendByCommit(call.id, parser.ToCommit(), call.deadline));
   if (append.id.has_value()) calls_->MaskClientId(call.id, &*append.id);
   const Items::Collection* known =
       items_->Cached(parser.collection(), type::v1::COLLECTION_TYPE_LOG, AddsData::kYes);
@@ -277,6 +314,19 @@ void LogAppends::Start(const ClockReading& now, OpenCall call) {
   }
   if (is_produce) return Divide(now, *known, std::move(append));
   Add(now, *known, std::move(append));
+}
+
+Task<CallResult> LogAppends::AppendByCommit(CallId call, absl::Cord commit, Instant deadline) {
+  const CallResult result =
+      co_await inner_->Call(call, Rpc::kTxnCommit, std::move(commit), deadline);
+  if (result.code != absl::StatusCode::kOk) co_return result;
+  txn::v1::CommitResponse committed;
+  CHECK(committed.ParseFromString(std::string(result.body)));
+  log::v1::AppendResponse response;
+  response.set_success(committed.success());
+  if (!committed.appended().empty()) response.set_first_offset(committed.appended(0).first_offset());
+  response.set_version(committed.version());
+  co_return OkResult(response);
 }
 
 Task<> LogAppends::ResolveAndAdd(std::string collection, bool is_produce, Append append) {

@@ -13,6 +13,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/types/span.h"
+#include "server/front/calls/inner_calls.h"
 #include "server/front/calls/items.h"
 #include "server/front/tasks/condition.h"
 
@@ -20,7 +21,7 @@ namespace rasputin::server {
 
 class LogAppends : public FrontPart {
  public:
-  LogAppends(const FrontContext& context, Items* items);
+  LogAppends(const FrontContext& context, Items* items, InnerCalls* inner);
   ~LogAppends() override;
 
   // Serves both calls. They are frequent, so they get no task if their collection is cached.
@@ -31,6 +32,8 @@ class LogAppends : public FrontPart {
   class Parser;
   struct Recipient;
 
+  // [T-97] Carries out an append with an idempotency key, as the encoded CommitRequest `commit`.
+  Task<CallResult> AppendByCommit(CallId call, absl::Cord commit, Instant deadline);
   Task<> ResolveAndAdd(std::string collection, bool is_produce, Append append);
   void Add(const ClockReading& now, const Items::Collection& collection, Append append);
   // Adds one append for each partition of the records of a Produce.
@@ -46,6 +49,7 @@ class LogAppends : public FrontPart {
   void Finish(const Recipient& to, CallResult result);
 
   Items* const items_;
+  InnerCalls* const inner_;
   const uint64_t command_bytes_max_;
   std::vector<Append> gathered_;
   Condition has_gathered_{scheduler_};

@@ -183,6 +183,8 @@ Task<RefusalOr<CommitResponse>> LogGroups::Commit(LogCall call, Transaction tran
     if (attached.is_foreign) co_return RefuseForeignLease();
     if (!attached.ok()) co_return ToCallResult(attached, *router_);
   }
+  if (version_->in_force() >= range::kGroupsClusterVersion)
+    transaction.set_fingerprint(call.fingerprint);
   CommitCall commit{std::make_shared<Transaction>(std::move(transaction)), call.request_id,
                     call.deadline};
   RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));

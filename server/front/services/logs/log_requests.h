@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "kv/format/command.h"
+#include "kv/format/fingerprint.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
@@ -28,6 +29,7 @@ struct LogCall {
   uint64_t collection = 0;
   type::v1::CollectionOptions options;
   std::optional<kv::RequestId> request_id;
+  uint32_t fingerprint = 0;  // [H-26] It goes with the id.
 };
 
 // Each stream of the collection has so many `partitions`.
@@ -63,6 +65,11 @@ Task<RefusalOr<LogCall>> AcceptLogCall(Items* items, OpenCall open, Request* req
       const absl::StatusOr<kv::RequestId> id = items->TakeRequestId(call.id, request->request_id());
       if (!id.ok()) co_return RefuseInvalid(id.status());
       call.request_id = *id;
+      request->clear_request_id();
+      call.fingerprint = kv::Fingerprint()
+                             .Add(std::string(request->GetTypeName()))
+                             .Add(request->SerializeAsString())
+                             .value();
     }
   }
   co_return std::move(call);

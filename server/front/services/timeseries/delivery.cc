@@ -72,6 +72,7 @@ class Delivery : public FrontContext {
     command_.set_keeps_samples(shipment.keeps_samples);
     command_.set_keeps_points(shipment.keeps_points);
     command_.set_serves_deletion(shipment.serves_deletion);
+    command_.set_fingerprint(shipment.fingerprint);
     if (shipment.handover.has_value()) *command_.mutable_handover() = *shipment.handover;
     command_.mutable_drained()->Add(shipment.drained.begin(), shipment.drained.end());
     sorted_.reserve(cells_.size());

@@ -31,6 +31,7 @@ struct Shipment {
   // These need cluster version 14.
   bool keeps_points = false;
   bool serves_deletion = false;
+  uint32_t fingerprint = 0;  // [H-26] It needs cluster version 15.
 };
 
 struct Delivered {

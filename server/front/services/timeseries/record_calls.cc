@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "kv/format/fingerprint.h"
 #include "kv/timeseries/series_rows.h"
 #include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
@@ -50,6 +51,16 @@ std::optional<storage::v1::TimeseriesRead> ReadOfReplaced(const Items::Collectio
   return read;
 }
 
+uint32_t FingerprintOfCells(const ParsedRecord& record) {
+  kv::Fingerprint fingerprint;
+  fingerprint.Add(uint64_t{record.replace});
+  for (const storage::v1::RecordedCell& cell : record.cells) {
+    fingerprint.Add(cell.series()).Add(cell.time_ms()).Add(uint64_t{cell.level()});
+    fingerprint.Add(cell.histogram());
+  }
+  return fingerprint.value();
+}
+
 }  // namespace
 
 Task<CallResult> RecordCalls::Record(OpenCall call) {
@@ -70,6 +81,8 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   if (!collection.ok()) co_return collection.refusal;
   const absl::Status fits = CheckReplacements(*record, kv::CellLevels(LevelsOf(*collection)));
   if (!fits.ok()) co_return RefuseInvalid(fits);
+  if (shipment.id.has_value() && version_->in_force() >= range::kGroupsClusterVersion)
+    shipment.fingerprint = FingerprintOfCells(*record);
   shipment.cells = std::move(record->cells);
   shipment.wants_quorum = record->wants_quorum;
   shipment.replace = record->replace;

@@ -21,8 +21,10 @@
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/leases/client_lease_calls.h"
+#include "server/front/services/transactions/idempotency_keys.h"
 #include "server/front/services/transactions/turn_calls.h"
 #include "server/front/services/transactions/txn_appends.h"
+#include "server/front/services/transactions/txn_hashes.h"
 #include "server/front/transactions/log_positions.h"
 
 namespace rasputin::server {
@@ -41,7 +43,7 @@ uint64_t VersionIn(const absl::Cord& response) {
 
 // `write` is a SetRequest or a CasRequest, whose condition is left out.
 template <typename Write>
-txn::v1::CommitRequest CommitOfWrite(const Write& write) {
+txn::v1::CommitRequest CommitOfWrite(const Write& write, bool keep_expiry) {
   txn::v1::CommitRequest commit;
   if (write.has_request_id()) *commit.mutable_request_id() = write.request_id();
   commit.add_operations()->set_collection(write.collection());
@@ -50,21 +52,41 @@ txn::v1::CommitRequest CommitOfWrite(const Write& write) {
   set->set_value(write.value());
   set->set_expires_after_ms(write.expires_after_ms());
   set->set_lease_id(write.lease_id());
+  set->set_keep_expiry(keep_expiry);
   return commit;
 }
 
-// These two turn an encoded request into a CommitRequest. They return false if it is malformed.
-bool RewriteSetAsCommit(absl::Cord* request) {
+// The key need not be UTF-8, which protobuf would demand.
+std::string EncodeCommit(const txn::v1::CommitRequest& commit, const CommitFields& more) {
+  std::string encoded = commit.SerializeAsString();
+  kv::AppendBytesField(txn::v1::CommitRequest::kIdempotencyKeyFieldNumber, more.idempotency_key,
+                       &encoded);
+  return encoded;
+}
+
+// These three turn an encoded request into a CommitRequest. They return false if it is malformed.
+bool RewriteSetAsCommit(const CommitFields& more, absl::Cord* request) {
   kv::v1::SetRequest set;
   if (!set.ParseFromString(std::string(*request))) return false;
-  *request = CommitOfWrite(set).SerializeAsString();
+  *request = EncodeCommit(CommitOfWrite(set, more.keep_expiry), more);
   return true;
 }
 
-bool RewriteCasAsCommit(absl::Cord* request, std::string* new_value) {
+bool RewriteDeleteAsCommit(const CommitFields& more, absl::Cord* request) {
+  kv::v1::DeleteRequest remove;
+  if (!remove.ParseFromString(std::string(*request))) return false;
+  txn::v1::CommitRequest commit;
+  if (remove.has_request_id()) *commit.mutable_request_id() = remove.request_id();
+  commit.add_operations()->set_collection(remove.collection());
+  commit.mutable_operations(0)->mutable_delete_()->set_key(remove.key());
+  *request = EncodeCommit(commit, more);
+  return true;
+}
+
+bool RewriteCasAsCommit(const CommitFields& more, absl::Cord* request, std::string* new_value) {
   kv::v1::CasRequest cas;
   if (!cas.ParseFromString(std::string(*request))) return false;
-  txn::v1::CommitRequest commit = CommitOfWrite(cas);
+  txn::v1::CommitRequest commit = CommitOfWrite(cas, more.keep_expiry);
   txn::v1::Comparison* condition = commit.add_comparisons();
   condition->set_collection(cas.collection());
   condition->set_key(cas.key());
@@ -73,7 +95,7 @@ bool RewriteCasAsCommit(absl::Cord* request, std::string* new_value) {
   if (cas.has_expected_absent()) condition->set_absent(true);
   commit.add_otherwise()->set_collection(cas.collection());
   commit.mutable_otherwise(0)->mutable_get()->set_key(cas.key());
-  *request = commit.SerializeAsString();
+  *request = EncodeCommit(commit, more);
   *new_value = std::move(*cas.mutable_value());
   return true;
 }
@@ -176,7 +198,8 @@ std::optional<CallResult> RefusalOfUse(const type::v1::Collection& collection,
 }
 
 uint32_t VersionForCommit(const TxnRequest& request) {
-  if (request.keeps_expiries || request.has_summary) return range::kGroupsClusterVersion;
+  if (request.keeps_expiries || request.has_summary || !request.idempotency_key.empty())
+    return range::kGroupsClusterVersion;
   return request.has_adds || !request.appends.empty() ? range::kIntegrityClusterVersion
                                                       : range::kTransactionsClusterVersion;
 }
@@ -189,6 +212,15 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
   if (!parsed.ok()) co_return RefuseInvalid(parsed);
   call.request.Clear();
   if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
+  if (request.idempotency_key.empty())
+    co_return co_await CarryOut(std::move(call), &request, nullptr);
+  const KeyedCommit keyed = keys_->Describe(call, request);
+  CallResult result = co_await CarryOut(std::move(call), &request, &keyed);
+  co_return co_await keys_->Review(&keyed, std::move(result));
+}
+
+Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const KeyedCommit* keyed) {
+  TxnRequest& request = *parsed;
   const storage::v1::TxnTurn turn = turns_->Receive(request.turn);
   // A read keeps the turn unless it ends the run.
   bool ends_turn = !request.within_run;
@@ -200,12 +232,18 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
     const RangeAnswer upgraded = co_await version_->Require(needed, call.deadline);
     if (!upgraded.ok()) co_return ToCallResult(upgraded, *router_);
   }
+  if (request.id.has_value() && version_->in_force() >= range::kGroupsClusterVersion)
+    request.transaction->set_fingerprint(FingerprintOfCommit(request));
   const RefusalOr<bool> ordered_by_time = co_await FindCollections(&request, call.deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   storage::v1::Transaction* const transaction = request.transaction.get();
   if (version_->in_force() >= range::kIntegrityClusterVersion) LeaveWaitersOut(transaction);
   const auto appended = PlaceAppends(options_->logs.pack_bytes, &request);
   if (!appended.ok()) co_return RefuseInvalid(appended.status());
+  if (keyed != nullptr) {
+    CallResult added = co_await keys_->AddSteps(keyed, &*appended, &request);
+    if (added.code != absl::StatusCode::kOk) co_return added;
+  }
   if (NamesClientLeases(*transaction)) {
     const AttachAnswer attached =
         co_await AttachKeys(leases_, calls_->CallerOf(call.id), transaction, call.deadline);
@@ -238,8 +276,8 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
   co_return result;
 }
 
-Task<CallResult> TxnCalls::Set(OpenCall call) {
-  if (!RewriteSetAsCommit(&call.request))
+Task<CallResult> TxnCalls::Set(OpenCall call, CommitFields more) {
+  if (!RewriteSetAsCommit(more, &call.request))
     co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest"));
   CallResult result = co_await Commit(std::move(call));
   if (result.code != absl::StatusCode::kOk) co_return result;
@@ -249,9 +287,21 @@ Task<CallResult> TxnCalls::Set(OpenCall call) {
   co_return result;
 }
 
-Task<CallResult> TxnCalls::Cas(OpenCall call) {
+Task<CallResult> TxnCalls::Delete(OpenCall call, CommitFields more) {
+  if (!RewriteDeleteAsCommit(more, &call.request)) {
+    co_return RefuseInvalid(
+        absl::InvalidArgumentError("the request is not an encoded DeleteRequest"));
+  }
+  CallResult result = co_await Commit(std::move(call));
+  txn::v1::CommitResponse commit;
+  if (commit.ParseFromString(std::string(result.body)) && !commit.results().empty())
+    result.body = commit.results(0).delete_().SerializeAsString();
+  co_return result;
+}
+
+Task<CallResult> TxnCalls::Cas(OpenCall call, CommitFields more) {
   std::string new_value;
-  if (!RewriteCasAsCommit(&call.request, &new_value))
+  if (!RewriteCasAsCommit(more, &call.request, &new_value))
     co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded CasRequest"));
   CallResult result = co_await Commit(std::move(call));
   if (result.code == absl::StatusCode::kOk) result.body = CasResponseOf(result.body, new_value);

@@ -14,30 +14,38 @@
 #include "server/front/calls/call_table.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/txn_request.h"
 #include "server/front/transactions/coordinator.h"
 
 namespace rasputin::server {
 
+class IdempotencyKeys;
+struct KeyedCommit;
 class LeaseRanges;
 class TurnCalls;
 
 class TxnCalls : public FrontPart {
  public:
   TxnCalls(const FrontContext& context, Coordinator* coordinator, RealTimeOrder* order,
-           LeaseRanges* leases, TurnCalls* turns)
+           LeaseRanges* leases, TurnCalls* turns, IdempotencyKeys* keys)
       : FrontPart(context),
         coordinator_(coordinator),
         order_(order),
         leases_(leases),
-        turns_(turns) {}
+        turns_(turns),
+        keys_(keys) {}
 
   Task<CallResult> Commit(OpenCall call);
-  // These carry out a valid request as a commit, because it names a client lease [T-25].
-  Task<CallResult> Set(OpenCall call);
-  Task<CallResult> Cas(OpenCall call);
+  // These carry out a valid request as a commit, because it names a client lease [T-25] or had
+  // `more` fields.
+  Task<CallResult> Set(OpenCall call, CommitFields more);
+  Task<CallResult> Cas(OpenCall call, CommitFields more);
+  Task<CallResult> Delete(OpenCall call, CommitFields more);
 
  private:
+  // `keyed` is null unless the request has an idempotency key.
+  Task<CallResult> CarryOut(OpenCall call, TxnRequest* parsed, const KeyedCommit* keyed);
   // Finds the ids of the collections. The value says whether one has real-time order [T-26].
   Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
   // Adds what a transaction needs to run again after a failed comparison [T-67].
@@ -48,6 +56,7 @@ class TxnCalls : public FrontPart {
   RealTimeOrder* const order_;
   LeaseRanges* const leases_;
   TurnCalls* const turns_;
+  IdempotencyKeys* const keys_;
 };
 
 }  // namespace rasputin::server

@@ -38,6 +38,7 @@ constexpr uint64_t kRowsMax = 64'000;
 constexpr uint64_t kTxnNameBytesMax = 255;
 constexpr uint64_t kPositionBytesMax = 8 << 10;
 constexpr uint64_t kAppendedRecordsMax = 65'536;
+constexpr uint64_t kIdempotencyKeyBytesMax = 256;
 constexpr uint64_t kUnchangedBytesMax = 64;
 
 // Keeps the messages of a small transaction in one allocation.
@@ -109,7 +110,7 @@ class Parser {
   absl::Status Parse() {
     Transaction& transaction = *request_->transaction;
     Limit(encoded_.size(), limits_.request_bytes_max, "the request", "bytes");
-    Fields fields(WireReader(encoded_), "CommitRequest", "brrrrrbn", &status_);
+    Fields fields(WireReader(encoded_), "CommitRequest", "brrrrrbnb", &status_);
     while (const uint32_t field = fields.Next()) {
       if (field == 1) status_ = kv::ParseRequestId(fields->Message(), &request_->id.emplace());
       if (field == 2) ParseComparison(fields->Message(), transaction.add_comparisons());
@@ -120,6 +121,9 @@ class Parser {
       if (field == 7 && Limit(fields->span().size, kTurnBytesMax, "the turn", "bytes"))
         bytes_.AppendTo(fields->span(), &request_->turn);
       if (field == 8) request_->within_run = fields->number() != 0;
+      if (field == 9 &&
+          Limit(fields->span().size, kIdempotencyKeyBytesMax, "the idempotency_key", "bytes"))
+        bytes_.AppendTo(fields->span(), &request_->idempotency_key);
       Limit(positions_.size(), kKeysMax / 2, "the transaction", "or more positions");
       Limit(transaction.comparisons_size(), kStepsMax, "the transaction", "or more comparisons");
       Limit(std::max(transaction.operations_size(), transaction.otherwise_size()), kStepsMax,
@@ -131,6 +135,7 @@ class Parser {
     if (!positions_.empty()) AddPositions(&transaction);
     CheckKeys();
     CheckRun(transaction);
+    if (!request_->idempotency_key.empty()) CheckKeyed(transaction);
     return status_;
   }
 
@@ -391,6 +396,16 @@ class Parser {
     }
     Limit(keys_.size(), kKeysMax, "the transaction", "different keys and intervals");
     Limit(bytes, kKeyBytesMax, "the transaction", "bytes of keys");
+  }
+
+  // [T-97] A repeat runs `otherwise`.
+  void CheckKeyed(const Transaction& transaction) {
+    const auto& otherwise = transaction.otherwise();
+    Require(std::none_of(otherwise.begin(), otherwise.end(), kv::Writes),
+            "a commit with an idempotency_key writes in `otherwise`: make that write in a call of "
+            "its own");
+    Require(!request_->within_run,
+            "a call within_run has an idempotency_key: send that with the commit");
   }
 
   void CheckRun(const Transaction& transaction) {

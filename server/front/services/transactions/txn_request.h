@@ -64,6 +64,7 @@ struct TxnRequest {
   bool has_adds = false;
   bool keeps_expiries = false;
   std::string turn;
+  std::string idempotency_key;
   bool within_run = false;
   bool has_summary = false;  // A comparison stands for earlier reads [T-96].
   uint64_t interval_rows = 0;
