@@ -1,14 +1,30 @@
-// The name of the collection in which nodes keep the idempotency keys of all users [T-97].
+// The collection in which nodes keep the idempotency keys of all users [T-97].
 //
 // It is an ordinary collection of the type kv, so a backup saves it together with the writes that
-// its rows stand for.
+// its rows stand for. The function is pure.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_IDEMPOTENCY_COLLECTION_H_
 #define RASPUTIN_CLIENT_BACKUP_IDEMPOTENCY_COLLECTION_H_
 
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "absl/strings/string_view.h"
+
 namespace rasputin::client::backup {
 
 inline constexpr char kIdempotencyCollection[] = "_rasputin_idempotency";
+
+// The collections that one restore brings back under their own names.
+struct RestoredTogether {
+  uint64_t cluster_id = 0;  // That of the saved cluster.
+  std::map<std::string, uint64_t> saved_ids;
+};
+
+// Returns whether the write that a saved row stands for comes back with it. Any other row must be
+// restored with an empty value, by which nodes know that they cannot tell.
+bool VouchesForRestored(absl::string_view row, const RestoredTogether& restored);
 
 }  // namespace rasputin::client::backup
 

@@ -82,6 +82,7 @@ class Restorer {
         result_(result),
         cluster_(cluster),
         threads_(std::min(1 + chosen.size() / kTargetsPerThread, kRestoreThreadsMax)) {
+    together_.cluster_id = reader.manifest().cluster_id();
     replay_.at = result->mark;
     replay_.base = &reader.BaseFor(result->mark);
     for (const auto& [name, saved] : chosen) {
@@ -90,6 +91,7 @@ class Restorer {
                                           absl::StrCat(saved->collection().name(), " of backup ",
                                                        RowsAt(*saved), " at ", result->mark)));
       replay_.collections.push_back(saved);
+      if (name == saved->collection().name()) together_.saved_ids[name] = saved->collection().id();
     }
   }
 
@@ -299,8 +301,11 @@ class Restorer {
   // value.
   void Sift(size_t index, Record* record) {
     const ItemCopier* const copier = targets_[index]->copier();
+    const bool is_of_keys = targets_[index]->name() == kIdempotencyCollection;
+    if (is_of_keys && !VouchesForRestored(record->value(), together_)) record->clear_value();
     // What had expired by the mark stays expired.
-    if (!options_.with_retention && record->expires() > result_->mark) record->clear_expires();
+    if (!options_.with_retention && !is_of_keys && record->expires() > result_->mark)
+      record->clear_expires();
     const bool expired = record->expires() != 0 &&
                          (record->expires() <= result_->mark ||
                           (copier == nullptr && MsOfVersion(record->expires()) <= ClusterMs()));
@@ -397,6 +402,7 @@ class Restorer {
   std::vector<LoadTally> tallies_;
   std::map<const RestoreTarget*, InPlace> in_place_;
   Replay replay_;  // Its collections are those of the targets.
+  RestoredTogether together_;
   bool can_close_ = false;
   uint64_t records_ = 0;
   std::mutex mutex_;  // It guards the next one and the result.

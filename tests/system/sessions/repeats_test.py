@@ -122,7 +122,7 @@ class RepeatsTest(Test):
             answers.append(self.caller.ok(rpc, **fields))
             self.assertEqual(self.caller.ok(rpc, request_id=request_id(number), **fields),
                              answers[-1])
-            self.refused("ALREADY_EXISTS", "other operations", rpc, **dict(fields, **change))
+            self.refused("ALREADY_EXISTS", "with other operations", rpc, **dict(fields, **change))
         self.assertEqual(self.pipeline(set=cases[0][1]).set, answers[0])
         self.assertEqual(self.pipeline(delete=cases[2][1]).delete.previous_value, b"value")
         self.assertEqual(answers[4].first_offset, 1)
@@ -230,6 +230,15 @@ class RepeatsTest(Test):
         self.assertEqual(self.cluster.get(b"count", collection="shop").value, b"2")
         restore_the_shop_alone()
         self.refused("FAILED_PRECONDITION", "restored since", COMMIT, **order(1, "shop"))
+
+        self.cluster, self.caller = self.new_cluster()
+        self.cluster.run("restore", self.backup, f"--collection=shop,{KEYS}", "--without-retention")
+        self.refused("FAILED_PRECONDITION", "without its data", COMMIT, **order(0))
+        self.assertEqual(self.caller.ok(COMMIT, **order(1, "shop")), saved)
+        asked = self.caller.ok(COMMIT, idempotency_key="order 1")
+        self.assertEqual((asked.repeated, len(asked.results)), (True, 0))
+        rows = self.caller.ok("KvService/Scan", collection=KEYS).rows
+        self.assertTrue(rows and all(row.expires for row in rows))
 
 
 class UsersTest(Test):

@@ -289,7 +289,10 @@ class LogAppends::Parser {
 };
 
 LogAppends::LogAppends(const FrontContext& context, Items* items, InnerCalls* inner)
-    : FrontPart(context), items_(items), inner_(inner), command_bytes_max_(CommandBytesMax(options_->fair)) {
+    : FrontPart(context),
+      items_(items),
+      inner_(inner),
+      command_bytes_max_(CommandBytesMax(options_->fair)) {
   tasks_.Spawn(SendGathered());
 }
 
@@ -324,7 +327,8 @@ Task<CallResult> LogAppends::AppendByCommit(CallId call, absl::Cord commit, Inst
   CHECK(committed.ParseFromString(std::string(result.body)));
   log::v1::AppendResponse response;
   response.set_success(committed.success());
-  if (!committed.appended().empty()) response.set_first_offset(committed.appended(0).first_offset());
+  if (!committed.appended().empty())
+    response.set_first_offset(committed.appended(0).first_offset());
   response.set_version(committed.version());
   co_return OkResult(response);
 }

@@ -81,7 +81,8 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   if (!collection.ok()) co_return collection.refusal;
   const absl::Status fits = CheckReplacements(*record, kv::CellLevels(LevelsOf(*collection)));
   if (!fits.ok()) co_return RefuseInvalid(fits);
-  if (shipment.id.has_value() && version_->in_force() >= range::kGroupsClusterVersion)
+  if (shipment.id.has_value() && shipment.new_format &&
+      version_->in_force() >= range::kGroupsClusterVersion)
     shipment.fingerprint = FingerprintOfCells(*record);
   shipment.cells = std::move(record->cells);
   shipment.wants_quorum = record->wants_quorum;

@@ -195,17 +195,24 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
   txn::v1::CommitResponse answer;
   const std::optional<IdempotencyRow> row = IdempotencyRow::Decode(value, &answer);
   if (!row.has_value()) {
-    co_return RefusePrecondition(absl::StrCat(
-        "the row of this idempotency_key in ", kIdempotencyCollection,
-        " was overwritten: read whether the first commit's writes are there; not executed"));
+    co_return RefusePrecondition(
+        absl::StrCat("the row of this idempotency_key in ", kIdempotencyCollection,
+                     " was overwritten, or restored without its data: read whether the first "
+                     "commit's writes are there; not executed"));
   }
   const RefusalOr<bool> ordered_by_time = co_await CheckCollections(&*row, commit->deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   if (!commit->only_asks && row->digest != commit->digest) {
     co_return RefuseCall(
         absl::StatusCode::kAlreadyExists, rasputin::v1::ERROR_REASON_ALREADY_EXISTS,
-        "a commit with this idempotency_key and other operations has succeeded within the last 24 "
-        "hours: give each write a key of its own; not executed");
+        "a commit with this idempotency_key has succeeded within the last 24 hours, with other "
+        "operations or in another order: if this is its repeat, treat it as done, and otherwise "
+        "give each write a key of its own; not executed");
+  }
+  // Such a request names no key, so no right has been checked.
+  if (commit->only_asks) {
+    answer.clear_results();
+    answer.clear_appended();
   }
   answer.set_repeated(commit->only_asks || row->origin != commit->origin);
   if (*ordered_by_time) co_await order_->WhenPast(answer.version());

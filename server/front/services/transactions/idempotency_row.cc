@@ -63,7 +63,8 @@ std::string IdempotencyRow::Encode() const {
   kv::AppendBytesField(kRowDigestField, digest, &head);
   kv::AppendBytesField(kRowOriginField, origin, &head);
   kv::AppendBytesField(kRowSettingField, setting, &head);
-  for (const std::string& name : collections) kv::AppendBytesField(kRowCollectionField, name, &head);
+  for (const std::string& name : collections)
+    kv::AppendBytesField(kRowCollectionField, name, &head);
   for (const txn::v1::LogAppended& place : places)
     kv::AppendBytesField(kRowPlaceField, place.SerializeAsString(), &head);
   std::string value;

@@ -2452,7 +2452,7 @@ type Delivery struct {
 	Progress *Progress `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
 	// How often a member has stopped, for example by crashing, while it was processing only this
 	// record. If this is above 0, the delivery has just that record, which you may move to a
-	// dead-letter stream. The first two or three stops are not counted, because the cluster needs
+	// dead-letter stream. The first two to four stops are not counted, because the cluster needs
 	// them to find the record. The field is 0 before cluster version 8.
 	Failures uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 }
