@@ -144,7 +144,8 @@ class RepeatsTest(Test):
         self.assertEqual(self.caller.ok(COMMIT, **named), first)
         first.repeated = True
         self.assertEqual(self.caller.ok(COMMIT, **commit), first)
-        self.assertEqual(self.caller.ok(COMMIT, **ask), first)
+        asked = self.caller.ok(COMMIT, **ask)
+        self.assertEqual((asked.repeated, asked.version), (True, first.version))
         self.cluster.set(b"count", b"no number")
         self.assertEqual(self.caller.ok(COMMIT, **dict(commit, comparisons=[])), first)
 
