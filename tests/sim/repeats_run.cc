@@ -54,7 +54,7 @@ class KeyedOrder {
       commit_.add_comparisons()->set_key(name);
       commit_.mutable_comparisons(0)->set_absent(true);
     }
-    txn::v1::AddOperation& add = *commit_.add_operations()->mutable_add();
+    kv::v1::AddOperation& add = *commit_.add_operations()->mutable_add();
     add.set_key("orders");
     add.set_amount(1);
     commit_.add_operations()->mutable_set()->set_key(name);
