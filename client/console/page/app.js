@@ -1,4 +1,4 @@
-// Runs the console: follows the node's answers, shows each as it comes, and handles input.
+// Runs the console: shows the node's answers, and handles input.
 //
 // The page only reads. docs/operate/monitoring.md describes what it shows.
 

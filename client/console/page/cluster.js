@@ -1,4 +1,4 @@
-// Says what the answers of the node mean: the facts that several parts of the page need.
+// Says what the node's answers mean.
 
 import {keyText} from './text.js';
 

@@ -1,4 +1,4 @@
-// Runs the page of data: searches a collection by prefix, pages through it, and opens an item.
+// Runs the page of data, which searches a collection and opens its items.
 //
 // It asks only when the reader acts. Names and values are bytes, and are shown as escaped text.
 

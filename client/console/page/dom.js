@@ -1,4 +1,4 @@
-// Builds elements and brings the document up to date with them.
+// Builds elements and updates the document.
 //
 // All text reaches the document through `textContent` in this file, so none is ever read as markup.
 

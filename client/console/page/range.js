@@ -1,4 +1,4 @@
-// Describes one range in words, as `rasputin explain` does, and offers commands about it.
+// Describes a range as `rasputin explain` does, and offers commands.
 
 import {command, html, quiet, rangeLink} from './dom.js';
 import {decisionList} from './tables.js';

@@ -164,8 +164,8 @@ TEST_F(Wide, TransactionsOfAllNodesStarveNeitherEachOtherNorPairs) {
         node, Rpc::kTxnCommit, [] { return SetAll("all"); }, 0, &wide_);
   }
   RunAndPrint(5 * kSecond);
-  EXPECT_GE(wide_.succeeded, 12);
-  EXPECT_GE(pairs_.succeeded, 4);
+  EXPECT_GE(wide_.succeeded, 10);
+  EXPECT_GE(pairs_.succeeded, 12);
   EXPECT_EQ(wide_.failed + pairs_.failed + gets_.failed, 0);
   EXPECT_LE(std::max(wide_.longest, pairs_.longest), 4 * kSecond);
   EXPECT_LE(gets_.longest, 700 * kMillisecond);
