@@ -490,11 +490,14 @@ TEST_F(FailingMembers, AnOptionTurnsIsolationOffAndForgetsAllSuspicion) {
   for (int i = 0; i < 6; ++i) {
     if (i == 5) turn_off(false);
     PollRequest member = NewMember();
-    const PollResponse response = Receive(&member);
-    ASSERT_EQ(response.deliveries_size(), 2);
-    for (const log::v1::Delivery& delivery : response.deliveries()) {
-      EXPECT_EQ(delivery.progress().next_offset(), 5u);
-      EXPECT_EQ(delivery.failures(), 0u);
+    // The claims of the member before may end one after the other.
+    for (int deliveries = 0; deliveries < 2;) {
+      const PollResponse response = Receive(&member);
+      deliveries += response.deliveries_size();
+      for (const log::v1::Delivery& delivery : response.deliveries()) {
+        EXPECT_EQ(delivery.progress().next_offset(), 5u) << i;
+        EXPECT_EQ(delivery.failures(), 0u) << i;
+      }
     }
     Revoke(member.lease_id());
   }

@@ -33,11 +33,14 @@ const std::vector<std::string> kNames = {"",       "default", "Default", "de",
 const std::vector<std::string> kPatterns = {"*", "de*", "de", "default", "orders", "orders*"};
 
 // Our parser leaves a name that is not UTF-8 to the lookup, which finds no such collection.
-// protobuf stops there, and keeps what it has read.
+// It takes an idempotency key as bytes. protobuf stops at either, and keeps what it has read.
 bool HasBadName(const google::protobuf::Message& partly_read) {
   const std::string text = partly_read.DebugString();
-  const size_t name = text.rfind("collection: ");
-  return name != std::string::npos && text.find('\\', name) < text.find('\n', name);
+  const auto is_bad = [&text](const char* field) {
+    const size_t name = text.rfind(field);
+    return name != std::string::npos && text.find('\\', name) < text.find('\n', name);
+  };
+  return is_bad("collection: ") || is_bad("idempotency_key: ");
 }
 
 struct Simple {

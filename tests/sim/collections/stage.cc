@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -13,10 +14,21 @@
 #include "kv/format/key.h"
 #include "kv/range_state/range_snapshot.h"
 #include "rasputin/admin/v1/admin.pb.h"
+#include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::sim::collections {
 
 namespace {
+
+// How a loser should run again depends on when its commit arrives, and is no part of the outcome.
+std::string WithoutAdvice(Rpc method, const absl::Cord& answer) {
+  if (method != Rpc::kTxnCommit) return std::string(answer);
+  txn::v1::CommitResponse response;
+  CHECK(response.ParseFromString(std::string(answer)));
+  response.clear_queue();
+  response.clear_too_slow();
+  return response.SerializeAsString();
+}
 
 // After the faults, a write that fails so often keeps its unknown outcome.
 constexpr int kLastAttempts = 12;
@@ -107,7 +119,7 @@ void Stage::OnAttempt(const std::shared_ptr<OpenWrite>& write, Reply reply) {
   }
   ++totals["writes answered twice"];
   if (write->again != nullptr) return write->again(reply);
-  if (reply.body != *write->answer)
+  if (WithoutAdvice(write->method, reply.body) != WithoutAdvice(write->method, *write->answer))
     Violate("Exactly Once", absl::StrCat("two answers differ for ", write->request->GetTypeName(),
                                          " ", api::MessageText(*write->request)));
 }

@@ -110,7 +110,8 @@ void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse
 
 std::string TurnCalls::FullKeyOf(const TxnTurn& named) const {
   const type::v1::Collection* known = router_->FindCollection(named.collection());
-  return client::FullKey(known == nullptr ? 0 : known->id(), named.key());
+  const bool has_keys = known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV;
+  return client::FullKey(has_keys ? known->id() : 0, named.key());
 }
 
 StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
@@ -203,10 +204,15 @@ Task<bool> TurnCalls::Reserve(const TxnTurn* turn, Instant until) {
       if (arrival.answer.ok()) pause = std::max(pause, arrival.answer.response.retry_after);
     }
     if (pause == Duration()) {
-      // Writes that are in the log already would otherwise come after the transaction's first read.
+      // Writes that are in the log already, or wait for a lock, would otherwise come after the
+      // transaction's first read. A commit that only compares the key follows them.
       for (const Wish& wish : wishes) {
         const KeyExtent extent{wish.keys.key(), wish.keys.key(), ""};
-        calls.Send(CallTo(extent, kv::Operation::kEnd, "", deadline), wish.store);
+        storage::v1::Transaction barrier;
+        barrier.add_comparisons()->set_key(wish.keys.key());
+        barrier.mutable_comparisons(0)->set_exists(true);
+        calls.Send(CallTo(extent, kv::Operation::kCommit, barrier.SerializeAsString(), deadline),
+                   wish.store);
       }
       while (calls.under_way() > 0) co_await calls.Next();
       break;
