@@ -234,7 +234,7 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
     NoteResult(kind, now().boot - began, group.get());
     if (members.empty()) break;
     // The others keep their place, and no newcomer can make them fail again.
-    tasks_->Spawn(CleanUpAfter(std::move(attempt)));
+    tasks_->Spawn(CleanUpAfter(std::exchange(attempt, nullptr)));
     co_await Sleep(Duration());
     std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }

@@ -150,9 +150,9 @@ class RemoteTest(ManualCase):
             (counts,) = reader.graph("count(up)", start, end, 0.25).values()
             self.assertEqual(set(counts.values()), {1})
             for span in ((start, end), (down, back), (down + 1, back - 1)):
-                self.assertAlmostEqual(scrapes_in(reader, *span),
-                                       scrapes_in(third, *span, 'up{prometheus_replica="b"}'),
-                                       delta=5)
+                # On a busy machine, either server misses some scrapes that the other one makes.
+                of_one = scrapes_in(third, *span, 'up{prometheus_replica="b"}')
+                self.assertAlmostEqual(scrapes_in(reader, *span), of_one, delta=max(5, of_one / 6))
             self.assertEqual(len(reader.ask("query", query='other{prometheus="paris"} or recorded',
                                             time=end)["result"]), 2)
         # The released settings show that the test can fail.

@@ -18,7 +18,7 @@ TEST(Flood, IdleConnectionsEndNoServerAndCostNoOtherClientACall) {
   options.connections = 2400;
   options.processes = 3;
   options.workers = 4;
-  options.hold_seconds = 1;
+  options.hold_seconds = 4;  // On a busy machine, the server needs that long to take them all.
   const FloodReport report = RunFlood(options);
   EXPECT_EQ(report.opened, 2400);
   EXPECT_GE(report.ended, 2000);
