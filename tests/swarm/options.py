@@ -30,6 +30,8 @@ OPTIONS = (
     Option("partitions", ("log",), ("2", "16"), is_fixed=True),
     Option("retention", ("log", "etcd"), ("1m", "1h")),
     Option("retention-bytes", ("log",), ("4MiB", "1GiB")),
+    Option("record-isolation", ("log",), ("",)),
+    Option("no-record-isolation", ("log",), ("",)),
     Option("keep", ("object",), ("10s", "1h")),
     Option("levels", ("timeseries",), ("10s:1m:1,1m:0:2", "1s:1h:1"), is_fixed=True),
     Option("resource-attributes", ("timeseries",), ("default,team",)),
@@ -47,6 +49,8 @@ def draw_options(dice: random.Random, shape: Shape, kind: str, is_new: bool,
              dice.random() < 0.2}
     if "real-time-order" in drawn:
         drawn.pop("no-real-time-order", None)
+    if "record-isolation" in drawn:
+        drawn.pop("no-record-isolation", None)
     replicas = dice.choice(shape.replicas)
     requires = replicas <= 3 <= shape.nodes and dice.random() < 0.25
     zones = [labels["zone"] for labels in map(shape.labels_of, range(shape.nodes))

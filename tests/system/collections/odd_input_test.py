@@ -18,7 +18,8 @@ NAMES = ("a", "a", "a", "b", "a\0", "a\0\1", "\0", "\u00ff\n", "x" * 1024, "x" *
 DOUBLES = (0, 1, -1, 1e308, -1e308, 5e-324, 0.5, 0.5, math.inf, math.nan)
 NEEDED = ("stream", "name", "metric", "records", "cells", "values", "group", "split_key")
 CALLERS_FAULT = ("OK", "INVALID_ARGUMENT", "NOT_FOUND", "OUT_OF_RANGE", "FAILED_PRECONDITION",
-                 "ABORTED", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "UNAVAILABLE")
+                 "ABORTED", "RESOURCE_EXHAUSTED", "DEADLINE_EXCEEDED", "UNAVAILABLE",
+                 "ALREADY_EXISTS")
 
 
 class Inputs(random.Random):
