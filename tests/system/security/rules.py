@@ -54,7 +54,8 @@ NEUTRAL_FIELDS = {
     "BatchOperation": "position",
     "CasRequest": "request_id expires_after_ms keep_expiry idempotency_key",
     "DeleteRequest": "request_id expected_version idempotency_key",
-    "AppendRequest": "request_id partition records expected_offset durability time_ms idempotency_key",
+    "AppendRequest": "request_id partition records expected_offset durability time_ms "
+                     "idempotency_key",
     "ProduceRequest": "request_id records durability",
     "PollRequest": "processed cursor skip_trimmed limit leaving",
     "AcquireRequest": "holder no_wait",
