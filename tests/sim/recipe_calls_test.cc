@@ -483,7 +483,9 @@ TEST_F(FailingMembers, AnOptionTurnsIsolationOffAndForgetsAllSuspicion) {
     admin::v1::UpdateCollectionRequest update;
     update.set_name("jobs");
     update.mutable_options()->set_no_record_isolation(off);
-    ASSERT_EQ(CodeOf(Rpc::kCollectionUpdateCollection, update), StatusCode::kOk);
+    // These nodes do not follow the directory, so each must hear of the option itself.
+    for (int node = 0; node < 3; ++node)
+      ASSERT_EQ(CodeOf(Rpc::kCollectionUpdateCollection, update), StatusCode::kOk);
     Run(30 * kSecond);
   };
   turn_off(true);
