@@ -19,7 +19,7 @@ import target_rows
 
 # Gets come first, so that they do not meet what sets leave behind.
 _LOADS = {**{load: LOADS[load] for load in ("pipelined get", "get", "set")},
-          "hot": "--operations txn --outstanding 16 --distribution hot --lean-client"}
+          "hot": "--operations txn --outstanding 256 --distribution hot --lean-client"}
 _ROW_BYTES = 16 + 256
 _LEASE_MS = 2000
 _WRITER_SETS_PER_SECOND = 200
