@@ -150,8 +150,8 @@ CallPlan PlanOfRecentMethod(bool mutation) {
   return plan;
 }
 
-// Aims at the leader of the home [T-11]. A collection whose id is unknown comes first, so that it
-// is looked up for the next time.
+// Aims at the leader of the home [T-11] or of the pivot [T-96]. A collection whose id is unknown
+// comes first, so that it is looked up for the next time.
 CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& caller) {
   CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
   std::tuple<bool, uint64_t, absl::string_view> lowest;
@@ -163,8 +163,9 @@ CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& calle
     plan.key = &key;
     plan.mutation = writes;
   };
+  const bool has_pivot = request.within_run() && !request.operations().empty();
   for (const auto& one : request.comparisons()) {
-    if (!one.has_unchanged()) consider(one.collection(), one.key(), false);
+    if (!one.has_unchanged() && !has_pivot) consider(one.collection(), one.key(), false);
   }
   for (const auto* branch : {&request.operations(), &request.otherwise()}) {
     for (const auto& one : *branch) consider(one.collection(), KeyOf(one), !one.has_get());

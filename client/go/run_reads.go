@@ -48,7 +48,7 @@ func (r *runReads) get(ctx context.Context, s *settings, key string) (entry Entr
 
 func (r *runReads) getFurther(ctx context.Context, s *settings, key string) (Entry, error) {
 	step := Commit{Then: []Op{GetOp(key)}}
-	response, err := r.check(ctx, s, step)
+	response, err := r.check(ctx, s, s.planFor(key), step)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -69,7 +69,7 @@ func (r *runReads) addScan(ctx context.Context, s *settings, parts []Comparison,
 	if len(r.all) == 0 && instant != 0 {
 		r.version, r.readVersion = instant, instant
 	} else {
-		response, err := r.check(ctx, s, Commit{If: parts})
+		response, err := r.check(ctx, s, s.plan, Commit{If: parts})
 		if err != nil {
 			return err
 		}
@@ -90,9 +90,8 @@ func (r *runReads) note(response *txnv1.CommitResponse, count int) {
 }
 
 // check runs a step behind the earlier reads, and returns only a success.
-func (r *runReads) check(ctx context.Context, s *settings, step Commit) (
+func (r *runReads) check(ctx context.Context, s *settings, p plan, step Commit) (
 	*txnv1.CommitResponse, error) {
-	p := s.plan
 	if !s.has(timeoutOption) {
 		p.queuedDeadline = r.turn.deadline
 	}

@@ -153,13 +153,14 @@ class Caller {
    * @param {Method} method
    * @param {Message} request
    * @param {Plan} plan
+   * @param {Message} [target] This get or write says whose leader is asked first [L-17].
    */
-  call(method, request, plan) {
+  call(method, request, plan, target = ROUTED.has(method) ? request : undefined) {
     const bytes = encode(method, request);
     return this.run(
       plan,
       ({ link, credentials }, ms, scope) => link.unary(method, bytes, credentials, ms, scope),
-      ROUTED.has(method) && !plan.lasting ? request : undefined,
+      plan.lasting ? undefined : target,
     );
   }
 

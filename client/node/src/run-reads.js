@@ -170,7 +170,7 @@ class RunReads {
   async #send(request) {
     const sent = this.#olderNode ? request : { ...request, withinRun: true, turn: this.turn };
     try {
-      return await this.#caller.call(txn.Commit, sent, this.#plan);
+      return await this.#caller.call(txn.Commit, sent, this.#plan, request.operations[0]?.get);
     } catch (error) {
       const older = error instanceof InvalidArgumentError && FROM_OLDER_NODE.test(error.message);
       if (this.#olderNode || !older) throw error;

@@ -279,6 +279,19 @@ def a_leader_gets_no_read_of_an_older_state(s):
     same({call.node for call in s.calls("Kv/Pipeline")}, {endpoint})
 
 
+@scenario
+def a_further_read_of_a_transaction_goes_to_its_own_leader(s):
+    endpoint, low, high = s.nodes
+    keys = [s.prefix + b"a", s.prefix + b"b"]
+    split_at(s, keys[1], low, high)
+    s.connect([endpoint], routing=True)
+
+    def node_of_the_second_read():
+        s.call("transaction", steps=[dict(op="get", key=key) for key in keys])
+        return [call.node for call in s.calls("Txn/Commit") if call.request.within_run][-1]
+    until(lambda: node_of_the_second_read() is high, "a further read at its leader")
+
+
 @scenario(without=("go", "java", "node", "c", "cpp"))
 def a_fork_leaves_the_parent_its_leaders(s):
     endpoint, leader = s.nodes[:2]

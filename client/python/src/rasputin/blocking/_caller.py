@@ -254,6 +254,9 @@ class Caller:
         attempts.queued_deadline = queued_deadline
         if path in _ROUTED:
             attempts.target = request
+        elif method is protocol.COMMIT and request.within_run and request.operations:
+            pivot = request.operations[0]
+            attempts.target = protocol.GET.request(collection=pivot.collection, key=pivot.get.key)
         if method is protocol.GET and request.staleness_max_ms:
             self._nearest.seek()
         return method.response.FromString(self.run(attempts, attempt, scope, attempt_timeout))

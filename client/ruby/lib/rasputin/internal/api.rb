@@ -69,6 +69,14 @@ module Rasputin
       COLLECTION = service("admin", "Collection",
                            %i[create_collection get_collection list_collections update_collection
                               drop_collection])
+
+      # Returns the collection and the key at whose leader a call is served best, or nil [L-17].
+      def self.target_of(rpc, fields)
+        return fields if ROUTED.include?(rpc)
+
+        pivot = fields[:operations]&.first if fields[:within_run]
+        { collection: pivot[:collection], **pivot[:get] } if pivot
+      end
     end
   end
 end

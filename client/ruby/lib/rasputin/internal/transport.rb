@@ -86,7 +86,7 @@ module Rasputin
                **patience)
         request = rpc.encode(fields)
         attempts = Attempts.new(timeout(timeout), endpoints, write:, **patience)
-        target = fields if Api::ROUTED.include?(rpc)
+        target = Api.target_of(rpc, fields)
         run(attempts, scope, attempt_timeout, target:) { |attempt| attempt.unary(rpc, request) }
       end
 

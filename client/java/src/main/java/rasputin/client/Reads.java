@@ -43,7 +43,8 @@ final class Reads {
     if (all.isEmpty()) {
       entry = new KeyCollection(caller).execute(get);
     } else {
-      TxnProto.CommitResponse response = check(caller, Commit.when().then(get));
+      TxnProto.CommitResponse response =
+          check(caller.via(get.leader(caller)), Commit.when().then(get));
       KvProto.BatchResult result = response.getResultsCount() == 1
           ? response.getResults(0)
           : KvProto.BatchResult.getDefaultInstance();
