@@ -26,12 +26,15 @@ std::optional<Outcome> SessionExpired() {
 
 }  // namespace
 
+// Two requests with one id can both be executed, at the same time or in ranges that merge later.
+// Only one answer is kept then, so the refusal says nothing about earlier copies.
 Outcome RefuseReusedId() {
   return {OutcomeCode::kInvalidArgument,
           {},
           "the request_id was used before for a request of another kind, or with other keys or "
           "values: choose a new random client_id at each start of your program, and a new sequence "
-          "for each request; not executed"};
+          "for each request. This call has changed nothing, but if it is a repeat, read whether an "
+          "earlier copy was executed"};
 }
 
 absl::StatusOr<std::optional<Outcome>> AdmitSession(const RequestId& id, uint64_t version,
