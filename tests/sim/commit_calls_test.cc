@@ -35,14 +35,15 @@ class CommitCalls : public testing::Test {
  protected:
   using Pending = std::optional<FrontAnswer>;
 
-  static ClusterOptions Options() {
+  static ClusterOptions Options(uint32_t cluster_version) {
     ClusterOptions options;
     options.front_ends = options.patient_connections = true;
     options.sample_interval = kSecond;
-    options.cluster_version = range::kNewestClusterVersion;
+    options.cluster_version = cluster_version;
     return options;
   }
-  CommitCalls() {
+  explicit CommitCalls(uint32_t cluster_version = range::kNewestClusterVersion)
+      : cluster_(Options(cluster_version)) {
     cluster_.Start();
     cluster_.RunFor(5 * kSecond);
     Call(Rpc::kCollectionCreateCollection,
@@ -126,7 +127,7 @@ class CommitCalls : public testing::Test {
   bool writing_ = false;
   int written_ = 0;
   std::deque<Pending> calls_;
-  Cluster cluster_{Options()};
+  Cluster cluster_;
 };
 
 TEST_F(CommitCalls, AnAddTakesOnlyDecimalIntegersThatFit) {
@@ -230,6 +231,25 @@ TEST_F(CommitCalls, AReaderAndBlindWritersOfOneKeyAllMakeProgress) {
     writing_ = false;
     cluster_.RunFor(3 * kSecond);
   }
+}
+
+class CommitCallsBeforeTheUpgrade : public CommitCalls {
+ protected:
+  CommitCallsBeforeTheUpgrade() : CommitCalls(range::kGroupsClusterVersion - 1) {}
+};
+
+TEST_F(CommitCallsBeforeTheUpgrade, AReaderGetsThroughWithTurnsThatOlderNodesTake) {
+  EXPECT_EQ(Try("operations {set {key: 'k' keep_expiry: true}}").code,
+            absl::StatusCode::kFailedPrecondition);
+  EXPECT_LE(TurnIn(AwaitTurn(0)).size(), 64u);
+  const auto add = MessageFrom<txn::v1::CommitRequest>("operations {add {key: 'hot' amount: 1}}");
+  writing_ = true;
+  for (int writer = 0; writer < 12; ++writer) KeepWriting(writer % 3, Rpc::kTxnCommit, add);
+  cluster_.RunFor(100 * kMillisecond);
+  for (const std::string& more : {std::string(), Append("records {}")})
+    EXPECT_LT(RunsToRewrite(more), 8);
+  writing_ = false;
+  cluster_.RunFor(3 * kSecond);
 }
 
 }  // namespace

@@ -37,6 +37,7 @@ class TurnQueues : public FrontPart {
   struct Waiter {
     range::Completion* completion = nullptr;
     Duration turn_duration{};
+    bool reserves = false;
   };
   struct Queue {
     uint64_t turn = 0;

@@ -67,7 +67,7 @@ bool NameTheSame(const TxnTurn& a, const TxnTurn& b) {
 
 bool TurnCalls::HasTurns() const { return version_->in_force() >= range::kIntegrityClusterVersion; }
 
-bool TurnCalls::HasReservations() const {
+bool TurnCalls::HasLongTurns() const {
   return version_->in_force() >= range::kGroupsClusterVersion;
 }
 
@@ -80,7 +80,7 @@ TxnTurn TurnCalls::Receive(const std::string& turn) const {
 }
 
 void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const {
-  if (!HasTurns() || ((lost.shared() || lost.is_interval()) && !HasReservations())) return;
+  if (!HasTurns() || ((lost.shared() || lost.is_interval()) && !HasLongTurns())) return;
   const uint64_t ran_ms = last.ran_ms();
   if (last.given_at_ms() != 0 && ran_ms >= KeyReservations::kDurationMax.count()) {
     response->set_too_slow(absl::StrCat("a run of the transaction took ", ran_ms,
@@ -122,7 +122,7 @@ StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
 
 std::vector<TurnCalls::Wish> TurnCalls::WishesOf(const TxnTurn& turn) const {
   std::vector<Wish> wishes;
-  if (!turn.reserves() || !HasReservations()) return wishes;
+  if (!turn.reserves()) return wishes;
   for (const TxnTurn& named : KeysOf(turn)) {
     TxnTurn keys;
     keys.set_key(FullKeyOf(named));
@@ -154,7 +154,7 @@ Task<CallResult> TurnCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest r
   const Duration wait =
       std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TurnQueues::kWaitMax);
   turn.set_waited_ms(request.waited_ms());
-  turn.set_reserves(HasReservations() && turn.lost_ms() >= kLostMsMax);
+  turn.set_reserves(turn.lost_ms() >= kLostMsMax);
   co_return co_await Shield(&tasks_,
                             TakeTurn(call.id, std::move(turn), now().boot + wait, call.deadline));
 }
@@ -182,11 +182,12 @@ Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Ins
   }
   turn.set_store(given.store());
   turn.set_number(given.number());
-  if (turn.number() == 0) turn.set_reserves(false);
+  if (turn.number() == 0 || (!HasLongTurns() && !given.reserves())) turn.set_reserves(false);
   const bool is_reserved = co_await Reserve(&turn, until);
   turn.set_given_at_ms(NowMs());
-  // Older nodes take only short turns.
-  if (is_reserved) response.set_turn((HasReservations() ? turn : given).SerializeAsString());
+  given.set_lost_ms(turn.lost_ms());
+  given.set_given_at_ms(turn.given_at_ms());
+  if (is_reserved) response.set_turn((HasLongTurns() ? turn : given).SerializeAsString());
   if (!is_reserved || !calls_->Contains(id)) End(turn);
   co_return OkResult(response);
 }

@@ -45,7 +45,8 @@ class TurnCalls : public FrontPart {
   };
 
   bool HasTurns() const;
-  bool HasReservations() const;
+  // Older nodes take no turn that names keys. So a turn is not shared then, and reserves one key.
+  bool HasLongTurns() const;
   uint64_t NowMs() const { return store_->ClockVersion(now()) >> 16; }
   std::string FullKeyOf(const TxnTurn& named) const;
   StoreId KeeperOf(const std::string& full_key) const;
