@@ -42,9 +42,11 @@ absl::StatusOr<std::optional<uint64_t>> RowLives::Judge(const InputRow& row, uin
 
 std::vector<std::string> RowLives::Remarks() const {
   std::vector<std::string> remarks;
-  expiring_.Tell(keeps_expiry_ ? "the key has expired, and was left out"
-                               : "the key has lost its expiry, and is permanent; to keep the "
-                                 "expiry, import the file again with --keep-expiry",
+  expiring_.Tell(keeps_expiry_
+                     ? "the key has expired, and was left out; if the collection has it already, "
+                       "it stays there"
+                     : "the key has lost its expiry, and is permanent; to keep the "
+                       "expiry, remove these keys, and import the file again with --keep-expiry",
                  &remarks);
   leased_.Tell(keeps_expiry_
                    ? "the key had a client lease, like a held lock or its waiter, and was left out"
