@@ -15,6 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/restores/idempotency_name.h"
 #include "client/archive/file_name.h"
 #include "client/archive/legacy_format.h"
 #include "client/archive/pruning.h"
@@ -23,7 +24,6 @@
 #include "client/backup/base_copy.h"
 #include "client/backup/follower.h"
 #include "client/backup/history_witness.h"
-#include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_records.h"
 #include "client/backup/saved_rights.h"
 #include "client/backup/source.h"
@@ -67,23 +67,10 @@ absl::Status Clear(Archive* archive, Publisher* publisher) {
   return status.ok() ? archive->Remove(*names) : status;
 }
 
-// [T-97] A list shows what the user may see, whereas asking by name could count as a denial.
-void NoteOmittedKeys(Source* source) {
-  const std::vector<std::string>& names = source->options().collections;
-  if (names.empty() || std::count(names.begin(), names.end(), kIdempotencyCollection) != 0) return;
-  const auto all = source->cluster()->admin.ListCollections();
-  if (!all.ok()) return;
-  for (const type::v1::Collection& one : all->collections()) {
-    if (one.name() != kIdempotencyCollection) continue;
-    source->options().on_note(
-        absl::StrCat("the idempotency keys are not saved, so after a restore into a new cluster a "
-                     "repeated write is executed again; to save them, add ",
-                     one.name(), " to --collection"));
-  }
-}
-
 absl::Status CheckNames(Source* source) {
   for (const std::string& name : source->options().collections) {
+    // The first write with an idempotency key creates it, which may come after the backup's start.
+    if (name == api::kIdempotencyCollection) continue;
     std::set<std::string> closed;
     const absl::StatusOr<Source::Collections> found = source->List({name}, &closed);
     if (!found.ok()) return found.status();
@@ -165,7 +152,6 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
 absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publisher,
                                HistoryWitness* witness, uint64_t cluster_id) {
   absl::Status status = CheckNames(source);
-  if (status.ok()) NoteOmittedKeys(source);
   if (status.ok()) status = Clear(archive, publisher);
   if (!status.ok()) return status;
   source->options().on_begin(cluster_id);

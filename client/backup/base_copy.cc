@@ -64,7 +64,7 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
   std::set<uint64_t> closed;
   for (int attempt = 0; attempt < kMomentAttemptsMax; ++attempt) {
     moment.closed.clear();
-    absl::StatusOr<Source::Collections> listed = source->List(options.collections, &moment.closed);
+    absl::StatusOr<Source::Collections> listed = source->ListChosen(&moment.closed);
     if (!listed.ok()) return listed.status();
     std::erase_if(*listed, [&](const auto& one) {
       return moment.version != 0 && one.second.created_version() > moment.version;

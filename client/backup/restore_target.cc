@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/idempotency_name.h"
 #include "client/backup/placement_wait.h"
 #include "client/status.h"
 #include "google/protobuf/util/message_differencer.h"
@@ -103,6 +104,12 @@ absl::Status RestoreTarget::CheckEmpty() {
     note = ReadUnfinishedKey();
   }
   if (!note.ok()) return note.status();
+  if (name_ == api::kIdempotencyCollection) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("this cluster has idempotency keys of its own in '", name_,
+                     "', which its programs need, and a restore overwrites nothing; name the other "
+                     "collections with --collection, or use an empty cluster"));
+  }
   if (!absl::StartsWith(*note, "restoring ") && !absl::StartsWith(*note, "loaded all ")) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the collection '", name_,

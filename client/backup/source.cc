@@ -9,6 +9,8 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/backup/disowned_writes.h"
+#include "client/backup/idempotency_collection.h"
 #include "client/backup/sample_journal.h"
 #include "client/backup/snapshot_poll.h"
 
@@ -106,6 +108,27 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
   return found;
 }
 
+// It asks before it lists, so that a collection which is created meanwhile does not look omitted.
+absl::StatusOr<Source::Collections> Source::ListChosen(std::set<std::string>* closed) {
+  if (!asks_for_keys_) return List(options_->collections, closed);
+  const auto keys = cluster_.admin.GetCollection(kIdempotencyCollection);
+  // Only nodes that keep no such keys deny the question.
+  if (absl::IsPermissionDenied(keys.status())) asks_for_keys_ = false;
+  if (!keys.ok() && asks_for_keys_ && !absl::IsNotFound(keys.status())) return keys.status();
+  absl::StatusOr<Collections> listed = List(options_->collections, closed);
+  if (!listed.ok() || !keys.ok()) return listed;
+  const type::v1::Collection& rows = keys->collection();
+  if (!rows.ready() || rows.dropping() || rows.closed_by() != 0) return listed;
+  if (asks_for_keys_.exchange(false) && !listed->contains(rows.id())) {
+    options_->on_note(absl::StrCat(
+        "the idempotency keys are not saved, so after a restore into a new cluster a repeated "
+        "write is executed again; to save them, ",
+        "grant this user `read` on ", rows.name(),
+        options_->collections.empty() ? "" : ", and add it to --collection"));
+  }
+  return listed;
+}
+
 absl::StatusOr<uint64_t> Source::Poll(const Cursors& cursors, uint64_t until,
                                       std::chrono::milliseconds hold, const TakeResult& take,
                                       std::string* history) {
@@ -166,11 +189,39 @@ absl::Status Source::SavePairs(const std::string& name, uint64_t at, std::string
   request.set_collection(name);
   request.set_at(at);
   request.set_start(*last_key);
-  return cluster_.client.Scan(request, [&](const kv::v1::KeyValue& row) {
+  DisownedWrites disowned(
+      [this](const std::string& written, uint64_t version) { return Disowns(written, version); });
+  absl::StatusOr<bool> is_void = false;
+  const absl::Status scanned = cluster_.client.Scan(request, [&](const kv::v1::KeyValue& row) {
     if (row.key() == *last_key) return true;
+    if (name == kIdempotencyCollection) is_void = disowned.Concern(row.value(), row.version());
+    if (!is_void.ok()) return false;
     *last_key = row.key();
-    return add(RecordOf(row)).ok();
+    Record record = RecordOf(row);
+    if (*is_void) record.clear_value();
+    return add(record).ok();
   });
+  return is_void.ok() ? scanned : is_void.status();
+}
+
+absl::StatusOr<bool> Source::Disowns(const std::string& name, uint64_t version) {
+  const std::vector<std::string>& chosen = options_->collections;
+  if (!chosen.empty() && std::count(chosen.begin(), chosen.end(), name) == 0) return false;
+  const auto found = cluster_.admin.GetCollection(name);
+  absl::Status status = found.status();
+  bool is_disowned = false;
+  if (status.ok() && found->collection().ready() && !found->collection().dropping() &&
+      found->collection().closed_by() == 0) {
+    const auto take = [&is_disowned](size_t, uint64_t, service::CursorResult* result) {
+      is_disowned = result->disowned();
+      return StatusOfResult(*result);
+    };
+    status = Poll({CursorOf(found->collection(), version)}, 0, std::chrono::milliseconds(1), take)
+                 .status();
+  }
+  const bool is_answer = status.ok() || absl::IsOutOfRange(status) || absl::IsNotFound(status) ||
+                         absl::IsPermissionDenied(status);
+  return is_answer ? absl::StatusOr<bool>(is_disowned) : status;
 }
 
 absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at,

@@ -54,6 +54,8 @@ class Source {
   // Closed ones are left out, noted once, and added to `closed`.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names,
                                    std::set<std::string>* closed = nullptr);
+  // Lists what the options choose. It notes once if that leaves out idempotency keys [T-97].
+  absl::StatusOr<Collections> ListChosen(std::set<std::string>* closed);
   // Works like BackupService.ReadChanges for any number of cursors, also with nodes that lack that
   // call. Returns the version at which it has closed them. A caller who will save up to that
   // version
@@ -88,6 +90,8 @@ class Source {
   // Works like ItemCopier::Save for keys and values. It goes on behind `*last_key`.
   absl::Status SavePairs(const std::string& name, uint64_t at, std::string* last_key,
                          const AddRecord& add);
+  // See DisownedWrites. A collection that cannot be saved gives false, since a restore knows that.
+  absl::StatusOr<bool> Disowns(const std::string& name, uint64_t version);
   // Waits until the limit allows so many bytes more.
   void Pace(uint64_t bytes, const ShouldStop& should_stop);
 
@@ -95,6 +99,7 @@ class Source {
   Cluster cluster_;
 
   std::atomic<uint64_t> records_ = 0;
+  std::atomic<bool> asks_for_keys_ = true;
   std::atomic<uint64_t> default_hold_ms_ = 600'000;
   std::mutex mutex_;  // It guards the next two.
   std::set<std::string> noted_closed_;

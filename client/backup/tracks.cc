@@ -221,8 +221,7 @@ absl::Status Tracks::CollectJobs(std::chrono::milliseconds wait) {
 
 absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile() {
   std::set<std::string> closed;
-  const absl::StatusOr<Source::Collections> listed =
-      source_->List(source_->options().collections, &closed);
+  const absl::StatusOr<Source::Collections> listed = source_->ListChosen(&closed);
   if (!listed.ok()) return listed.status();
   if (absl::Status same = CheckListed(*listed); !same.ok()) return same;
   NoteClosed(std::move(closed), listed_at_, manifest_);

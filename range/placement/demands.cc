@@ -7,6 +7,7 @@
 #include <string>
 
 #include "api/nodes/node_of_store.h"
+#include "api/restores/idempotency_name.h"
 
 namespace rasputin::range {
 
@@ -29,7 +30,9 @@ PlacementCollection ToPlacementCollection(const type::v1::Collection& collection
   view.required_labels.insert(labels.begin(), labels.end());
   const auto& preferred = collection.options().placement().leader_labels();
   view.leader_labels.insert(preferred.begin(), preferred.end());
-  view.is_system = collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES;
+  // Writes to any collection may depend on these two, so neither may be lost sooner.
+  view.is_system = collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES ||
+                   collection.name() == api::kIdempotencyCollection;
   return view;
 }
 

@@ -182,7 +182,7 @@ class FrontEnd::Impl {
   KvSender kv_sender{context, &order};
   SetCombiner combiner{context, &kv_sender};
   TurnCalls turn_calls{context};
-  IdempotencyKeys idempotency_keys{context, &inner_calls, &order};
+  IdempotencyKeys idempotency_keys{context, &inner_calls, &order, &closer};
   TxnCalls txn_calls{context, &coordinator, &order, &lease_ranges, &turn_calls, &idempotency_keys};
   KvCalls kv_calls{context, &kv_sender, &combiner, &holds, &txn_calls};
   KvPipelineCalls pipeline_calls{context, &kv_calls};

@@ -33,6 +33,7 @@
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/keys/pipeline_message.h"
 #include "server/front/services/transactions/commit_fields.h"
+#include "server/front/services/transactions/idempotency_row.h"
 #include "server/front/services/transactions/txn_request.h"
 
 namespace rasputin::server {
@@ -398,7 +399,9 @@ absl::Status Check::GetCollection() {
   const auto request = DecodeRequest<admin::v1::GetCollectionRequest>(request_);
   if (!request.ok()) return request.status();
   const absl::string_view collection = RealName(request->name());
-  return Require(grants_.Names(collection), "see", collection);
+  // [T-97] Whoever may save data must be able to learn that his backup lacks idempotency keys.
+  const bool is_public = collection == kIdempotencyCollection && grants_.Has(ACTION_READ);
+  return Require(is_public || grants_.Names(collection), "see", collection);
 }
 
 absl::Status Check::LookupRange() {

@@ -17,6 +17,7 @@ from tests.system.backup import harness
 
 ACCEPT = "--accept-loss-of-acknowledged-writes"
 PIECE = 64 << 10
+LOST_ORDER = dict(key=b"m-order", value=b"v", collection="users", idempotency_key="lost")
 
 
 class Cluster(harness.Cluster):
@@ -125,6 +126,7 @@ def offset_key(stream, offset):
 class LostRangesTest(harness.Test):
     def fill_all_types(self, cluster):
         """Writes to all types, and leaves a range of each only on store 3."""
+        self.ordered_at = cluster.set(b"order", idempotency_key="survives")
         for name, *flags in (["users"], ["events", "--type=log"], ["files", "--type=object"],
                              ["metrics", "--type=timeseries"], ["healthy"]):
             cluster.run("collection", "create", name, *flags)
@@ -187,6 +189,19 @@ class LostRangesTest(harness.Test):
                 from_offset=read.next_offset)) or answers[-1].code not in PASSING)
             self.assertEqual(answers[-1].code, "OUT_OF_RANGE", answers[-1])
             self.assertIn("lost all its replicas", answers[-1].message)
+        # An idempotency key tells of the past too, so it must not vouch for a write that is gone.
+        until(lambda: "recovered or restored since" in
+              cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
+        self.assertEqual(cluster.set(b"order", idempotency_key="survives"), self.ordered_at)
+
+    def assert_no_backup_vouches_for_the_lost_order(self, cluster):
+        cluster.run("backup", self.folder / "anew",
+                    "--collection=default,users,_rasputin_idempotency")
+        other = Cluster(self, 1)
+        other.run("restore", self.folder / "anew")
+        repeat = other.caller(1).call("KvService/Set", **LOST_ORDER)
+        self.assertIn("without its data", repeat.message)
+        self.assertEqual(other.set(b"order", idempotency_key="survives"), self.ordered_at)
 
     def test_ranges_of_all_types_with_one_replica(self):
         cluster = Cluster(self, 3)
@@ -200,6 +215,7 @@ class LostRangesTest(harness.Test):
         follower.terminate()
         self.ends(follower)
         cluster.set(b"a", b"after the backup", collection="users")
+        cluster.set(**LOST_ORDER)
         cluster.call("KvService/Delete", collection="users", key=b"z")
         cells = cluster.cells()
         reads = {stream: cluster.call("LogService/Read", collection="events", stream=stream)[-1]
@@ -256,6 +272,7 @@ class LostRangesTest(harness.Test):
         cluster.call("LeaseService/Grant", ttl_ms=60_000)
         cluster.run("collection", "create", "later")
         cluster.run("collection", "drop", "last", "--yes")
+        self.assert_no_backup_vouches_for_the_lost_order(cluster)
 
     def test_a_zone_with_the_majority_of_the_meta_range(self):
         cluster = Cluster(self, 6)

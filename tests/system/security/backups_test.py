@@ -48,6 +48,18 @@ class BackupsTest(SecurityCase):
         cy.ok(REPORT, backup=dict(name="all", running=True, collections=["cy-2"]))
         self.assertEqual([self.is_held_at_birth(name) for name in ("cy-2", "cy-22")], [True, False])
 
+    def test_a_backup_says_that_its_user_cannot_save_the_idempotency_keys(self) -> None:
+        self.cluster.add_user("fay", grant("read", "fay-*"))
+        self.cluster.rasputin("collection", "create", "fay-1")
+        folder = self.cluster.user_folder("fay")
+
+        def is_noted(name: str) -> bool:
+            said = self.cluster.rasputin("backup", self.cluster.home / name, folder=folder)
+            return "the idempotency keys are not saved" in said
+        self.assertFalse(is_noted("without-keys"))
+        self.root.ok("KvService/Set", collection="fay-1", key=b"k", idempotency_key="order 1")
+        self.assertTrue(is_noted("with-keys"))
+
     def test_a_report_of_many_collections_is_cut_and_still_covers_them(self) -> None:
         names = [f"di-{number}" for number in range(3000)]
         self.user("di").ok(REPORT, backup=dict(name="many", running=True, collections=names))

@@ -101,7 +101,7 @@ class RepeatsTest(Test):
         alone = dict(sets[1]["set"], request_id=dict(first, sequence=2))
         self.assertEqual(self.caller.ok("KvService/Set", **alone).version, version)
         self.assertEqual(self.pipeline(set=alone).set.version, version)
-        self.assertIn("not executed", self.pipeline(set=dict(alone, key=b"x")).error.message)
+        self.assertIn("changed nothing", self.pipeline(set=dict(alone, key=b"x")).error.message)
         sets[1]["set"]["key"] = b"x"
         results = self.caller.ok("KvService/Batch", request_id=first, operations=sets).results
         self.assertEqual([one.WhichOneof("result") for one in results], ["set", "error", "set"])
@@ -206,6 +206,7 @@ class RepeatsTest(Test):
         until(lambda: not self.cluster.get(b"leased").found)
 
     def test_a_restore_neither_doubles_an_order_nor_skips_one(self):
+        self.cluster.run("backup", self.folder / "early", f"--collection=default,{KEYS}")
         self.caller.ok(COMMIT, **order(0))
         self.create("shop", "kv")
         saved = self.caller.ok(COMMIT, **order(1, "shop"))
@@ -216,6 +217,8 @@ class RepeatsTest(Test):
 
         def restore_the_shop_alone():
             self.caller.ok("CollectionService/DropCollection", name="shop")
+            self.cluster.fails(4, "idempotency keys of its own", "restore", self.backup,
+                               f"--collection=shop,{KEYS}")
             self.cluster.fails(0, "keys are not restored", "restore", self.backup,
                                "--collection=shop")
             for fields in (order(2, "shop"), dict(idempotency_key="order 2")):

@@ -7,9 +7,11 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
+#include "kv/history/history_start.h"
 #include "kv/txn/answer.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -55,10 +57,40 @@ CallResult RefuseWithoutRows(absl::string_view why) {
                                  "): try again; not executed"));
 }
 
+// A repeat asks the ranges of these keys. A log's records leave the range of their head, and many
+// keys would make the row large, so neither is listed.
+void ListWrittenKeys(const storage::v1::Transaction& transaction, uint64_t collection,
+                     IdempotencyRow* row) {
+  constexpr size_t kListedBytesMax = 1 << 10;
+  std::vector<std::string> keys;
+  size_t bytes = 0;
+  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
+    if (!kv::Writes(operation) || client::CollectionOf(operation.key()) != collection) continue;
+    bytes += operation.key().size();
+    if (bytes > kListedBytesMax || operation.kind() == storage::v1::TxnOperation::KIND_APPEND)
+      return;
+    keys.push_back(client::FullKey(row->collections.size(), client::UserKeyOf(operation.key())));
+  }
+  row->keys.insert(row->keys.end(), keys.begin(), keys.end());
+}
+
+// `position` is that of the collection in the row.
+void AddWrittenKeys(const IdempotencyRow& row, size_t position, uint64_t collection,
+                    std::vector<CollectionInterval>* written) {
+  const size_t before = written->size();
+  for (const std::string& listed : row.keys) {
+    if (!absl::StartsWith(listed, client::KeyPrefix(position))) continue;
+    const std::string key(client::UserKeyOf(listed));
+    written->push_back({collection, key, key + '\0'});
+  }
+  if (written->size() == before) written->push_back({collection, "", ""});
+}
+
 CallResult RefuseReplaced() {
   return RefusePrecondition(
       "a commit with this idempotency_key has succeeded, but a collection that it wrote was "
-      "dropped or restored since: read whether its writes are there, and if not, repeat it with "
+      "dropped, recovered or restored since: read whether its writes are there, and if not, repeat "
+      "it with "
       "another idempotency_key; not executed");
 }
 
@@ -108,6 +140,7 @@ Task<CallResult> IdempotencyKeys::AddSteps(const KeyedCommit* commit,
   uint64_t newest = 0;
   for (const TxnRequest::Collection& collection : request->collections) {
     if (!written.contains(collection.id)) continue;
+    ListWrittenKeys(transaction, collection.id, &row);
     row.collections.push_back(collection.name);
     newest = std::max(newest, collection.id);
   }
@@ -200,7 +233,8 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
                      " was overwritten, or restored without its data: read whether the first "
                      "commit's writes are there; not executed"));
   }
-  const RefusalOr<bool> ordered_by_time = co_await CheckCollections(&*row, commit->deadline);
+  const RefusalOr<bool> ordered_by_time =
+      co_await CheckCollections(&*row, answer.version(), commit->deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   if (!commit->only_asks && row->digest != commit->digest) {
     co_return RefuseCall(
@@ -222,21 +256,31 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
 // Ids only grow, and a restore creates the collection of the rows last. So a collection with a
 // lower id than that was either there when the row was written, or restored together with it. A
 // cached name could still stand for the collection that was replaced.
-Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* row,
+Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* row, uint64_t version,
                                                         Instant deadline) {
   const AnswerOr<type::v1::Collection> rows =
       co_await meta_->ReadCollection(kIdempotencyCollection, deadline);
   if (!rows.ok()) co_return ToCallResult(rows, *router_);
   bool ordered_by_time = false;
   uint64_t newest = 0;
-  for (const std::string& name : row->collections) {
-    const AnswerOr<type::v1::Collection> found = co_await meta_->ReadCollection(name, deadline);
+  std::vector<CollectionInterval> written;
+  for (size_t i = 0; i < row->collections.size(); ++i) {
+    const AnswerOr<type::v1::Collection> found =
+        co_await meta_->ReadCollection(row->collections[i], deadline);
     if (HoldsNothing(found)) co_return RefuseReplaced();
     if (!found.ok()) co_return ToCallResult(found, *router_);
     newest = std::max(newest, found->id());
     ordered_by_time |= order_->AppliesTo(*found);
+    AddWrittenKeys(*row, i, found->id(), &written);
   }
   if (newest > rows->id() && row->setting != SettingOf(rows->id(), newest))
+    co_return RefuseReplaced();
+  if (written.empty()) co_return ordered_by_time;
+  // [T-40] A range that was recovered or made anew keeps its collection, but not all of its writes.
+  const AnswerOr<RangeCloser::Result> closed =
+      co_await closer_->Close(std::move(written), RangeCloser::Request(), deadline);
+  if (!closed.ok()) co_return ToCallResult(closed, *router_);
+  if (closed->start.cause != kv::HistoryStart::Cause::kNewCluster && closed->start.Disowns(version))
     co_return RefuseReplaced();
   co_return ordered_by_time;
 }

@@ -16,6 +16,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
+#include "server/front/history/range_closer.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/transactions/idempotency_row.h"
@@ -40,8 +41,9 @@ struct KeyedCommit {
 
 class IdempotencyKeys : public FrontPart {
  public:
-  IdempotencyKeys(const FrontContext& context, InnerCalls* inner, RealTimeOrder* order)
-      : FrontPart(context), inner_(inner), order_(order) {}
+  IdempotencyKeys(const FrontContext& context, InnerCalls* inner, RealTimeOrder* order,
+                  RangeCloser* closer)
+      : FrontPart(context), inner_(inner), order_(order), closer_(closer) {}
 
   // The request's id must be masked, and its collections not yet bound.
   KeyedCommit Describe(const OpenCall& call, const TxnRequest& request) const;
@@ -57,13 +59,16 @@ class IdempotencyKeys : public FrontPart {
   // Waits for the lock of an earlier attempt. The value is empty if there is no row.
   Task<RefusalOr<std::optional<std::string>>> ReadRow(const KeyedCommit* commit);
   Task<CallResult> AnswerFromRow(const KeyedCommit* commit, std::string value);
-  // Refuses a row whose writes may be gone. The value says whether [T-26] applies to them.
-  Task<RefusalOr<bool>> CheckCollections(const IdempotencyRow* row, Instant deadline);
+  // Refuses a row whose writes of this version may be gone. The value says whether [T-26] applies
+  // to them.
+  Task<RefusalOr<bool>> CheckCollections(const IdempotencyRow* row, uint64_t version,
+                                         Instant deadline);
   // `newest` is the highest id among the collections that the commit writes.
   std::string SettingOf(uint64_t collection_of_rows, uint64_t newest) const;
 
   InnerCalls* const inner_;
   RealTimeOrder* const order_;
+  RangeCloser* const closer_;
   bool is_creating_ = false;  // One call creates the collection, and the others wait for it.
   Condition created_{scheduler_};
 };

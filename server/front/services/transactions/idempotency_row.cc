@@ -20,6 +20,7 @@ enum IdempotencyField : uint8_t {
   kRowSettingField = 3,
   kRowCollectionField = 4,
   kRowPlaceField = 5,
+  kRowKeyField = 6,
 };
 
 }  // namespace
@@ -44,6 +45,7 @@ std::optional<IdempotencyRow> IdempotencyRow::Decode(absl::string_view value,
     if (fields.tag() == api::BytesTag(kRowOriginField)) row.origin = bytes;
     if (fields.tag() == api::BytesTag(kRowSettingField)) row.setting = bytes;
     if (fields.tag() == api::BytesTag(kRowCollectionField)) row.collections.push_back(bytes);
+    if (fields.tag() == api::BytesTag(kRowKeyField)) row.keys.push_back(bytes);
     if (fields.tag() == api::BytesTag(kRowPlaceField) &&
         !row.places.emplace_back().ParseFromString(bytes)) {
       return std::nullopt;
@@ -67,6 +69,7 @@ std::string IdempotencyRow::Encode() const {
     kv::AppendBytesField(kRowCollectionField, name, &head);
   for (const txn::v1::LogAppended& place : places)
     kv::AppendBytesField(kRowPlaceField, place.SerializeAsString(), &head);
+  for (const std::string& key : keys) kv::AppendBytesField(kRowKeyField, key, &head);
   std::string value;
   kv::AppendBytesHeader(kRowHeadField, head.size(), &value);
   return value + head;

@@ -1,7 +1,7 @@
 // The row that stands for a commit with an idempotency key [T-97].
 //
 // Its key is the SHA-256 of the user's name and the idempotency key. Its value begins with one
-// field of protobuf, number 1, in which the members below are the fields 1 to 5. The range puts the
+// field of protobuf, number 1, in which the members below are the fields 1 to 6. The range puts the
 // commit's answer behind that. Backups keep these bytes, so fields are only ever added. It is a
 // plain value.
 
@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
+#include "api/restores/idempotency_name.h"
 #include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::server {
 
-// The rows lie in this ordinary collection. Backups and restores know its name too.
-inline constexpr char kIdempotencyCollection[] = "_rasputin_idempotency";
+using api::kIdempotencyCollection;
 
 struct IdempotencyRow {
   // The user's name is empty for an anonymous caller.
@@ -35,6 +35,9 @@ struct IdempotencyRow {
   std::string setting;
   std::vector<std::string> collections;  // The commit has written to those with these names.
   std::vector<txn::v1::LogAppended> places;
+  // The written keys, as full keys with a position in `collections` in place of the id. Of a
+  // collection without one, any key may have been written.
+  std::vector<std::string> keys{};
 };
 
 }  // namespace rasputin::server
