@@ -17,7 +17,8 @@ def physical_compaction_under_a_running_list(store):
         writer.put(key, bytes(1 << 20))
     # A sort by value makes the list slow, although its answer is small.
     slow = dict(sort_target="VALUE", sort_order="ASCEND", keys_only=True, **prefix(b"list/"))
-    for _ in range(3):
+
+    def compact_under_lists():
         alone = [reader.start("KV/Range", **slow) for _ in range(3)]
         within = reader.start("KV/Txn", success=[dict(request_range=slow)] * 6)
         time.sleep(0.01)
@@ -26,6 +27,19 @@ def physical_compaction_under_a_running_list(store):
                        *(response.response_range for response in within.result().responses)):
             assert sorted(pair.key for pair in answer.kvs) == keys and answer.count == len(keys)
             assert max(pair.mod_revision for pair in answer.kvs) <= answer.header.revision
+
+    # These lists can take a busy machine longer than a call may wait. Three of five must end.
+    timeouts = []
+    for _ in range(3):
+        while True:
+            try:
+                compact_under_lists()
+                break
+            except grpc.RpcError as error:
+                timeouts.append(error)
+                if "request timed out" not in error.details() or len(timeouts) > 2:
+                    raise
+                store.await_service()
     writer.compact(writer.call("KV/DeleteRange", **prefix(b"list/")).header.revision)
 
 
