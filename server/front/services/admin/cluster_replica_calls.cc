@@ -267,7 +267,7 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckSiblings(RangeDescriptor range
     const uint64_t id = store.store_id();
     // The added store may lie under the mount point of this one, and vanish when that is mounted.
     if (voters_min_ != 0 && remove_ != 0 && range::CountFutureVoters(range) < 3 && id < add_ &&
-        store.peer_address() == added_.peer_address()) {
+        !added_.peer_address().empty() && store.peer_address() == added_.peer_address()) {
       co_return RefusePrecondition(
           absl::StrCat("store ", add_, " gets no only copy while it stands in the place of store ",
                        id, ": mount that disk, or use `rasputin store forget ", id, "`"));
