@@ -43,6 +43,7 @@ Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Sch
     : options_(options),
       scheduler_(scheduler),
       self_(ports.store->manifest().store_id()),
+      store_(ports.store),
       router_(router),
       counters_(counters),
       lookup_(std::move(lookup)),
@@ -434,6 +435,10 @@ void Dispatcher::Expire(PendingCall* pending) {
 void Dispatcher::WakeNewlyLed(const ClockReading& now) {
   const std::set<RangeId> ranges = std::exchange(newly_led_, {});
   if (stopping_) return;
+  // The origin of a relayed request may have no replica, and then hears of no new leader.
+  for (const auto& relayed : peers_.TakeRelayedToLost(ranges, store_->ListSupporting(now))) {
+    receiver_.OnRelayBroken(relayed, /*was_sent=*/true);
+  }
   for (PendingCall* pending : calls_.List()) {
     if (pending->call.kind != ForwardKind::kRange) continue;
     if (ranges.count(pending->call.range) == 0) continue;

@@ -126,6 +126,7 @@ class Dispatcher {
   const FrontOptions options_;
   Scheduler* const scheduler_;
   const StoreId self_;
+  const StorePort* const store_;
   client::Router* const router_;
   FrontCounters* const counters_;
   const Lookup lookup_;

@@ -68,6 +68,13 @@ TEST_F(ForwardReceiverTest, ABrokenRelayHasAnUnknownOutcomeOnlyIfItWasSent) {
   EXPECT_EQ(LastReply().outcome, Outcome::kOutcomeUnknown);
 }
 
+TEST_F(ForwardReceiverTest, ARelayIsGivenUpOnlyIfItsLeaderIsBothReplacedAndLost) {
+  Serve(1, Outcome::kNotLeader, 3);
+  EXPECT_TRUE(peers.TakeRelayedToLost({RangeId(kRangeId + 1)}, {}).empty());
+  EXPECT_TRUE(peers.TakeRelayedToLost({RangeId(kRangeId)}, {StoreId(3)}).empty());
+  EXPECT_EQ(peers.TakeRelayedToLost({RangeId(kRangeId)}, {StoreId(2)}).size(), 1u);
+}
+
 TEST_F(ForwardReceiverTest, AMismatchBringsTheNewerDescriptorOfThisNode) {
   Serve(1, Outcome::kRangeMismatch);
   EXPECT_EQ(LastReply().descriptors.at(0).generation(), descriptor.generation());

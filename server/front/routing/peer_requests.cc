@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace rasputin::server {
@@ -44,6 +45,7 @@ bool PeerRequests::Relay(const ClockReading& now, StoreId from, StoreId to, Inst
   sent.peer = to;
   sent.relay_from = from;
   sent.relay_id = std::exchange(request.id, sent.id);
+  if (request.kind == ForwardKind::kRange) sent.range = request.payload.range;
   sent.expires_at = deadline;
   request.time_left = deadline - now.boot;
   ++request.hops;
@@ -80,13 +82,25 @@ std::optional<PeerRequests::Sent> PeerRequests::TakeAnswered(const ClockReading&
   return Take(entry);
 }
 
-std::vector<PeerRequests::Sent> PeerRequests::TakeAllTo(StoreId peer) {
+template <typename Predicate>
+std::vector<PeerRequests::Sent> PeerRequests::TakeIf(const Predicate& is_wanted) {
   std::vector<Sent> taken;
   for (auto next = sent_.begin(); next != sent_.end();) {
     const auto entry = next++;
-    if (entry->second.peer == peer) taken.push_back(Take(entry));
+    if (is_wanted(entry->second)) taken.push_back(Take(entry));
   }
   return taken;
+}
+
+std::vector<PeerRequests::Sent> PeerRequests::TakeAllTo(StoreId peer) {
+  return TakeIf([peer](const Sent& sent) { return sent.peer == peer; });
+}
+
+std::vector<PeerRequests::Sent> PeerRequests::TakeRelayedToLost(const std::set<RangeId>& ranges,
+                                                                const std::vector<StoreId>& alive) {
+  return TakeIf([&](const Sent& sent) {
+    return ranges.contains(sent.range) && std::count(alive.begin(), alive.end(), sent.peer) == 0;
+  });
 }
 
 bool PeerRequests::Expire(const ClockReading& now) {

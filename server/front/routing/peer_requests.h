@@ -32,6 +32,7 @@ class PeerRequests {
     // A relayed request has come from this store with this id.
     StoreId relay_from;
     uint64_t relay_id = 0;
+    RangeId range;       // It is set if a relayed request is meant for this range's leader.
     Instant expires_at;  // An attempt does not use it.
   };
 
@@ -58,12 +59,17 @@ class PeerRequests {
   std::optional<Sent> TakeAnswered(const ClockReading& now, StoreId from, uint64_t id);
   // Removes all requests that wait for the peer, and returns them in the order of their ids.
   std::vector<Sent> TakeAllTo(StoreId peer);
+  // Does the same with those relayed to the leaders of `ranges`, unless their peer is `alive`.
+  std::vector<Sent> TakeRelayedToLost(const std::set<RangeId>& ranges,
+                                      const std::vector<StoreId>& alive);
   // Forgets the relayed requests and probes that have timed out. Returns true if there were any.
   bool Expire(const ClockReading& now);
   Instant NextDeadline() const { return due_.empty() ? Instant::max() : due_.begin()->first; }
 
  private:
   bool Send(const Sent& sent, ForwardRequest&& request);
+  template <typename Predicate>
+  std::vector<Sent> TakeIf(const Predicate& is_wanted);
   Sent Take(std::map<uint64_t, Sent>::iterator entry);
 
   const Duration probe_wait_;
