@@ -116,11 +116,13 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
     add("--warmup", type=float, metavar="N", help="the uncounted seconds (default: --seconds / 10)")
     for flag, sentence in (
             ("--programs", "a folder with rasputind and rasputin, which are then not built"),
-            ("--before", "a folder with an older rasputind, for the sections costs and plain"),
             ("--etcd-program", f"an etcd to use instead of building {builds.ETCD_VERSION}"),
             ("--folder", "where each run makes its folder (default: _rasputin_bench)"),
             ("--report", "measure nothing, and print the tables of this results.jsonl")):
         add(flag, type=pathlib.Path, metavar="PATH", help=sentence)
+    add("--before", type=pathlib.Path, action="append", default=[], metavar="PATH",
+        help="a folder with an older rasputind, for the sections costs and plain; plain also "
+             "takes a second one")
     add("--server-flag", action="append", default=[], metavar="FLAG",
         help="a flag for rasputind, as in --server-flag=--autopilot=false")
     options, bench_flags = parser.parse_known_args()
@@ -133,6 +135,8 @@ def _options() -> tuple[argparse.Namespace, list[str]]:
         parser.error("--report must name the results.jsonl of an earlier run")
     if "plain" in options.sections and not options.before:
         parser.error("the section plain needs --before, a folder with the older rasputind")
+    if len(options.before) > 2:
+        parser.error("give --before at most twice")
     if {"collections", "series"} & set(options.sections) and bench_flags:
         parser.error(f"the sections collections and series do not know {bench_flags[0]}")
     if options.warmup is None:

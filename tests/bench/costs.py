@@ -43,7 +43,7 @@ def _count(runner: Runner, cluster: Rasputin, flags: str) -> Json:
 
 def measure(runner: Runner) -> None:
     versions = (("now", runner.options.programs, "--pipeline"),
-                ("before", runner.options.before, ""))
+                ("before", next(iter(runner.options.before), None), ""))
     for kind in ("cost", "preloaded"):
         with contextlib.ExitStack() as stack:
             sides = {}

@@ -1,19 +1,23 @@
-"""Compares plain sets and gets with those of an older rasputind, under the same client."""
+"""Compares plain sets and gets with those of one or two older servers, under the same client."""
 
 import contextlib
+import itertools
 
 from results import RATE, SERVERS_US, Results, cell, ratio, table
 from runner import LOADS, Runner
 
 # Gets come first, so that they do not meet the compactions that sets leave behind.
-_LOADS = {"lean get": f"{LOADS['get']} --lean-client", "pipelined get": LOADS["pipelined get"],
+_LOADS = {"get": LOADS["get"],
+          "lean get": f"{LOADS['get']} --lean-client", "pipelined get": LOADS["pipelined get"],
+          "set": LOADS["set"],
           "lean set": f"{LOADS['set']} --lean-client", "pipelined set": LOADS["pipelined set"]}
+_SIDES = ("now", "before", "second")
 
 
 def measure(runner: Runner) -> None:
     with contextlib.ExitStack() as stack:
         sides = []
-        for side, programs in (("now", None), ("before", runner.options.before)):
+        for side, programs in zip(_SIDES, (None, *runner.options.before)):
             # The autopilot could give the two clusters different ranges.
             sides += runner.start_filled(stack, side,
                                          runner.rasputin("--autopilot=false", programs=programs))
@@ -25,12 +29,14 @@ def measure(runner: Runner) -> None:
 
 def report(results: Results) -> str:
     rows = []
-    for load in _LOADS:
-        names = (f"now/{load}", f"before/{load}")
+    has_second = any(results.series(f"second/{load}", RATE) for load in _LOADS)
+    for side, load in itertools.product(_SIDES[1:2 + has_second], _LOADS):
+        names = (f"now/{load}", f"{side}/{load}")
         cells = []
         for field in (RATE, SERVERS_US):
             now, before = (results.series(name, field) for name in names)
             cells += [cell(now), cell(before), cell(ratio(now, before))]
-        rows.append([load, *cells, results.errors(*names)])
+        rows.append([load if side == "before" else f"{load}, beside the second", *cells,
+                     results.errors(*names)])
     return table(("load", "operations/s", "before", "ratio", "servers' us", "before", "ratio",
                   "errors"), rows)
