@@ -528,6 +528,7 @@ void Store::Submit(const ClockReading& now, Request request) {
 void Store::OnLeaseUpdates(const ClockReading& now,
                            std::vector<consensus::lease::LeaseUpdate> updates) {
   impl_->watcher.OnUpdates(now, updates);
+  impl_->reads.OnLeasesChanged(now);
 }
 void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
   impl_->versions.OnPeer(peer, received, wall_us);
@@ -634,6 +635,9 @@ void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
 void Store::LeaseTick(const ClockReading& now) { impl_->lease_driver.Tick(now); }
 void Store::LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   impl_->lease_driver.Step(now, message);
+}
+void Store::SetLeaseConnected(const ClockReading& now, StoreId peer, bool is_connected) {
+  impl_->lease_driver.SetConnected(now, peer, is_connected);
 }
 void Store::SetLeaseLoopBusySince(std::optional<Instant> since) {
   impl_->lease_driver.SetLoopBusySince(since);

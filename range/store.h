@@ -214,6 +214,8 @@ class Store {
   void SetLeasePeers(const std::vector<StoreId>& peers);
   void LeaseTick(const ClockReading& now);
   void LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message);
+  // See StoreLeases::SetConnected.
+  void SetLeaseConnected(const ClockReading& now, StoreId peer, bool is_connected);
   // A write job began at `started` and everything up to `durable` is synced.
   // Returns true if a lease record has become durable. Its output should then be taken at once.
   bool LeaseLogDurable(const ClockReading& now, const consensus::DualInstant& started,

@@ -95,13 +95,18 @@ TEST_F(StorePermitTest, RunsOutBeforeOthersElectALeader) {
   cluster.Isolate(old, true);
   ASSERT_TRUE(
       cluster.RunUntil([&] { return cluster.Leader(kLeft) != 0 && cluster.Leader(kLeft) != old; }));
-  EXPECT_TRUE(permit->until.EndedForHolder(cluster.Now()));
+  EXPECT_TRUE(permit->until.Load().EndedForHolder(cluster.Now()));
 }
 
 TEST_F(StorePermitTest, EndsWhenTheWallClockShowsAPause) {
   ClockReading paused = cluster.Now();
-  paused.wall_us += 600'000;
+  paused.wall_us += 60'000;
   EXPECT_FALSE(permit->Holds(paused));
+}
+
+TEST_F(StorePermitTest, FollowsTheRenewalsOfTheLeaseForD) {
+  ASSERT_TRUE(cluster.RunUntil([&] { return !permit->Holds(cluster.Now()); }));
+  EXPECT_EQ(permit->until.Load().boot - permit->granted_at.boot, StoreOptions().lease_duration);
 }
 
 TEST_F(StorePermitTest, IsRevokedByASplitAndThenCoversOneHalf) {

@@ -253,6 +253,9 @@ void Core::LearnCommitted(const ClockReading& now, LogPosition position) {
 bool Core::MayServeRead(const ClockReading& now) const {
   return impl_->leadership_.MayServeRead(now);
 }
+bool Core::IsEstablishedLeader(const ClockReading& now) const {
+  return impl_->leadership_.IsEstablished(now);
+}
 bool Core::IsServingLeader(const ClockReading& now) const {
   return impl_->lease_.IsServingLeader(now);
 }

@@ -51,8 +51,8 @@ struct CoreOptions {
   uint64_t max_unapplied_bytes = 16 << 20;
   uint64_t seed = 1;
   // Whether NextDeadline includes the end of the leader lease. If not, the owner ticks each leader
-  // whenever support of a store begins or ends, by either clock, for SupportFrom or
-  // HeldSupportFrom: one look at the stores instead of a timer for each of many groups.
+  // whenever support of a store begins or ends, by either clock, for HeldSupportFrom:
+  // one look at the stores instead of a timer for each of many groups.
   bool watches_lease_end = true;
   // Whether each use of a cached value computes it again and CHECKs that the two agree.
   bool verifies_caches = false;
@@ -187,7 +187,10 @@ class Core {
   // The caller checks applied >= commit_index() as of the arrival of the read, reads, then calls
   // this again with a fresh `now` before answering.
   bool MayServeRead(const ClockReading& now) const;
-  // Leader and able to serve: neither abdicated nor past the end of its lease. What proposals need.
+  // Like MayServeRead, but also while the lease has lapsed and is still held [S-16]. It is meant
+  // for reports, and does not prove that nobody else leads.
+  bool IsEstablishedLeader(const ClockReading& now) const;
+  // Leader and able to serve: it holds its lease, or awaits the first one. What proposals need.
   bool IsServingLeader(const ClockReading& now) const;
   // Until when the leader lease is valid [H-6]; an instant in the past if not leader.
   DualInstant LeaseEnd() const;

@@ -77,21 +77,25 @@ bool LeaderLease::IsValid(const ClockReading& now) const {
   return state_->role == Role::kLeader && !End().EndedForHolder(now);
 }
 
+bool LeaderLease::IsHeld(const ClockReading& now) const {
+  return IsValid(now) || !EndOver(state_->configuration, /*held=*/true).EndedForHolder(now);
+}
+
 bool LeaderLease::IsServingLeader(const ClockReading& now) const {
   if (state_->role != Role::kLeader || state_->damaged) return false;
-  if (IsValid(now)) return true;
+  if (IsHeld(now)) return true;
   return !had_lease_ && now.boot < leader_since_ + state_->options.lease_duration;
 }
 
 std::optional<AbdicationReason> LeaderLease::Check() {
-  if (IsValid(state_->now)) {
+  if (IsHeld(state_->now)) {
     if (!had_lease_) state_->Emit(EventType::kLeaseAcquired);
     had_lease_ = true;
   } else if (!had_lease_) {
     if (state_->now.boot >= leader_since_ + state_->options.lease_duration) {
       return AbdicationReason::kNoFirstLease;
     }
-  } else if (EndOver(state_->configuration, /*held=*/true).EndedForHolder(state_->now)) {
+  } else {
     state_->Emit(EventType::kLeaseEnded);
     return AbdicationReason::kLeaseEnded;
   }

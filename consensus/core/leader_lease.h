@@ -35,6 +35,8 @@ class LeaderLease {
   // With `held`, it counts the support that LeaseView::HeldSupportFrom reports.
   DualInstant EndOver(const Configuration& configuration, bool held) const;
   bool IsValid(const ClockReading& now) const;
+  // Returns whether the lease is valid, or is expected to return [S-16].
+  bool IsHeld(const ClockReading& now) const;
   bool IsServingLeader(const ClockReading& now) const;
   bool had_lease() const { return had_lease_; }
 

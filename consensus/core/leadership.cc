@@ -130,6 +130,10 @@ bool Leadership::MayServeRead(const ClockReading& now) const {
   return lease_->IsValid(now);
 }
 
+bool Leadership::IsEstablished(const ClockReading& now) const {
+  return !state_->damaged && state_->applied >= read_floor_ && lease_->IsHeld(now);
+}
+
 void Leadership::OnReleaseQuery(const Message& m, const ReleaseQuery& query) {
   // Only if no term >= the one asked for is led here; a term above ours was never ours to release.
   if (query.bound_term > state_->hs.term) return;
@@ -318,7 +322,7 @@ ProposeStatus Leadership::JudgeChange(const Configuration& target, Configuration
     }
   }
   // [H-14]: only if the lease would hold under it.
-  if (lease_->EndOver(*next, /*held=*/false).EndedForHolder(state_->now))
+  if (lease_->EndOver(*next, /*held=*/true).EndedForHolder(state_->now))
     return ProposeStatus::kNotReady;
   return ProposeStatus::kAccepted;
 }
@@ -328,7 +332,7 @@ bool Leadership::NewVotersAreReady(const Configuration& next) const {
     if (state_->configuration.IsVoter(voter.replica)) continue;
     const Progress* progress = replicator_->Find(voter.replica);
     if (progress == nullptr) return false;
-    const Support support = state_->leases->SupportFrom(voter.store);
+    const Support support = state_->leases->HeldSupportFrom(voter.store);
     const bool bound = progress->bound_epoch.IsSet() && progress->bound_epoch == support.epoch &&
                        !support.until.EndedForHolder(state_->now);
     if (!bound || !replicator_->IsCaughtUp(voter.replica)) return false;

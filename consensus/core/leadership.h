@@ -48,6 +48,7 @@ class Leadership {
   ProposeResult ProposeConfiguration(const ClockReading& now, const Configuration& target);
   bool TransferLeadership(const ClockReading& now, ReplicaId target);
   bool MayServeRead(const ClockReading& now) const;
+  bool IsEstablished(const ClockReading& now) const;
   void OnAppendReply(const Message& m, const AppendReply& reply);
   void OnReleaseQuery(const Message& m, const ReleaseQuery& query);
 

@@ -27,12 +27,13 @@ class LeaseView {
   // OwnEpoch changes. A leader keeps the end of its lease for as long as this stays the same.
   virtual uint64_t Revision() const = 0;
 
-  // Support of `peer` for this store. For the own store: epoch OwnEpoch(self), until as long as
-  // [S-7] holds. Suspended support [S-8] reads as ended.
+  // The support that `peer` has promised to this store. Use it only where safety depends on a
+  // lease, because it is short and lapses at any hiccup [S-15]. For the own store: epoch
+  // OwnEpoch(self), until as long as [S-7] holds. Suspended support [S-8] reads as ended.
   virtual Support SupportFrom(StoreId peer) const = 0;
 
-  // Like SupportFrom, but suspended support reads as still held: decides only whether a lease has
-  // *ended*, so that a leader abdicates [H-7]; nothing may be served by it [S-8].
+  // The support that `peer` is expected to give [S-16]. It tells whether the peer is there, and
+  // when a leader abdicates [H-7]. No read may be served by it.
   virtual Support HeldSupportFrom(StoreId peer) const { return SupportFrom(peer); }
 
   // Newest epoch at which `peer` has supported this store; appends to replicas on `peer` carry it

@@ -389,7 +389,7 @@ std::vector<MemberProgress> Replicator::ListProgress(const ClockReading& now) co
   if (state_->role != Role::kLeader) return list;
   for (const Member& member : state_->others) {
     const Progress& progress = progress_.at(member.replica);
-    const Support support = state_->leases->SupportFrom(member.store);
+    const Support support = state_->leases->HeldSupportFrom(member.store);
     MemberProgress out;
     out.id = member.replica;
     out.match = progress.match;

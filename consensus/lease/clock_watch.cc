@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "consensus/lease/timing.h"
+
 namespace rasputin::consensus::lease {
 
 namespace {
@@ -48,6 +50,8 @@ ClockWatch::Finding ClockWatch::Observe(const ClockReading& reading) {
     last_ = finding.now;
     return finding;
   }
+  const Duration gained = WallBetween(last_, finding.now) - (finding.now.boot - last_.boot);
+  if (gained > kUnseenPauseMax + DriftMargin(last_, finding.now)) finding.unseen_pause = gained;
   finding.wall_jump = Gained(last_, finding.now);
   if (finding.wall_jump != Duration::zero()) {
     finding.elapsed = std::max(finding.elapsed, WallBetween(last_, finding.now));

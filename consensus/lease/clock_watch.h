@@ -27,6 +27,8 @@ class ClockWatch {
     // (after 10 wall_jump_max / rate_error_max): beyond the margin without any jump, one of the two
     // clocks runs at a rate that is wrong by more than `rate_error_max`.
     Duration wall_drift{};
+    // What REALTIME gained since the previous reading, if that is beyond kUnseenPauseMax.
+    Duration unseen_pause{};
   };
   Finding Observe(const ClockReading& reading);
 

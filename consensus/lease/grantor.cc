@@ -10,12 +10,12 @@
 
 namespace rasputin::consensus::lease {
 
-Grantor::Grantor(const Options& options, Epoch lowest_accepted, const DualInstant& restart_wait_end)
-    : options_(options), lowest_accepted_(lowest_accepted) {
-  if (!lowest_accepted.IsSet()) return;
-  promised_ = lowest_accepted;
-  until_ = restart_wait_end;
-}
+Grantor::Grantor(const Timing& timing, Epoch lowest_accepted, const DualInstant& restart_wait_end)
+    : timing_(timing),
+      lowest_accepted_(lowest_accepted),
+      promised_(lowest_accepted),
+      promised_until_(restart_wait_end),
+      kept_until_(promised_until_) {}
 
 Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest& request,
                                    bool disk_works, Nonce nonce, Epoch durable_lowest) {
@@ -35,24 +35,23 @@ Grantor::Answer Grantor::OnRequest(const ClockReading& now, const SupportRequest
     answer.reply.lowest_accepted = durable_lowest;
     return answer;
   }
-  const DualInstant until = DualInstant::At(now).Plus(options_.promise_duration);
-  if (promised_ == request.epoch) {
-    until_ = {std::max(until_.boot, until.boot), std::max(until_.raw, until.raw)};
-  } else {
-    // Granting an epoch withdraws all lower ones [S-5].
-    promised_ = request.epoch;
-    until_ = until;
-    answer.first_of_epoch = true;
-  }
-  lowest_accepted_ = request.epoch;
-  CHECK_EQ(promised_, lowest_accepted_);
+  // A short request must not cut an earlier promise, on which the holder still counts.
+  const DualInstant received = DualInstant::At(now);
+  promised_until_ = Later(promised_until_, received.Plus(timing_.PromiseFor(request.length)));
+  kept_until_ = Later(promised_until_, received.Plus(timing_.longest_promise()));
+  // Granting an epoch withdraws all lower ones [S-5].
+  answer.first_of_epoch = promised_ != request.epoch;
+  promised_ = lowest_accepted_ = request.epoch;
   answer.reply.supported = true;
   answer.reply.lowest_accepted = lowest_accepted_;
   return answer;
 }
 
+void Grantor::GiveUp() { kept_until_ = promised_until_; }
+
 bool Grantor::WithdrawIfEnded(const ClockReading& now) {
-  if (!promised_.IsSet() || !until_.EndedForGrantor(now)) return false;
+  if (!promised_.IsSet() || !kept_until_.EndedForGrantor(now)) return false;
+  CHECK(promised_until_.EndedForGrantor(now)) << "[S-4] withdraws what is still promised";
   CHECK_EQ(promised_, lowest_accepted_);
   lowest_accepted_ = promised_.Next();
   promised_ = Epoch();
@@ -72,7 +71,7 @@ bool Grantor::WithdrawEarly(const ClockReading& now) {
 // Each request is answered with a new nonce [S-2], so the newest one tells when the last one came.
 bool Grantor::HeardLately(const ClockReading& now) const {
   return !issued_.empty() &&
-         !issued_.back().at.Plus(options_.lease_duration / 2).EndedForHolder(now);
+         !issued_.back().at.Plus(timing_.longest_lease() / 2).EndedForHolder(now);
 }
 
 bool Grantor::IsFreshEcho(const ClockReading& now, Nonce echo) const {
@@ -80,7 +79,7 @@ bool Grantor::IsFreshEcho(const ClockReading& now, Nonce echo) const {
   const auto issued = std::find_if(issued_.begin(), issued_.end(),
                                    [echo](const Issued& i) { return i.nonce == echo; });
   return issued != issued_.end() &&
-         !issued->at.Plus(options_.lease_duration / 2).EndedForHolder(now);
+         !issued->at.Plus(timing_.longest_lease() / 2).EndedForHolder(now);
 }
 
 void Grantor::Issue(const ClockReading& now, Nonce nonce) {

@@ -13,19 +13,15 @@
 
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
+#include "consensus/lease/timing.h"
 
 namespace rasputin::consensus::lease {
 
 class Grantor {
  public:
-  struct Options {
-    Duration lease_duration;    // D.
-    Duration promise_duration;  // P.
-  };
-
   // `lowest_accepted`: durable; 0 if nothing was ever granted. What a process before this one may
   // have promised counts as promised until `restart_wait_end` [S-6].
-  Grantor(const Options& options, Epoch lowest_accepted, const DualInstant& restart_wait_end);
+  Grantor(const Timing& timing, Epoch lowest_accepted, const DualInstant& restart_wait_end);
 
   struct Answer {
     SupportReply reply;
@@ -36,7 +32,9 @@ class Grantor {
   Answer OnRequest(const ClockReading& now, const SupportRequest& request, bool disk_works,
                    Nonce nonce, Epoch durable_lowest);
 
-  // Begins the withdrawal if the promise has ended [S-4]; returns whether it did.
+  // The peer seems to have failed, so its epoch is kept no longer than it is promised [S-16].
+  void GiveUp();
+  // Begins the withdrawal if kept_until() has passed [S-4]; returns whether it did.
   bool WithdrawIfEnded(const ClockReading& now);
 
   // Begins the withdrawal of what is promised before it has ended, by an operator's word that the
@@ -49,7 +47,7 @@ class Grantor {
   // In memory; ahead of what is durable while a change is being written.
   Epoch lowest_accepted() const { return lowest_accepted_; }
   Epoch promised_epoch() const { return promised_; }  // 0: no promise.
-  const DualInstant& promised_until() const { return until_; }
+  const DualInstant& kept_until() const { return kept_until_; }
 
  private:
   // Nonces kept: more than can be asked for honestly within D/2.
@@ -63,11 +61,12 @@ class Grantor {
   bool IsFreshEcho(const ClockReading& now, Nonce echo) const;
   void Issue(const ClockReading& now, Nonce nonce);
 
-  Options options_;
+  Timing timing_;
   Epoch lowest_accepted_;
   Epoch promised_;
-  DualInstant until_;          // Valid while promised_ is set; never moves backwards for an epoch.
-  std::deque<Issued> issued_;  // Oldest first.
+  DualInstant promised_until_;  // It never moves backwards.
+  DualInstant kept_until_;      // It is never before promised_until_.
+  std::deque<Issued> issued_;   // Oldest first.
 };
 
 }  // namespace rasputin::consensus::lease

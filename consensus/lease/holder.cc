@@ -9,17 +9,6 @@
 #include <algorithm>
 
 namespace rasputin::consensus::lease {
-namespace {
-
-DualInstant Earlier(const DualInstant& a, const DualInstant& b) {
-  return {std::min(a.boot, b.boot), std::min(a.raw, b.raw)};
-}
-
-DualInstant Later(const DualInstant& a, const DualInstant& b) {
-  return {std::max(a.boot, b.boot), std::max(a.raw, b.raw)};
-}
-
-}  // namespace
 
 void Holder::BeginEpoch(Epoch epoch) {
   CHECK_GT(epoch, epoch_);
@@ -30,22 +19,26 @@ void Holder::BeginEpoch(Epoch epoch) {
 
 SupportRequest Holder::Ask(const ClockReading& now) {
   CHECK(epoch_.IsSet());
+  const Duration longest = timing_.longest_lease();
   // A round sent D ago earns nothing any more.
-  while (!rounds_.empty() && (rounds_.size() == kRoundsMax ||
-                              rounds_.front().sent.Plus(lease_duration_).EndedForHolder(now))) {
+  while (!rounds_.empty() &&
+         (rounds_.size() == kRoundsMax || rounds_.front().sent.Plus(longest).EndedForHolder(now))) {
     rounds_.pop_front();
   }
   last_round_ = last_round_.Next();
-  const bool proves =
-      heard_nonce_.IsSet() && !heard_at_.Plus(lease_duration_ / 2).EndedForHolder(now);
-  rounds_.push_back({last_round_, DualInstant::At(now), proves});
-  return {epoch_, last_round_, heard_nonce_};
+  const bool proves = heard_nonce_.IsSet() && !heard_at_.Plus(longest / 2).EndedForHolder(now);
+  const Duration length = timing_.LeaseFor(round_trip());
+  CHECK(length <= longest) << "[S-6] a grantor that restarts would not keep such a promise";
+  rounds_.push_back({last_round_, DualInstant::At(now), length, proves});
+  return {epoch_, last_round_, heard_nonce_, length};
 }
 
 Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& reply) {
   Outcome outcome;
   SentRound* round = FindRound(reply.round);
   if (round == nullptr || reply.epoch != epoch_) return outcome;
+  const Duration took = now.boot - round->sent.boot;
+  round_trip_ = (3 * round_trip_.value_or(took) + took) / 4;
   // Replies overtake each other; the newest nonce is that of the newest round.
   if (reply.nonce.IsSet() && reply.round >= heard_round_) {
     heard_nonce_ = reply.nonce;
@@ -63,7 +56,9 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
   }
   const DualInstant sent = round->sent;
   outcome.first_of_epoch = supported_epoch_ != epoch_;
-  supported_sent_ = supports_now_ ? Later(supported_sent_, sent) : sent;
+  if (!supports_now_) promised_until_ = held_until_ = sent;
+  promised_until_ = Later(promised_until_, sent.Plus(round->length));
+  held_until_ = Later(held_until_, sent.Plus(timing_.longest_lease()));
   supported_epoch_ = epoch_;
   supports_now_ = true;
   suspended_ = false;
@@ -71,10 +66,16 @@ Holder::Outcome Holder::OnReply(const ClockReading& now, const SupportReply& rep
 }
 
 Support Holder::SupportUntil(const DualInstant& write_started) const {
-  Support support{supported_epoch_, DualInstant{}};
-  if (!supports_now_) return support;
-  support.until = Earlier(supported_sent_, write_started).Plus(lease_duration_);
-  return support;
+  return {supported_epoch_, LimitByDisk(promised_until_, write_started)};
+}
+
+DualInstant Holder::HeldUntil(const DualInstant& write_started) const {
+  return LimitByDisk(held_until_, write_started);
+}
+
+DualInstant Holder::LimitByDisk(const DualInstant& end, const DualInstant& write_started) const {
+  if (!supports_now_) return {};
+  return Earlier(end, write_started.Plus(timing_.longest_lease()));
 }
 
 void Holder::Suspend() {
@@ -83,7 +84,8 @@ void Holder::Suspend() {
 }
 
 void Holder::MoveBack(Duration jump) {
-  supported_sent_ = supported_sent_.Plus(-jump);
+  promised_until_ = promised_until_.Plus(-jump);
+  held_until_ = held_until_.Plus(-jump);
   for (SentRound& round : rounds_) round.sent = round.sent.Plus(-jump);
 }
 

@@ -8,16 +8,18 @@
 
 #include <cstddef>
 #include <deque>
+#include <optional>
 
 #include "consensus/core/lease_view.h"
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
+#include "consensus/lease/timing.h"
 
 namespace rasputin::consensus::lease {
 
 class Holder {
  public:
-  explicit Holder(Duration lease_duration) : lease_duration_(lease_duration) {}
+  explicit Holder(const Timing& timing) : timing_(timing) {}
 
   // The epoch asked with from now on; higher than the one before (CHECK). Support held at the old
   // one is given up. Asking begins once it is durable.
@@ -38,8 +40,14 @@ class Holder {
   // Answers to unknown rounds or other epochs change nothing.
   Outcome OnReply(const ClockReading& now, const SupportReply& reply);
 
-  // Newest epoch ever supported, and until when: min(sent(n), write_started) + D [S-3].
+  // Newest epoch ever supported, and until when it is promised [S-3].
   Support SupportUntil(const DualInstant& write_started) const;
+  // Returns until when that support is held [S-16], which is never earlier.
+  DualInstant HeldUntil(const DualInstant& write_started) const;
+  // The peer seems to have failed, so its support is held no longer than it is promised.
+  void GiveUp() { held_until_ = promised_until_; }
+  // The smoothed time that answers take. It is D until the first one.
+  Duration round_trip() const { return round_trip_.value_or(timing_.longest_lease()); }
 
   // After a pause [S-8]: only rounds sent from now on extend or revive support.
   void Suspend();
@@ -53,22 +61,26 @@ class Holder {
   struct SentRound {
     Round round;
     DualInstant sent;
+    Duration length{};
     bool proved_hearing = false;  // It echoed a nonce heard less than D/2 before.
     bool asked_again = false;
   };
 
   SentRound* FindRound(Round round);
+  DualInstant LimitByDisk(const DualInstant& end, const DualInstant& write_started) const;
 
-  Duration lease_duration_;
+  Timing timing_;
+  std::optional<Duration> round_trip_;
   Epoch epoch_;
   Round last_round_;
   std::deque<SentRound> rounds_;  // Of this epoch, oldest first; may still be answered.
   Nonce heard_nonce_;             // Newest, by the round it answered.
   Round heard_round_;
   DualInstant heard_at_;
-  Epoch supported_epoch_;       // Newest epoch for which support was gained.
-  bool supports_now_ = false;   // supported_epoch_ is epoch_ and supported_sent_ is valid.
-  DualInstant supported_sent_;  // When the newest supported round was sent.
+  Epoch supported_epoch_;      // Newest epoch for which support was gained.
+  bool supports_now_ = false;  // supported_epoch_ is epoch_, and the next two are valid.
+  DualInstant promised_until_;
+  DualInstant held_until_;
   bool suspended_ = false;
 };
 

@@ -9,7 +9,8 @@
 namespace rasputin::consensus::lease {
 
 void LeaseTable::Apply(const LeaseUpdate& update) {
-  rows_[update.peer] = {update.support, update.own_epoch, update.lowest_accepted, update.suspended};
+  rows_[update.peer] = {update.support, update.held_until, update.own_epoch, update.lowest_accepted,
+                        update.suspended};
   disk_works_until_ = update.disk_works_until;
   may_vote_from_ = update.may_vote_from;
   known_ = true;
@@ -34,7 +35,8 @@ Support LeaseTable::HeldSupportFrom(StoreId peer) const {
   // The own store supports itself while its disk works [S-7], [H-6].
   if (peer == self_) return {OwnEpoch(self_), disk_works_until_};
   const auto row = rows_.find(peer);
-  return row == rows_.end() ? Support{} : row->second.support;
+  if (row == rows_.end()) return {};
+  return {row->second.support.epoch, row->second.held_until};
 }
 
 Epoch LeaseTable::OwnEpoch(StoreId peer) const {

@@ -38,6 +38,7 @@ class LeaseTable : public LeaseView {
  private:
   struct Row {
     Support support;
+    DualInstant held_until;
     Epoch own_epoch;
     Epoch lowest_accepted;
     bool suspended = false;

@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
 #include <deque>
 #include <map>
 #include <optional>
@@ -19,8 +18,10 @@
 
 #include "api/base/random/splitmix64.h"
 #include "consensus/lease/clock_watch.h"
+#include "consensus/lease/failure_detector.h"
 #include "consensus/lease/grantor.h"
 #include "consensus/lease/holder.h"
+#include "consensus/lease/timing.h"
 
 namespace rasputin::consensus::lease {
 namespace {
@@ -45,14 +46,14 @@ uint64_t NonceSeed(const LeaseOptions& options, const DurableLeases& durable,
   return seed;
 }
 
+Timing TimingOf(const LeaseOptions& options) {
+  return {options.lease_duration, options.clock_rate_error_max, options.fast_failover};
+}
+
 }  // namespace
 
 Duration PromiseDuration(const LeaseOptions& options) {
-  const double d = static_cast<double>(options.lease_duration.count());
-  const double r = options.clock_rate_error_max;
-  CHECK(r >= 0 && r < 0.5) << "clock rate error " << r;
-  const double milliseconds = std::ceil(d * (1 + r) / (1 - r) / 1e6);
-  return std::chrono::milliseconds(static_cast<int64_t>(milliseconds));
+  return TimingOf(options).longest_promise();
 }
 
 class StoreLeases::Impl {
@@ -62,6 +63,7 @@ class StoreLeases::Impl {
   void SetPeers(const std::vector<StoreId>& peers);
   void Tick(const ClockReading& reading);
   void Step(const ClockReading& reading, const LeaseMessage& message);
+  void SetConnected(const ClockReading& reading, StoreId peer, bool is_connected);
   void OnPersisted(const ClockReading& reading, uint64_t persist_sequence);
   void OnLogWriteCompleted(const ClockReading& reading, const DualInstant& started);
   void SetLoopBusySince(std::optional<Instant> since);
@@ -79,6 +81,7 @@ class StoreLeases::Impl {
 
     Holder holder;
     Grantor grantor;
+    FailureDetector detector;
     bool is_peer = false;  // We ask it.
     PairState durable;
     std::optional<Instant> asked_at;  // Last round; none: ask as soon as possible.
@@ -120,10 +123,13 @@ class StoreLeases::Impl {
   bool IsWorthTelling(const ClockReading& now, const LeaseUpdate& update,
                       const LeaseUpdate& published) const;
   void Report(EventType type, StoreId peer, Epoch epoch, uint64_t detail = 0);
+  Instant FailsAt(const Pair& pair) const {
+    return pair.detector.FailsAt(timing_, pair.holder.round_trip());
+  }
   bool HasPeers() const { return peers_ != 0; }
 
   const LeaseOptions options_;
-  const Duration promise_duration_;
+  const Timing timing_;
   ClockWatch clock_;
   uint64_t next_nonce_;
   std::map<StoreId, Pair> pairs_;  // Never shrinks: bounded by the stores of the cluster.
@@ -164,25 +170,22 @@ class StoreLeases::Impl {
 StoreLeases::Impl::Impl(const LeaseOptions& options, const DurableLeases& durable,
                         const ClockReading& now)
     : options_(options),
-      promise_duration_(PromiseDuration(options)),
+      timing_(TimingOf(options)),
       clock_(now, options.wall_jump_max, options.clock_rate_error_max),
       next_nonce_(NonceSeed(options, durable, now)),
       epoch_counter_(durable.epoch_counter.Next()),
       boot_epoch_(epoch_counter_),
       start_(DualInstant::At(now)) {
   CHECK(options.self.IsSet());
-  CHECK_GT(options.lease_duration.count(), 0);
   // An earlier process may have gone by longer leases than this one.
-  restart_wait_end_ = start_.Plus(std::max(promise_duration_, durable.longest_promise));
+  restart_wait_end_ = start_.Plus(std::max(timing_.longest_promise(), durable.longest_promise));
   // A store that never granted anything to anyone (no pair on record) has no promise to forget, as
   // one that was never part of a cluster [S-6].
   const bool waits = durable.was_member && !durable.pairs.empty();
   may_vote_from_ = waits ? restart_wait_end_ : start_;
   for (const PairState& state : durable.pairs) {
     CHECK_LE(state.own_epoch, durable.epoch_counter) << "the epoch counter is behind its epochs";
-    const Grantor::Options grantor{options_.lease_duration, promise_duration_};
-    Pair pair(Holder(options_.lease_duration),
-              Grantor(grantor, state.lowest_accepted, restart_wait_end_));
+    Pair pair(Holder(timing_), Grantor(timing_, state.lowest_accepted, restart_wait_end_));
     pair.durable = state;
     CHECK(pairs_.emplace(state.peer, std::move(pair)).second) << "a pair is recorded twice";
   }
@@ -214,6 +217,11 @@ void StoreLeases::Impl::Tick(const ClockReading& reading) {
   tick_wanted_ = false;
   ticked_at_ = now.boot;
   for (auto& [peer, pair] : pairs_) {
+    if (now.boot >= FailsAt(pair)) {
+      pair.holder.GiveUp();
+      pair.grantor.GiveUp();
+      pair.detector.Reset();
+    }
     if (pair.grantor.WithdrawIfEnded(now)) changed_.insert(peer);
   }
   WatchDisk(now);
@@ -225,10 +233,22 @@ void StoreLeases::Impl::Tick(const ClockReading& reading) {
 void StoreLeases::Impl::Step(const ClockReading& reading, const LeaseMessage& message) {
   const ClockReading now = Observe(reading);
   if (message.to != options_.self || message.from == options_.self || !message.from.IsSet()) return;
+  if (const auto pair = pairs_.find(message.from); pair != pairs_.end()) {
+    pair->second.detector.Reset();
+  }
   if (const auto* request = std::get_if<SupportRequest>(&message.body)) {
     OnRequest(now, message.from, *request);
   } else if (const auto* reply = std::get_if<SupportReply>(&message.body)) {
     OnReply(now, message.from, *reply);
+  }
+  Publish(now);
+}
+
+void StoreLeases::Impl::SetConnected(const ClockReading& reading, StoreId peer, bool is_connected) {
+  const ClockReading now = Observe(reading);
+  if (const auto pair = pairs_.find(peer); pair != pairs_.end()) {
+    FailureDetector& detector = pair->second.detector;
+    is_connected ? detector.OnConnected() : detector.OnDisconnected(now.boot);
   }
   Publish(now);
 }
@@ -266,8 +286,7 @@ void StoreLeases::Impl::OnLogWriteCompleted(const ClockReading& reading,
   const ClockReading now = Observe(reading);
   wrote_ = true;
   probe_asked_at_.reset();
-  write_started_ = {std::max(write_started_.boot, started.boot),
-                    std::max(write_started_.raw, started.raw)};
+  write_started_ = Later(write_started_, started);
   write_completed_ = DualInstant::At(now);
   WatchDisk(now);
   AskWhereDue(now);
@@ -324,9 +343,10 @@ Instant StoreLeases::Impl::NextDeadline() const {
   if (tick_wanted_) return last.boot;
   Instant deadline = Instant::max();
   for (const auto& [peer, pair] : pairs_) {
+    deadline = std::min(deadline, FailsAt(pair));
     if (!pair.grantor.promised_epoch().IsSet()) continue;
     // Over only when both clocks say so; the slower one is asked again a little later.
-    const DualInstant& until = pair.grantor.promised_until();
+    const DualInstant& until = pair.grantor.kept_until();
     const Duration left = std::max(until.boot - last.boot, until.raw - last.raw);
     deadline =
         std::min(deadline, last.boot + std::max<Duration>(left, std::chrono::milliseconds(1)));
@@ -336,7 +356,7 @@ Instant StoreLeases::Impl::NextDeadline() const {
   if (!probe_asked_at_.has_value()) deadline = std::min(deadline, ProbeDueAt());
   for (const auto& [peer, pair] : pairs_) {
     if (CanAsk(last, pair) && pair.asked_at.has_value()) {
-      deadline = std::min(deadline, *pair.asked_at + options_.lease_duration / 5);
+      deadline = std::min(deadline, *pair.asked_at + timing_.RenewalInterval());
     }
   }
   return deadline;
@@ -356,15 +376,14 @@ ClockReading StoreLeases::Impl::Observe(const ClockReading& reading) {
            static_cast<uint64_t>(duration_cast<milliseconds>(size).count()));
   }
   const bool paused = HasPeers() && finding.elapsed > options_.lease_duration / 4;
-  if (!paused && finding.wall_jump <= Duration::zero()) return finding.now;
+  if (!paused && finding.unseen_pause == Duration::zero()) return finding.now;
   if (paused) awake_since_ = finding.now.boot;
   bool suspended = false;
   for (auto& [peer, pair] : pairs_) {
     // REALTIME may have seen a pause that the monotonic clocks slept through [S-8].
-    if (finding.wall_jump > Duration::zero()) {
-      pair.holder.MoveBack(std::min(finding.wall_jump, 2 * options_.lease_duration));
-    }
+    pair.holder.MoveBack(std::min(finding.unseen_pause, 2 * options_.lease_duration));
     if (!paused) continue;
+    pair.detector.Reset();
     const bool was_suspended = pair.holder.suspended();
     pair.holder.Suspend();
     suspended = suspended || (pair.holder.suspended() && !was_suspended);
@@ -380,8 +399,7 @@ ClockReading StoreLeases::Impl::Observe(const ClockReading& reading) {
 StoreLeases::Impl::Pair& StoreLeases::Impl::PairOf(StoreId peer) {
   const auto found = pairs_.find(peer);
   if (found != pairs_.end()) return found->second;
-  const Grantor::Options grantor{options_.lease_duration, promise_duration_};
-  Pair pair(Holder(options_.lease_duration), Grantor(grantor, Epoch(), DualInstant{}));
+  Pair pair(Holder(timing_), Grantor(timing_, Epoch(), restart_wait_end_));
   pair.durable.peer = peer;
   return pairs_.emplace(peer, std::move(pair)).first->second;
 }
@@ -431,6 +449,7 @@ void StoreLeases::Impl::OnReply(const ClockReading& now, StoreId from, const Sup
 void StoreLeases::Impl::Ask(const ClockReading& now, StoreId peer, Pair* pair) {
   if (!CanAsk(now, *pair)) return;
   pair->asked_at = now.boot;
+  pair->detector.OnAsked(now.boot);
   Send(peer, pair->holder.Ask(now));
 }
 
@@ -442,7 +461,7 @@ bool StoreLeases::Impl::CanAsk(const ClockReading& now, const Pair& pair) const 
 
 void StoreLeases::Impl::AskWhereDue(const ClockReading& now) {
   for (auto& [peer, pair] : pairs_) {
-    if (pair.asked_at.has_value() && now.boot < *pair.asked_at + options_.lease_duration / 5)
+    if (pair.asked_at.has_value() && now.boot < *pair.asked_at + timing_.RenewalInterval())
       continue;
     Ask(now, peer, &pair);
   }
@@ -513,12 +532,13 @@ void StoreLeases::Impl::PublishPair(const ClockReading& now, StoreId peer, Pair*
   LeaseUpdate update;
   update.peer = peer;
   update.support = pair->holder.SupportUntil(write_started_);
+  update.held_until = pair->holder.HeldUntil(write_started_);
   // An epoch that the peer may not have on record would bind its replicas for ever if both stores
   // stopped: groups see it only once it was supported.
   update.own_epoch = update.support.epoch;
   update.lowest_accepted = std::max(Epoch(1), pair->durable.lowest_accepted);
   update.suspended = pair->holder.suspended();
-  const bool holds = !update.support.until.EndedForHolder(now);
+  const bool holds = !update.held_until.EndedForHolder(now);
   // The support of a store that is no longer asked runs out although nothing is wrong.
   if (pair->holds && !holds && pair->is_peer) {
     Report(EventType::kSupportLost, peer, update.support.epoch);
@@ -545,16 +565,17 @@ bool StoreLeases::Impl::IsWorthTelling(const ClockReading& now, const LeaseUpdat
       update.suspended != published.suspended) {
     return true;
   }
+  const bool is_own = update.peer == options_.self;
+  const Duration small = options_.lease_duration / (is_own ? 16 : 32);
   const auto differs = [&](const DualInstant& next, const DualInstant& told) {
     if (next == told) return false;
-    const Duration small = options_.lease_duration / 16;
     return next.boot < told.boot || next.raw < told.raw || next.boot - told.boot >= small ||
            next.raw - told.raw >= small || told.EndedForHolder(now);
   };
   // The store-wide part travels with the own store's update; others carry it along.
-  const bool is_own = update.peer == options_.self;
   return is_own ? differs(update.disk_works_until, published.disk_works_until)
-                : differs(update.support.until, published.support.until);
+                : differs(update.support.until, published.support.until) ||
+                      differs(update.held_until, published.held_until);
 }
 
 void StoreLeases::Impl::Report(EventType type, StoreId peer, Epoch epoch, uint64_t detail) {
@@ -575,6 +596,9 @@ void StoreLeases::SetPeers(const std::vector<StoreId>& peers) { impl_->SetPeers(
 void StoreLeases::Tick(const ClockReading& now) { impl_->Tick(now); }
 void StoreLeases::Step(const ClockReading& now, const LeaseMessage& message) {
   impl_->Step(now, message);
+}
+void StoreLeases::SetConnected(const ClockReading& now, StoreId peer, bool is_connected) {
+  impl_->SetConnected(now, peer, is_connected);
 }
 void StoreLeases::OnPersisted(const ClockReading& now, uint64_t persist_sequence) {
   impl_->OnPersisted(now, persist_sequence);

@@ -22,10 +22,12 @@ namespace rasputin::consensus::lease {
 
 struct LeaseOptions {
   StoreId self;
-  Duration lease_duration = std::chrono::seconds(2);        // D; extended every D/5.
+  Duration lease_duration = std::chrono::seconds(2);        // D.
   double clock_rate_error_max = 0.01;                       // r.
-  Duration wall_jump_max = std::chrono::milliseconds(500);  // REALTIME against BOOTTIME [S-8].
+  Duration wall_jump_max = std::chrono::milliseconds(500);  // Larger jumps are reported [S-8].
   uint64_t seed = 1;
+  // Without it, every lease lasts D and every promise P, instead of as [S-15] and [S-16] say.
+  bool fast_failover = true;
 };
 
 // P: the shortest promise with P(1 - r) >= D(1 + r), rounded up to a millisecond.
@@ -57,6 +59,7 @@ struct DurableLeases {
 struct LeaseUpdate {
   StoreId peer;            // Self: the own epoch of this process, and the store-wide part.
   Support support;         // Support from `peer` for us; unused for self.
+  DualInstant held_until;  // See LeaseView::HeldSupportFrom.
   Epoch own_epoch;         // Newest epoch that `peer` has supported; 0: none yet.
   Epoch lowest_accepted;   // Durable; at least 1.
   bool suspended = false;  // Leases held are suspended [S-8]: `support` must not be used.
@@ -99,6 +102,9 @@ class StoreLeases {
   // (threads race for the lock) counts as the earlier one.
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const LeaseMessage& message);
+  // Reports a change in whether any connection to or from `peer` is open [S-16]. Call it after Step
+  // for the last messages of a connection.
+  void SetConnected(const ClockReading& now, StoreId peer, bool is_connected);
   void OnPersisted(const ClockReading& now, uint64_t persist_sequence);
   // A write of the shared log, by the path of clients' writes, began at `started` and completed
   // (was synced) by `now` [S-3], [S-7].

@@ -606,11 +606,13 @@ ForwardReply ReadReply(FrameReader& reader, Budget& budget) {
 lease::SupportRequest ReadSupportRequest(FrameReader& reader) {
   lease::SupportRequest request;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireVarint || field.number > 3) return;
+    if (field.type != kWireVarint || field.number > 4) return;
     const uint64_t value = reader.ReadVarint();
     if (field.number == 1) request.epoch = Epoch(value);
     if (field.number == 2) request.round = Round(value);
     if (field.number == 3) request.echo = Nonce(value);
+    // A length that would overflow stands for the longest lease, like zero.
+    if (field.number == 4) request.length = std::chrono::microseconds(value >> 32 == 0 ? value : 0);
   });
   return request;
 }

@@ -260,6 +260,7 @@ void PutLeaseMessage(Sink& sink, const lease::LeaseMessage& message) {
       inner.Varint(1, request->epoch.value());
       inner.Varint(2, request->round.value());
       inner.Varint(3, request->echo.value());
+      inner.Varint(4, std::chrono::ceil<std::chrono::microseconds>(request->length).count());
     });
   } else if (const auto* reply = std::get_if<lease::SupportReply>(&message.body)) {
     sink.Nested(4, [&](auto& inner) {

@@ -363,7 +363,8 @@ TEST(Frame, CarriesTheStampOnBothStreams) {
 
 TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   std::vector<lease::LeaseMessage> messages = {
-      {StoreId(1), StoreId(2), lease::SupportRequest{Epoch(5), Round(6), Nonce(kHuge)}},
+      {StoreId(1), StoreId(2),
+       lease::SupportRequest{Epoch(5), Round(6), Nonce(kHuge), std::chrono::milliseconds(250)}},
       {StoreId(2), StoreId(1), lease::SupportReply{Epoch(5), Round(6), true, Epoch(4), Nonce(8)}},
       {StoreId(2), StoreId(1), lease::SupportReply{}}};
   messages[2].vitals = {3, 2, 30, 40, 50, 60, 70, 80, 1};
@@ -374,6 +375,7 @@ TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   EXPECT_EQ(parsed.messages(0).request().echo(), kHuge);
   EXPECT_EQ(parsed.messages(1).reply().lowest_accepted(), 4u);
   EXPECT_EQ(parsed.messages(1).reply().nonce(), 8u);
+  EXPECT_EQ(parsed.messages(0).request().length_us(), 250'000u);
   EXPECT_TRUE(parsed.messages(1).reply().supported());
   EXPECT_EQ(api::MessageText(parsed.messages(2).vitals()),
             "fitness: 3 sickness: 2 sync_us: 30 jitter_us: 40 link_jitter_us: 50 "

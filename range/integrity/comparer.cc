@@ -100,7 +100,8 @@ std::optional<Response> Comparer::Serve(const ClockReading& now, const Caller& c
   if (replica == nullptr || replica->descriptor().generation() != request.generation.value()) {
     return replicas_->Mismatch(request);
   }
-  if (!Leads(request.range, request.generation) || !replica->group().core().MayServeRead(now))
+  if (!Leads(request.range, request.generation) ||
+      !replica->group().core().IsEstablishedLeader(now))
     return replica->state().NotLeader();
   const ReplicaContext& context = replicas_->context();
   Response response;

@@ -18,6 +18,7 @@ consensus::lease::LeaseOptions ToLeaseOptions(const StoreOptions& options, Store
   lease.self = self;
   lease.lease_duration = options.lease_duration;
   lease.clock_rate_error_max = options.clock_rate_error_max;
+  lease.fast_failover = options.fast_failover;
   lease.seed = options.seed;
   return lease;
 }
@@ -74,6 +75,11 @@ void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMes
   if (forgotten_.count(message.from.value()) != 0) return;
   vitals_.Hear(now.boot, message);
   store_leases_->Step(now, witness_->Admit(message) ? message : WithoutSupport(message));
+  CollectEffects(now.boot);
+}
+
+void LeaseDriver::SetConnected(const ClockReading& now, StoreId peer, bool is_connected) {
+  store_leases_->SetConnected(now, peer, is_connected);
   CollectEffects(now.boot);
 }
 

@@ -6,29 +6,20 @@
 #include <chrono>
 #include <set>
 
+#include "consensus/lease/timing.h"
+
 namespace rasputin::range {
 namespace {
 
 using consensus::Instant;
 using consensus::lease::LeaseUpdate;
 
-// This equals LeaseOptions::wall_jump_max.
-constexpr int64_t kWallJumpMaxUs = 500'000;
-
 constexpr uint8_t kBootPassed = 1;
 constexpr uint8_t kRawPassed = 2;
-constexpr uint8_t kHeldBootPassed = 4;
-constexpr uint8_t kHeldRawPassed = 8;
 
 // Returns the bits of PeerLease::passed.
-uint8_t Passed(const consensus::DualInstant& until, const consensus::DualInstant& held_until,
-               const ClockReading& now) {
-  int passed = 0;
-  if (now.boot >= until.boot) passed |= kBootPassed;
-  if (now.raw >= until.raw) passed |= kRawPassed;
-  if (now.boot >= held_until.boot) passed |= kHeldBootPassed;
-  if (now.raw >= held_until.raw) passed |= kHeldRawPassed;
-  return static_cast<uint8_t>(passed);
+uint8_t Passed(const consensus::DualInstant& until, const ClockReading& now) {
+  return (now.boot >= until.boot ? kBootPassed : 0) | (now.raw >= until.raw ? kRawPassed : 0);
 }
 
 }  // namespace
@@ -45,17 +36,12 @@ void LeaseWatcher::OnUpdates(const ClockReading& now, const std::vector<LeaseUpd
   }
   for (const StoreId store : touched) {
     PeerLease& peer = peers_[store];
-    const consensus::Support support = leases_->SupportFrom(store);
-    const consensus::DualInstant held_until = leases_->HeldSupportFrom(store).until;
-    const uint8_t passed = Passed(support.until, held_until, now);
+    const consensus::Support support = leases_->HeldSupportFrom(store);
+    const uint8_t passed = Passed(support.until, now);
     const bool wake_leaders = peer.own_epoch != leases_->OwnEpoch(store) ||
                               peer.supported_epoch != support.epoch || peer.passed != passed;
     const bool wake_bound = peer.lowest_accepted != leases_->LowestAccepted(store);
-    peer = {support.until,
-            held_until,
-            leases_->OwnEpoch(store),
-            support.epoch,
-            leases_->LowestAccepted(store),
+    peer = {support.until, leases_->OwnEpoch(store), support.epoch, leases_->LowestAccepted(store),
             passed};
     if (wake_leaders || wake_bound) WakeAfterLeaseChange(store, wake_leaders, wake_bound);
   }
@@ -66,14 +52,16 @@ void LeaseWatcher::WatchWallClock(const ClockReading& now) {
       std::chrono::duration_cast<std::chrono::microseconds>(now.boot - last_reading_.boot).count();
   const int64_t wall_us = now.wall_us - last_reading_.wall_us;
   last_reading_ = now;
-  if (wall_us - elapsed_us > kWallJumpMaxUs) leases_->SuspendPeers();
+  if (wall_us - elapsed_us > consensus::lease::kUnseenPauseMax / std::chrono::microseconds(1)) {
+    leases_->SuspendPeers();
+  }
 }
 
 void LeaseWatcher::WakeEndedLeases(const ClockReading& now) {
   last_turn_ = now.boot;
   last_turn_raw_ = now.raw;
   for (auto& [store, peer] : peers_) {
-    const uint8_t passed = Passed(peer.until, peer.held_until, now);
+    const uint8_t passed = Passed(peer.until, now);
     if (passed == peer.passed) continue;
     peer.passed = passed;
     WakeAfterLeaseChange(store, true, false);
@@ -87,8 +75,6 @@ Instant LeaseWatcher::NextDeadline() const {
   for (const auto& [store, peer] : peers_) {
     if ((peer.passed & kBootPassed) == 0) at = std::min(at, peer.until.boot);
     if ((peer.passed & kRawPassed) == 0) at = std::min(at, on_boot_clock(peer.until.raw));
-    if ((peer.passed & kHeldBootPassed) == 0) at = std::min(at, peer.held_until.boot);
-    if ((peer.passed & kHeldRawPassed) == 0) at = std::min(at, on_boot_clock(peer.held_until.raw));
   }
   return at;
 }
@@ -96,7 +82,7 @@ Instant LeaseWatcher::NextDeadline() const {
 std::vector<StoreId> LeaseWatcher::ListSupporting(const ClockReading& now) const {
   std::vector<StoreId> supporting;
   for (const auto& [store, peer] : peers_) {
-    if (store != replicas_->store() && !leases_->SupportFrom(store).until.EndedForHolder(now)) {
+    if (store != replicas_->store() && !leases_->HeldSupportFrom(store).until.EndedForHolder(now)) {
       supporting.push_back(store);
     }
   }

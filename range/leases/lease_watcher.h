@@ -32,8 +32,8 @@ class LeaseWatcher {
   // may show only there [S-8]. The lease thread notices it within its period, and the event loop
   // must not serve from a lease until then.
   void WatchWallClock(const ClockReading& now);
-  // Wakes the leaders if the support of some store has ended. On each clock a leader lease is the
-  // median of these ends, so leaders need no timers (CoreOptions::watches_lease_end).
+  // Wakes the leaders if the held support of some store has ended. On each clock a held lease is
+  // the median of these ends, so leaders need no timers (CoreOptions::watches_lease_end).
   void WakeEndedLeases(const ClockReading& now);
   // Returns when WakeEndedLeases next has work.
   consensus::Instant NextDeadline() const;
@@ -42,13 +42,12 @@ class LeaseWatcher {
 
  private:
   struct PeerLease {
-    consensus::DualInstant until;       // A leader may serve by this support until then.
-    consensus::DualInstant held_until;  // The support keeps a leader from abdicating until then.
+    consensus::DualInstant until;  // The support keeps a leader from abdicating until then.
     consensus::Epoch own_epoch;
     consensus::Epoch supported_epoch;
     consensus::Epoch lowest_accepted;
-    // Has a bit for each of the four instants above that had passed when leaders were last woken.
-    uint8_t passed = 0xf;
+    // Has a bit for each clock on which `until` had passed when leaders were last woken.
+    uint8_t passed = 3;
   };
 
   // Wakes all leaders if `leaders` is set, and the followers bound to `peer` if `bound` is.

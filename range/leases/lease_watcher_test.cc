@@ -41,10 +41,21 @@ TEST_F(LeaseWatcherTest, AJumpOfTheWallClockSuspendsSupport) {
   watcher.OnUpdates(now, {SupportBy(2)});
   Advance(kLease / 2);
   watcher.WatchWallClock(now);
-  EXPECT_EQ(watcher.ListSupporting(now), std::vector<StoreId>{StoreId(2)});
-  now.wall_us += 1'000'000;
+  EXPECT_FALSE(leases.SupportFrom(StoreId(2)).until.EndedForHolder(now));
+  now.wall_us += 60'000;
   watcher.WatchWallClock(now);
-  EXPECT_TRUE(watcher.ListSupporting(now).empty());
+  EXPECT_TRUE(leases.SupportFrom(StoreId(2)).until.EndedForHolder(now));
+}
+
+TEST_F(LeaseWatcherTest, ALapseOfSupportThatIsStillHeldWakesNobody) {
+  consensus::lease::LeaseUpdate update = SupportBy(2);
+  update.support.until = consensus::DualInstant::At(now).Plus(kLease / 8);
+  watcher.OnUpdates(now, {update});
+  AddLoneLeader();
+  Advance(kLease / 2);
+  watcher.WakeEndedLeases(now);
+  EXPECT_FALSE(replicas.HasAwake());
+  EXPECT_EQ(watcher.ListSupporting(now), std::vector<StoreId>{StoreId(2)});
 }
 
 }  // namespace

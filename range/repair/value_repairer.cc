@@ -281,7 +281,7 @@ bool ValueRepairer::MayGiveUp(const ClockReading& now) const {
   }
   peers.erase(replicas_->store());
   return std::none_of(peers.begin(), peers.end(), [&](StoreId peer) {
-    return replicas_->context().leases->SupportFrom(peer).until.EndedForHolder(now);
+    return replicas_->context().leases->HeldSupportFrom(peer).until.EndedForHolder(now);
   });
 }
 

@@ -50,7 +50,7 @@ std::optional<StoreId> FindNeededFullStore(const ReplicaContext& context, const 
   const auto has_room = [&](consensus::ReplicaId id) {
     const StoreId store = members.Find(id)->store;
     const bool is_own = store == context.store;
-    if (!is_own && now.boot >= context.leases->SupportFrom(store).until.boot) return false;
+    if (!is_own && now.boot >= context.leases->HeldSupportFrom(store).until.boot) return false;
     if (is_own ? !is_full : !context.health.OfPeer(store).is_disk_full) return true;
     found = store;
     return false;

@@ -110,7 +110,7 @@ std::optional<Response> ReplicaState::RefuseChanges(const ClockReading& now, con
   // A follower's changes are never wrong, but a subscriber must not wait where none will come.
   const StoreId leader = LeaderStore();
   const bool follows = leader.IsSet() && FindReplica(descriptor, self) != nullptr &&
-                       !context->leases->SupportFrom(leader).until.EndedForHolder(now) &&
+                       !context->leases->HeldSupportFrom(leader).until.EndedForHolder(now) &&
                        core.commit_index().value() <= last_applied.index + kEntriesBehindMax;
   if (leader_only || !follows) return NotLeader();
   return std::nullopt;

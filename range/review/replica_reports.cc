@@ -32,9 +32,9 @@ ReplicaStatus StatusOf(const Replica& replica, const ClockReading& now) {
   status.term = core.term();
   status.committed = core.commit_index();
   status.last = core.last_index();
-  status.serving = core.MayServeRead(now);
+  status.serving = core.IsEstablishedLeader(now);
   status.members = core.ListProgress(now);
-  if (core.role() == consensus::Role::kLeader && core.LeaseEnd().boot > now.boot) {
+  if (!core.LeaseEnd().EndedForHolder(now)) {
     status.lease_left = core.LeaseEnd().boot - now.boot;
   }
   return status;
@@ -45,7 +45,7 @@ std::vector<LedRange> ListLedRanges(const ReplicaTable& replicas, const ClockRea
   for (const auto& [range, replica] : replicas.all()) {
     if (!replica->started()) continue;
     const consensus::Core& core = replica->group().core();
-    if (core.role() != consensus::Role::kLeader || !core.MayServeRead(now)) continue;
+    if (!core.IsEstablishedLeader(now)) continue;
     LedRange one;
     one.range = range;
     one.approximate_bytes = replica->load().size_bytes;
@@ -64,7 +64,7 @@ Census CensusOf(const ReplicaTable& replicas, const ClockReading& now) {
   const VersionClock& clock = *replicas.context().versions;
   census.unconfirmed_jump_ms = clock.UnconfirmedJumpUs() / 1000;
   for (const auto& [range, replica] : replicas.all()) {
-    const bool leads = replica->started() && replica->group().core().MayServeRead(now);
+    const bool leads = replica->started() && replica->group().core().IsEstablishedLeader(now);
     // A range in the future must not look mended while it has no leader, as during a restart.
     if (const uint64_t floor = replica->scope().floor;
         leads ? floor > clock.Limit() : clock.IsInFuture(floor)) {
@@ -108,7 +108,7 @@ ReplicaCounts CountsOf(const ReplicaTable& replicas, const ClockReading& now) {
   ReplicaCounts counts;
   counts.replicas = replicas.all().size();
   for (const auto& [range, replica] : replicas.all()) {
-    if (replica->started() && replica->group().core().MayServeRead(now)) ++counts.serving;
+    if (replica->started() && replica->group().core().IsEstablishedLeader(now)) ++counts.serving;
   }
   return counts;
 }

@@ -86,6 +86,7 @@ LeaseUpdate ReplicaBench::SupportBy(uint64_t store) const {
   update.own_epoch = update.lowest_accepted = consensus::Epoch(1);
   update.disk_works_until = consensus::DualInstant::At(now).Plus(kLease);
   update.support = {update.own_epoch, update.disk_works_until};
+  update.held_until = update.support.until;
   return update;
 }
 

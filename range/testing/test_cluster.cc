@@ -244,7 +244,7 @@ int TestCluster::Leader(uint64_t range) const {
   for (const auto& [id, node] : nodes_) {
     if (node->store == nullptr) continue;
     for (const ReplicaStatus& status : node->store->ListReplicas(Now())) {
-      if (status.descriptor.range_id() != range || !status.serving) continue;
+      if (status.descriptor.range_id() != range || !status.ReadsByLease()) continue;
       CHECK_EQ(leader, 0) << "two leaders serve range " << range;
       leader = id;
     }

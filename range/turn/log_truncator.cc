@@ -165,7 +165,7 @@ bool LogTruncator::HasDeadMember(const ClockReading& now, const RangeDescriptor&
   for (const auto& member : descriptor.replicas()) {
     const StoreId store(member.store_id());
     if (store == replicas_->store()) continue;
-    const Instant heard = std::max(opened_at_, leases_->SupportFrom(store).until.boot);
+    const Instant heard = std::max(opened_at_, leases_->HeldSupportFrom(store).until.boot);
     if (now.boot >= heard + options_->dead_after) return true;
   }
   return false;

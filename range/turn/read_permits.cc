@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "consensus/lease/timing.h"
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/types/table.h"
@@ -62,10 +63,27 @@ void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContex
   permit->end = std::string(replica->scope().end);
   permit->granted_at = now;
   permit->clock_version = context.versions->Now();
-  permit->until = core.LeaseEnd();
+  permit->until.Store(core.LeaseEnd());
   replica->state().permit = permit;
   UpdateReadPermit(*replica);
   context.ports->observer->OnReadPermit(permit);
+}
+
+bool ExtendReadPermit(const ClockReading& now, Replica* replica) {
+  RevokeReadPermitIfUncovered(replica);
+  const std::shared_ptr<ReadPermit> permit = replica->state().permit.lock();
+  if (permit == nullptr) return false;
+  const consensus::Core& core = replica->group().core();
+  // A jump of the wall clock may be undone, so a permit that is no longer watched must be revoked.
+  if (!permit->Holds(now) || !core.MayServeRead(now)) {
+    RevokeReadPermit(replica);
+    return false;
+  }
+  const consensus::DualInstant last =
+      consensus::DualInstant::At(permit->granted_at).Plus(replica->state().context->lease_duration);
+  permit->until.Store(consensus::lease::Later(permit->until.Load(),
+                                              consensus::lease::Earlier(core.LeaseEnd(), last)));
+  return true;
 }
 
 void RevokeReadPermitIfUncovered(Replica* replica) {
@@ -73,7 +91,8 @@ void RevokeReadPermitIfUncovered(Replica* replica) {
   if (permit == nullptr) return;
   // The lease of a replica that does not lead lies in the past.
   const consensus::DualInstant end = replica->group().core().LeaseEnd();
-  if (end.boot < permit->until.boot || end.raw < permit->until.raw) RevokeReadPermit(replica);
+  const consensus::DualInstant until = permit->until.Load();
+  if (end.boot < until.boot || end.raw < until.raw) RevokeReadPermit(replica);
 }
 
 void RevokeReadPermitIfChanged(Replica* replica) {

@@ -1,7 +1,8 @@
 // Grants and revokes the read permit of a replica.
 //
-// A permit is never extended. When it has run out, the next read takes a turn and earns a new one.
-// So ranges that nobody reads cost nothing. The functions are called within the store's turn.
+// A permit follows the renewals of the lease for at most D. When it has run out, the next read
+// takes a turn and earns a new one. So ranges that nobody reads cost nothing. The functions are
+// called within the store's turn.
 
 #ifndef RASPUTIN_RANGE_TURN_READ_PERMITS_H_
 #define RASPUTIN_RANGE_TURN_READ_PERMITS_H_
@@ -17,6 +18,9 @@ namespace rasputin::range {
 // a type with revisions.
 void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContext& context,
                      Replica* replica);
+// Lets the permit last as long as the lease now does. Returns false if the replica has none that
+// holds any more.
+bool ExtendReadPermit(const ClockReading& now, Replica* replica);
 // Revokes the permit unless the lease still covers it. Call it before the group's messages leave,
 // because they may let another replica lead.
 void RevokeReadPermitIfUncovered(Replica* replica);

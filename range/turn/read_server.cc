@@ -23,6 +23,7 @@ ReadServer::ReadServer(Clock* clock, ReplicaTable* replicas, Outbox* outbox)
     EraseReplica(replica, &reading_);
     held_.Forget(replica, outbox_->answers());
     RevokeReadPermit(replica);
+    permitted_.erase(replica->range());
   });
 }
 
@@ -58,6 +59,7 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
       replica.reader().RecordRead(now, after, read);
       if (read.by_lease && kv::HasTrait(request.operation, kv::Trait::kEarnsPermit)) {
         GrantReadPermit(now, request, replicas_->context(), &replica);
+        permitted_[replica.range()] = &replica;
       }
       if (kv::HasTrait(request.operation, kv::Trait::kAwaitsNews) && held_.Hold(now, &read))
         continue;
@@ -73,6 +75,10 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
                      [](const Replica* replica) { return !replica->reader().HasReads(); }),
       reading_.end());
   return absl::OkStatus();
+}
+
+void ReadServer::OnLeasesChanged(const ClockReading& now) {
+  std::erase_if(permitted_, [&now](const auto& one) { return !ExtendReadPermit(now, one.second); });
 }
 
 Instant ReadServer::NextDeadline() const {

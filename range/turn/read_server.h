@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_RANGE_TURN_READ_SERVER_H_
 #define RASPUTIN_RANGE_TURN_READ_SERVER_H_
 
+#include <map>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -28,6 +29,8 @@ class ReadServer {
   // Notes that the replica has waiting reads. It may be queued more than once.
   void Enqueue(Replica* replica) { reading_.push_back(replica); }
   absl::Status Serve(const ClockReading& now);
+  // Extends the read permits that the leases now cover for longer, and revokes those uncovered.
+  void OnLeasesChanged(const ClockReading& now);
   // Returns when reads that could not be served are tried again.
   consensus::Instant NextDeadline() const;
 
@@ -37,6 +40,7 @@ class ReadServer {
   Outbox* const outbox_;
 
   std::vector<Replica*> reading_;
+  std::map<RangeId, Replica*> permitted_;  // It has all replicas with a permit that holds.
   HeldReads held_;
 };
 

@@ -30,6 +30,21 @@ struct KeyspacePermit {
   std::shared_ptr<std::atomic<uint64_t>> shown;
 };
 
+// An instant that one thread moves forward while others read it. A reader may get one clock's new
+// value with the other's old one, which ends no later than the new instant.
+class SharedInstant {
+ public:
+  consensus::DualInstant Load() const { return {boot_.load(), raw_.load()}; }
+  void Store(const consensus::DualInstant& instant) {
+    boot_.store(instant.boot);
+    raw_.store(instant.raw);
+  }
+
+ private:
+  std::atomic<consensus::Instant> boot_{};
+  std::atomic<consensus::Instant> raw_{};
+};
+
 struct ReadPermit {
   // Returns whether all rows read between the grant and `now` were current when they were read.
   bool Holds(const consensus::ClockReading& now) const;
@@ -46,7 +61,7 @@ struct ReadPermit {
   std::string start;
   std::string end;
   consensus::ClockReading granted_at;
-  consensus::DualInstant until;  // The leader's lease lasts at least this long.
+  SharedInstant until;  // The leader's lease lasts at least this long.
   std::atomic<bool> revoked{false};
   uint64_t clock_version = 0;  // The store's version clock showed this at the grant.
   // Every change up to this version is in the engine. The holder loads it before he reads a row,

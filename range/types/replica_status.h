@@ -15,6 +15,9 @@
 namespace rasputin::range {
 
 struct ReplicaStatus {
+  // At most one replica of a range does so at a time, which `serving` alone does not guarantee.
+  bool ReadsByLease() const { return serving && lease_left > consensus::Duration::zero(); }
+
   RangeDescriptor descriptor;
   ReplicaId replica;
   consensus::Role role = consensus::Role::kFollower;
@@ -23,10 +26,10 @@ struct ReplicaStatus {
   consensus::Index applied;
   consensus::Index last;
   StoreId leader_store;
-  bool serving = false;              // The replica leads with a valid lease.
+  bool serving = false;              // See Core::IsEstablishedLeader.
   bool halted = false;               // It has halted for any reason.
   bool stuck = false;                // It has halted at an entry that it cannot apply.
-  consensus::Duration lease_left{};  // This is 0 without a leader lease.
+  consensus::Duration lease_left{};  // This is 0 without a valid leader lease.
   uint64_t approximate_bytes = 0;    // The engine's last estimate, or 0 if there is none.
   // A leader lists the progress of the other members here.
   std::vector<consensus::MemberProgress> members;

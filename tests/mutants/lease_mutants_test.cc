@@ -28,7 +28,7 @@ TEST_P(LeaseMutantTest, IsCaughtByTheModel) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, LeaseMutantTest,
-                         ::testing::Values(3, 4, 20, 21, 24, 27, 52, 57, 58, 60));
+                         ::testing::Values(3, 4, 20, 21, 24, 27, 52, 57, 58, 60, 680, 681, 682));
 
 // Mutant 56 (epochs per store) harms availability but not safety, so the model does not catch it.
 TEST(LeaseMutant, EpochsPerStoreVoidOtherPairs) {

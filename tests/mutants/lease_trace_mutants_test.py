@@ -21,6 +21,9 @@ REJECTED_AT = {
     52: "lowest",  # Groups see a withdrawal that is never recorded.
     69: "counts",  # The lease outlasts D on the clock that goes on while the machine sleeps.
     71: "lowest",  # Groups see a withdrawal before it is durable.
+    680: "expire",  # The promise ends with its stream.
+    681: "counts",  # The lease lasts D, whatever was asked for.
+    682: "expire",  # A short request cuts a longer promise.
 }
 
 

@@ -423,6 +423,9 @@ constexpr MutantInfo kMutants[] = {
     {670, "a reused request id passes for a repeat", {Instrument::kRepeats, "", 20, false}},
     {671, "an idempotency key may be present", {Instrument::kRepeats, "", 20, false}},
     {672, "a repeat reports its own failed comparison", {Instrument::kRepeats, "", 20, false}},
+    {680, "a promise is withdrawn as soon as its stream ends", {kSim, "resets", 200, false}},
+    {681, "a leader reads by support that is only held", {kSim, "resets", 200, false}},
+    {682, "a short request cuts a longer promise", {kLeases, "", 1000, true}},
 };
 
 }  // namespace

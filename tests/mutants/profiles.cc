@@ -24,6 +24,10 @@ void WallSteps(ClusterOptions*, WorkloadOptions*, FaultPlan* plan) {
   plan->wall_steps = plan->isolations = plan->transfers = true;
 }
 
+void Resets(ClusterOptions* cluster, WorkloadOptions*, FaultPlan* plan) {
+  cluster->store.fast_failover = plan->resets = true;
+}
+
 // Processes that stand still with reads in their hands, while others go on.
 void Pauses(ClusterOptions*, WorkloadOptions*, FaultPlan* plan) {
   plan->pauses = true;
@@ -171,6 +175,7 @@ void LeavingStores(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* pl
 
 constexpr Profile kProfiles[] = {
     {"", nullptr},
+    {"resets", Resets},
     {"wall-steps", WallSteps},
     {"contests", sim::DrawContest},
     {"crowds", sim::DrawCrowd},

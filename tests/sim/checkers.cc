@@ -225,7 +225,8 @@ void Checkers::CheckNoPreemption(int node, const consensus::Event& event) {
   for (int other = 0; other < stores_->StoreCount(); ++other) {
     if (other == node) continue;
     for (const range::ReplicaStatus& replica : stores_->ReplicasAt(other)) {
-      if (RangeId(replica.descriptor.range_id()) != event.range || !replica.serving) continue;
+      if (RangeId(replica.descriptor.range_id()) != event.range || !replica.ReadsByLease())
+        continue;
       // A late election is harmless only if its release frees nobody whom the other counts.
       const Term reign = reigns_[{other, event.range}];
       if (event.term < reign) continue;
@@ -318,7 +319,7 @@ void Checkers::Sample() {
     for (const range::ReplicaStatus& replica : stores_->ReplicasAt(node)) {
       CheckCommitTerm(node, replica);
       // One that is frozen serves nothing, lease or not.
-      if (!replica.serving || replica.descriptor.has_frozen_by()) continue;
+      if (!replica.ReadsByLease() || replica.descriptor.has_frozen_by()) continue;
       claims.push_back({replica.descriptor.start_key(), replica.descriptor.end_key(), node,
                         RangeId(replica.descriptor.range_id()), replica.term});
     }

@@ -221,7 +221,7 @@ void Cluster::SampleRegularly() {
 int Cluster::ServingNode(RangeId range) {
   for (int number = 0; number < stores(); ++number) {
     for (const range::ReplicaStatus& replica : node(number).ListReplicas()) {
-      if (RangeId(replica.descriptor.range_id()) == range && replica.serving) return number;
+      if (RangeId(replica.descriptor.range_id()) == range && replica.ReadsByLease()) return number;
     }
   }
   return -1;
@@ -376,13 +376,22 @@ void Cluster::OnProcessStarted(int node) {
   coverage_.OnProcessStarted(node);
 }
 
-void Cluster::OnProcessEnded(int ended) {
+void Cluster::OnProcessEnded(int ended, bool closes_sockets) {
   coverage_.OnProcessEnded(ended);
   for (int other = 0; other < stores(); ++other) {
     if (other == ended) continue;
-    network_.Send(ended, other, "broken", false,
-                  [this, other, ended] { node(other).BreakConnection(ended); });
+    network_.Send(ended, other, "broken", false, [this, other, ended, closes_sockets] {
+      node(other).BreakConnection(ended);
+      if (closes_sockets) node(other).EndLeaseStream(ended);
+    });
   }
+}
+
+void Cluster::ResetConnections(int from, int to) {
+  if (MachineOf(from) == MachineOf(to)) return;
+  network_.Send(from, to, "reset", false, [this, from, to] { node(to).EndLeaseStream(from); });
+  network_.Cut(from, to);
+  node(from).BreakConnection(to);
 }
 
 // To whatever process the store has when it arrives, as in the server, where frames wait for the

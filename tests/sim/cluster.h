@@ -118,6 +118,10 @@ class Cluster : private NodeListener, private StoreView {
   // Of all stores, the highest generation of each range that a live store knows.
   std::map<range::RangeId, range::RangeDescriptor> KnownRanges();
 
+  // Ends the streams from one living store to another, as a firewall may. New ones are rejected
+  // until the link is healed.
+  void ResetConnections(int from, int to);
+
   void set_interceptor(Interceptor* interceptor) { interceptor_ = interceptor; }  // May be null.
   void SendLate(int from, int to, const consensus::Message& held) { SendFrame(from, to, {held}); }
 
@@ -174,7 +178,7 @@ class Cluster : private NodeListener, private StoreView {
   void OnClientLeft() override { coverage_.Hit(Situation::kClientLeft); }
   void OnProcessFailed(int node, const absl::Status& status, bool made) override;
   void OnProcessStarted(int node) override;
-  void OnProcessEnded(int node) override;
+  void OnProcessEnded(int node, bool closes_sockets) override;
 
   int StoreCount() const override { return stores(); }
   range::Store* StoreAt(int node) override { return nodes_[static_cast<size_t>(node)]->store(); }

@@ -199,6 +199,7 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   // Few keys are ever deleted at a time: every other one ends a page.
   if (Random(options.seed).Fork(13).Chance(0.5)) cluster.store.scan_passes_max = 1;
   cluster.store.lease_duration = std::chrono::milliseconds(random->Chance(0.5) ? 2000 : 800);
+  cluster.store.fast_failover = Random(options.seed).Fork(90).Chance(0.75);
   cluster.store.log_segment_bytes = uint64_t{64 << 10} << random->Below(4);
   cluster.store.log_reserve_bytes = cluster.store.log_segment_bytes;
   cluster.store.log_cache_bytes = random->Chance(0.3) ? 4 << 10 : 4 << 20;

@@ -62,6 +62,7 @@ constexpr Switch kSwitches[] = {
     {"drains", &FaultPlan::drains, 4},
     {"decommissions", &FaultPlan::decommissions, 5},
     {"store_losses", &FaultPlan::store_losses, 6},
+    {"resets", &FaultPlan::resets, 7},
     {"wrong_clock", &FaultPlan::wrong_clock, 0, false},
     {"gains", &FaultPlan::gains, 0, false},
     {"give_ups", &FaultPlan::give_ups, 0, false},
@@ -141,6 +142,7 @@ Nemesis::Nemesis(Cluster* cluster, const FaultPlan& plan, std::vector<std::strin
       {plan.shutdowns, &Nemesis::ShutDown},
       {plan.slow_replies, &Nemesis::SlowReplies},
       {plan.loop_hangs, &Nemesis::HangLoop},
+      {plan.resets, &Nemesis::ResetConnections},
   };
   for (const auto& [on, action] : all) {
     if (on) actions_.push_back(action);
@@ -378,6 +380,18 @@ void Nemesis::IsolateStore(int a) {
   for (int b = 0; b < cluster_->stores(); ++b) {
     if (a == b) continue;
     cluster_->network().CutBoth(a, b);
+    Later(length, [this, a, b] { cluster_->network().HealBoth(a, b); });
+  }
+}
+
+// To the others this looks like a crash. The store itself may still hear them, and suspect nothing.
+void Nemesis::ResetConnections() {
+  const int a = SomeStore();
+  const RealTime length = random_.Chance(0.3) ? random_.Between(1, 300) * kMillisecond : Length();
+  const bool is_mutual = random_.Chance(0.5);
+  for (int b = 0; b < cluster_->stores(); ++b) {
+    cluster_->ResetConnections(a, b);
+    if (is_mutual) cluster_->ResetConnections(b, a);
     Later(length, [this, a, b] { cluster_->network().HealBoth(a, b); });
   }
 }

@@ -36,6 +36,7 @@ struct FaultPlan {
   bool one_way_cuts = false;
   bool isolations = false;
   bool flapping = false;
+  bool resets = false;        // The connections of a living store are reset, and new ones rejected.
   bool slow_replies = false;  // What a leader is told arrives late, then nothing reaches anybody.
   bool client_cuts = false;
   bool lossy_times = false;
@@ -138,6 +139,7 @@ class Nemesis {
   void Isolate();
   void CutCandidate(int store);
   void IsolateStore(int a);
+  void ResetConnections();
   void SlowReplies();
   void Flap();
   void FlapOnce(int a, int b, int left);

@@ -304,6 +304,7 @@ void Node::End(CrashKind crash) {
   requests_.clear();
   transfers_.clear();
   lease_messages_.clear();
+  ended_streams_.clear();
   completed_writes_.clear();
   new_peers_.reset();
   shutdown_requested_ = turn_requested_ = lease_turn_requested_ = write_due_ = flushing_ = false;
@@ -316,7 +317,7 @@ void Node::End(CrashKind crash) {
   hangs_since_.reset();
   turn_waits_ = false;
   kill_at_next_write_.reset();
-  listener_->OnProcessEnded(options_.number);
+  listener_->OnProcessEnded(options_.number, crash == CrashKind::kProcess);
 }
 
 // The write that is under way did not begin, was written and not synced, or was synced without
@@ -541,6 +542,9 @@ void Node::LeaseTurn() {
     store_->LeaseStep(now, message);
   }
   lease_messages_.clear();
+  for (const range::StoreId peer : std::exchange(ended_streams_, {})) {
+    store_->SetLeaseConnected(now, peer, /*is_connected=*/false);
+  }
   store_->LeaseTick(now);
   range::Store::LeaseOutput output = store_->TakeLeaseOutput();
   for (const consensus::lease::LeaseMessage& message : output.send) {
@@ -695,6 +699,12 @@ void Node::DeliverGroupMessages(std::vector<consensus::Message> messages) {
 void Node::DeliverLeaseMessage(const consensus::lease::LeaseMessage& message) {
   if (!alive()) return;
   lease_messages_.push_back(message);
+  RequestLeaseTurn();
+}
+
+void Node::EndLeaseStream(int peer) {
+  if (!alive()) return;
+  ended_streams_.emplace_back(peer + 1);
   RequestLeaseTurn();
 }
 

@@ -161,6 +161,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   // Inputs from the network; dropped if the process is dead.
   void DeliverGroupMessages(std::vector<consensus::Message> messages);
   void DeliverLeaseMessage(const consensus::lease::LeaseMessage& message);
+  void EndLeaseStream(int peer);
   // `request.completion` and `request.deadline` are set here. `reply` is called at most once, never
   // after a kill.
   void Submit(range::Request request, RealTime time_left, Reply reply);
@@ -339,6 +340,7 @@ class Node : private range::Transport, private range::Observer, private range::C
 
   // Inputs of the lease thread.
   std::vector<consensus::lease::LeaseMessage> lease_messages_;
+  std::vector<range::StoreId> ended_streams_;
   struct CompletedWrite {
     consensus::DualInstant started;
     consensus::log::Lsn durable;

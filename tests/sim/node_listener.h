@@ -48,7 +48,7 @@ class NodeListener {
   // A new process begins; nothing of the last one is reported any more.
   virtual void OnProcessStarted(int node) = 0;
   // The process was killed: its connections break.
-  virtual void OnProcessEnded(int node) = 0;
+  virtual void OnProcessEnded(int node, bool closes_sockets) = 0;
 };
 
 }  // namespace rasputin::sim

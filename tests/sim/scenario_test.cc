@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+
 namespace rasputin::sim {
 namespace {
 
@@ -17,6 +19,61 @@ TEST(Scenario, LeaderFollowerCutChangesNoLeader) {
   scenario.RunFor(20 * scenario.D());
   EXPECT_EQ(scenario.Leader(), a);
   EXPECT_EQ(scenario.Elections(), elections);
+}
+
+TEST(Scenario, AKilledLeaderIsReplacedWithinAFifthOfD) {
+  Scenario scenario(3);
+  const int a = scenario.Leader();
+  scenario.cluster().node(a).Kill(KillKind::kProcess);
+  EXPECT_GE(scenario.TimeToAnotherLeader(a, scenario.D() / 5), 0);
+}
+
+TEST(Scenario, AFrozenLeaderIsReplacedWithinTwoThirdsOfD) {
+  Scenario scenario(3);
+  const int a = scenario.Leader();
+  scenario.cluster().node(a).Pause(2 * scenario.D(), false);
+  EXPECT_GE(scenario.TimeToAnotherLeader(a, scenario.D() * 2 / 3), 0);
+}
+
+TEST(Scenario, ALivingLeaderWhoseConnectionsAreRejectedServesNoStaleRead) {
+  Scenario scenario(3);
+  const int a = scenario.Leader();
+  for (int b = 0; b < 3; ++b) scenario.cluster().ResetConnections(a, b);
+  EXPECT_GE(scenario.TimeToAnotherLeader(a, scenario.D() / 5), 0);
+  scenario.RunFor(2 * scenario.D());
+}
+
+// Expects no election although `fault` strikes at many phases of the renewals.
+void ExpectCalm(RealTime round_trip, const std::function<void(Scenario*)>& fault) {
+  Scenario scenario(3);
+  LinkBehaviour link;
+  link.delay_min = round_trip / 2;
+  scenario.cluster().network().SetBehaviour(link);
+  const uint64_t elections = scenario.Elections();
+  for (int i = 0; i < 8; ++i) {
+    scenario.RunFor(6 * scenario.D() + 63 * kMillisecond * i);
+    fault(&scenario);
+  }
+  scenario.RunFor(2 * scenario.D());
+  EXPECT_EQ(scenario.Elections(), elections) << "round trip " << round_trip;
+}
+
+TEST(Scenario, APauseOfASecondChangesNoLeader) {
+  for (const RealTime round_trip : {kMillisecond, 150 * kMillisecond}) {
+    ExpectCalm(round_trip, [](Scenario* scenario) {
+      scenario->cluster().node(scenario->Leader()).Pause(kSecond, false);
+    });
+  }
+}
+
+TEST(Scenario, AResetOfAllConnectionsChangesNoLeader) {
+  for (const RealTime round_trip : {kMillisecond, 150 * kMillisecond}) {
+    ExpectCalm(round_trip, [round_trip](Scenario* scenario) {
+      for (int pair = 0; pair < 9; ++pair) scenario->cluster().ResetConnections(pair / 3, pair % 3);
+      scenario->RunFor(3 * round_trip);  // TCP, TLS and HTTP/2 take one each.
+      scenario->HealAll();
+    });
+  }
 }
 
 TEST(Scenario, ChainOfThreeChangesNoLeader) {

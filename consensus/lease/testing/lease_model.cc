@@ -75,6 +75,7 @@ class LeaseModel::Impl {
     RealTime last_write_begun = kNever;
     RealTime last_write_done = kNever;
     bool was_member = false;
+    bool fast_failover = true;  // Each process draws it anew, as in upgrades and rollbacks.
   };
 
   struct Event {
@@ -156,6 +157,7 @@ LeaseOptions LeaseModel::Impl::Options(const Node& node) const {
   options.self = node.id;
   options.lease_duration = Duration(kLeaseTime);
   options.clock_rate_error_max = rate_error_max_;
+  options.fast_failover = node.fast_failover;
   options.seed = options_.seed * 101 + node.id.value();
   return options;
 }
@@ -179,6 +181,7 @@ void LeaseModel::Impl::Start(Node* node) {
   durable.was_member = node->was_member;
   for (const auto& [peer, state] : node->durable) durable.pairs.push_back(state);
   node->was_member = true;
+  node->fast_failover = Chance(0.6);
   if (trace_.has_value()) trace_->OnStart(node->id);
   node->leases = std::make_unique<StoreLeases>(Options(*node), durable, Read(*node));
   node->table = std::make_unique<LeaseTable>(node->id);
@@ -305,7 +308,7 @@ void LeaseModel::Impl::InjectFault() {
   if (!faults_) return;
   Node* node = &nodes_[AnyStore()];
   const std::pair<size_t, size_t> link{AnyStore(), AnyStore()};
-  switch (Between(0, 6)) {
+  switch (Between(0, 7)) {
     case 0:
       if (Chance(0.4)) Crash(node);
       break;
@@ -320,6 +323,15 @@ void LeaseModel::Impl::InjectFault() {
       const RealTime sleep = Between(0, 2 * kLeaseTime);
       node->paused_until = now_ + sleep;
       At(now_ + sleep, [node, sleep] { node->raw.offset -= sleep * node->raw.rate_percent / 100; });
+      break;
+    }
+    case 6: {
+      // A firewall resets a stream, and may reject the next ones.
+      Node* to = &nodes_[link.second];
+      InProcess(to, now_, [this, to, from = nodes_[link.first].id] {
+        to->leases->SetConnected(Read(*to), from, /*is_connected=*/false);
+      });
+      if (Chance(0.5)) cut_.insert(link);
       break;
     }
     case 4:

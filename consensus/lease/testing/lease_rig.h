@@ -27,7 +27,9 @@ inline constexpr StoreId kOther{3};
 
 class LeaseRig {
  public:
-  explicit LeaseRig(const DurableLeases& recovered = {}) : table(kSelf) {
+  explicit LeaseRig(const DurableLeases& recovered = {}, bool fast_failover = false)
+      : table(kSelf) {
+    options.fast_failover = fast_failover;
     options.self = kSelf;
     now.boot = Instant(std::chrono::seconds(1000));
     now.raw = Instant(std::chrono::seconds(500));
@@ -126,10 +128,10 @@ class LeaseRig {
   }
 
   // Lets `from` ask for `epoch`, and ask again with the nonce it got. Returns the second reply.
-  SupportReply AskedTwice(StoreId from, Epoch epoch) {
+  SupportReply AskedTwice(StoreId from, Epoch epoch, Duration length = {}) {
     Receive(from, SupportRequest{epoch, Round(++round), Nonce()});
     const Nonce heard = Take<SupportReply>(from).back().nonce;
-    Receive(from, SupportRequest{epoch, Round(++round), heard});
+    Receive(from, SupportRequest{epoch, Round(++round), heard, length});
     const std::vector<SupportReply> replies = Take<SupportReply>(from);
     return replies.empty() ? SupportReply{} : replies.back();
   }

@@ -55,7 +55,8 @@ void LeaseTrace::OnEffects(StoreId store, const LeaseEffects& effects) {
     const auto* request = std::get_if<SupportRequest>(&message.body);
     if (request == nullptr) continue;
     Line(&pairs_.at({store, message.to}))
-        << "ask " << request->epoch.value() << ' ' << request->round.value() << '\n';
+        << "ask " << request->epoch.value() << ' ' << request->round.value() << ' '
+        << request->length.count() << '\n';
   }
 }
 

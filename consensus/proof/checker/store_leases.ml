@@ -6,7 +6,7 @@
 
    Each of these lines is one step:
      elapse H G               The holder's clock advances by H, and the grantor's by G.
-     ask E N                  The holder, which must be at E, sends a request.
+     ask E N LENGTH           The holder, which must be at E, asks for a lease of that length.
      grant E N                The grantor grants that request.
      hear E N                 The answer that it is granted reaches the holder.
      expire E                 The grantor withdraws in memory, and must accept E as the lowest then.
@@ -31,7 +31,7 @@ let long word =
   match int_of_string word with 0 -> Z0 | n -> Zpos (positive n)
 
 let name = function
-  | Elapse _ -> "Elapse" | AskSupport -> "AskSupport" | GrantSupport _ -> "GrantSupport"
+  | Elapse _ -> "Elapse" | AskSupport _ -> "AskSupport" | GrantSupport _ -> "GrantSupport"
   | HearGrant _ -> "HearGrant" | EndPromise -> "EndPromise" | PersistLowest _ -> "PersistLowest"
   | NewEpoch _ -> "NewEpoch" | HolderRestarts _ -> "HolderRestarts"
   | GrantorRestarts _ -> "GrantorRestarts"
@@ -63,15 +63,16 @@ let start count header =
     state := required (pair_step timing !state event);
     count (name event)
   in
-  (* The holder's clock at the sending of each request, by its epoch and its round. *)
+  (* The requests, by their epochs and rounds. *)
   let sent = Hashtbl.create 64 in
-  let request e n = (number e, required (Hashtbl.find_opt sent (number e, number n))) in
+  let request e n = required (Hashtbl.find_opt sent (number e, number n)) in
   function
   | [ "elapse"; h; g ] -> take (Elapse (long h, long g))
-  | [ "ask"; e; n ] ->
+  | [ "ask"; e; n; length ] ->
       need (number e = !state.holder_epoch && not (Hashtbl.mem sent (number e, number n)));
-      Hashtbl.add sent (number e, number n) !state.holder_clock;
-      take AskSupport
+      Hashtbl.add sent (number e, number n)
+        { asked_epoch = number e; asked_at = !state.holder_clock; asked_length = long length };
+      take (AskSupport (long length))
   | [ "grant"; e; n ] -> take (GrantSupport (request e n))
   | [ "hear"; e; n ] -> take (HearGrant (request e n))
   | [ "expire"; e ] -> take EndPromise; need (number e = !state.lowest_in_memory)

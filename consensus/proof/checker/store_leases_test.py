@@ -14,25 +14,32 @@ WRITE = "consensus/proof/checker/write_lease_traces"
 SPECIFICATION = "consensus/proof/spec/Clocks.v"
 
 HEADER = "stores 2000 2041 99 101 staged"
-GRANTED = ["ask 1 1", "grant 1 1", "hear 1 1"]
+GRANTED = ["ask 1 1 2000", "grant 1 1", "hear 1 1"]
+SHORT = ["ask 1 2 250", "grant 1 2", "hear 1 2"]
 # Each row has a rule, the lines that lead up to it, a line that obeys it and one that does not.
 LIMITS = (
     ("rates", [], "elapse 99 101", "elapse 99 102"),
-    ("only requests are granted", ["ask 1 1"], "grant 1 1", "grant 1 2"),
-    ("only grants are heard", ["ask 1 1", "elapse 1 1", "ask 1 2", "grant 1 1"],
+    ("only requests are granted", ["ask 1 1 2000"], "grant 1 1", "grant 1 2"),
+    ("only grants are heard", ["ask 1 1 2000", "elapse 1 1", "ask 1 2 2000", "grant 1 1"],
      "hear 1 1", "hear 1 2"),
-    ("grants wait for the disk", ["ask 1 1", "grant 1 1", "epoch 2", "ask 2 2", "grant 2 2"],
+    ("grants wait for the disk",
+     ["ask 1 1 2000", "grant 1 1", "epoch 2", "ask 2 2 2000", "grant 2 2"],
      "persist 2", "hear 2 2"),
-    ("[S-3] from the sending", ["ask 1 1", "elapse 500 500", "grant 1 1", "hear 1 1"],
+    ("[S-3] from the sending", ["ask 1 1 2000", "elapse 500 500", "grant 1 1", "hear 1 1"],
      "counts 1 2000", "counts 1 2001"),
     ("[S-3] at the epoch", GRANTED, "counts 1 2000", "counts 2 2000"),
     ("[S-4] not early", GRANTED + ["elapse 2040 2040"], "lowest 1", "expire 2"),
     ("[S-4] durable first", GRANTED + ["elapse 2041 2041", "expire 2"], "lowest 1", "lowest 2"),
     ("[S-4] no revival", GRANTED + ["elapse 2041 2041", "expire 2"], "persist 2", "grant 1 1"),
     ("[S-5] new epochs", GRANTED, "holder_restarts 2 0", "holder_restarts 1 0"),
-    ("[S-5] no old support", GRANTED + ["epoch 2"], "ask 2 2", "counts 1 2000"),
+    ("[S-5] no old support", GRANTED + ["epoch 2"], "ask 2 2 2000", "counts 1 2000"),
     ("[S-6] wait", GRANTED + ["elapse 2041 2041", "grantor_restarts 7", "elapse 2040 2040"],
      "lowest 1", "expire 2"),
+    ("[S-15] at most D", [], "ask 1 1 2000", "ask 1 1 2001"),
+    ("[S-15] the round's length", SHORT, "counts 1 250", "counts 1 251"),
+    ("[S-15] not early", SHORT + ["elapse 255 255"], "lowest 1", "expire 2"),
+    ("[S-15] soon", SHORT + ["elapse 256 256"], "expire 2", "expire 3"),
+    ("[S-15] no shrinking", GRANTED + SHORT + ["elapse 256 256"], "lowest 1", "expire 2"),
     ("numbers", [], "elapse 1 1", "elapse 1 -1"),
 )
 

@@ -14,7 +14,8 @@ Proof. reflexivity. Qed.
 Example shorter_promise_is_unsound : ~ sound (Timing 2000 2040 99 101).
 Proof. discriminate. Qed.
 
-Definition first_grant := [AskSupport; GrantSupport (1, 0%Z); HearGrant (1, 0%Z)].
+Definition exchange q := [AskSupport (asked_length q); GrantSupport q; HearGrant q].
+Definition first_grant := exchange (Request 1 0 2000).
 
 Example promises_outlast_leases_premises : exists p, reachable pair_start (pair_step defaults) p /\
   counts defaults p 1 = true /\ lowest_epoch p = 1.
@@ -24,7 +25,7 @@ Proof. after defaults first_grant. Qed.
    The holder restarts too, and gains support at epoch 2. *)
 Definition restarts_and_withdrawal := first_grant ++
   [GrantorRestarts 70000; Elapse 2001 2041; EndPromise; PersistLowest 2;
-   HolderRestarts 2 500; AskSupport; GrantSupport (2, 500%Z); HearGrant (2, 500%Z)].
+   HolderRestarts 2 500] ++ exchange (Request 2 500 2000).
 
 Example support_returns_at_a_higher_epoch :
   exists p, reachable pair_start (pair_step defaults) p /\
@@ -34,6 +35,14 @@ Proof. after defaults restarts_and_withdrawal. Qed.
 (* [S-6] A grantor that has restarted may not withdraw one millisecond earlier. *)
 Example restarted_grantor_waits : play (pair_step defaults) pair_start
   (first_grant ++ [GrantorRestarts 70000; Elapse 2001 2040; EndPromise]) = None.
+Proof. reflexivity. Qed.
+
+(* [S-15] A lease of 250 ms may be withdrawn after 256 ms, unless a longer one came before it. *)
+Definition short_lease := exchange (Request 1 0 250) ++ [Elapse 251 256; EndPromise].
+Example short_lease_ends_soon : play (pair_step defaults) pair_start short_lease <> None.
+Proof. discriminate. Qed.
+Example promise_never_shrinks :
+  play (pair_step defaults) pair_start (first_grant ++ short_lease) = None.
 Proof. reflexivity. Qed.
 
 (* With P = D, a fast grantor withdraws while a slow holder has 39 ms left. *)

@@ -45,7 +45,7 @@ class DirectKeyspace : public testing::Test, public range::Clock {
     permit_->collection_id = kKeyspace;
     permit_->keyspace = {99, consensus::StoreId(4), consensus::Term(6),
                          std::make_shared<std::atomic<uint64_t>>(0)};
-    permit_->until = consensus::DualInstant::At({}).Plus(std::chrono::seconds(1));
+    permit_->until.Store(consensus::DualInstant::At({}).Plus(std::chrono::seconds(1)));
     table_.Add(permit_);
     request_.set_key("a");
     Write("a", "one");

@@ -43,7 +43,7 @@ class DirectReaderTest : public testing::Test, public range::Clock {
     granted->collection_id = id;
     granted->start = start;
     granted->end = end;
-    granted->until = consensus::DualInstant::At(now).Plus(std::chrono::seconds(1));
+    granted->until.Store(consensus::DualInstant::At(now).Plus(std::chrono::seconds(1)));
     table.Add(granted);
     return granted;
   }
@@ -146,7 +146,7 @@ TEST_F(DirectReaderTest, WithholdsARowIfThePermitWasRevokedDuringTheRead) {
 }
 
 TEST_F(DirectReaderTest, WithholdsARowIfTheLeaseEndedDuringTheRead) {
-  engine.on_get = [this] { now.raw = permit->until.raw; };
+  engine.on_get = [this] { now.raw = permit->until.Load().raw; };
   EXPECT_EQ(Get("c"), kLoop);
   table.RemoveEnded(now);
   EXPECT_EQ(table.Find("", "c"), nullptr);
@@ -197,7 +197,7 @@ TEST_F(DirectReaderTest, AnswersAWholeMessageHoweverLongItsReadsTake) {
 TEST_F(DirectReaderTest, WithholdsAWholeBatchIfTheLeaseEndedDuringItsLastRead) {
   int reads = 0;
   engine.on_get = [&] {
-    if (++reads == 64) now.raw = permit->until.raw;
+    if (++reads == 64) now.raw = permit->until.Load().raw;
   };
   kv::v1::PipelineRequest message;
   for (int i = 0; i < 70; ++i) message.add_operations()->mutable_get()->set_key("c");

@@ -58,7 +58,7 @@ class DirectScan : public testing::Test, public range::Clock {
     granted->collection_id = 2;
     granted->start = start;
     granted->end = end;
-    granted->until = consensus::DualInstant::At(now_).Plus(std::chrono::seconds(1));
+    granted->until.Store(consensus::DualInstant::At(now_).Plus(std::chrono::seconds(1)));
     granted->clock_version = kClock;
     granted->floor = granted->ceiling = kFloor;
     table_.Add(granted);
@@ -217,7 +217,7 @@ TEST_F(DirectScan, WithholdsAPageIfACommandCameBeforeItsSnapshot) {
 TEST_F(DirectScan, WithholdsAPageIfThePermitEndedDuringTheRead) {
   engine_.before_snapshot = [this] { permit_->revoked = true; };
   EXPECT_FALSE(Serves());
-  engine_.before_snapshot = [this] { now_.raw = permit_->until.raw; };
+  engine_.before_snapshot = [this] { now_.raw = permit_->until.Load().raw; };
   EXPECT_FALSE(ServesAnew());
   EXPECT_EQ(engine_.snapshots, 2);
 }

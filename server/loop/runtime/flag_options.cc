@@ -171,6 +171,7 @@ kv::BulkOptions BulkOptionsOf(const Flags& flags) {
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   range::StoreOptions options;
   options.lease_duration = std::chrono::milliseconds(flags.lease_duration_ms);
+  options.fast_failover = !flags.is_lease_duration_given;
   options.clock_rate_error_max = flags.clock_rate_error_max;
   options.seed = seed;
   options.log_segment_bytes = flags.log_segment_bytes;

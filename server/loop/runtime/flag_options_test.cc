@@ -39,6 +39,11 @@ TEST(FlagOptions, ByDefaultNoLoadThresholdIsSetAndTheStoreIsScrubbed) {
   EXPECT_GT(Flags().scrub_bytes_per_second, 0u);
 }
 
+TEST(FlagOptions, AGivenLeaseDurationIsWaitedOut) {
+  EXPECT_TRUE(StoreOptionsOf(*ParseFlags({}), 1).fast_failover);
+  EXPECT_FALSE(StoreOptionsOf(*ParseFlags({"--lease-duration-ms=2000"}), 1).fast_failover);
+}
+
 TEST(FlagOptions, CopiesGetTheirCeiling) {
   EXPECT_EQ(StoreOptionsOf(Flags(), 1).snapshot_bytes_per_second_max,
             range::StoreOptions().snapshot_bytes_per_second_max);

@@ -32,7 +32,7 @@ void LogReturns(const range::Store::LeaseOutput& output, std::set<consensus::Sto
     if (event.type == consensus::EventType::kSupportGained) silent->erase(event.peer_store);
   }
   for (const consensus::lease::LeaseUpdate& update : output.updates) {
-    if (silent->count(update.peer) == 0 || update.support.until.EndedForHolder(ReadClocks())) {
+    if (silent->count(update.peer) == 0 || update.held_until.EndedForHolder(ReadClocks())) {
       continue;
     }
     silent->erase(update.peer);
@@ -62,6 +62,7 @@ void LeaseThread::Link::Doubt() { doubted_until_ = Now() + kDoubtFor; }
 
 void LeaseThread::Link::OnDown(const std::string&) {
   is_down_ = true;
+  is_accepted_ = false;
   messages_.clear();
   if (Now() < doubted_until_) Doubt();
 }
@@ -226,6 +227,7 @@ void LeaseThread::DriveLeases() {
     output_pending_ = false;
     for (const consensus::lease::LeaseMessage& message : received_) store_->LeaseStep(now, message);
     received_.clear();
+    ReportConnections(now);
     store_->LeaseTick(now);
     output = store_->TakeLeaseOutput();
     leases_due_ = store_->NextLeaseDeadline();
@@ -246,6 +248,16 @@ void LeaseThread::DriveLeases() {
     logged_rollback_ = std::move(text);
   }
   if (!output.updates.empty()) ports_.updates(std::move(output.updates));
+}
+
+// The kernel accepts a connection at once, even if the peer is busy with a crowd's handshakes.
+void LeaseThread::ReportConnections(const consensus::ClockReading& now) {
+  for (const auto& [peer, link] : links_) {
+    const bool is_connected = link->is_accepted() || newest_inbound_.contains(peer);
+    if (is_connected ? connected_.insert(peer).second : connected_.erase(peer) != 0) {
+      store_->SetLeaseConnected(now, peer, is_connected);
+    }
+  }
 }
 
 void LeaseThread::TickLinks() {
@@ -281,6 +293,7 @@ absl::Status LeaseThread::Greet(uint64_t stream, const wire::Hello& hello) {
     return status;
   }
   inbound_[stream] = hello.store;
+  newest_inbound_[hello.store] = stream;
   const auto link = links_.find(hello.store);
   if (link != links_.end()) link->second->stream->RetrySoon();
   return absl::OkStatus();
@@ -312,6 +325,11 @@ bool LeaseThread::Knows(consensus::StoreId store) {
   return known_.count(store) > 0;
 }
 
-void LeaseThread::OnEnd(uint64_t stream) { inbound_.erase(stream); }
+void LeaseThread::OnEnd(uint64_t stream) {
+  const auto ended = inbound_.extract(stream);
+  if (ended.empty()) return;
+  const auto newest = newest_inbound_.find(ended.mapped());
+  if (newest != newest_inbound_.end() && newest->second == stream) newest_inbound_.erase(newest);
+}
 
 }  // namespace rasputin::server

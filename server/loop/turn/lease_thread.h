@@ -95,11 +95,13 @@ class LeaseThread final : public FrameSink {
     explicit Link(const consensus::wire::Hello& hello) : hello_(hello) {}
     void Send(const consensus::lease::LeaseMessage& message);
     absl::Cord NextFrame(bool first) override;
+    void OnAccepted() override { is_accepted_ = true; }
     void OnUp() override { is_down_ = false; }
     void OnDown(const std::string&) override;
     void Doubt();
     // The last stream has ended, or could not be opened.
     bool is_down() const { return is_down_; }
+    bool is_accepted() const { return is_accepted_; }
 
     std::unique_ptr<OutboundStream> stream;
 
@@ -109,11 +111,13 @@ class LeaseThread final : public FrameSink {
     consensus::Instant doubted_until_{};
     consensus::Instant pads_at_{};
     bool is_down_ = false;
+    bool is_accepted_ = false;
   };
 
   void Run();
   void ChangeLinks();
   void DriveLeases();
+  void ReportConnections(const consensus::ClockReading& now);
   void TickLinks();
   absl::Status Greet(uint64_t stream, const consensus::wire::Hello& hello);
   bool Knows(consensus::StoreId store);
@@ -139,6 +143,9 @@ class LeaseThread final : public FrameSink {
   std::vector<std::unique_ptr<Link>> ending_;  // Until their streams have ended.
   GreetingCheck greetings_;
   std::map<uint64_t, consensus::StoreId> inbound_;
+  // The newest stream from each store, while it is open. An older one may be dead unnoticed.
+  std::map<consensus::StoreId, uint64_t> newest_inbound_;
+  std::set<consensus::StoreId> connected_;  // This is what the store was told last [S-16].
   // When a refusal for other rules was last logged; a refused store asks again and again.
   std::map<consensus::StoreId, consensus::Instant> refusals_logged_;
   std::set<consensus::StoreId> silent_;  // The log says that these do not answer.

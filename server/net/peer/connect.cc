@@ -33,6 +33,7 @@ void ConnectToNode(EventQueue* queue, const NodeTarget& target, const Dialer::Do
     queue->Interrupt();
   };
   const auto dialed = [target, done, return_to_queue](absl::StatusOr<Socket> socket) {
+    if (socket.ok() && target.on_accepted) target.on_accepted();
     if (!socket.ok() || target.handshaker == nullptr) return done(std::move(socket));
     target.handshaker->Connect(*std::move(socket), target.address, return_to_queue);
   };

@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_SERVER_NET_PEER_CONNECT_H_
 #define RASPUTIN_SERVER_NET_PEER_CONNECT_H_
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -20,11 +21,12 @@ namespace rasputin::server {
 class Handshaker;
 
 struct NodeTarget {
-  std::string address;                // The other side's certificate must name the host in it.
-  std::vector<SocketAddress> found;   // What the lookup of `address` gave.
-  consensus::Duration connect_max{};  // The time for each of those, without the handshake.
-  Handshaker* handshaker = nullptr;   // With null, the connection is in plaintext.
-  bool needs_tls = false;             // Plaintext will not do, even if the node takes it.
+  std::string address;                  // The other side's certificate must name the host in it.
+  std::vector<SocketAddress> found;     // What the lookup of `address` gave.
+  consensus::Duration connect_max{};    // The time for each of those, without the handshake.
+  Handshaker* handshaker = nullptr;     // With null, the connection is in plaintext.
+  bool needs_tls = false;               // Plaintext will not do, even if the node takes it.
+  std::function<void()> on_accepted{};  // If set, it is called before the handshake of TLS.
 };
 
 // Calls `done` once, on the socket side of `queue`, which must outlive the handshaker's thread.

@@ -60,6 +60,7 @@ class Stream final : public OutboundStream {
   void Stop() override;
   bool Ended() const override { return stopping_ && attempt_ == nullptr; }
 
+  void OnAccepted() { source_->OnAccepted(); }
   void OnStarted(const Attempt* attempt);
   void OnWritable();
   void OnUp(const std::vector<SocketAddress>& addresses);
@@ -88,6 +89,7 @@ class Stream final : public OutboundStream {
   consensus::Instant retry_at_{};
   consensus::Instant renews_at_{};
   consensus::Duration retry_after_ = kRetryMin;
+  consensus::Duration opening_took_{};  // The last stream that was up needed so long for that.
   consensus::Duration lookup_max_ = kLookupMin;
 };
 
@@ -120,7 +122,11 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
       self->End(absl::StrCat("cannot connect to ", self->target_.address, ": ",
                              socket.status().message()));
     };
-    ConnectToNode(queue_, target_, done);
+    NodeTarget target = target_;
+    target.on_accepted = [self = shared_from_this()] {
+      if (!self->ended_) self->Report([](Stream* stream) { stream->OnAccepted(); });
+    };
+    ConnectToNode(queue_, target, done);
   }
   void Send(absl::Cord frame, bool report) {
     if (!ended_) connection_->Send(std::move(frame), report);
@@ -181,11 +187,13 @@ Stream::~Stream() {
 // The addresses that worked last may be out of date, but they still connect while names cannot be
 // looked up. So they take turns with new lookups. Connecting may take as long as the wait before it
 // did: short attempts come through first when a cut ends, and long ones reach a distant node.
+// It always gets the time that the last stream needed, or a reset would cost a leader [S-16].
 void Stream::Open() {
   opened_at_ = Now();
   first_frame_ = true;
+  const consensus::Duration connect_max = std::clamp(opening_took_, retry_after_, kRetryMax);
   attempt_ = std::make_shared<Attempt>(this, queue_,
-                                       NodeTarget{address_, {}, retry_after_, handshaker_}, path_);
+                                       NodeTarget{address_, {}, connect_max, handshaker_}, path_);
   tried_known_ = !tried_known_ && !known_.empty();
   if (tried_known_) {
     queue_->Post([attempt = attempt_, known = known_] { attempt->Dial(known); });
@@ -245,6 +253,7 @@ void Stream::OnWritable() {
 
 void Stream::OnUp(const std::vector<SocketAddress>& addresses) {
   if (std::exchange(up_, true)) return;
+  opening_took_ = Now() - opened_at_;
   known_ = addresses;
   tried_known_ = false;
   retry_after_ = kRetryMin;
@@ -266,7 +275,7 @@ void Stream::OnDown(const Attempt* attempt, const std::string& reason) {
     lookup_max_ = no_answer ? std::min(kLookupMax, 2 * lookup_max_) : kLookupMin;
   }
   // What the attempt itself has taken was wait enough.
-  retry_at_ = std::max(Now() + kRetryMin, was_up ? kLongAgo : opened_at_ + retry_after_);
+  retry_at_ = std::max(was_up ? kLongAgo : Now() + kRetryMin, opened_at_ + retry_after_);
   retry_after_ = std::min(kRetryMax, retry_after_ * 2);
   source_->OnDown(reason);
 }

@@ -28,6 +28,8 @@ class FrameSource {
   // The next frame; `first` of a stream carries the greeting and must not be empty. Empty: nothing
   // to send until OutboundStream::Wake.
   virtual absl::Cord NextFrame(bool first) = 0;
+  // The other machine took the connection, which shows that some process listens there.
+  virtual void OnAccepted() {}
   // The other side took the greeting.
   virtual void OnUp() = 0;
   // The stream ended; `reason` is for the log. Called once per stream, whether it was up or not.

@@ -178,7 +178,9 @@ class Peers final : public FrameSink, public FrameSource {
     if (frames_sent_ < frames_wanted_) return LargeFrame(frames_sent_++);
     return absl::Cord(std::exchange(ends_, false) ? "bye" : "");
   }
+  void OnAccepted() override { is_accepted_ = true; }
   void OnUp() override {
+    EXPECT_TRUE(std::exchange(is_accepted_, false));
     Change([this] { up_ = true; });
   }
   void OnDown(const std::string& reason) override {
@@ -218,6 +220,7 @@ class Peers final : public FrameSink, public FrameSource {
   EventQueue queue_;  // The connection moves here from the queue of the port.
   std::unique_ptr<PeerListener> listener_;
   std::unique_ptr<OutboundStream> stream_;  // Of the thread, once it runs.
+  bool is_accepted_ = false;
   std::atomic<bool> stopping_{false};
   std::atomic<bool> over_{false};
   std::mutex mutex_;  // Guards what follows.

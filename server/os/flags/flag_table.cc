@@ -209,6 +209,18 @@ Flag Locality() {
           }};
 }
 
+Flag LeaseDuration() {
+  Flag flag = Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
+                     "Longest lease of a leader. If it is given, nodes always wait so long before "
+                     "they replace a leader. It must be the same on all nodes, because nodes that "
+                     "differ grant each other no leases.");
+  flag.set = [set = flag.set](const std::string& text, Flags* flags) {
+    flags->is_lease_duration_given = true;
+    return set(text, flags);
+  };
+  return flag;
+}
+
 Flag ClockRateError() {
   return {"clock-rate-error-max", "RATIO",
           "How much too fast or too slow a clock may run while leases stay safe: 0.01 means 1%. It "
@@ -672,9 +684,7 @@ std::vector<Flag> AllFlags() {
                          "Sets a damaged store aside and joins the cluster as a new store that "
                          "replaces it (default: true; if false, the node waits for an operator)."));
   for (Flag& flag : SingleNodeFlags()) flags.push_back(std::move(flag));
-  flags.push_back(Number("lease-duration-ms", "MS", &Flags::lease_duration_ms, 100, 60000,
-                         "Length of a leader's lease. It must be the same on all nodes, because "
-                         "nodes that differ grant each other no leases."));
+  flags.push_back(LeaseDuration());
   flags.push_back(ClockRateError());
   for (Flag& flag : SecurityFlags()) flags.push_back(std::move(flag));
   for (Flag& flag : SizeFlags()) flags.push_back(std::move(flag));

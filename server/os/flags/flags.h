@@ -83,6 +83,7 @@ struct Flags {
   uint64_t rights_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.
   // Protocol.
   uint64_t lease_duration_ms = 2000;
+  bool is_lease_duration_given = false;
   double clock_rate_error_max = 0.01;
   uint64_t finish_upgrade_after_seconds = 86400;  // With 0, only an operator finishes an upgrade.
   uint64_t clock_distance_max_us = 1000;

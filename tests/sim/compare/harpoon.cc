@@ -15,6 +15,7 @@
 #include "consensus/core/core.h"
 #include "consensus/lease/lease_table.h"
 #include "consensus/lease/store_leases.h"
+#include "consensus/lease/timing.h"
 #include "tests/sim/compare/harpoon_log.h"
 
 namespace rasputin::compare {
@@ -43,8 +44,8 @@ using consensus::lease::PairState;
 constexpr consensus::RangeId kRange{1};
 // Between the reading of the state and the look at the lease that lets the answer out.
 constexpr RealTime kReadTakes = 50 * kMicrosecond;
-// As LeaseOptions::wall_jump_max; range/ watches the wall clock between lease ticks.
-constexpr int64_t kWallJumpMaxUs = 500'000;
+// The product watches the wall clock between lease ticks.
+constexpr int64_t kWallJumpMaxUs = consensus::lease::kUnseenPauseMax / std::chrono::microseconds(1);
 
 ReplicaId ReplicaAt(int i) { return ReplicaId(static_cast<uint64_t>(i) + 1); }
 StoreId StoreAt(int i) { return StoreId(static_cast<uint64_t>(i) + 1); }

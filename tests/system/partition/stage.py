@@ -74,7 +74,7 @@ class LoadProgram:
 class Stage:
     """What scenarios act through, and what they leave behind to be measured."""
 
-    def __init__(self, scenario, system, folder, programs, seed=1, lease_ms=2000):
+    def __init__(self, scenario, system, folder, programs, seed=1, lease_ms=None):
         self.scenario = scenario
         self.system = system
         self.nodes = scenario.nodes
@@ -82,7 +82,7 @@ class Stage:
         self.changes_max = scenario.changes_max
         self.seed = seed
         self.programs = programs
-        self.lease_ms = lease_ms  # Of Rasputin.
+        self.lease_ms = lease_ms  # Of Rasputin; None leaves its default.
         self.folder = os.path.join(folder, "%s-%d" % (scenario.name, seed))
         self.notes = []
         self.resumes = []

@@ -178,7 +178,7 @@ class Rasputin(System):
                 # The log tells when each leadership began and ended.
                 "--verbose",
                 "--first-replicas=%d" % self._network.nodes,
-                "--lease-duration-ms=%d" % self._lease_ms]
+                *(["--lease-duration-ms=%d" % self._lease_ms] if self._lease_ms else [])]
 
     def _cli(self, *arguments):
         text = self._ask(self._programs["rasputin"], "--endpoints", self.endpoints(), "--output",
