@@ -83,6 +83,20 @@ TEST_F(StoreColdTest, ADeposedLeaderWithholdsTheResultOfAJob) {
   EXPECT_EQ(Await(get).outcome, Outcome::kNotLeader);
 }
 
+TEST_F(StoreColdTest, ALapseOfTheLeaseStartsNoSecondJob) {
+  cluster.RunFor(2000);  // The first lease is long.
+  Chill(1);
+  const Reply& get = Get("a");
+  ExpectHeld(get);
+  cluster.Isolate(1, true);
+  ASSERT_TRUE(cluster.RunUntil([this] { return cluster.Leader(kRange) == 0; }));
+  cluster.RunFor(30);
+  cluster.Isolate(1, false);
+  ASSERT_TRUE(cluster.RunUntil([this] { return cluster.Leader(kRange) == 1; }));
+  ExpectHeld(get);
+  EXPECT_EQ(Await(get).outcome, Outcome::kOk);
+}
+
 TEST_F(StoreColdTest, ReadsBeyondTheLimitWaitForAPlace) {
   Chill(1);
   std::vector<const Reply*> gets;

@@ -28,6 +28,11 @@ kv::ReadPlan PlanOf(const kv::RangeScope& scope, const Request& request) {
                                       : kv::ReadPlan();
 }
 
+// [S-15] A lease may lapse often, so a long read must not begin anew because of that.
+bool HasLapsedLease(const consensus::Core& core, const ClockReading& now) {
+  return core.IsEstablishedLeader(now) && !core.MayServeRead(now);
+}
+
 }  // namespace
 
 void ReplicaReader::Submit(const ClockReading& now, Request request, std::vector<Answer>* answers) {
@@ -270,7 +275,7 @@ absl::Status ReplicaReader::ExecuteReads(const ClockReading& now, std::vector<Re
         released_bytes += done->back().answer.response.body.size();
       }
       if (*taken) continue;
-    } else {
+    } else if (!HasLapsedLease(state_->group->core(), now)) {
       read.cold.reset();  // The read begins anew, so that no result is kept without a limit.
     }
     if (std::optional<Response> refusal = KeepWaiting(now, read, answers); refusal.has_value()) {

@@ -29,6 +29,8 @@ namespace {
 
 constexpr consensus::Duration kRetryMin = std::chrono::milliseconds(50);
 constexpr consensus::Duration kRetryMax = std::chrono::seconds(1);
+// After a break, attempts do not back off for so long, because the peer soon gives this store up.
+constexpr consensus::Duration kEagerTime = std::chrono::milliseconds(200);
 constexpr consensus::Duration kLookupMin = std::chrono::seconds(5);
 constexpr consensus::Duration kLookupMax = std::chrono::minutes(2);
 constexpr consensus::Instant kLongAgo = consensus::Instant::min();
@@ -87,6 +89,7 @@ class Stream final : public OutboundStream {
   size_t bytes_since_pause_ = 0;
   consensus::Instant opened_at_{};
   consensus::Instant retry_at_{};
+  consensus::Instant eager_until_{};
   consensus::Instant renews_at_{};
   consensus::Duration retry_after_ = kRetryMin;
   consensus::Duration opening_took_{};  // The last stream that was up needed so long for that.
@@ -276,7 +279,8 @@ void Stream::OnDown(const Attempt* attempt, const std::string& reason) {
   }
   // What the attempt itself has taken was wait enough.
   retry_at_ = std::max(was_up ? kLongAgo : Now() + kRetryMin, opened_at_ + retry_after_);
-  retry_after_ = std::min(kRetryMax, retry_after_ * 2);
+  if (was_up) eager_until_ = Now() + kEagerTime;
+  if (Now() >= eager_until_) retry_after_ = std::min(kRetryMax, retry_after_ * 2);
   source_->OnDown(reason);
 }
 
