@@ -23,6 +23,8 @@ constexpr milliseconds kProgressInterval(200);
 // Listing the leaders is work for the servers too, so a long list is read less often.
 constexpr milliseconds kRoutesLifetime(400);
 constexpr milliseconds kRoutesLifetimePerRange(2);
+// Old routes work too, so a node that is slow to list the leaders holds up a loop only this long.
+constexpr milliseconds kRoutesPatience(50);
 
 // The future joins the thread.
 template <typename Function>
@@ -80,7 +82,7 @@ Load::Load(const LoadOptions& options, const WorkloadOptions& workload, ClusterC
 }
 
 absl::Status Load::Resolve() {
-  absl::StatusOr<Routes> routes = cluster_->Resolve();
+  absl::StatusOr<Routes> routes = lookup_.valid() ? lookup_.get() : cluster_->Resolve();
   if (!routes.ok()) return routes.status();
   routes_ = std::make_shared<const Routes>(*std::move(routes));
   routes_expire_ = LoopClock::now() + kRoutesLifetime +
@@ -88,8 +90,15 @@ absl::Status Load::Resolve() {
   return absl::OkStatus();
 }
 
+bool Load::RefreshRoutes() {
+  if (!lookup_.valid()) {
+    lookup_ = StartThread("bench-lookup", [cluster = cluster_] { return cluster->Resolve(); });
+  }
+  return lookup_.wait_for(kRoutesPatience) == std::future_status::ready && Resolve().ok();
+}
+
 absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& events) {
-  if (LoopClock::now() >= routes_expire_) Resolve().IgnoreError();  // Old routes work too.
+  if (LoopClock::now() >= routes_expire_) RefreshRoutes();
   LoopState state;
   state.load = options_;
   state.loop = loop;
@@ -145,8 +154,9 @@ absl::StatusOr<LoopResult> Load::Run(const LoopOptions& loop, const LoopEvents& 
 // A node forwards what it does not lead, so old routes cause no errors and must expire instead.
 void Load::FollowDirectory(LoopState* state, const std::shared_future<void>& ended) {
   while (ended.wait_for(kProgressInterval) == std::future_status::timeout) {
-    if (!state->failed.exchange(false) && LoopClock::now() < routes_expire_) continue;
-    if (Resolve().ok()) state->routes = routes_;
+    const bool is_due =
+        lookup_.valid() || state->failed.exchange(false) || LoopClock::now() >= routes_expire_;
+    if (is_due && RefreshRoutes()) state->routes = routes_;
   }
 }
 

@@ -51,6 +51,8 @@ class Load {
   absl::StatusOr<LoopResult> Run(const LoopOptions& loop, const LoopEvents& events);
 
  private:
+  // Begins a lookup unless one is under way, and waits briefly. Returns whether the routes are new.
+  bool RefreshRoutes();
   void FollowDirectory(LoopState* state, const std::shared_future<void>& ended);
   absl::Status SplitOnSchedule(const LoopState& state);
 
@@ -64,6 +66,7 @@ class Load {
   std::map<uint32_t, std::deque<Session>> sessions_;
   std::shared_ptr<const Routes> routes_;
   LoopClock::time_point routes_expire_;
+  std::future<absl::StatusOr<Routes>> lookup_;  // It may outlast the loop that has begun it.
   bool has_connected_ = false;
   uint64_t next_new_key_;
   uint64_t next_split_key_ = 1;

@@ -10,6 +10,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <mutex>
 #include <optional>
 #include <thread>
 
@@ -82,7 +83,11 @@ class LoadTest : public testing::TestWithParam<bool>, public ClusterControl {
     loop_.stop = &stop_;
   }
 
-  absl::StatusOr<Routes> Resolve() override { return Routes{addresses_, {0}, {leader_.load()}, 1}; }
+  absl::StatusOr<Routes> Resolve() override {
+    ++lookups_;
+    const std::lock_guard<std::mutex> lock(directory_);
+    return Routes{addresses_, {0}, {leader_.load()}, 1};
+  }
   absl::Status Split(uint64_t) override { return absl::OkStatus(); }
 
   // Asks `is_done` several times a second.
@@ -100,6 +105,8 @@ class LoadTest : public testing::TestWithParam<bool>, public ClusterControl {
   std::optional<SetServer> server_{std::in_place};
   std::vector<std::string> addresses_ = {server_->address};
   std::atomic<uint32_t> leader_{0};
+  std::atomic<int> lookups_{0};
+  std::mutex directory_;  // Lookups hang while a test holds it.
   std::atomic<int> stop_{0};
   LoadOptions options_;
   LoopOptions loop_;
@@ -126,6 +133,22 @@ TEST_P(LoadTest, MovesToANewLeaderAlthoughNoCallFails) {
   });
   EXPECT_EQ(result.errors, 0u);
   EXPECT_EQ(static_cast<int>(result.operations), server_->sets + second.sets);
+}
+
+TEST_P(LoadTest, LoopsEndAndBeginWhileALookupHangs) {
+  const WorkloadOptions workload = {1000, 16};
+  const auto protocol = RasputinProtocol(workload);
+  const auto new_link = GetParam() ? NewHttp2Link : NewGrpcLink;
+  Load load(options_, workload, this, protocol.get(), [&] { return new_link({}); });
+  ASSERT_TRUE(load.Resolve().ok());
+  const std::lock_guard<std::mutex> hang(directory_);
+  LoopEvents events;
+  events.progress = [&](uint64_t done) { stop_ |= done > 0 && lookups_ > 1 ? 1 : 0; };
+  for (int round = 0; round < 2; ++round) {
+    stop_ = 0;
+    EXPECT_GT(load.Run(loop_, events).value().operations, 0u);
+  }
+  EXPECT_EQ(lookups_, 2);
 }
 
 TEST_P(LoadTest, ConnectsAgainAfterARestart) {
