@@ -19,6 +19,9 @@ using consensus::Instant;
 constexpr int kWorseFactor = 5;
 constexpr Duration kSlowSyncMin = std::chrono::milliseconds(50);
 constexpr double kPressureLeadMin = 0.4;
+// From here on a leader will soon stop its writes. It should hand over while they still
+// flow, so the earlier peaks of its peers no longer excuse it.
+constexpr double kNearStopPressure = 0.8;
 constexpr std::chrono::duration<double> kPressureFadesIn = std::chrono::minutes(5);
 constexpr Duration kBackloggedAfter = std::chrono::seconds(10);
 // A store that pauses while its turns get this much is overloaded, as its successor would be.
@@ -128,7 +131,8 @@ Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms
                                                             : "a write to its disk takes ") +
                                      CompareTimes(own.sync, sync)};
   }
-  if (own.pressure >= peers_pressure_ + kPressureLeadMin) {
+  const double usual = own.pressure >= kNearStopPressure ? pressure : peers_pressure_;
+  if (own.pressure >= usual + kPressureLeadMin) {
     return {Sickness::kEngineBehind,
             "its flushes or compactions are far behind those of its peers"};
   }

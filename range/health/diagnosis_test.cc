@@ -91,6 +91,15 @@ TEST_F(DiagnosisTest, EnginesThatFallBehindInTurnAreEqual) {
   EXPECT_EQ(After(seconds(120)), Fitness::kSlow);
 }
 
+TEST_F(DiagnosisTest, AnEngineNearItsStopIsComparedWithThePeersAsTheyAreNow) {
+  symptoms_.own.pressure = 0.82;
+  one_.pressure = 0.7;
+  EXPECT_EQ(After(seconds(10)), Fitness::kWell);
+  one_.pressure = 0;
+  EXPECT_EQ(After(seconds(3)), Fitness::kSlow);
+  EXPECT_EQ(health_.own.sickness, Sickness::kEngineBehind);
+}
+
 TEST_F(DiagnosisTest, AStallCountsSoonerIfThePeersKeepUp) {
   symptoms_.is_stalled = true;
   one_.pressure = 0.7;
