@@ -104,6 +104,28 @@ TEST(StoreBacklog, IsAppliedInShortTurns) {
   EXPECT_GT(written, 30u << 20);
 }
 
+TEST(StoreBacklog, OfSmallRowsIsAppliedInShortTurnsToo) {
+  TestClusterOptions options;
+  options.store.apply_entries_max = 100'000;  // A pipeline puts so many rows into a few entries.
+  TestCluster cluster(options);
+  const auto write = [&cluster](const std::string& key) {
+    cluster.CallLeader(2, kv::Operation::kSet, CollectionPrefix(kDefaultCollectionId) + key,
+                       SetBody(key, "v"));
+  };
+  write("k");
+  const int follower = cluster.Leader(2) % 3 + 1;
+  cluster.engine(follower).LimitDebt(1);
+  for (int i = 0; i < 30'000; ++i) write(std::to_string(i));
+  cluster.engine(follower).LimitDebt(0);
+  uint64_t left = cluster.store(follower).CountUnapplied();
+  ASSERT_GT(left, 29'000u);
+  cluster.before_turn = [&](int) {
+    const uint64_t before = std::exchange(left, cluster.store(follower).CountUnapplied());
+    EXPECT_LE(before, left + 8200);
+  };
+  ASSERT_TRUE(cluster.Converges(2));
+}
+
 TEST_F(StoreHealthTest, AMemberThatGrantsNoLeaseDoesNotCountAsWorking) {
   cluster.Isolate(follower, true);
   cluster.RunFor(5000);

@@ -14,6 +14,7 @@
 #include "kv/types/table.h"
 #include "range/async/early_ledger.h"
 #include "range/changes/change_server.h"
+#include "range/replica/batch_weight.h"
 #include "range/replica/damaged_values.h"
 #include "range/replica/integrity_book.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -109,7 +110,7 @@ absl::StatusOr<bool> ReplicaApplier::ApplyCommitted(kv::IndexedBatch* batch, App
   state_->apply_state.Enter(executor_.progress());
   size_t next = 0;
   while (next < entries.size()) {
-    if (next > 0 && batch->SizeBytes() >= bytes_max) break;
+    if (next > 0 && WeighedBytesOf(*batch) >= bytes_max) break;
     const consensus::Entry& entry = entries[next];
     if (!loading_.Allows(entry.index)) break;
     if (is_behind && MayFillBulkFiles(entry, state_->scope(), *bulk)) break;

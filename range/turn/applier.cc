@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "range/replica/batch_weight.h"
 #include "range/turn/read_permits.h"
 #include "range/types/request.h"
 
@@ -66,7 +67,7 @@ absl::Status Applier::ApplyAll(const ClockReading& now) {
   if (!pacer_.stalled()) applying.swap(applying_);
   if (absl::Status status = FillBatch(now, applying); !status.ok()) return status;
   if (in_batch_.empty()) return absl::OkStatus();
-  const uint64_t bytes = batch_->SizeBytes();
+  const uint64_t bytes = WeighedBytesOf(*batch_);
   absl::Status committed = batch_->Commit();
   if (committed.ok()) written_bytes_ += bytes;
   if (absl::IsResourceExhausted(committed)) {
@@ -83,7 +84,7 @@ absl::Status Applier::FillBatch(const ClockReading& now, const std::vector<Repli
   const uint64_t bytes_max = pacer_.bytes_max();
   for (Replica* replica : applying) {
     // Once the batch is written, the next one follows at once.
-    if (batch_->SizeBytes() >= bytes_max) {
+    if (WeighedBytesOf(*batch_) >= bytes_max) {
       applying_.push_back(replica);
       continue;
     }
