@@ -83,6 +83,8 @@ def run(*command, environment=None, seconds=1800, **options):
 # - `bench prepare`: It fetches and builds the benchmark.
 # - `bench SYSTEM LOAD ENDPOINTS SECONDS`: It prints `RATE CLIENT`: operations a second after
 #   warming up, and the client's name.
+# - `crowd`, `failover`: Some languages have these loads for tests/bench/reconnect.py and
+#   tests/bench/failover.py. With `prepare`, they are built.
 class Language:
     def __init__(self, name):
         self.name = name

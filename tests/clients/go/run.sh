@@ -106,7 +106,7 @@ case "${1:-}" in
     enter_project "$(realpath "$2")"
     go run .
     ;;
-  bench | crowd)
+  bench | crowd | failover)
     [[ "$2" == prepare ]] || exec "$cache/bin/$1" "${@:2}"
     use_go
     cd "$here"
@@ -114,7 +114,7 @@ case "${1:-}" in
     go build -o "$cache/bin/$1" "./$1"
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd; see ../README.md" >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|failover ..." >&2
     exit 2
     ;;
 esac

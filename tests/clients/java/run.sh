@@ -58,7 +58,7 @@ build_library() {
 
 build_driver() {
   rm -rf "$build/driver"
-  compile -d "$build/driver" -cp "$jar:$jars/gson/*:$jars/oldest/*" "$here"/driver/*.java
+  compile -d "$build/driver" -cp "$jar:$jars/gson/*:$jars/oldest/*" "$here"/{driver,crowd}/*.java
 }
 
 build_bench() {
@@ -70,14 +70,14 @@ build_bench() {
 prepare() {
   once fetch_runtimes "$here/jars" "$library/pom.xml"
   once build_library "$library"/{pom.xml,protos.xml,src/main} "$root/api"/{rasputin,google}
-  once build_driver "$here/driver" "$build/build_library.done"
+  once build_driver "$here"/{driver,crowd} "$build/build_library.done"
 }
 
 lint() {
   compile -Xdoclint:all,-missing -d "$build/linted" -cp "$build/classes:$jars/oldest/*" \
     "$library"/src/main/java/rasputin/client/*.java
   java "${quick[@]}" -cp "$jars/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
-    -c "$library/checkstyle.xml" "$library/src" "$here/driver" "$here/bench"
+    -c "$library/checkstyle.xml" "$library/src" "$here"/{driver,bench,crowd}
 }
 
 unit() {
@@ -140,6 +140,8 @@ case "$1 ${2:-}" in
     ;;
   try\ *) exec java "${quick[@]}" -cp "$jar:$jars/oldest/*" "$2" ;;
   sample\ *) exec java "${quick[@]}" -cp "$2/jars/*" "$3" ;;
+  "crowd prepare") prepare ;;
+  crowd\ *) exec java -cp "$build/driver:$jar:$jars/newest/*" crowd.Crowd "${@:2}" ;;
   "bench prepare")
     prepare
     once build_bench "$here/bench" "$here/jars" "$build/build_library.done"

@@ -36,7 +36,7 @@ prepare() {
   mkdir "$project/library"
   tar -C "$library" --exclude=./node_modules -c . | tar -C "$project/library" -x
   ln -s ../library "$project/node_modules/rasputin-client"
-  cp -r "$here"/{driver,bench.js} "$project"
+  cp -r "$here"/{driver,bench.js,crowd.js} "$project"
 }
 
 lint() {
@@ -49,7 +49,7 @@ lint() {
   # For so short a run, V8's optimiser costs more than it saves.
   node --no-opt --{min,max}-semi-space-size=64 --single-threaded-gc "$(command -v tsc)" \
     --skipDefaultLibCheck
-  cp -r ../{driver,bench.js} test
+  cp -r ../{driver,bench.js,crowd.js} test
   biome ci --error-on-warnings
 }
 
@@ -95,6 +95,10 @@ case "${1:-}" in
     cp "$3" "$2/sample.mjs"
     exec node "$2/sample.mjs"
     ;;
+  crowd)
+    [[ "$2" == prepare ]] || exec node "$cache/newest/crowd.js" "${@:2}"
+    prepare newest
+    ;;
   bench)
     if [[ "$2" == prepare ]]; then
       prepare newest
@@ -106,7 +110,7 @@ case "${1:-}" in
     fi
     ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|tools ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|tools ..." >&2
     exit 2
     ;;
 esac

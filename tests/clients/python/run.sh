@@ -109,8 +109,8 @@ case "${1:-}" in
     cp "$3" "$2/sample.py"
     exec "$2/.venv/bin/python" "$2/sample.py"
     ;;
-  bench)
-    [[ "$2" == prepare ]] || run_in bench "$here/bench.py" "${@:2}"
+  bench | crowd | failover)
+    [[ "$2" == prepare ]] || run_in bench "$here/$1.py" "${@:2}"
     environment bench newest.txt etcd.txt
     ;;
   variants)

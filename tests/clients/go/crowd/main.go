@@ -1,22 +1,16 @@
-// The crowd is many clients, each with connections of its own.
-//
-//	crowd COUNT TIMEOUT CERTS_DIR ENDPOINTS...
-//
-// The clients take the lists of endpoints in turn. With a TIMEOUT of 10s, they have the defaults.
-//
-// For each line of its input, all clients set a key at the same moment. It then prints how many of
-// them failed, how long the slowest took, and the first error. tests/bench/reconnect.py drives it.
+// The crowd is many clients, each with connections of its own. tests/bench/reconnect.py drives and
+// describes it.
 package main
 
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"fmt"
 	"log"
 	"log/slog"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,20 +20,20 @@ import (
 )
 
 type outcome struct {
-	Failed     int     `json:"failed"`
-	Seconds    float64 `json:"seconds"`
-	FirstError string  `json:"first_error"`
+	Failed     int
+	Seconds    float64
+	FirstError string
 }
 
 func main() {
 	if len(os.Args) < 5 {
-		log.Fatal("usage: crowd COUNT TIMEOUT CERTS_DIR ENDPOINTS...")
+		log.Fatal("usage: crowd COUNT SECONDS CERTS_DIR ENDPOINTS...")
 	}
 	count, err := strconv.Atoi(os.Args[1])
 	if err != nil {
 		log.Fatal(err)
 	}
-	timeout, err := time.ParseDuration(os.Args[2])
+	timeout, err := time.ParseDuration(os.Args[2] + "s")
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -55,10 +49,14 @@ func main() {
 			log.Fatal(err)
 		}
 	}
+	fmt.Println("ready")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		if err := json.NewEncoder(os.Stdout).Encode(setAll(clients)); err != nil {
+		each, err := strconv.Atoi(lines.Text())
+		if err != nil {
 			log.Fatal(err)
 		}
+		result := setAll(slices.Repeat(clients, each))
+		fmt.Println(result.Failed, result.Seconds, result.FirstError)
 	}
 }
 
