@@ -29,6 +29,7 @@ type channel struct {
 	tls     *tls.Config
 	users   atomic.Int64 // Its endpoint counts as one of them until it has a newer channel.
 	trouble atomic.Pointer[trouble]
+	keptFor atomic.Int64 // Up to this age, a failed call does not replace it.
 
 	// Only the first connection to a leader is checked, so its channel makes no other [L-18].
 	toLeader bool
@@ -53,6 +54,7 @@ func openChannel(address, ip string, config *tls.Config, extra []grpc.DialOption
 func (ch *channel) open(address string, extra []grpc.DialOption) error {
 	ch.made = time.Now()
 	ch.users.Store(1)
+	ch.keptFor.Store(int64(connectionAgeMin))
 	security := insecure.NewCredentials()
 	if ch.tls != nil {
 		security = observedTLS{credentials.NewTLS(ch.tls), ch}
@@ -109,6 +111,7 @@ func (ch *channel) await(ctx context.Context, limit time.Duration) *trouble {
 	if state != connectivity.Ready {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
+		defer ch.noteWait(time.Now())
 		for state == connectivity.Idle || state == connectivity.Connecting {
 			ch.conn.Connect() // A channel that has lost its connection or was unused is idle.
 			if !ch.conn.WaitForStateChange(ctx, state) {
@@ -130,6 +133,15 @@ func (ch *channel) await(ctx context.Context, limit time.Duration) *trouble {
 	return &trouble{err: errors.New("the connection ended before the node had answered; " +
 		"check that this is a client port, and whether it needs TLS")}
 }
+
+// noteWait keeps a connection the longer, the longer a call has waited for it. In a burst of
+// handshakes, replacing it would slow down the others, whose calls would then time out too.
+func (ch *channel) noteWait(began time.Time) {
+	age := time.Since(ch.made) + min(keptPerWait*time.Since(began), keptTimeMax)
+	ch.keptFor.Store(max(ch.keptFor.Load(), int64(age)))
+}
+
+func (ch *channel) isKept() bool { return int64(time.Since(ch.made)) < ch.keptFor.Load() }
 
 func (ch *channel) release() {
 	if ch.users.Add(-1) == 0 {

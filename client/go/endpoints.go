@@ -24,8 +24,11 @@ const (
 	defaultPort    = "8880"
 	avoidTime      = 10 * time.Second
 	connectTimeMax = time.Second
-	// A connection on which a call fails is replaced unless it is younger than this.
+	// A connection on which a call fails is replaced unless it is younger than this, or was
+	// slow to make.
 	connectionAgeMin = time.Second
+	keptPerWait      = 10
+	keptTimeMax      = 10 * time.Second
 	waitingCallsMax  = 500
 )
 
@@ -223,7 +226,7 @@ func (e *endpoints) leave(l link) {
 		return
 	}
 	e.moveOn(l.turn)
-	if time.Since(l.made) >= connectionAgeMin {
+	if !l.isKept() {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.retire(l.node, l.channel)

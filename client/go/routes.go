@@ -16,7 +16,8 @@ import (
 
 const (
 	routeTrustTime = 500 * time.Millisecond
-	// While nothing changes, so much time and so many requests lie between two lookups.
+	// While nothing changes, so much time and so many requests lie between two lookups. The
+	// first one waits too, because a connection to a leader costs more than a few calls save.
 	timePerLookup = 10 * time.Millisecond
 	usesPerLookup = 64
 	// Leaders often move together, so after news this many lookups follow without those pauses.
@@ -62,8 +63,8 @@ type routes struct {
 	bytes int
 
 	lookingUp bool
-	calm      bool // The last lookups have brought no news.
-	eager     int  // So many further ones must bring none before that.
+	alert     bool // The last lookups have brought news.
+	eager     int  // So many further ones must bring none before that ends.
 	uses      int
 	lookedUp  time.Time
 	newsAt    time.Time
@@ -91,10 +92,10 @@ func (r *routes) find(collection, key string, now time.Time) (address string, lo
 	}
 	r.uses = min(r.uses+1, usesPerLookup)
 	if r.lookingUp || now.Before(due) ||
-		r.calm && (r.uses < usesPerLookup || now.Sub(r.lookedUp) < timePerLookup) {
+		!r.alert && (r.uses < usesPerLookup || now.Sub(r.lookedUp) < timePerLookup) {
 		return address, false
 	}
-	r.lookingUp, r.calm, r.uses, r.lookedUp = true, true, 0, now
+	r.lookingUp, r.alert, r.uses, r.lookedUp = true, false, 0, now
 	return address, true
 }
 
@@ -130,7 +131,7 @@ func (r *routes) learn(fresh route, now time.Time) {
 	if !known {
 		r.eager, r.newsAt = lookupsAfterNews, now
 	}
-	r.calm = r.eager == 0 || now.Sub(r.newsAt) >= timeAfterNews
+	r.alert = r.eager > 0 && now.Sub(r.newsAt) < timeAfterNews
 	fresh.due = now.Add(routeTrustTime)
 	r.all = slices.Replace(r.all, from, to, fresh)
 	r.bytes += fresh.bytes()

@@ -32,6 +32,10 @@ constexpr auto kPollInterval = std::chrono::milliseconds(10);
 constexpr auto kNamePollInterval = std::chrono::microseconds(200);
 // A connection that takes longer counts as a failure in the log.
 constexpr auto kSlowConnection = std::chrono::seconds(1);
+// In a burst of handshakes, replacing a connection would slow down the others, whose calls would
+// then time out too.
+constexpr int kKeptPerWait = 10;
+constexpr Clock::duration kKeptTimeMax = std::chrono::seconds(10);
 // A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
 constexpr int64_t kWaitingCallsMax = 500;
 
@@ -224,6 +228,7 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
     const auto ready = std::find_if(channels.begin(), end, IsReady);
     const Clock::time_point now = Clock::now();
     if (ready != end) {
+      if (kKeptPerWait * (now - began) > kConnectionAgeMin) NoteWait(now - began);
       const bool passed_over = ready != channels.begin();
       if (passed_over != late) SetLate(channels.front().get(), passed_over);
       if (passed_over && any_node && any_order_) PassOverTo(ready->get());
@@ -283,6 +288,14 @@ void Endpoints::SetLate(const grpc::Channel* channel, bool late) {
   if (const auto node = nodes_.find(address); node != nodes_.end()) node->second.late = late;
 }
 
+void Endpoints::NoteWait(Clock::duration waited) {
+  const Clock::time_point until = Clock::now() + std::min(kKeptPerWait * waited, kKeptTimeMax);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (const auto& [address, node] : nodes_) {
+    for (const auto& lane : node.lanes) lane->kept_until = std::max(lane->kept_until, until);
+  }
+}
+
 void Endpoints::PassOverTo(const grpc::Channel* channel) {
   const std::string address = AddressOf(channel);
   const std::lock_guard<std::mutex> lock(mutex_);
@@ -323,7 +336,7 @@ void Endpoints::Leave(const grpc::Channel* channel) {
   book_.MoveOnFrom(address, now);
   std::vector<std::shared_ptr<Lane>>& lanes = nodes_[address].lanes;
   const auto has_failed = [&](const std::shared_ptr<Lane>& lane) {
-    return lane->channel.get() == channel && now - lane->made >= kConnectionAgeMin;
+    return lane->channel.get() == channel && now >= lane->kept_until;
   };
   lanes.erase(std::remove_if(lanes.begin(), lanes.end(), has_failed), lanes.end());
 }

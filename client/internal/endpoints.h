@@ -104,6 +104,8 @@ class Endpoints {
     std::chrono::steady_clock::time_point made;
     bool waiting = false;                       // It carries the calls that wait, and only those.
     std::shared_ptr<LearnedChannel> learned{};  // It is set for an address with a referral.
+    // Before this time, a call that fails does not replace it.
+    std::chrono::steady_clock::time_point kept_until = made + kConnectionAgeMin;
   };
 
   struct Node {
@@ -133,6 +135,8 @@ class Endpoints {
   // Returns no value if there are other credentials or addresses to try.
   std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
+  // Keeps the connections the longer, the longer a call has waited for one of them.
+  void NoteWait(std::chrono::steady_clock::duration waited);
 
   Endpoints(std::vector<std::string> addresses, std::string certs_dir, std::string token_file,
             bool any_order);

@@ -221,7 +221,8 @@ class Caller {
           if (repeats.blamesBurst(failure)) attemptMs = Math.max(attemptMs, plan.timeoutMs);
           const wait = this.cluster.afterFailure(repeats, route, failure);
           if (wait === undefined) throw repeats.error();
-          this.#gate.leave(repeats);
+          // A burst that waits for its connection must not arrive there all at once.
+          if (!failure.unsent) this.#gate.leave(repeats);
           await scope.sleep(wait);
         }
       }

@@ -30,8 +30,6 @@ const { startTimer } = require('./scope');
 /** @typedef {Route & {link: Link}} OpenRoute */
 
 const AVOID_MS = 10_000;
-// A link on which a call fails is replaced unless it is younger than this.
-const LINK_AGE_MIN_MS = 1000;
 // After this time, calls go ahead with the address of a name that answers first.
 const FIRST_LOOKUP_WAIT_MS = 500;
 const PATIENCE_STEPS = 10;
@@ -171,7 +169,7 @@ class Cluster {
     }
     if (!failure.verdict.moveOn) return;
     // A balancer may lead the next connection to another node.
-    if (link && (direct || now - link.madeAt >= LINK_AGE_MIN_MS)) link.retire();
+    if (link && (direct || now >= link.keptUntil)) link.retire();
     this.#lookUp();
     endpoint.avoidedUntil = now + AVOID_MS;
     const current = this.#current;

@@ -21,6 +21,8 @@ const { invalid } = require('./errors');
  */
 
 const REREAD_AFTER_MS = 1000;
+/** @type {WeakMap<TlsFiles, import('node:tls').SecureContext>} */
+const contexts = new WeakMap();
 
 /**
  * Runs a step that uses a file, and names the file if it fails.
@@ -68,12 +70,16 @@ function readTlsFiles(folder, hasToken) {
 }
 
 /**
- * @param {TlsFiles} one
- * @param {TlsFiles | undefined} other
+ * It only compares bytes, because parsing the files costs as much as a handshake.
+ * @param {string} folder
+ * @param {TlsFiles} files
  */
-function areEqual(one, other) {
-  const names = /** @type {const} */ (['ca', 'cert', 'key']);
-  return names.every((name) => String(one[name]) === String(other?.[name]));
+function stillHolds(folder, { ca, cert, key }) {
+  const holds = (/** @type {string} */ name, /** @type {Buffer} */ content) =>
+    existsSync(join(folder, name)) && content.equals(readFileSync(join(folder, name)));
+  if (!holds('ca.crt', ca)) return false;
+  if (cert && key) return holds('tls.crt', cert) && holds('tls.key', key);
+  return !existsSync(join(folder, 'tls.crt'));
 }
 
 /**
@@ -82,7 +88,9 @@ function areEqual(one, other) {
  */
 function secureContextOf(files) {
   const options = { ...files, allowPartialTrustChain: true };
-  return createSecureContext(options);
+  const context = contexts.get(files) ?? createSecureContext(options);
+  contexts.set(files, context);
+  return context;
 }
 
 /**
@@ -151,13 +159,11 @@ class CredentialFiles {
   #read() {
     if (!this.#certsDir) return;
     const token = this.#tokenFile ? useFile(this.#tokenFile, parseToken) : undefined;
-    const read = readTlsFiles(this.#certsDir, token !== undefined);
-    const tls = areEqual(read, this.#current.tls) ? this.#current.tls : read;
+    let { tls } = this.#current;
+    if (!tls || !stillHolds(this.#certsDir, tls)) tls = readTlsFiles(this.#certsDir, !!token);
     if (tls === this.#current.tls && token === this.#current.token) return;
-    useFile(join(this.#certsDir, read.cert ? 'tls.crt' : 'ca.crt'), () =>
-      createSecureContext(read),
-    );
-    const user = token ?? urisOf(new X509Certificate(String(read.cert))).join();
+    useFile(join(this.#certsDir, tls.cert ? 'tls.crt' : 'ca.crt'), () => secureContextOf(tls));
+    const user = token ?? urisOf(new X509Certificate(String(tls.cert))).join();
     this.#current = { tls, token, user };
   }
 }

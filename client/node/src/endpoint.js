@@ -12,9 +12,12 @@ const { startTimer } = require('./scope');
 
 // After so long a further connection is begun beside the first, whose packets may have been lost.
 const DIAL_PATIENCE_MS = 1000;
-// A TLS handshake that waits in a node's line gets longer. A further one would only lengthen that.
-const HANDSHAKE_PATIENCE_MS = 5000;
 const DIAL_MAX_MS = 10_000;
+// A link is kept the longer, the longer it took to make. In a burst of handshakes, replacing it
+// would slow down the others, whose calls would then time out too.
+const KEPT_PER_WAIT = 10;
+const KEPT_MIN_MS = 1000;
+const KEPT_MAX_MS = 10_000;
 const REDIAL_FIRST_MS = 25;
 const REDIAL_MAX_MS = 400;
 // A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
@@ -92,7 +95,8 @@ class Endpoint {
     if (this.#dial && this.#dial.files === files && now < this.#dial.renewAt)
       return this.#dial.done;
     const onTaken = () => {
-      if (files) dial.renewAt = now + HANDSHAKE_PATIENCE_MS;
+      // A further handshake would only lengthen the line in which this one waits.
+      if (files) dial.renewAt = now + DIAL_MAX_MS;
     };
     const done = this.#connect(files, onTaken).then(
       () => {
@@ -119,6 +123,7 @@ class Endpoint {
    * @param {() => void} onTaken
    */
   async #connect(files, onTaken) {
+    const began = performance.now();
     const scope = this.#scope.child();
     const stop = startTimer(DIAL_MAX_MS, () => scope.end(new Error('it does not answer')), false);
     /** @type {Link | undefined} */
@@ -128,6 +133,8 @@ class Endpoint {
       link = new Link(ip, this.address, files, this.#interceptors);
       await link.connect(scope);
       scope.check();
+      const keptMs = Math.min(KEPT_PER_WAIT * (performance.now() - began), KEPT_MAX_MS);
+      link.keptUntil = performance.now() + Math.max(keptMs, KEPT_MIN_MS);
       // A try that began later may have been faster.
       const roomy = this.#links.filter(
         (other) => other.files === files && other.usable && other.lasting < LASTING_CALLS_MAX,

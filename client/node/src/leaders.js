@@ -55,7 +55,8 @@ class Leaders {
   #calmUntil = 0;
   #eagerLookups = 0;
   #eagerUntil = 0;
-  #usesLeft = 0;
+  // The first lookup waits too, because a link to a leader costs more than a few calls save.
+  #usesLeft = USES_PER_LOOKUP;
   #forced;
   #cluster;
   #files;

@@ -48,7 +48,8 @@ function deadlineIn(ms) {
 }
 
 class Link {
-  madeAt = performance.now();
+  /** Before this time, a call that fails does not replace the link. */
+  keptUntil = 0;
   /** The link carries only calls that last, or only others. Its first call decides [L-12]. */
   forLasting = /** @type {boolean | undefined} */ (undefined);
   /** So many calls are open that may last for ever. */

@@ -16,8 +16,9 @@ _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
-    # Despite its name, this is the time for making a connection.
-    ("grpc.min_reconnect_backoff_ms", 5000),
+    # Despite its name, this is the time for making a connection. A handshake may wait so long in
+    # a node's line, and would lose its place if it began anew.
+    ("grpc.min_reconnect_backoff_ms", 10_000),
 )
 
 

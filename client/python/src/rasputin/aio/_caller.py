@@ -191,7 +191,9 @@ class Caller:
             finally:
                 if waiting and link is not None:
                     link.waiters.discard(attempts)
-            self._leave_gates(attempts)
+            # A burst that waits for its connection must not arrive there all at once.
+            if not isinstance(attempts.last, _failure.NoConnection):
+                self._leave_gates(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
 

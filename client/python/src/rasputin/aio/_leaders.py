@@ -45,7 +45,8 @@ class Leaders:
         self._lock = runtime.Lock()
         self._worker: runtime.Worker | None = None
         # Threads share the count without the lock, because a lost update only delays a lookup.
-        self._uses_left = 0
+        # The first one waits too, because a link to a leader costs more than a few calls save.
+        self._uses_left = _USES_PER_LOOKUP
         self._calm_until = -math.inf
         self._calm = False
         # Only the worker changes what follows.

@@ -26,6 +26,10 @@ from rasputin.errors import Code
 _LATE_SECONDS = 0.1
 # A connection on which a call fails is replaced unless it is younger than this.
 _AGE_SECONDS_MIN = 1.0
+# One that was slow to make is kept longer. In a burst of handshakes, replacing it would slow down
+# the others, whose calls would then time out too.
+_KEPT_PER_WAIT = 10
+_KEPT_SECONDS_MAX = 10.0
 # A node takes 1,024 calls on a connection, and lets further ones wait without a word.
 _WAITING_CALLS_MAX = 500
 # With more, a busy process would not read the answers in time [L-2].
@@ -55,7 +59,7 @@ class Link:
         self.cluster = cluster or 0
         self.avoided_until = -math.inf
         self.connection = runtime.Connection(address, credentials, interceptors, self.cluster)
-        self.made = time.monotonic()
+        self._kept_until = time.monotonic() + _AGE_SECONDS_MIN
         # These waiting calls have chosen the link, and may not have begun yet.
         self.waiters: set[object] = set()
         # The node has answered, and no call has failed on the way since.
@@ -67,6 +71,10 @@ class Link:
         self._limit = limit
         self._checker: object = None
         self._trouble: str | None = None
+
+    def is_kept(self) -> bool:
+        """Tells whether the connection stays although a call fails on it."""
+        return time.monotonic() < self._kept_until
 
     def avoid(self) -> None:
         """Gives a leader up. Other nodes may go on naming one that only this client cannot use."""
@@ -148,9 +156,12 @@ class Link:
         if not answered and limit + _LATE_SECONDS < spent < timeout:
             answered = await self._answers(scope, min(spent, timeout - spent, CONNECT_SECONDS_MAX))
         self._limit.note(silent=not answered)
+        if not self.was_established:
+            kept = min(_KEPT_PER_WAIT * spent, _KEPT_SECONDS_MAX)
+            self._kept_until = max(self._kept_until, time.monotonic() + kept)
         if not answered:
             # A first connection goes on being made.
-            self.broken = self.was_established
+            self.broken = self.was_established and not self.is_kept()
             raise NoConnection(f"{self.address} did not answer in {limit:.2g} s")
         self.established = self.was_established = True
 
@@ -301,7 +312,7 @@ class Nodes:
             if failure.detail is None:
                 link.established = False
             if not isinstance(failure, NoConnection):
-                link.broken |= time.monotonic() - link.made >= _AGE_SECONDS_MIN
+                link.broken |= not link.is_kept()
             self.rotation.move_on(turn)
         return False
 

@@ -15,8 +15,9 @@ module Rasputin
         # A shared connection would outlive the client, and keep the backoff of another one.
         "grpc.use_local_subchannel_pool" => 1,
         "grpc.initial_reconnect_backoff_ms" => 100, "grpc.max_reconnect_backoff_ms" => 800,
-        # Despite its name, this is the time for making a connection.
-        "grpc.min_reconnect_backoff_ms" => 5000,
+        # Despite its name, this is the time for making a connection. A handshake may wait so long
+        # in a node's line, and would lose its place if it began anew.
+        "grpc.min_reconnect_backoff_ms" => 10_000,
         "grpc.dns_min_time_between_resolutions_ms" => 1000,
         # Pings end a connection whose node has vanished without closing it.
         "grpc.keepalive_time_ms" => 30_000, "grpc.keepalive_timeout_ms" => 10_000,
@@ -29,6 +30,10 @@ module Rasputin
       POLL_MAX = 0.02
       # A connection on which a call fails is replaced unless it is younger than this.
       AGE_MIN = 1
+      # One that was slow to make is kept longer. In a burst of handshakes, replacing it would slow
+      # down the others, whose calls would then time out too.
+      KEPT_PER_WAIT = 10
+      KEPT_MAX = 10
       # A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
       WAITING_CALLS_MAX = 500
 
@@ -49,7 +54,7 @@ module Rasputin
         @avoided_until = 0
         @users = 0
         @streams = ObjectSpace::WeakMap.new
-        @made = Clock.now
+        @kept_until = Clock.now + AGE_MIN
         @left = false
         @trusted = tls.nil?
         # gRPC checks the node's certificate against the authority.
@@ -84,7 +89,7 @@ module Rasputin
       # may go on naming a leader that only this client cannot use.
       def leave
         @avoided_until = Clock.now + Endpoints::AVOID_SECONDS
-        @left = direct? || Clock.now - @made >= AGE_MIN
+        @left = direct? || Clock.now >= @kept_until
       end
 
       # Takes no further calls, but does not blame the node.
@@ -117,6 +122,7 @@ module Rasputin
 
       # Any signal would destroy a channel that is waited for with watch_connectivity_state.
       def poll(state, deadline, scope)
+        began = Clock.now
         pause = 0.0005
         while [IDLE, CONNECTING].include?(state)
           pause = [pause * 1.5, POLL_MAX, deadline - Clock.now].min
@@ -124,6 +130,8 @@ module Rasputin
 
           state = @channel.connectivity_state(true)
         end
+        kept = [KEPT_PER_WAIT * (Clock.now - began), KEPT_MAX].min
+        @kept_until = [@kept_until, Clock.now + kept].max
         # The gem shuts all channels down when the process ends.
         scope.cancel if state == FATAL_FAILURE
         state

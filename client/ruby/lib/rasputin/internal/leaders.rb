@@ -30,7 +30,9 @@ module Rasputin
         @lock = Mutex.new
         @task = nil
         # Threads share the count without the lock, because a lost update only delays a lookup.
-        @uses_left = @calm_until = 0
+        # The first one waits too, because a further connection costs more than a few calls save.
+        @uses_left = USES_PER_LOOKUP
+        @calm_until = 0
         @calm = false
         # Only the task changes what follows.
         @connected = {}

@@ -37,6 +37,7 @@ final class Exchange<R> {
   private Node.Connection connection;
   private ClientCall<MessageLite, R> call;
   private Future<?> connectTimer;
+  private long waitBegan;
   private boolean connected;
   private boolean over;
 
@@ -71,8 +72,9 @@ final class Exchange<R> {
       if (established) {
         connect();
       } else {
-        connectTimer =
-            cluster.threads.schedule(CONNECT_NANOS, () -> serial.execute(this::passOver));
+        waitBegan = System.nanoTime();
+        connectTimer = cluster.threads.schedule(
+            CONNECT_NANOS, () -> serial.execute(() -> passOver(nanos != 0)));
       }
     } finally {
       Context.ROOT.detach(users);
@@ -135,8 +137,9 @@ final class Exchange<R> {
     }
   }
 
-  private void passOver() {
-    if (!connected) {
+  private void passOver(boolean hasDeadline) {
+    // A call of a burst may still wait for its turn on a connection that is established.
+    if (!connected && !(hasDeadline && connection.isReady())) {
       fail(Failure.SILENT);
     }
   }
@@ -149,6 +152,8 @@ final class Exchange<R> {
   private void stopTimer() {
     if (connectTimer != null) {
       connectTimer.cancel(false);
+      connectTimer = null;
+      connection.noteWait(waitBegan);
     }
   }
 

@@ -40,12 +40,12 @@ final class LeaderTable {
   private final Map<String, NavigableMap<Bytes, Row>> collections = new HashMap<>();
   private int bytes;
   private boolean lookingUp;
-  /** The last lookup has brought no news. */
-  private boolean calm;
+  /** There is no news. That holds at first, as a connection costs more than a few calls save. */
+  private boolean calm = true;
   private int eagerLookups;
   private long newsAt;
   private int uses;
-  private long lookedUp;
+  private long lookedUp = System.nanoTime() - NANOS_PER_LOOKUP;
 
   synchronized Answer find(String collection, ByteString key, long now) {
     Row row = holding(collections.get(collection), new Bytes(key));

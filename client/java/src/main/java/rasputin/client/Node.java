@@ -15,9 +15,12 @@ import java.util.concurrent.TimeUnit;
  */
 final class Node {
   private static final long RECONNECT_AFTER_FAILURE = TimeUnit.MILLISECONDS.toNanos(200);
-  private static final long RECONNECT_AFTER_SILENCE = TimeUnit.SECONDS.toNanos(5);
+  /** A handshake may wait so long in a node's line, and would lose its place if it began anew. */
+  private static final long RECONNECT_AFTER_SILENCE = TimeUnit.SECONDS.toNanos(10);
   /** A connection on which a call fails is replaced unless it is younger than this. */
   private static final long AGE_MIN = TimeUnit.SECONDS.toNanos(1);
+  private static final int KEPT_PER_WAIT = 10;
+  private static final long KEPT_MAX = TimeUnit.SECONDS.toNanos(10);
   private static final int LASTING_CALLS_MAX = 500;
   private static final int PING_SECONDS = 10;
   private static final int METADATA_BYTES = 1 << 20;
@@ -72,7 +75,7 @@ final class Node {
     }
     for (Connection known : connections) {
       if (!known.replaced && !known.lasting && known.generation >= credentials.tlsGeneration()) {
-        return known.channel.getState(false) == ConnectivityState.READY;
+        return known.isReady();
       }
     }
     return false;
@@ -140,8 +143,8 @@ final class Node {
     final ManagedChannel channel;
     private final int generation;
     private final boolean lasting;
-    private final long made = System.nanoTime();
-    private volatile long begun = made;
+    private volatile long begun = System.nanoTime();
+    private volatile long keptUntil = begun + AGE_MIN;
     /** The node's lock guards these two. */
     private int users = 1;
     private boolean replaced;
@@ -161,10 +164,28 @@ final class Node {
       closeUnused();
     }
 
+    /**
+     * Keeps the connection the longer, the longer a call has waited for it. In a burst of
+     * handshakes, replacing it would slow down the others, whose calls would then time out too.
+     */
+    void noteWait(long began) {
+      long now = System.nanoTime();
+      long kept = Math.min(Math.max(KEPT_PER_WAIT * (now - began), AGE_MIN), KEPT_MAX);
+      keptUntil = now + Math.max(keptUntil - now, kept);
+    }
+
+    boolean isReady() {
+      return channel.getState(false) == ConnectivityState.READY;
+    }
+
+    boolean isKept() {
+      return System.nanoTime() - keptUntil < 0;
+    }
+
     /** Notes a failed call. A balancer may lead the next connection to another node. */
     void leave() {
       synchronized (Node.this) {
-        replaced |= System.nanoTime() - made >= AGE_MIN;
+        replaced |= !isKept();
       }
       closeUnused();
     }
