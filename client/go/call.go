@@ -31,6 +31,8 @@ type plan struct {
 	stale bool
 	// The first attempt waits for one of the places of commits.
 	needsPlace bool
+	// The first attempt ends early if its node falls silent [L-35].
+	watched bool
 }
 
 // planFor returns the plan of a call on one key.
@@ -102,7 +104,7 @@ func (c *Client) run(ctx context.Context, p plan, attempt attemptFunc) error {
 			}
 			return nil
 		}
-		p.target = target{}
+		p.target, p.watched = target{}, false
 		if f.unknown && p.write {
 			a.sentAs = credentials
 		}
@@ -142,7 +144,12 @@ func (c *Client) attemptOnce(ctx context.Context, p plan, a *attempts, credentia
 	}
 	attemptCtx, cancel := context.WithTimeout(ctx, p.attemptTime(left))
 	defer cancel()
+	if p.watched {
+		c.watchCall(l)
+		defer l.lookout.calls.Add(-1)
+	}
 	if f = attempt(attemptCtx, l); f == nil {
+		l.endQuiet()
 		return nil
 	}
 	if f = l.weigh(f); f.moveOn && ctx.Err() != context.Canceled {
@@ -221,6 +228,7 @@ func (c *Client) call(ctx context.Context, p plan, method string,
 	if err != nil {
 		return err
 	}
+	p.watched = p.lane == shortCalls && len(encoded.bytes) <= watchedBytesMax
 	return c.run(ctx, p, func(ctx context.Context, l link) *failure {
 		return l.invoke(ctx, method, encoded, response)
 	})

@@ -30,6 +30,7 @@ type channel struct {
 	users   atomic.Int64 // Its endpoint counts as one of them until it has a newer channel.
 	trouble atomic.Pointer[trouble]
 	keptFor atomic.Int64 // Up to this age, a failed call does not replace it.
+	lookout lookout
 
 	// Only the first connection to a leader is checked, so its channel makes no other [L-18].
 	toLeader bool

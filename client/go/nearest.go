@@ -14,6 +14,7 @@ import (
 const (
 	searchInterval     = 30 * time.Second
 	nearMargin         = time.Millisecond
+	healthCheck        = "/grpc.health.v1.Health/Check"
 	healthChecks       = 3
 	healthCheckTimeout = 2 * time.Second
 )
@@ -51,7 +52,7 @@ func (c *Client) roundTrip(node *endpoint) (time.Duration, bool) {
 		var answer grpc_health_v1.HealthCheckResponse
 		ctx, cancel := context.WithTimeout(c.lifetime, healthCheckTimeout)
 		began := time.Now()
-		f := l.invoke(ctx, "/grpc.health.v1.Health/Check", request, &answer)
+		f := l.invoke(ctx, healthCheck, request, &answer)
 		cancel()
 		if f != nil || answer.Status != grpc_health_v1.HealthCheckResponse_SERVING {
 			return 0, false

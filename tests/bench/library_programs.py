@@ -25,8 +25,11 @@ class LibraryProgram:
 
     def __init__(self, language: str, verb: str, *words: object) -> None:
         self.language = language
-        self._process = subprocess.Popen([_script(language), verb, *map(str, words)], text=True,
-                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        # Linux shares the processors among sessions first. Within one, a process with hundreds of
+        # threads would starve the nodes and the other clients.
+        self._process = subprocess.Popen(
+            [_script(language), verb, *map(str, words)], text=True, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, start_new_session=True)
 
     def __enter__(self) -> "LibraryProgram":
         return self

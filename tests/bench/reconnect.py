@@ -85,7 +85,10 @@ def _measure(phase: str, crowds: list[LibraryProgram], cluster: Nodes,
     print(f"{phase}: {failed} of {_BURSTS * options.clients * options.calls} failed, the slowest "
           f"burst took {max(float(words[1]) for words in outcomes):.1f} s, {made} connections made "
           f"and {ended:.0f} ended, peak {peak_mib} MiB, load {os.getloadavg()[0]:.0f}",
-          *max(outcomes, key=lambda words: int(words[0]))[2:], flush=True)
+          flush=True)
+    for crowd, (count, _, *error) in zip(crowds * _BURSTS, outcomes):
+        if error:
+            print(f"  {count} in {crowd.language}:", *error, flush=True)
     return not failed and not ended and peak_mib <= options.memory_mib
 
 

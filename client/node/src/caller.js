@@ -10,6 +10,7 @@ const { Failure } = require('./failure');
 const { Gate } = require('./gate');
 const { Journal } = require('./journal');
 const { Leaders } = require('./leaders');
+const { Lookout, WATCHED_BYTES_MAX } = require('./lookout');
 const { kv } = require('./operations');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
@@ -71,6 +72,7 @@ class Caller {
   ids = new RequestIds();
   turnLines = new TurnLines();
   #gate = new Gate();
+  #lookout;
   /**
    * These producers have unanswered records.
    * @type {Set<api.Producer>}
@@ -99,6 +101,7 @@ class Caller {
     const addresses = typed.map(parseAddress);
     this.journal = new Journal(addresses.map(({ text }) => text).join(', '), options.logger);
     this.cluster = new Cluster(addresses, files, this.scope, this.journal, interceptors);
+    this.#lookout = new Lookout(this.cluster, this.scope, this.attemptMs);
     const { routing } = options;
     if (routing !== undefined && typeof routing !== 'boolean') {
       throw invalid('routing must be true or false; leave it out for the default');
@@ -157,9 +160,14 @@ class Caller {
    */
   call(method, request, plan, target = ROUTED.has(method) ? request : undefined) {
     const bytes = encode(method, request);
+    const watched = !plan.lasting && bytes.length <= WATCHED_BYTES_MAX;
     return this.run(
       plan,
-      ({ link, credentials }, ms, scope) => link.unary(method, bytes, credentials, ms, scope),
+      (route, ms, scope, repeats) => {
+        const call = route.link.unary(method, bytes, route.credentials, ms, scope);
+        if (watched && !repeats.last) this.#lookout.watch(route, call);
+        return call;
+      },
       plan.lasting ? undefined : target,
     );
   }

@@ -52,6 +52,14 @@ function startPatience(mostMs, giveUp) {
   };
 }
 
+/**
+ * @param {Endpoint} endpoint
+ * @param {Endpoint} leader
+ */
+function leadsTo({ address: { text, ip, port } }, leader) {
+  return [text, ip && joinAddress(ip, port)].includes(leader.address.text);
+}
+
 class Cluster {
   #names;
   #endpoints;
@@ -106,6 +114,17 @@ class Cluster {
     const credentials = this.#files.current();
     const link = this.#current.provenLink(credentials.tls);
     return link && { endpoint: this.#current, credentials, link };
+  }
+
+  /**
+   * Returns the next endpoint that is neither this node nor avoided.
+   * @param {Endpoint} suspect is an endpoint or a leader.
+   */
+  otherThan(suspect) {
+    const isLeader = !this.#endpoints.includes(suspect);
+    return [this.#current, ...this.#others()]
+      .filter((each) => (isLeader ? !leadsTo(each, suspect) : each !== suspect))
+      .find((each) => each.avoidedUntil <= performance.now());
   }
 
   /**
@@ -173,11 +192,7 @@ class Cluster {
     this.#lookUp();
     endpoint.avoidedUntil = now + AVOID_MS;
     const current = this.#current;
-    const { text, ip, port } = current.address;
-    const isCurrent = direct
-      ? [text, ip && joinAddress(ip, port)].includes(endpoint.address.text)
-      : endpoint === current;
-    if (!isCurrent) return;
+    if (direct ? !leadsTo(current, endpoint) : endpoint !== current) return;
     current.avoidedUntil = endpoint.avoidedUntil;
     const others = this.#others();
     this.#current = others.find((other) => other.avoidedUntil <= now) ?? others[0] ?? current;

@@ -58,6 +58,10 @@ class Link {
   answered = false;
   /** Unless this is 0, each call carries it, and a node of another cluster refuses. */
   cluster = 0n;
+  /** The link then had its last answer, or got a watched call while it had none [L-35]. */
+  quietSince = 0;
+  /** @type {Set<grpc.ClientUnaryCall | undefined>} */
+  #singleCalls = new Set();
   #open = 0;
   #retired = false;
   #client;
@@ -118,6 +122,12 @@ class Link {
     if (this.#open === 0) this.#client.close();
   }
 
+  /** Also ends the single calls, which then move on and are repeated. */
+  abandon() {
+    this.retire();
+    for (const call of this.#singleCalls) call?.cancel();
+  }
+
   #callEnded() {
     if (--this.#open === 0 && this.#retired) this.#client.close();
   }
@@ -148,12 +158,15 @@ class Link {
         deadlineIn(ms),
         (error, response) => {
           forget();
+          this.#singleCalls.delete(call);
           this.#callEnded();
           if (error) return reject(Failure.ofStatus(error));
           this.answered = true;
+          this.quietSince = performance.now();
           resolve(/** @type {Message} */ (response));
         },
       );
+      this.#singleCalls.add(call);
       this.#open++;
     });
   }

@@ -68,4 +68,4 @@ async function searchNearest(present, others, credentials, scope, moveTo) {
   }
 }
 
-module.exports = { searchNearest };
+module.exports = { EMPTY, HEALTH_CHECK, searchNearest };

@@ -1,9 +1,9 @@
-"""Choosing and leaving nodes [L-1], and deadlines and cancellation [L-2]."""
+"""Choosing and leaving nodes [L-1] [L-35], and deadlines and cancellation [L-2]."""
 
 import time
 
 from tests.clients.driver import error_of, result_of
-from tests.clients.faults import at, executed, hang, refuse
+from tests.clients.faults import at, executed, hang, preceded, refuse
 from tests.clients.proxy import Call
 from tests.clients.scene import same, scenario, until
 
@@ -107,6 +107,44 @@ def leaves_a_connection_that_loses_all_bytes(s):
     s.connect(attempt_timeout_ms=2000)
     s.node_in_use().relay.stalled = True
     s.call("set", key=s.key, value=bytes(1 << 20))
+
+
+def node_under_watch(s):
+    """The attempts outlast the ten seconds for which a busy machine may keep its connection."""
+    for node in s.nodes:
+        node.serves = True
+    s.connect(attempt_timeout_ms=21000)
+    return s.node_in_use()
+
+
+@scenario(without=("ruby", "c", "cpp"))
+def leaves_a_frozen_node_before_the_attempt_times_out(s):
+    frozen = node_under_watch(s)
+    s.on("Kv/Set", preceded(lambda: setattr(frozen.relay, "stalled", True)))
+    s.call("set", key=s.key, value=b"v")
+    first, repeat = s.calls("Kv/Set")
+    assert repeat.arrived - first.arrived < 20, "the library has waited for the timeout"
+    same(repeat.request, first.request)
+    assert frozen not in (repeat.node, s.node_in_use())
+
+
+@scenario(without=("ruby", "c", "cpp"))
+def stays_with_a_slow_node_that_answers_health_checks(s):
+    slow = node_under_watch(s)
+    slow.serves, slow.health_checks = False, 0
+    s.on("Kv/Set", preceded(lambda: until(lambda: slow.health_checks >= 2, "health checks")))
+    s.call("set", key=s.key, value=b"v")
+    same([call.node for call in s.calls("Kv/Set")], [slow])
+    same(s.node_in_use(), slow)
+
+
+@scenario
+def keeps_a_connection_that_was_slow_to_make(s):
+    s.connect(endpoints=[s.add_relay(s.nodes[0].address, round_trip=1.6).address])
+    s.on("Kv/Set", refuse("DEADLINE_EXCEEDED"))
+    s.call("set", key=s.key, value=b"v")
+    first, repeat = s.calls("Kv/Set")
+    same(repeat.connection, first.connection)
 
 
 @scenario

@@ -69,6 +69,14 @@ def reach(s, leader):
     until(lambda: write(s) or requests_at(s, leader), "a call at the leader")
 
 
+@scenario(without=("c", "cpp"))
+def a_client_with_few_calls_seeks_no_leader(s):
+    s.connect(routing=True)
+    for _ in range(20):
+        write(s)
+    same(s.calls(LOOKUP), [])
+
+
 @scenario
 def a_leaders_address_in_another_cluster_gets_no_request(s):
     endpoint, stranger = s.nodes[:2]

@@ -45,6 +45,8 @@ class Attempts:
     queued_deadline = -math.inf
     # The first attempt goes to the leader of this request's key [L-17].
     target: Message = None
+    # The first attempt ends early if its node falls silent [L-35].
+    watched = False
     _waits = 0
     _overloads = 0
     _refusals = 0

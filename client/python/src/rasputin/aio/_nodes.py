@@ -62,6 +62,10 @@ class Link:
         self._kept_until = time.monotonic() + _AGE_SECONDS_MIN
         # These waiting calls have chosen the link, and may not have begun yet.
         self.waiters: set[object] = set()
+        # These calls are watched. The link has been quiet since its last answer, or since it got
+        # one of them while it had none [L-35].
+        self.watched: set[object] = set()
+        self.quiet_since = 0.0
         # The node has answered, and no call has failed on the way since.
         self.established = False
         self.was_established = False
@@ -315,6 +319,20 @@ class Nodes:
                 link.broken |= not link.is_kept()
             self.rotation.move_on(turn)
         return False
+
+    async def abandon(self, silent: Link) -> None:
+        """Leaves a node as an endpoint and as a leader, and has its short calls repeated."""
+        target = silent.address.target
+        present, turn = self.rotation.present
+        if present.target == target:
+            self.rotation.move_on(turn)
+        with self._lock:
+            links = {silent, *self._links.values(), *self._direct_links}
+        links = {link for link in links if link.address.target == target}
+        for link in links:
+            link.avoid()
+        for link in links:
+            await link.connection.close()
 
     def is_outdated(self, link: Link) -> bool:
         """Tells whether there are newer credentials than those of the link."""

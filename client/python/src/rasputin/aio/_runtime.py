@@ -153,6 +153,14 @@ def start(function: Callable[[], Coroutine[Any, Any, None]], name: str) -> Worke
     return asyncio.get_running_loop().create_task(function(), name=name)
 
 
+def start_later(
+    scope: Any, seconds: float, function: Callable[[], Coroutine[Any, Any, None]], name: str
+) -> None:
+    """Runs a worker of the scope after a while. A task that waited could outlive its loop."""
+    loop = asyncio.get_running_loop()
+    loop.call_later(seconds, lambda: scope.ended or scope.start(function, name))
+
+
 def in_event_loop() -> bool:
     """Tells whether this thread runs an event loop."""
     return asyncio._get_running_loop() is not None

@@ -19,6 +19,7 @@ from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
 from rasputin.blocking._leaders import Leaders
+from rasputin.blocking._lookout import WATCHED_BYTES_MAX, Lookout
 from rasputin.blocking._nearest import Nearest
 from rasputin.blocking._nodes import Link, Nodes
 from rasputin.blocking._scope import Scope
@@ -67,6 +68,7 @@ class Caller:
         self._routing = routing
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
+        self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
         self.ids = RequestIds()
@@ -86,6 +88,7 @@ class Caller:
         _forks.heirlooms += self.nodes, self.leaders, self._nearest
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
+        self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
         self.ids = RequestIds()
@@ -176,7 +179,10 @@ class Caller:
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
+                if attempts.watched and attempts.last is None:
+                    self._lookout.watch(link, attempts)
                 result = attempt(link, min(left, attempt_timeout or self.attempt_timeout))
+                link.quiet_since = time.monotonic()
                 self.nodes.outages.note_success(repeated=attempts.last is not None)
                 return result
             except Failure as failure:
@@ -190,8 +196,8 @@ class Caller:
                 if wait is None:
                     raise attempts.error() from None
             finally:
-                if waiting and link is not None:
-                    link.waiters.discard(attempts)
+                if link is not None:
+                    (link.waiters if waiting else link.watched).discard(attempts)
             # A burst that waits for its connection must not arrive there all at once.
             if not isinstance(attempts.last, _failure.NoConnection):
                 self._leave_gates(attempts)
@@ -254,6 +260,7 @@ class Caller:
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
         attempts.outlasts_overload = outlasts_overload
         attempts.queued_deadline = queued_deadline
+        attempts.watched = len(encoded) <= WATCHED_BYTES_MAX
         if path in _ROUTED:
             attempts.target = request
         elif method is protocol.COMMIT and request.within_run and request.operations:

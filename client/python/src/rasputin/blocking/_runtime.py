@@ -78,6 +78,17 @@ def start(function: Callable[[], None], name: str) -> Worker:
     return worker
 
 
+def start_later(scope: Any, seconds: float, function: Callable[[], None], name: str) -> None:
+    """Runs a worker of the scope after a while."""
+
+    def run() -> None:
+        scope.pause(seconds)
+        if not scope.ended:
+            function()
+
+    scope.start(run, name)
+
+
 def in_event_loop() -> bool:
     """Tells whether workers would run in an event loop of this thread."""
     return False

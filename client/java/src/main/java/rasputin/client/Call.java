@@ -195,6 +195,10 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     if (first || repeats.mayBegin(route, now)) {
       exchange = new Exchange<>(caller.cluster(), route, serial, this);
       begin(method, Math.max(1, Math.min(attemptTimeout, repeats.left(now))));
+      if (first && exchange != null && this instanceof UnaryCall && !method.lasting()
+          && request.getSerializedSize() <= Lookout.WATCHED_BYTES_MAX) {
+        exchange.watch(attemptTimeout);
+      }
     } else {
       release();
       giveUp();

@@ -39,6 +39,7 @@ final class Exchange<R> {
   private Future<?> connectTimer;
   private long waitBegan;
   private boolean connected;
+  private boolean watched;
   private boolean over;
 
   Exchange(Cluster cluster, Route route, SynchronizationContext serial, Observer<R> observer) {
@@ -81,6 +82,14 @@ final class Exchange<R> {
     }
   }
 
+  /** Lets the call end early if its node falls silent [L-35]. */
+  void watch(long attemptTimeout) {
+    if (connected && !over) {
+      watched = true;
+      connection.lookout.watch(cluster, route, attemptTimeout);
+    }
+  }
+
   /** Tells whether requests may have reached the node. */
   boolean isConnected() {
     return connected;
@@ -115,7 +124,7 @@ final class Exchange<R> {
         call.cancel("the client has ended the call", null);
       }
       if (connection != null) {
-        connection.release();
+        release();
       }
     }
   }
@@ -149,6 +158,13 @@ final class Exchange<R> {
     observer.ended(reached ? failure : cluster.unreachable(route.node(), failure));
   }
 
+  private void release() {
+    if (watched) {
+      connection.lookout.unwatch();
+    }
+    connection.release();
+  }
+
   private void stopTimer() {
     if (connectTimer != null) {
       connectTimer.cancel(false);
@@ -165,6 +181,7 @@ final class Exchange<R> {
 
     @Override
     public void onMessage(R response) {
+      connection.lookout.endQuiet();
       serial.execute(() -> {
         if (!over) {
           observer.received(response);
@@ -178,7 +195,7 @@ final class Exchange<R> {
         if (!over) {
           over = true;
           stopTimer();
-          connection.release();
+          release();
           report(status.isOk() ? null : Failure.of(status, trailers));
         }
       });

@@ -15,7 +15,7 @@ import rasputin.client.internal.KvProto;
 /** It times health checks in the background. It is thread-safe. */
 final class Nearest {
   /** The answer has one number, and so the encoding of this type. */
-  private static final Method<Int32Value> HEALTH_CHECK =
+  static final Method<Int32Value> HEALTH_CHECK =
       Method.ofFullName("grpc.health.v1.Health/Check", Int32Value.parser());
   private static final int SERVING = 1;
   private static final int CHECKS = 3;

@@ -141,6 +141,7 @@ final class Node {
   /** A channel that connects again when it is asked, instead of by gRPC's growing backoff. */
   final class Connection {
     final ManagedChannel channel;
+    final Lookout lookout = new Lookout();
     private final int generation;
     private final boolean lasting;
     private volatile long begun = System.nanoTime();
@@ -188,6 +189,14 @@ final class Node {
         replaced |= !isKept();
       }
       closeUnused();
+    }
+
+    /** Ends its calls, which are then repeated. */
+    void abandon() {
+      synchronized (Node.this) {
+        replaced = true;
+      }
+      channel.shutdownNow();
     }
 
     /** Tells whether the connection is established. If it has failed, the next call begins anew. */

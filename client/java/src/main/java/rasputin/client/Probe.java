@@ -22,9 +22,14 @@ final class Probe<R> extends Work<R> implements Exchange.Observer<R> {
 
   /** Waits for the response, or throws a {@link RasputinException}. */
   static <R> R ask(Cluster cluster, Route route, Method<R> method, MessageLite request) {
+    return ask(cluster, route, method, request, NANOS);
+  }
+
+  static <R> R ask(
+      Cluster cluster, Route route, Method<R> method, MessageLite request, long nanos) {
     Probe<R> probe = new Probe<>(request);
     probe.exchange = new Exchange<>(cluster, route, probe.serial, probe);
-    probe.serial.execute(() -> probe.exchange.start(method, NANOS, true));
+    probe.serial.execute(() -> probe.exchange.start(method, nanos, true));
     cluster.enter(probe);
     try {
       return probe.await();

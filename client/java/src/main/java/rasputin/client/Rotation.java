@@ -70,6 +70,18 @@ final class Rotation {
     }
   }
 
+  /** Returns the next node that has another address, or null. */
+  Node otherThan(Node suspect) {
+    Choice now = choice;
+    for (int step = 0; step < now.nodes.size(); step++) {
+      Node node = now.nodes.get((now.index + step) % now.nodes.size());
+      if (!node.toString().equals(suspect.toString())) {
+        return node;
+      }
+    }
+    return null;
+  }
+
   /** Makes this node the present one, unless its name has lost it. */
   synchronized void moveTo(Node node) {
     int index = choice.nodes.indexOf(node);

@@ -1,0 +1,123 @@
+// This file notices a node that has frozen or vanished, long before an attempt times out [L-35].
+
+package rasputin
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health/grpc_health_v1"
+)
+
+const (
+	quietTimeMin = 500 * time.Millisecond
+	lastChance   = 50 * time.Millisecond
+	// On a slow network, a health check would wait behind a larger request.
+	watchedBytesMax = 64 << 10
+)
+
+// A lookout is the state of one channel's watched calls.
+type lookout struct {
+	calls atomic.Int64
+	// At this age of the channel it last had an answer, or got a call while it had none.
+	quietSince atomic.Int64
+	runs       atomic.Bool
+}
+
+func (ch *channel) endQuiet() { ch.lookout.quietSince.Store(int64(time.Since(ch.made))) }
+
+// watchCall counts a call, which the caller must take off again. One goroutine serves all calls of
+// the channel, so that they need no timers.
+func (c *Client) watchCall(l link) {
+	if l.lookout.calls.Add(1) == 1 {
+		l.endQuiet()
+	}
+	if l.lookout.runs.CompareAndSwap(false, true) {
+		_ = c.spawn(func() { c.keepLookout(l) }) // A closed client ends its calls anyway.
+	}
+}
+
+func (c *Client) keepLookout(l link) {
+	patience := max(c.config.AttemptTimeout/6, quietTimeMin)
+	for c.lifetime.Err() == nil {
+		since := l.lookout.quietSince.Load()
+		c.sleep(c.lifetime, time.Duration(since)+patience-time.Since(l.made))
+		quiet := func() bool { return l.lookout.quietSince.Load() == since }
+		if l.lookout.calls.Load() > 0 && quiet() {
+			c.examine(l, patience, quiet)
+			l.lookout.quietSince.CompareAndSwap(since, int64(time.Since(l.made)))
+		}
+		l.lookout.runs.Store(false)
+		if l.lookout.calls.Load() == 0 || !l.lookout.runs.CompareAndSwap(false, true) {
+			return
+		}
+	}
+}
+
+// examine leaves the node if it is silent while another one answers. Without that witness, the
+// cause may be this process, its network, or a load on all nodes.
+func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
+	silent := func(limit time.Duration) bool {
+		return c.ping(l, limit) == codes.DeadlineExceeded && quiet()
+	}
+	witness := c.endpoints.witnessFor(l.node)
+	if witness == nil || l.isKept() || !silent(patience) {
+		return
+	}
+	began := time.Now()
+	other, known := c.endpoints.acquireKnown(witness, c.credentials.get(began))
+	if !known {
+		return
+	}
+	defer other.release()
+	if other.await(c.lifetime, patience) == nil && c.ping(other, patience) == codes.OK &&
+		silent(time.Since(began)+lastChance) {
+		for _, ch := range c.endpoints.abandon(l, witness) {
+			ch.conn.Close()
+		}
+	}
+}
+
+func (c *Client) ping(l link, limit time.Duration) codes.Code {
+	ctx, cancel := context.WithTimeout(c.lifetime, limit)
+	defer cancel()
+	request := &payload{Message: &grpc_health_v1.HealthCheckRequest{}}
+	if f := l.invoke(ctx, healthCheck, request, &grpc_health_v1.HealthCheckResponse{}); f != nil {
+		return f.err.Code
+	}
+	return codes.OK
+}
+
+// witnessFor returns the next endpoint that is neither this node nor avoided, or nil.
+func (e *endpoints) witnessFor(suspect *endpoint) *endpoint {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, node := range slices.Concat(e.all[e.current:], e.all[:e.current]) {
+		if node.String() != suspect.String() && time.Now().After(node.avoidedUntil) {
+			return node
+		}
+	}
+	return nil
+}
+
+// abandon avoids the link's node as an endpoint and as a leader. It returns its channels for short
+// calls, which the caller must close so that those are repeated.
+func (e *endpoints) abandon(l link, witness *endpoint) []*channel {
+	e.moveTo(witness)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.lookUp()
+	channels := []*channel{l.channel}
+	for _, node := range slices.AppendSeq(slices.Clone(e.all), maps.Values(e.leaders)) {
+		if node.String() == l.node.String() {
+			node.avoidedUntil = time.Now().Add(avoidTime)
+			channels = append(channels, node.channels[shortCalls]...)
+			node.channels[shortCalls] = nil
+		}
+	}
+	return channels
+}

@@ -1,0 +1,95 @@
+// Notices a node that has frozen or vanished, long before an attempt times out [L-35].
+
+package rasputin.client;
+
+import com.google.protobuf.Empty;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Watches the calls of one connection with one timer. It is thread-safe. */
+final class Lookout {
+  /** On a slow network, a health check would wait behind a larger request. */
+  static final int WATCHED_BYTES_MAX = 64 << 10;
+
+  private static final long QUIET_MIN = TimeUnit.MILLISECONDS.toNanos(500);
+  private static final long LAST_CHANCE = TimeUnit.MILLISECONDS.toNanos(50);
+
+  private final AtomicInteger calls = new AtomicInteger();
+  private final AtomicBoolean timed = new AtomicBoolean();
+  /** The connection then had its last answer, or got a call while it had none. */
+  private volatile long quietSince;
+
+  /** Counts a call until {@link #unwatch}. Its route must have the connection. */
+  void watch(Cluster cluster, Route route, long attemptTimeout) {
+    if (calls.getAndIncrement() == 0) {
+      endQuiet();
+    }
+    setTimer(cluster, route, Math.max(attemptTimeout / 6, QUIET_MIN));
+  }
+
+  void unwatch() {
+    calls.decrementAndGet();
+  }
+
+  void endQuiet() {
+    quietSince = System.nanoTime();
+  }
+
+  private void setTimer(Cluster cluster, Route route, long patience) {
+    if (calls.get() == 0 || !timed.compareAndSet(false, true)) {
+      return;
+    }
+    long since = quietSince;
+    Runnable again = () -> {
+      timed.set(false);
+      setTimer(cluster, route, patience);
+    };
+    cluster.threads.schedule(since + patience - System.nanoTime(), () -> {
+      if (calls.get() == 0 || quietSince != since) {
+        again.run();
+        return;
+      }
+      cluster.threads.submit(() -> {
+        try {
+          examine(cluster, route, patience, since);
+        } finally {
+          endQuiet();
+          again.run();
+        }
+      });
+    });
+  }
+
+  /**
+   * Leaves the node if it is silent while another one answers. Without that witness, the cause may
+   * be this process, its network, or a load on all nodes.
+   */
+  private void examine(Cluster cluster, Route route, long patience, long since) {
+    Node witness = cluster.rotation.otherThan(route.node());
+    if (witness == null || route.connection.isKept()
+        || ping(cluster, route.node(), patience) != Code.DEADLINE_EXCEEDED || quietSince != since) {
+      return;
+    }
+    long began = System.nanoTime();
+    if (ping(cluster, witness, 2 * patience) != null) {
+      return;
+    }
+    long limit = System.nanoTime() - began + LAST_CHANCE;
+    if (ping(cluster, route.node(), limit) == Code.DEADLINE_EXCEEDED && quietSince == since) {
+      cluster.moveOn(route);
+      route.connection.abandon();
+    }
+  }
+
+  /** Returns the code of the failure, or null after an answer. */
+  private static Code ping(Cluster cluster, Node node, long nanos) {
+    Route route = new Route(node, 0, cluster.credentials(), node.guard != null);
+    try {
+      Probe.ask(cluster, route, Nearest.HEALTH_CHECK, Empty.getDefaultInstance(), nanos);
+      return null;
+    } catch (RasputinException e) {
+      return e.code();
+    }
+  }
+}

@@ -1,0 +1,89 @@
+// Notices a node that has frozen or vanished, long before an attempt times out [L-35]. Each link
+// with calls has one timer, so that a call needs none.
+'use strict';
+
+const { ignore } = require('./errors');
+const { EMPTY, HEALTH_CHECK } = require('./nearest');
+
+/** @import { Cluster, OpenRoute } from './cluster' */
+/** @import { Link } from './link' */
+/** @import { Scope } from './scope' */
+
+const QUIET_MIN_MS = 500;
+const LAST_CHANCE_MS = 50;
+// On a slow network, a health check would wait behind a larger request.
+const WATCHED_BYTES_MAX = 64 << 10;
+
+class Lookout {
+  /** @type {Map<Link, {calls: number}>} */
+  #watched = new Map();
+  #cluster;
+  #scope;
+  #patienceMs;
+
+  /**
+   * @param {Cluster} cluster
+   * @param {Scope} scope is that of the client.
+   * @param {number} attemptMs
+   */
+  constructor(cluster, scope, attemptMs) {
+    this.#cluster = cluster;
+    this.#scope = scope;
+    this.#patienceMs = Math.max(attemptMs / 6, QUIET_MIN_MS);
+  }
+
+  /**
+   * @param {OpenRoute} route
+   * @param {Promise<unknown>} call has just begun.
+   */
+  watch(route, call) {
+    const known = this.#watched.get(route.link);
+    const count = known ?? { calls: 0 };
+    if (count.calls++ === 0) route.link.quietSince = performance.now();
+    const end = () => count.calls--;
+    call.then(end, end);
+    if (!known) this.#keep(route, count).catch(ignore);
+  }
+
+  /**
+   * @param {OpenRoute} route
+   * @param {{calls: number}} count
+   */
+  async #keep(route, count) {
+    const { link } = route;
+    this.#watched.set(link, count);
+    while (count.calls > 0) {
+      const since = link.quietSince;
+      await this.#scope.sleep(since + this.#patienceMs - performance.now(), false);
+      if (count.calls > 0 && link.quietSince === since) await this.#examine(route).catch(ignore);
+      if (link.quietSince === since) link.quietSince = performance.now();
+    }
+    this.#watched.delete(link);
+  }
+
+  /**
+   * Leaves the node if it is silent while another one answers. Without that witness, the cause may
+   * be this process, its network, or a load on all nodes.
+   * @param {OpenRoute} route
+   */
+  async #examine({ endpoint, credentials, link }) {
+    const since = link.quietSince;
+    const ping = (/** @type {Link} */ asked, /** @type {number} */ ms) =>
+      asked.unary(HEALTH_CHECK, EMPTY, credentials, ms, this.#scope);
+    const isSilent = async (/** @type {number} */ ms) => {
+      const outcome = await ping(link, ms).catch((failure) => failure.details?.code);
+      return outcome === 'DEADLINE_EXCEEDED' && link.quietSince === since;
+    };
+    const witness = this.#cluster.otherThan(endpoint);
+    if (!witness || performance.now() < link.keptUntil) return;
+    if (!(await isSilent(this.#patienceMs))) return;
+    const began = performance.now();
+    if (!witness.link(credentials.tls, false)) await witness.dial(credentials.tls);
+    const other = witness.link(credentials.tls, false);
+    if (!other) return;
+    await ping(other, this.#patienceMs);
+    if (await isSilent(performance.now() - began + LAST_CHANCE_MS)) link.abandon();
+  }
+}
+
+module.exports = { Lookout, WATCHED_BYTES_MAX };

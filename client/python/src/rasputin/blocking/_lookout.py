@@ -1,0 +1,90 @@
+# Generated from aio/_lookout.py by client/python/generate.sh. Do not edit.
+"""Notices a node that has frozen or vanished, long before an attempt times out [L-35].
+
+Each link with calls has one timer, so that a call needs none.
+"""
+
+import functools
+import time
+
+from rasputin import _protocol as protocol
+from rasputin._failure import Failure
+from rasputin._outages import logger
+from rasputin.blocking import _runtime as runtime
+from rasputin.blocking._nodes import Link, Nodes
+from rasputin.blocking._scope import Scope
+from rasputin.errors import Code
+
+# On a slow network, a health check would wait behind a larger request.
+WATCHED_BYTES_MAX = 64 << 10
+_QUIET_SECONDS_MIN = 0.5
+_LAST_CHANCE_SECONDS = 0.05
+
+
+class Lookout:
+    """Watches the calls of a client in one process."""
+
+    def __init__(self, nodes: Nodes, scope: Scope, attempt_timeout: float) -> None:
+        self._nodes = nodes
+        self._scope = scope
+        self._patience = max(attempt_timeout / 6, _QUIET_SECONDS_MIN)
+        self._lock = runtime.Lock()
+        self._timed: set[Link] = set()
+
+    def watch(self, link: Link, call: object) -> None:
+        """Adds a call to the link's `watched`. The caller takes it out when it has ended."""
+        if not link.watched:
+            link.quiet_since = time.monotonic()
+        link.watched.add(call)
+        if link not in self._timed and len(self._nodes.rotation.addresses) > 1:
+            self._set_timer(link)
+
+    def _set_timer(self, link: Link) -> None:
+        with self._lock:
+            if link in self._timed or self._scope.ended:
+                return
+            self._timed.add(link)
+        look = functools.partial(self._look, link, link.quiet_since)
+        seconds = link.quiet_since + self._patience - time.monotonic()
+        try:
+            runtime.start_later(self._scope, seconds, look, "lookout")
+        except RuntimeError:
+            # A process that is ending, or has too many threads, gets no further one.
+            self._timed.discard(link)
+
+    def _look(self, link: Link, since: float) -> None:
+        if link.watched and link.quiet_since == since:
+            try:
+                self._examine(link, since)
+            except Exception as error:
+                # It may be that of an interceptor.
+                logger.debug("the silence of %s stays unexplained: %r", link.address, error)
+            if link.quiet_since == since:
+                link.quiet_since = time.monotonic()
+        self._timed.discard(link)
+        if link.watched:
+            self._set_timer(link)
+
+    def _examine(self, link: Link, since: float) -> None:
+        """Leaves the node if it is silent while another one answers.
+
+        Without that witness, the cause may be this process, its network, or a load on all nodes.
+        """
+        witness = self._nodes.rotation.other_than(link.address)
+        if not witness or link.is_kept() or not _is_silent(link, since, self._patience):
+            return
+        began = time.monotonic()
+        other = self._nodes.link(witness)
+        if not other.established:
+            other.establish(self._scope, self._patience)
+        other.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
+        if _is_silent(link, since, time.monotonic() - began + _LAST_CHANCE_SECONDS):
+            self._nodes.abandon(link)
+
+
+def _is_silent(link: Link, since: float, seconds: float) -> bool:
+    try:
+        link.connection.call(protocol.HEALTH_CHECK_PATH, b"", seconds)
+    except Failure as failure:
+        return failure.code is Code.DEADLINE_EXCEEDED and link.quiet_since == since
+    return False
