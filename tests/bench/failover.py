@@ -26,6 +26,7 @@ import statistics
 import sys
 import tempfile
 import time
+import traceback
 from typing import Any, Iterator
 
 import builds
@@ -40,6 +41,8 @@ from tests.harness.waiting import until
 _LANGUAGES = ("python", "go")
 _FAULTS = ("killed", "frozen", "cut-off", "cut-from-peers")
 _NODES = 3
+# With more, the figure would show how many calls a second the interpreter makes.
+_PYTHONS_RANGES = 16
 # The readers go on for so long with a deposed leader, and again when it has returned.
 _LINGER_SECONDS = 0.5
 
@@ -62,13 +65,15 @@ class _Rasputin(Nodes):
     def set_up(self) -> None:
         self.initialize()
         self.check("bench", "--keys", self.ranges, "--ranges", self.ranges, "--skip-load",
-                   "--operations=set", "--outstanding=1", "--warmup=0", "--seconds=0.001")
+                   "--collection=default", "--operations=set", "--outstanding=1", "--warmup=0",
+                   "--seconds=0.001")
 
     def leaders(self) -> list[int]:
         """Returns the node that leads each range, or nothing while one has no leader."""
         ids = {one["client_address"]: one["store_id"] for one in self._listed("store", "ls")}
         nodes = {ids[self.endpoint(node)]: node for node in self.seeds}
-        led = [one["leader_store_id"] for one in self._listed("range", "ls", "--collection=default")]
+        ranges = self._listed("range", "ls", "--collection=default")
+        led = [one["leader_store_id"] for one in ranges]
         if len(led) != self.ranges:
             raise Failure(f"{self.ranges} ranges have become {len(led)}; idle ones merge after ten "
                           "minutes, so lower --count")
@@ -182,8 +187,10 @@ class _Trial:
         return busy in lost
 
     def _await_writes(self, fault: str, loads: list[LibraryProgram], idle: list[int]) -> None:
-        for number, load in enumerate(loads):
-            load.tell(*(f"bench-{index:010}" for index in idle[number::len(loads)]))
+        keys = [f"bench-{index:010}" for index in random.sample(idle, len(idle))]
+        python, go = loads
+        python.tell(*keys[:_PYTHONS_RANGES])
+        go.tell(*keys[_PYTHONS_RANGES:])
         for load in loads:
             gap, others = map(float, load.hear())
             self.seconds[fault, load.language].append(max(gap, others))
@@ -227,11 +234,12 @@ def main() -> int:
                 for number, ranges in enumerate(options.ranges, 1)]
         with concurrent.futures.ThreadPoolExecutor(1 if options.in_turn else 1 + len(ours)) as pool:
             runs = [pool.submit(one.run, options.faults * options.count) for one in (etcd, *ours)]
-    runs[0].result()
+            errors = [error for run in runs if (error := run.exception())]
+    for error in errors:
+        traceback.print_exception(error)
     _report(etcd, ours)
-    for run in runs:
-        run.result()
-    return int(any(trial.counts["stale"] or trial.counts["failed writes"] for trial in ours))
+    wrong = sum(trial.counts["stale"] + trial.counts["failed writes"] for trial in ours)
+    return 1 if errors or wrong else 0
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Writes and reads through the loss of a leader. tests/bench/failover.py drives and describes it."""
+"""Calls through the loss of a leader. tests/bench/failover.py drives and describes it."""
 
 import concurrent.futures
 import contextlib
@@ -41,7 +41,7 @@ class Etcd:
         files = (pathlib.Path(certs, one).read_bytes() for one in ("ca.crt", "tls.key", "tls.crt"))
         options = [("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
         tls = grpc.ssl_channel_credentials(*files)
-        channel = grpc.secure_channel(f"ipv4:{endpoints}", tls, options)
+        channel = grpc.secure_channel(endpoints.split(",")[0], tls, options)
         self._stub, self.close = rpc.KVStub(channel), channel.close
 
     def write(self, key):
