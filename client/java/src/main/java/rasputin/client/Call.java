@@ -23,7 +23,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   MessageLite request;
   /** This is the attempt that is under way, or null between attempts. */
   Exchange<R> exchange;
-  /** The first attempt waits for a place of the {@link CommitGate}. Set this before the start. */
+  /** The first attempt waits for a place of the {@link Gate}. Set this before the start. */
   boolean needsPlace;
 
   private final Method<R> method;

@@ -14,7 +14,7 @@ import java.util.concurrent.atomic.AtomicLong;
 /** The nodes, credentials, request ids and threads of one client. It is thread-safe. */
 final class Cluster {
   final Session session = new Session();
-  final CommitGate gate = new CommitGate();
+  final Gate gate = new Gate();
   final Threads threads;
   final Rotation rotation;
   final Nearest nearest = new Nearest(this);

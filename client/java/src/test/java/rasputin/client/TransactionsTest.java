@@ -55,8 +55,8 @@ class TransactionsTest {
         }));
     Commit commit = Commit.when().then(Operation.set("k", "v"));
     var burst = Stream.generate(() -> client.async().commit(commit))
-        .limit(CommitGate.PLACES + 100).toList();
-    node.requests.acquire(CommitGate.PLACES);
+        .limit(Gate.PLACES + 100).toList();
+    node.requests.acquire(Gate.PLACES);
     assertThrows(RasputinException.Unavailable.class,
         () -> client.withTimeout(Duration.ofMillis(20)).commit(commit));
     assertEquals(0, node.requests.availablePermits());

@@ -10,7 +10,7 @@ import java.util.Set;
  * Beyond a node's limit gRPC would queue commits, where a timeout leaves their outcome unknown.
  * Here they wait without having been sent. It is thread-safe.
  */
-final class CommitGate {
+final class Gate {
   static final int PLACES = 500;
 
   private final Set<Call<?, ?>> inside = new HashSet<>();
