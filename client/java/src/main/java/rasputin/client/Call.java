@@ -5,6 +5,7 @@ package rasputin.client;
 import com.google.protobuf.MessageLite;
 import io.grpc.SynchronizationContext;
 import java.util.concurrent.Future;
+import rasputin.client.internal.KvProto;
 import rasputin.client.internal.RequestProto.RequestId;
 
 /**
@@ -13,8 +14,8 @@ import rasputin.client.internal.RequestProto.RequestId;
  */
 abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   private static final Failure NO_PLACE = Failure.of(Code.DEADLINE_EXCEEDED,
-      Reason.DEADLINE_EXCEEDED, "the time ran out before the commit could be sent; make fewer "
-          + "commits at once, or give them a longer timeout");
+      Reason.DEADLINE_EXCEEDED, "the time ran out before the call could be sent; make fewer "
+          + "calls at once, or give them a longer timeout");
 
   final Caller caller;
   final Repeats repeats;
@@ -23,8 +24,8 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   MessageLite request;
   /** This is the attempt that is under way, or null between attempts. */
   Exchange<R> exchange;
-  /** The first attempt waits for a place of the {@link Gate}. Set this before the start. */
-  boolean needsPlace;
+  /** The first attempt waits for a place here, unless it is null. Set this before the start. */
+  Gate gate;
 
   private final Method<R> method;
   private RequestId id;
@@ -39,6 +40,9 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     attemptTimeout = caller.attemptTimeout();
     this.request = Limits.request(request);
     repeats = new Repeats(caller.cluster(), write, caller.timeout());
+    boolean onKey = request instanceof KvProto.GetRequest || request instanceof KvProto.SetRequest
+        || request instanceof KvProto.CasRequest || request instanceof KvProto.DeleteRequest;
+    gate = onKey && caller.leader() == null ? caller.cluster().gateForKeys() : null;
   }
 
   /** Makes the call give this id back to the session when it ends. */
@@ -98,14 +102,17 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
 
   /** Ends the present attempt, and begins another later if the failure allows it. */
   final void retry(Failure failure) {
-    inBurst |= needsPlace && caller.cluster().gate.isFull();
+    inBurst |= gate != null && gate.isFull();
     if (inBurst && failure.code() == Code.DEADLINE_EXCEEDED && repeats.noteQueueing()) {
       // The transaction has queued [L-21]. Repeats with short attempts would add to the burst.
       attemptTimeout = Math.max(attemptTimeout, caller.timeout());
     }
     long wait = repeats.after(failure, exchange.route, exchange.isConnected());
+    // A burst that waits for its connection must not arrive there all at once.
+    if (exchange.isConnected()) {
+      leavePlace();
+    }
     exchange = null;
-    leavePlace();
     if (wait == Repeats.END) {
       release();
       giveUp();
@@ -151,7 +158,7 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   }
 
   private void takePlace() {
-    if (released || !needsPlace || caller.cluster().gate.enter(this)) {
+    if (released || gate == null || gate.enter(this)) {
       attempt(true);
       return;
     }
@@ -174,8 +181,8 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
   }
 
   private void leavePlace() {
-    Call<?, ?> next = needsPlace ? caller.cluster().gate.leave(this) : null;
-    needsPlace = false;
+    Call<?, ?> next = gate == null ? null : gate.leave(this);
+    gate = null;
     if (next != null) {
       // On this thread, calls that fail at once would admit each other in one deep recursion.
       caller.cluster().threads.schedule(0, next::admit);

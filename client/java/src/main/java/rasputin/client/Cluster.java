@@ -14,7 +14,8 @@ import java.util.concurrent.atomic.AtomicLong;
 /** The nodes, credentials, request ids and threads of one client. It is thread-safe. */
 final class Cluster {
   final Session session = new Session();
-  final Gate gate = new Gate();
+  final Gate commitGate = new Gate();
+  private final Gate coldGate = new Gate();
   final Threads threads;
   final Rotation rotation;
   final Nearest nearest = new Nearest(this);
@@ -80,6 +81,15 @@ final class Cluster {
   Route route(Node leader) {
     Route usual = route();
     return leader == null ? usual : new Route(leader, usual.turn(), usual.credentials(), true);
+  }
+
+  /**
+   * Returns the gate for a call on a key, or null if it needs none. Thousands of attempts that wait
+   * for a connection, and begin anew each second, would leave no time for making it.
+   */
+  Gate gateForKeys() {
+    Route usual = route();
+    return coldGate.isFull() || !usual.node().isEstablished(usual.credentials()) ? coldGate : null;
   }
 
   Credentials credentials() {

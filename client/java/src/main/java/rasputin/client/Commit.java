@@ -122,7 +122,9 @@ public final class Commit {
         new UnaryCall<>(caller, COMMIT, request.hasRequestId(), request, Function.identity());
     call.repeats.queueUntil(turn.deadline);
     // Others wait for the end of a turn.
-    call.needsPlace = request.hasRequestId() && request.getTurn().isEmpty();
+    if (request.hasRequestId() && request.getTurn().isEmpty()) {
+      call.gate = caller.cluster().commitGate;
+    }
     return call;
   }
 

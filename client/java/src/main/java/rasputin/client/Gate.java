@@ -1,4 +1,4 @@
-// Lets the commits of a burst make their first attempts a few hundred at a time [L-2].
+// Lets the calls of a burst make their first attempts a few hundred at a time [L-2].
 
 package rasputin.client;
 
@@ -7,7 +7,7 @@ import java.util.LinkedHashSet;
 import java.util.Set;
 
 /**
- * Beyond a node's limit gRPC would queue commits, where a timeout leaves their outcome unknown.
+ * Beyond a node's limit gRPC would queue writes, where a timeout leaves their outcome unknown.
  * Here they wait without having been sent. It is thread-safe.
  */
 final class Gate {
