@@ -34,7 +34,7 @@ module Rasputin
 
     def test_closing_ends_a_lookup
       before = Thread.list
-      assert_grows("hung") { 2.times { @client.get("stuck in the lookup") } }
+      assert_grows("hung") { 70.times { @client.get("stuck in the lookup") } }
       [@client, @observer].each(&:close)
       refute_includes (Thread.list - before).map(&:name), "rasputin-leaders"
     end
