@@ -13,6 +13,9 @@ const { startTimer } = require('./scope');
 // After so long a further connection is begun beside the first, whose packets may have been lost.
 const DIAL_PATIENCE_MS = 1000;
 const DIAL_MAX_MS = 10_000;
+// A link takes two handshakes, and a node allows 20 s for each. A busy process that gave up sooner
+// would throw all its work away, again and again. A host that says nothing gets only the first.
+const HANDSHAKE_MAX_MS = 20_000;
 // A link is kept the longer, the longer it took to make. In a burst of handshakes, replacing it
 // would slow down the others, whose calls would then time out too.
 const KEPT_PER_WAIT = 10;
@@ -96,7 +99,7 @@ class Endpoint {
       return this.#dial.done;
     const onTaken = () => {
       // A further handshake would only lengthen the line in which this one waits.
-      if (files) dial.renewAt = now + DIAL_MAX_MS;
+      if (files) dial.renewAt = now + 2 * HANDSHAKE_MAX_MS;
     };
     const done = this.#connect(files, onTaken).then(
       () => {
@@ -125,11 +128,15 @@ class Endpoint {
   async #connect(files, onTaken) {
     const began = performance.now();
     const scope = this.#scope.child();
-    const stop = startTimer(DIAL_MAX_MS, () => scope.end(new Error('it does not answer')), false);
+    const giveUp = () => scope.end(new Error('it does not answer'));
+    const limitMs = files ? HANDSHAKE_MAX_MS : DIAL_MAX_MS;
+    let stop = startTimer(limitMs, giveUp, false);
     /** @type {Link | undefined} */
     let link;
     try {
       const ip = await probe(scope, this.address, files, onTaken);
+      stop();
+      stop = startTimer(limitMs, giveUp, false);
       link = new Link(ip, this.address, files, this.#interceptors);
       await link.connect(scope);
       scope.check();

@@ -10,7 +10,7 @@ const { Endpoint } = require('../src/endpoint');
 const { ignore } = require('../src/errors');
 const { Scope } = require('../src/scope');
 
-test('a TLS handshake that waits gets ten seconds before a further one begins', async (t) => {
+test('no further TLS handshake begins while a node may still finish one', async (t) => {
   let now = 0;
   t.mock.method(performance, 'now', () => now);
   const server = net.createServer((socket) => socket.on('error', ignore).resume());
@@ -31,6 +31,6 @@ test('a TLS handshake that waits gets ten seconds before a further one begins', 
   const first = dialAt(0);
   const [socket] = await once(server, 'connection');
   await once(socket, 'data');
-  assert.equal(dialAt(9900), first);
-  assert.notEqual(dialAt(10_100), first);
+  assert.equal(dialAt(39_900), first);
+  assert.notEqual(dialAt(40_100), first);
 });
