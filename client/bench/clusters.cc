@@ -61,7 +61,7 @@ class Rasputin : public ClusterControl {
   absl::StatusOr<Routes> Resolve() override {
     Routes routes;
     routes.addresses = endpoints_;
-    routes.cluster_id = cluster_id_;
+    routes.cluster_id = options_.cluster_id;
     if (options_.any_node) return routes;
     const auto listed = ReadRanges();
     if (!listed.ok()) return listed.status();
@@ -74,7 +74,6 @@ class Rasputin : public ClusterControl {
     if (address_of_store_.empty()) {
       return absl::UnavailableError("the directory lists no range yet; try again in a moment");
     }
-    routes.cluster_id = cluster_id_;
     routes.ranges = listed->size();
     // The keys of a range without a leader go to its neighbour's, which forwards them.
     for (const admin::v1::RangeRoute& route : *listed) {
@@ -87,6 +86,10 @@ class Rasputin : public ClusterControl {
     }
     if (addresses_.empty()) addresses_ = endpoints_;
     routes.addresses = addresses_;
+    // [L-18] As in the libraries, calls to endpoints are spared the cost of this header.
+    for (const std::string& address : addresses_) {
+      if (!IsEndpoint(address)) routes.cluster_id = cluster_id_;
+    }
     return routes;
   }
 
@@ -152,9 +155,13 @@ class Rasputin : public ClusterControl {
     }
   }
 
+  bool IsEndpoint(const std::string& address) const {
+    return std::find(endpoints_.begin(), endpoints_.end(), address) != endpoints_.end();
+  }
+
   // Returns whether the address is an endpoint, or leads to the same cluster [L-18].
   bool IsOurs(const std::string& address) {
-    if (std::find(endpoints_.begin(), endpoints_.end(), address) != endpoints_.end()) return true;
+    if (IsEndpoint(address)) return true;
     if (cluster_id_ == 0) return false;
     std::optional<LearnedChannel>& check = checks_[address];
     const bool first = !check.has_value();
