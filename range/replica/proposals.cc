@@ -26,6 +26,17 @@ class Answered final : public Completion {
 };
 Answered answered;
 
+// Nobody could then tell the outcomes. That is not so if the store itself has only stalled.
+bool HasLostAllPeers(const ClockReading& now, const ReplicaState& state) {
+  const consensus::LeaseView& leases = *state.context->leases;
+  for (const auto& member : state.descriptor.replicas()) {
+    const StoreId store(member.store_id());
+    if (store == state.context->store) continue;
+    if (!leases.HeldSupportFrom(store).until.EndedForHolder(now)) return false;
+  }
+  return state.descriptor.replicas_size() > 2 && leases.MayVote(now);
+}
+
 }  // namespace
 
 void Proposals::Add(const Proposal& proposal, std::vector<Answer>* answers) {
@@ -136,7 +147,10 @@ void Proposals::Expire(const ClockReading& now, consensus::Duration timeout,
     leadership_ended_.reset();
     return;
   }
-  if (!leadership_ended_.has_value()) leadership_ended_ = now.boot;
+  if (!leadership_ended_.has_value()) {
+    leadership_ended_ = now.boot;
+    if (HasLostAllPeers(now, *state_)) return Abandon(answers);
+  }
   if (now.boot < *leadership_ended_ + timeout) return;
   Abandon(answers);
 }

@@ -51,7 +51,8 @@ class Proposals {
   void AnswerChange(const consensus::Entry& entry, std::optional<bool> joint,
                     std::vector<Answer>* answers);
 
-  // Abandons the proposals that are still open `timeout` after the leadership ended.
+  // Abandons the proposals that are still open `timeout` after the leadership ended, or at once if
+  // it ended because the store was cut off.
   void Expire(const ClockReading& now, consensus::Duration timeout, std::vector<Answer>* answers);
   // Returns when Expire has work. It has none at a leader, or if nobody waits.
   std::optional<consensus::Instant> Expiry(consensus::Duration timeout) const;

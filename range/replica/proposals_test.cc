@@ -61,7 +61,14 @@ TEST_F(ProposalsTest, AnEarlyAnswerIsTheOnlyOne) {
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOk}));
 }
 
+TEST_F(ProposalsTest, AFormerLeaderThatHasLostAllPeersGivesUpAtOnce) {
+  Add(1, 2);
+  proposals.Expire(now, kLease, outbox.answers());
+  EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOutcomeUnknown}));
+}
+
 TEST_F(ProposalsTest, AFormerLeaderGivesUpAfterTheTimeout) {
+  leases.Apply(SupportBy(2));
   EXPECT_FALSE(proposals.Expiry(kLease).has_value());
   Add(1, 2);
   proposals.Expire(now, kLease, outbox.answers());

@@ -565,6 +565,16 @@ TEST(FrontEnd, OnceMaybeExecutedIsNeverReportedAsNotExecuted) {
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
 }
 
+TEST(FrontEnd, ANodeThatIsCutOffLeavesTheRepeatOfAWriteToItsClient) {
+  FakeCluster cluster;
+  cluster.SetLeader(kDefaultRange, 1);
+  Value(&cluster, 1, "k");
+  cluster.disconnected = {{1, 2}, {1, 3}};
+  cluster.intercept = RefuseSets(Outcome::kOutcomeUnknown, Outcome::kNotLeader, 0);
+  EXPECT_EQ(cluster.Call(1, Rpc::kKvSet, SetWithId("k", "v")).Detail().reason(),
+            rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN);
+}
+
 TEST(FrontEnd, ARelayThatLosesTheLeaderReportsAnUnknownOutcome) {
   FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 2);

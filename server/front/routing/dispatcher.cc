@@ -35,6 +35,18 @@ bool LagsBehind(const RangeCall& call, const Response& response) {
                      });
 }
 
+// [H-16] A client that names its write repeats it at another node, so a replica that has lost all
+// its peers in the middle of that write should not keep it waiting.
+bool IsCutOff(const ClockReading& now, const RangeCall& call, StoreId self,
+              const client::Router& router, const StorePort& store) {
+  if (!call.maybe_executed || !call.mutates || kv::FamilyOf(call.operation) != kv::Family::kPairs) {
+    return false;
+  }
+  const range::RangeDescriptor* range = router.Find(call.range.value());
+  return range != nullptr && range->replicas_size() > 2 &&
+         client::HasMember(*range, self.value()) && store.ListSupporting(now).empty();
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
@@ -352,6 +364,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   result.retry_after = response.retry_after;
   const client::RetryDecision decision = pending->backoff.Next(result);
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
+      IsCutOff(now, pending->call, self_, *router_, *store_) ||
       (failure == Failure::kOverloaded && !calls_.Park(pending))) {
     return calls_.Finish(pending, std::move(response));
   }
