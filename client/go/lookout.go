@@ -23,12 +23,20 @@ const (
 // A lookout is the state of one channel's watched calls.
 type lookout struct {
 	calls atomic.Int64
+	// These streams and large requests are under way. They explain any silence.
+	transfers atomic.Int64
 	// At this age of the channel it last had an answer, or got a call while it had none.
 	quietSince atomic.Int64
 	runs       atomic.Bool
 }
 
 func (ch *channel) endQuiet() { ch.lookout.quietSince.Store(int64(time.Since(ch.made))) }
+
+// noteStream counts a transfer until ctx ends.
+func (ch *channel) noteStream(ctx context.Context) {
+	ch.lookout.transfers.Add(1)
+	context.AfterFunc(ctx, func() { ch.lookout.transfers.Add(-1) })
+}
 
 // watchCall counts a call, which the caller must take off again. One goroutine serves all calls of
 // the channel, so that they need no timers.
@@ -46,7 +54,9 @@ func (c *Client) keepLookout(l link) {
 	for c.lifetime.Err() == nil {
 		since := l.lookout.quietSince.Load()
 		c.sleep(c.lifetime, time.Duration(since)+patience-time.Since(l.made))
-		quiet := func() bool { return l.lookout.quietSince.Load() == since }
+		quiet := func() bool {
+			return l.lookout.quietSince.Load() == since && l.lookout.transfers.Load() == 0
+		}
 		if l.lookout.calls.Load() > 0 && quiet() {
 			c.examine(l, patience, quiet)
 			l.lookout.quietSince.CompareAndSwap(since, int64(time.Since(l.made)))
@@ -65,7 +75,13 @@ func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 		return c.ping(l, limit) == codes.DeadlineExceeded && quiet()
 	}
 	witness := c.endpoints.witnessFor(l.node)
-	if witness == nil || l.isKept() || !silent(patience) {
+	if witness == nil || l.isKept() {
+		return
+	}
+	ctx, cancel := context.WithCancel(c.lifetime)
+	defer cancel()
+	_ = c.spawn(func() { c.connectAfresh(ctx, l, patience) })
+	if !silent(patience) {
 		return
 	}
 	began := time.Now()
@@ -74,11 +90,31 @@ func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 		return
 	}
 	defer other.release()
-	if other.await(c.lifetime, patience) == nil && c.ping(other, patience) == codes.OK &&
-		silent(time.Since(began)+lastChance) {
+	answers := func() bool { return c.ping(other, patience) == codes.OK }
+	if other.await(c.lifetime, patience) != nil || !answers() {
+		return
+	}
+	// With this second check, the fresh connection has had time for four round trips.
+	if answers() && silent(time.Since(began)+lastChance) {
 		for _, ch := range c.endpoints.abandon(l, witness) {
 			ch.conn.Close()
 		}
+	}
+}
+
+// connectAfresh ends the quiet if the node takes a new connection. The checks on the old one may
+// wait behind a large response, which no request foretells.
+func (c *Client) connectAfresh(ctx context.Context, l link, patience time.Duration) {
+	if c.sleep(ctx, patience/2); ctx.Err() != nil {
+		return
+	}
+	fresh, err := openChannel(l.node.address, l.ip, l.tls, c.endpoints.dialOptions)
+	if err != nil {
+		return
+	}
+	defer fresh.release()
+	if fresh.await(ctx, c.config.AttemptTimeout) == nil {
+		l.endQuiet()
 	}
 }
 
@@ -105,7 +141,7 @@ func (e *endpoints) witnessFor(suspect *endpoint) *endpoint {
 }
 
 // abandon avoids the link's node as an endpoint and as a leader. It returns its channels for short
-// calls, which the caller must close so that those are repeated.
+// calls, which the caller must close so that those are repeated. Channels with transfers stay.
 func (e *endpoints) abandon(l link, witness *endpoint) []*channel {
 	e.moveTo(witness)
 	e.mu.Lock()
@@ -115,8 +151,10 @@ func (e *endpoints) abandon(l link, witness *endpoint) []*channel {
 	for _, node := range slices.AppendSeq(slices.Clone(e.all), maps.Values(e.leaders)) {
 		if node.String() == l.node.String() {
 			node.avoidedUntil = time.Now().Add(avoidTime)
-			channels = append(channels, node.channels[shortCalls]...)
-			node.channels[shortCalls] = nil
+			own := node.channels[shortCalls]
+			if len(own) > 0 && own[0].lookout.transfers.Load() == 0 {
+				channels, node.channels[shortCalls] = append(channels, own...), nil
+			}
 		}
 	}
 	return channels

@@ -170,6 +170,7 @@ func (p *Pipeline) openStream(credentials *credentialSet) *pipelineStream {
 func (p *Pipeline) begin(l link) (*pipelineStream, *failure) {
 	ctx, cancel := context.WithCancel(p.lifetime)
 	s := &pipelineStream{link: l, cancel: cancel}
+	l.noteStream(ctx)
 	alarm := time.AfterFunc(p.client.config.AttemptTimeout, cancel)
 	defer alarm.Stop()
 	var err error

@@ -70,6 +70,10 @@ func (l link) outgoing(ctx context.Context) context.Context {
 func (l link) invoke(ctx context.Context, method string, request *payload,
 	response proto.Message) *failure {
 	request.taken = false
+	if len(request.bytes) > watchedBytesMax {
+		l.lookout.transfers.Add(1)
+		defer l.lookout.transfers.Add(-1)
+	}
 	err := l.conn.Invoke(l.outgoing(ctx), method, request, response)
 	if err == nil {
 		return nil
@@ -86,6 +90,7 @@ func (l link) openStream(ctx context.Context, method string, request proto.Messa
 	if err != nil {
 		return nil, &failure{err: err.(*Error)}
 	}
+	l.noteStream(ctx)
 	stream, err := l.conn.NewStream(l.outgoing(ctx), serverStream, method)
 	if err == nil {
 		err = stream.SendMsg(encoded)

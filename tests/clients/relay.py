@@ -49,6 +49,7 @@ class Relay:
         self.address = f"{host}:{self.port}"
         self.stalled = False  # While it is set, bytes vanish and connections stay.
         self._listener = None
+        self._holds = lambda source: False
         self._sockets = set()
 
     def open(self):
@@ -62,6 +63,16 @@ class Relay:
             with contextlib.suppress(OSError):
                 one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_ON_CLOSE)
                 one.shutdown(socket.SHUT_RDWR)
+
+    @contextlib.contextmanager
+    def congested(self, later_ones):
+        """Holds back the bytes of the present connections, and perhaps those of later ones."""
+        present = set(self._sockets)
+        self._holds = lambda source: later_ones or source in present
+        try:
+            yield
+        finally:
+            self._holds = lambda source: False
 
     def close(self):
         listener, self._listener = self._listener, None
@@ -94,6 +105,8 @@ class Relay:
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             chunks = _chunks(source)
             for data in _delayed(chunks, self._round_trip / 2) if self._round_trip else chunks:
+                while self._holds(source):
+                    time.sleep(0.05)
                 if not self.stalled:
                     sink.sendall(data)
         with contextlib.suppress(OSError):

@@ -17,6 +17,8 @@ const { Failure } = require('./failure');
 const { CONNECTING, IDLE, READY } = grpc.connectivityState;
 // grpc-js rounds a deadline up, and it must then still fit into a timer.
 const DEADLINE_MAX_MS = 2 ** 30;
+// On a slow network, a health check would wait behind a larger request.
+const WATCHED_BYTES_MAX = 64 << 10;
 
 /** @type {grpc.ChannelOptions} */
 const CHANNEL_OPTIONS = {
@@ -60,6 +62,8 @@ class Link {
   cluster = 0n;
   /** The link then had its last answer, or got a watched call while it had none [L-35]. */
   quietSince = 0;
+  /** So many streams and large requests are under way. They explain any silence. */
+  transfers = 0;
   /** @type {Set<grpc.ClientUnaryCall | undefined>} */
   #singleCalls = new Set();
   #open = 0;
@@ -142,6 +146,7 @@ class Link {
    * @returns {Promise<Message>}
    */
   unary(method, request, credentials, ms, scope) {
+    const large = request.length > WATCHED_BYTES_MAX;
     return new Promise((resolve, reject) => {
       /** @type {grpc.ClientUnaryCall | undefined} There is none if an interceptor throws. */
       let call;
@@ -159,6 +164,7 @@ class Link {
         (error, response) => {
           forget();
           this.#singleCalls.delete(call);
+          if (large) this.transfers--;
           this.#callEnded();
           if (error) return reject(Failure.ofStatus(error));
           this.answered = true;
@@ -167,6 +173,7 @@ class Link {
         },
       );
       this.#singleCalls.add(call);
+      if (large) this.transfers++;
       this.#open++;
     });
   }
@@ -212,10 +219,14 @@ class Link {
    */
   #track(call) {
     this.#open++;
+    this.transfers++;
     // The event `status` tells of every end, also of an error.
-    call.on('error', ignore).once('status', () => this.#callEnded());
+    call.on('error', ignore).once('status', () => {
+      this.transfers--;
+      this.#callEnded();
+    });
     return call;
   }
 }
 
-module.exports = { Link };
+module.exports = { Link, WATCHED_BYTES_MAX };

@@ -4,6 +4,7 @@
 
 const { ignore } = require('./errors');
 const { EMPTY, HEALTH_CHECK } = require('./nearest');
+const { probe } = require('./probe');
 
 /** @import { Cluster, OpenRoute } from './cluster' */
 /** @import { Link } from './link' */
@@ -11,8 +12,14 @@ const { EMPTY, HEALTH_CHECK } = require('./nearest');
 
 const QUIET_MIN_MS = 500;
 const LAST_CHANCE_MS = 50;
-// On a slow network, a health check would wait behind a larger request.
-const WATCHED_BYTES_MAX = 64 << 10;
+
+/**
+ * @param {Link} link
+ * @param {number} since
+ */
+function isQuiet(link, since) {
+  return link.quietSince === since && link.transfers === 0;
+}
 
 class Lookout {
   /** @type {Map<Link, {calls: number}>} */
@@ -55,7 +62,11 @@ class Lookout {
     while (count.calls > 0) {
       const since = link.quietSince;
       await this.#scope.sleep(since + this.#patienceMs - performance.now(), false);
-      if (count.calls > 0 && link.quietSince === since) await this.#examine(route).catch(ignore);
+      if (count.calls > 0 && isQuiet(link, since)) {
+        const scope = this.#scope.child();
+        await this.#examine(route, scope).catch(ignore);
+        scope.end();
+      }
       if (link.quietSince === since) link.quietSince = performance.now();
     }
     this.#watched.delete(link);
@@ -65,25 +76,42 @@ class Lookout {
    * Leaves the node if it is silent while another one answers. Without that witness, the cause may
    * be this process, its network, or a load on all nodes.
    * @param {OpenRoute} route
+   * @param {Scope} scope ends afterwards.
    */
-  async #examine({ endpoint, credentials, link }) {
+  async #examine(route, scope) {
+    const { endpoint, credentials, link } = route;
     const since = link.quietSince;
     const ping = (/** @type {Link} */ asked, /** @type {number} */ ms) =>
       asked.unary(HEALTH_CHECK, EMPTY, credentials, ms, this.#scope);
     const isSilent = async (/** @type {number} */ ms) => {
       const outcome = await ping(link, ms).catch((failure) => failure.details?.code);
-      return outcome === 'DEADLINE_EXCEEDED' && link.quietSince === since;
+      return outcome === 'DEADLINE_EXCEEDED' && isQuiet(link, since);
     };
     const witness = this.#cluster.otherThan(endpoint);
     if (!witness || performance.now() < link.keptUntil) return;
+    this.#connectAfresh(route, scope).catch(ignore);
     if (!(await isSilent(this.#patienceMs))) return;
     const began = performance.now();
     if (!witness.link(credentials.tls, false)) await witness.dial(credentials.tls);
     const other = witness.link(credentials.tls, false);
     if (!other) return;
     await ping(other, this.#patienceMs);
+    // With this second check, the fresh connection has had time for four round trips.
+    await ping(other, this.#patienceMs);
     if (await isSilent(performance.now() - began + LAST_CHANCE_MS)) link.abandon();
+  }
+
+  /**
+   * Ends the quiet if the node takes a new connection. The checks on the old one may wait behind a
+   * large response, which no request foretells.
+   * @param {OpenRoute} route
+   * @param {Scope} scope
+   */
+  async #connectAfresh({ endpoint, link }, scope) {
+    await scope.sleep(this.#patienceMs / 2, false);
+    await probe(scope, endpoint.address, link.files, ignore);
+    link.quietSince = performance.now();
   }
 }
 
-module.exports = { Lookout, WATCHED_BYTES_MAX };
+module.exports = { Lookout };

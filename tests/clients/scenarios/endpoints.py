@@ -109,17 +109,21 @@ def leaves_a_connection_that_loses_all_bytes(s):
     s.call("set", key=s.key, value=bytes(1 << 20))
 
 
-def node_under_watch(s):
+def node_under_watch(s, attempt_timeout_ms=21000, **options):
     """The attempts outlast the ten seconds for which a busy machine may keep its connection."""
     for node in s.nodes:
         node.serves = True
-    s.connect(attempt_timeout_ms=21000)
+    s.connect(attempt_timeout_ms=attempt_timeout_ms, **options)
     return s.node_in_use()
 
 
 @scenario(without=("ruby", "c", "cpp"))
 def leaves_a_frozen_node_before_the_attempt_times_out(s):
     frozen = node_under_watch(s)
+    # Transfers that have ended do not hold the library back.
+    s.call("cas", key=s.key, value=bytes(100_000), expected_absent=True)
+    s.drain("scan", prefix=s.prefix)
+    s.call("pipeline", operations=[dict(op="get", key=s.key)])
     s.on("Kv/Set", preceded(lambda: setattr(frozen.relay, "stalled", True)))
     s.call("set", key=s.key, value=b"v")
     first, repeat = s.calls("Kv/Set")
@@ -136,6 +140,41 @@ def stays_with_a_slow_node_that_answers_health_checks(s):
     s.call("set", key=s.key, value=b"v")
     same([call.node for call in s.calls("Kv/Set")], [slow])
     same(s.node_in_use(), slow)
+
+
+def check_stays_in_congestion(s, command, later_ones=True):
+    """A wrong library leaves after 10 s. A slow machine can only hide that, by delaying it."""
+    node = node_under_watch(s, 30000, timeout_ms=90000, silence_timeout_ms=90000)
+    with node.relay.congested(later_ones):
+        s.driver.send("parallel", commands=[command, dict(op="get", key=s.prefix + b"small")])
+        time.sleep(12)
+    for answer in result_of(s.driver.receive()):
+        result_of(answer)
+    same({call.node for call in s.calls()}, {node})
+
+
+@scenario(without=("ruby", "c", "cpp"))
+def stays_on_a_slow_link_with_a_large_request(s):
+    check_stays_in_congestion(s, dict(op="set", key=s.key, value=bytes(100_000)))
+
+
+@scenario(without=("ruby", "c", "cpp"))
+def stays_on_a_slow_link_with_a_large_response(s):
+    s.put(s.key, bytes(100_000))
+    check_stays_in_congestion(s, dict(op="get", key=s.key), later_ones=False)
+
+
+@scenario(without=("ruby", "c", "cpp"))
+def stays_on_a_slow_link_with_a_download(s):
+    s.call("object_put", collection="object", name=s.key, data=bytes(100_000))
+    check_stays_in_congestion(s, dict(op="object_get", collection="object", name=s.key,
+                                      path=str(s.folder / "sink")))
+
+
+@scenario(without=("ruby", "c", "cpp", "node"))
+def stays_on_a_slow_link_with_a_pipeline(s):
+    """In Node, a pipeline to an endpoint shares no connection with short calls."""
+    check_stays_in_congestion(s, dict(op="pipeline", operations=[dict(op="get", key=s.key)]))
 
 
 @scenario

@@ -18,9 +18,9 @@ from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
 from rasputin.aio._leaders import Leaders
-from rasputin.aio._lookout import WATCHED_BYTES_MAX, Lookout
+from rasputin.aio._lookout import Lookout
 from rasputin.aio._nearest import Nearest
-from rasputin.aio._nodes import Link, Nodes
+from rasputin.aio._nodes import WATCHED_BYTES_MAX, Link, Nodes
 from rasputin.aio._scope import Scope
 from rasputin.aio._turn_lines import TurnLines
 
@@ -253,7 +253,7 @@ class Caller:
 
         def attempt(link: Link, seconds: float) -> Awaitable[bytes]:
             if scope is None:
-                return link.connection.call(path, encoded, seconds)
+                return link.call_unscoped(path, encoded, seconds)
             return link.call(scope, path, encoded, seconds)
 
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)

@@ -269,7 +269,7 @@ class KeyCalls:
 
         async def attempt(link: Link, seconds: float) -> None:
             try:
-                response = await link.connection.call(protocol.BATCH.path, encoded, seconds)
+                response = await link.call_unscoped(protocol.BATCH.path, encoded, seconds)
                 reason_to_repeat = outcomes.take_response(
                     protocol.BATCH.response.FromString(response)
                 )

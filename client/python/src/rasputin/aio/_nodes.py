@@ -22,6 +22,8 @@ from rasputin.aio._gate import Gate
 from rasputin.aio._scope import Scope
 from rasputin.errors import Code
 
+# On a slow network, a health check would wait behind a larger request.
+WATCHED_BYTES_MAX = 64 << 10
 # A process that notices a timeout so late was busy itself, and gives the node another chance.
 _LATE_SECONDS = 0.1
 # A connection on which a call fails is replaced unless it is younger than this.
@@ -66,6 +68,8 @@ class Link:
         # one of them while it had none [L-35].
         self.watched: set[object] = set()
         self.quiet_since = 0.0
+        # These streams and large requests are under way. They explain any silence.
+        self.transfers: set[object] = set()
         # The node has answered, and no call has failed on the way since.
         self.established = False
         self.was_established = False
@@ -93,9 +97,12 @@ class Link:
         begin = self.connection.open_single if single else self.connection.open
         stream = begin(path, request, timeout)
         try:
+            if not single or len(request) > WATCHED_BYTES_MAX:
+                self.transfers.add(stream)
             scope.at_end(stream.cancel)
             yield stream
         finally:
+            self.transfers.discard(stream)
             scope.forget(stream.cancel)
             stream.cancel()
 
@@ -107,6 +114,17 @@ class Link:
                 raise _failure.early_end()
             await stream.read()
             return response
+
+    async def call_unscoped(self, path: str, request: bytes, timeout: float) -> bytes:
+        """Makes a single call that ends with the connection, which costs less."""
+        if len(request) <= WATCHED_BYTES_MAX:
+            return await self.connection.call(path, request, timeout)
+        transfer = object()
+        try:
+            self.transfers.add(transfer)
+            return await self.connection.call(path, request, timeout)
+        finally:
+            self.transfers.discard(transfer)
 
     async def establish(self, scope: Scope, timeout: float) -> None:
         """Raises NoConnection unless the node answers a health check, even with a refusal.
@@ -328,7 +346,7 @@ class Nodes:
             self.rotation.move_on(turn)
         with self._lock:
             links = {silent, *self._links.values(), *self._direct_links}
-        links = {link for link in links if link.address.target == target}
+        links = {link for link in links if link.address.target == target and not link.transfers}
         for link in links:
             link.avoid()
         for link in links:

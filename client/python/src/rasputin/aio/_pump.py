@@ -336,6 +336,7 @@ class Pump:
         stream = leg.link.connection.open_duplex(protocol.PIPELINE.path, self._messages(leg))
         leg.stream = stream
         try:
+            leg.link.transfers.add(stream)
             with self._lock:
                 self._legs[lane] = leg
             self.scope.at_end(stream.cancel)
@@ -355,6 +356,7 @@ class Pump:
                 if lane.sent or not leg.leaving:
                     raise _failure.early_end()
         finally:
+            leg.link.transfers.discard(stream)
             with self._lock:
                 self._legs.pop(lane, None)
                 self._leave(leg)

@@ -19,9 +19,9 @@ from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
 from rasputin.blocking._leaders import Leaders
-from rasputin.blocking._lookout import WATCHED_BYTES_MAX, Lookout
+from rasputin.blocking._lookout import Lookout
 from rasputin.blocking._nearest import Nearest
-from rasputin.blocking._nodes import Link, Nodes
+from rasputin.blocking._nodes import WATCHED_BYTES_MAX, Link, Nodes
 from rasputin.blocking._scope import Scope
 from rasputin.blocking._turn_lines import TurnLines
 
@@ -254,7 +254,7 @@ class Caller:
 
         def attempt(link: Link, seconds: float) -> bytes:
             if scope is None:
-                return link.connection.call(path, encoded, seconds)
+                return link.call_unscoped(path, encoded, seconds)
             return link.call(scope, path, encoded, seconds)
 
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)

@@ -270,7 +270,7 @@ class KeyCalls:
 
         def attempt(link: Link, seconds: float) -> None:
             try:
-                response = link.connection.call(protocol.BATCH.path, encoded, seconds)
+                response = link.call_unscoped(protocol.BATCH.path, encoded, seconds)
                 reason_to_repeat = outcomes.take_response(
                     protocol.BATCH.response.FromString(response)
                 )

@@ -4,6 +4,7 @@
 Each link with calls has one timer, so that a call needs none.
 """
 
+import contextlib
 import functools
 import time
 
@@ -15,8 +16,6 @@ from rasputin.blocking._nodes import Link, Nodes
 from rasputin.blocking._scope import Scope
 from rasputin.errors import Code
 
-# On a slow network, a health check would wait behind a larger request.
-WATCHED_BYTES_MAX = 64 << 10
 _QUIET_SECONDS_MIN = 0.5
 _LAST_CHANCE_SECONDS = 0.05
 
@@ -53,38 +52,69 @@ class Lookout:
             self._timed.discard(link)
 
     def _look(self, link: Link, since: float) -> None:
-        if link.watched and link.quiet_since == since:
+        if link.watched and _is_quiet(link, since):
+            scope = Scope(self._scope)
             try:
-                self._examine(link, since)
+                self._examine(link, since, scope)
             except Exception as error:
                 # It may be that of an interceptor.
                 logger.debug("the silence of %s stays unexplained: %r", link.address, error)
+            finally:
+                scope.end()
             if link.quiet_since == since:
                 link.quiet_since = time.monotonic()
         self._timed.discard(link)
         if link.watched:
             self._set_timer(link)
 
-    def _examine(self, link: Link, since: float) -> None:
+    def _examine(self, link: Link, since: float, scope: Scope) -> None:
         """Leaves the node if it is silent while another one answers.
 
         Without that witness, the cause may be this process, its network, or a load on all nodes.
         """
         witness = self._nodes.rotation.other_than(link.address)
-        if not witness or link.is_kept() or not _is_silent(link, since, self._patience):
+        if not witness or link.is_kept():
+            return
+        afresh = functools.partial(self._connect_afresh, link, scope)
+        runtime.start_later(scope, self._patience / 2, afresh, "lookout")
+        if not _is_silent(link, since, self._patience):
             return
         began = time.monotonic()
         other = self._nodes.link(witness)
         if not other.established:
             other.establish(self._scope, self._patience)
-        other.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
+        # With the second check, the fresh connection has had time for four round trips.
+        for _ in range(2):
+            other.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
         if _is_silent(link, since, time.monotonic() - began + _LAST_CHANCE_SECONDS):
             self._nodes.abandon(link)
+
+    def _connect_afresh(self, link: Link, scope: Scope) -> None:
+        """Ends the quiet if the node answers on a new connection.
+
+        The checks on the old one may wait behind a large response, which no request foretells.
+        """
+        fresh = runtime.Connection(link.address, link.credentials, (), link.cluster)
+        try:
+            check = fresh.open(protocol.HEALTH_CHECK_PATH, b"", None)
+            scope.at_end(check.cancel)
+            with contextlib.suppress(Failure):
+                check.read()
+            if fresh.is_ready():
+                link.quiet_since = time.monotonic()
+        except Failure:
+            pass  # A fork has closed the connection.
+        finally:
+            fresh.close()
+
+
+def _is_quiet(link: Link, since: float) -> bool:
+    return link.quiet_since == since and not link.transfers
 
 
 def _is_silent(link: Link, since: float, seconds: float) -> bool:
     try:
         link.connection.call(protocol.HEALTH_CHECK_PATH, b"", seconds)
     except Failure as failure:
-        return failure.code is Code.DEADLINE_EXCEEDED and link.quiet_since == since
+        return failure.code is Code.DEADLINE_EXCEEDED and _is_quiet(link, since)
     return False

@@ -40,6 +40,7 @@ final class Exchange<R> {
   private long waitBegan;
   private boolean connected;
   private boolean watched;
+  private boolean transfer;
   private boolean over;
 
   Exchange(Cluster cluster, Route route, SynchronizationContext serial, Observer<R> observer) {
@@ -55,6 +56,9 @@ final class Exchange<R> {
     if (connection == null) {
       fail(Failure.CLOSED);
       return;
+    }
+    if (!(observer instanceof UnaryCall || observer instanceof Probe)) {
+      noteTransfer();
     }
     // A user's gRPC server may have made a context current, whose end must not cancel this call.
     Context users = Context.ROOT.attach();
@@ -97,6 +101,9 @@ final class Exchange<R> {
 
   void send(MessageLite request) {
     if (!over) {
+      if (!transfer && request.getSerializedSize() > Lookout.WATCHED_BYTES_MAX) {
+        noteTransfer();
+      }
       call.sendMessage(request);
       cluster.nearest.note(request);
     }
@@ -158,7 +165,15 @@ final class Exchange<R> {
     observer.ended(reached ? failure : cluster.unreachable(route.node(), failure));
   }
 
+  private void noteTransfer() {
+    transfer = true;
+    connection.lookout.transfers.incrementAndGet();
+  }
+
   private void release() {
+    if (transfer) {
+      connection.lookout.transfers.decrementAndGet();
+    }
     if (watched) {
       connection.lookout.unwatch();
     }

@@ -3,9 +3,12 @@
 package rasputin.client;
 
 import com.google.protobuf.Empty;
+import io.grpc.ConnectivityState;
+import io.grpc.ManagedChannel;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.LongPredicate;
 
 /** Watches the calls of one connection with one timer. It is thread-safe. */
 final class Lookout {
@@ -14,6 +17,9 @@ final class Lookout {
 
   private static final long QUIET_MIN = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long LAST_CHANCE = TimeUnit.MILLISECONDS.toNanos(50);
+
+  /** So many streams and large requests are under way. They explain any silence. */
+  final AtomicInteger transfers = new AtomicInteger();
 
   private final AtomicInteger calls = new AtomicInteger();
   private final AtomicBoolean timed = new AtomicBoolean();
@@ -67,18 +73,29 @@ final class Lookout {
    */
   private void examine(Cluster cluster, Route route, long patience, long since) {
     Node witness = cluster.rotation.otherThan(route.node());
-    if (witness == null || route.connection.isKept()
-        || ping(cluster, route.node(), patience) != Code.DEADLINE_EXCEEDED || quietSince != since) {
+    if (witness == null || route.connection.isKept() || transfers.get() > 0) {
       return;
     }
-    long began = System.nanoTime();
-    if (ping(cluster, witness, 2 * patience) != null) {
-      return;
-    }
-    long limit = System.nanoTime() - began + LAST_CHANCE;
-    if (ping(cluster, route.node(), limit) == Code.DEADLINE_EXCEEDED && quietSince == since) {
-      cluster.moveOn(route);
-      route.connection.abandon();
+    // The checks on the old connection may wait behind a large response, which no request
+    // foretells. So it counts as an answer if the node takes a new one.
+    ManagedChannel fresh = route.node().open(route.credentials());
+    LongPredicate silent = nanos -> ping(cluster, route.node(), nanos) == Code.DEADLINE_EXCEEDED
+        && quietSince == since && transfers.get() == 0
+        && fresh.getState(false) != ConnectivityState.READY;
+    try {
+      cluster.threads.schedule(patience / 2, () -> fresh.getState(true));
+      if (!silent.test(patience)) {
+        return;
+      }
+      long began = System.nanoTime();
+      // With the second check, the fresh connection has had time for four round trips.
+      if (ping(cluster, witness, 2 * patience) == null && ping(cluster, witness, patience) == null
+          && silent.test(System.nanoTime() - began + LAST_CHANCE)) {
+        cluster.moveOn(route);
+        route.connection.abandon();
+      }
+    } finally {
+      fresh.shutdownNow();
     }
   }
 

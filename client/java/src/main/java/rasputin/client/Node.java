@@ -114,7 +114,7 @@ final class Node {
   }
 
   /** Listeners run on gRPC's event loop. They never block, and never run a user's code. */
-  private ManagedChannel open(Credentials credentials) {
+  ManagedChannel open(Credentials credentials) {
     try {
       String host = ip.isEmpty() ? endpoint.host() : ip;
       var builder = Grpc.newChannelBuilderForAddress(host, endpoint.port(), credentials.tls());
