@@ -159,7 +159,7 @@ class Cluster {
     const giveUp = () => wait.end(new Error('it does not answer'));
     const stop = startPatience(ms, giveUp);
     try {
-      await wait.race(endpoint.dial(credentials.tls));
+      await wait.race(endpoint.dial(credentials.tls, this.#endpoints.length === 1));
     } catch (cause) {
       scope.check();
       const all = this.#names.map((each) => each.address.text).join(', ');

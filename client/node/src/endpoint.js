@@ -16,6 +16,8 @@ const DIAL_MAX_MS = 10_000;
 // A link takes two handshakes, and a node allows 20 s for each. A busy process that gave up sooner
 // would throw all its work away, again and again. A host that says nothing gets only the first.
 const HANDSHAKE_MAX_MS = 20_000;
+// A sole address may be a balancer's. Only a further connection leads past a frozen node there.
+const SOLE_PATIENCE_MS = 5000;
 // A link is kept the longer, the longer it took to make. In a burst of handshakes, replacing it
 // would slow down the others, whose calls would then time out too.
 const KEPT_PER_WAIT = 10;
@@ -92,14 +94,15 @@ class Endpoint {
   /**
    * Makes a link. Calls share one try, and also its error for a short while.
    * @param {TlsFiles | undefined} files
+   * @param {boolean} sole The client has no other address.
    */
-  dial(files) {
+  dial(files, sole = false) {
     const now = performance.now();
     if (this.#dial && this.#dial.files === files && now < this.#dial.renewAt)
       return this.#dial.done;
     const onTaken = () => {
       // A further handshake would only lengthen the line in which this one waits.
-      if (files) dial.renewAt = now + 2 * HANDSHAKE_MAX_MS;
+      if (files) dial.renewAt = now + (sole ? SOLE_PATIENCE_MS : 2 * HANDSHAKE_MAX_MS);
     };
     const done = this.#connect(files, onTaken).then(
       () => {

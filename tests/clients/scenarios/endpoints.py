@@ -1,5 +1,7 @@
 """Choosing and leaving nodes [L-1] [L-35], and deadlines and cancellation [L-2]."""
 
+import contextlib
+import socket
 import time
 
 from tests.clients.driver import error_of, result_of
@@ -184,6 +186,25 @@ def keeps_a_connection_that_was_slow_to_make(s):
     s.call("set", key=s.key, value=b"v")
     first, repeat = s.calls("Kv/Set")
     same(repeat.connection, first.connection)
+
+
+@scenario(without=("go", "c", "cpp"))
+def a_sole_address_gets_a_new_handshake_within_the_default_timeout(s):
+    """One timely handshake is enough, so a slow machine gets several tries."""
+    with socket.create_server(("127.0.0.1", 0)) as frozen, contextlib.ExitStack() as held:
+        frozen.settimeout(60)
+        driver = held.enter_context(s.driver.twin())
+        driver.call("connect", endpoints=[f"127.0.0.1:{frozen.getsockname()[1]}"],
+                    certs_dir=str(s.servers.certs / "root"), timeout_ms=300_000)
+        driver.send("get", key=s.key)
+        held.enter_context(frozen.accept()[0])
+
+        def comes_soon():
+            began = time.monotonic()
+            held.enter_context(frozen.accept()[0])
+            # After giving up, gRPC and the library may both connect at once.
+            return 3 < time.monotonic() - began < 8
+        until(comes_soon, "a timely handshake")
 
 
 @scenario

@@ -16,10 +16,11 @@ _OPTIONS = (
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
-    # Despite its name, this is the time for making a connection. A handshake may wait so long in
-    # a node's line, and would lose its place if it began anew.
-    ("grpc.min_reconnect_backoff_ms", 10_000),
 )
+# A handshake may wait so long in a node's line, and would lose its place if it began anew.
+_CONNECT_MS = 10_000
+# A client's sole address may be a balancer's. Only a new connection leads past a frozen node there.
+_CONNECT_SOLE_MS = 5000
 
 
 def metadata(credentials: Credentials, cluster: int) -> tuple[tuple[str, str], ...] | None:
@@ -34,12 +35,17 @@ def method_suffix(address: Address) -> str:
     return "InCluster" if address.learned else ""
 
 
-def open_channel(module: Any, address: Address, credentials: Credentials, **more: Any) -> Any:
+def open_channel(
+    module: Any, address: Address, credentials: Credentials, sole: bool = False, **more: Any
+) -> Any:
     """Returns a channel of `grpc` or `grpc.aio`, which connects at its first call."""
     # Without a scheme, gRPC would take a host named "unix" for one.
     target = f"dns:///{address.target}"
+    # Despite its name, this is the time for making a connection.
+    limit = ("grpc.min_reconnect_backoff_ms", _CONNECT_SOLE_MS if sole else _CONNECT_MS)
     # gRPC checks the node's certificate against the authority.
-    options = [*_OPTIONS, ("grpc.default_authority", address.endpoint)] if address.ip else _OPTIONS
+    authority = [("grpc.default_authority", address.endpoint)] if address.ip else []
+    options = [*_OPTIONS, limit, *authority]
     if not credentials.authority:
         return module.insecure_channel(target, options, **more)
     tls = grpc.ssl_channel_credentials(

@@ -17,6 +17,10 @@ class ConnectLimit:
         self._rotation = rotation
         self._silences = 0
 
+    def has_sole_address(self) -> bool:
+        """Tells whether the client has no other address to turn to."""
+        return len(self._rotation.addresses) == 1
+
     def seconds(self) -> float:
         """Returns the time of the next health check."""
         return _LIMITS[min(self._silences // len(self._rotation.addresses), len(_LIMITS) - 1)]

@@ -60,7 +60,9 @@ class Link:
         self.direct = cluster is not None
         self.cluster = cluster or 0
         self.avoided_until = -math.inf
-        self.connection = runtime.Connection(address, credentials, interceptors, self.cluster)
+        self.connection = runtime.Connection(
+            address, credentials, interceptors, self.cluster, sole=limit.has_sole_address()
+        )
         self._kept_until = time.monotonic() + _AGE_SECONDS_MIN
         # These waiting calls have chosen the link, and may not have begun yet.
         self.waiters: set[object] = set()

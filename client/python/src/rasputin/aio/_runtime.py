@@ -330,13 +330,19 @@ class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
     def __init__(
-        self, address: Address, credentials: Credentials, interceptors: Sequence[Any], cluster: int
+        self,
+        address: Address,
+        credentials: Credentials,
+        interceptors: Sequence[Any],
+        cluster: int,
+        *,
+        sole: bool = False,
     ) -> None:
         self._intercepted = bool(interceptors)
         self.closed = False
         self._loop = asyncio.get_running_loop()
         self._channel = _channels.open_channel(
-            grpc.aio, address, credentials, interceptors=interceptors
+            grpc.aio, address, credentials, sole, interceptors=interceptors
         )
         self._metadata = _channels.metadata(credentials, cluster)
         self._suffix = _channels.method_suffix(address)

@@ -228,7 +228,13 @@ class Connection:
     """A channel to one node. Its calls take and give encoded messages, and raise Failure."""
 
     def __init__(
-        self, address: Address, credentials: Credentials, interceptors: Sequence[Any], cluster: int
+        self,
+        address: Address,
+        credentials: Credentials,
+        interceptors: Sequence[Any],
+        cluster: int,
+        *,
+        sole: bool = False,
     ) -> None:
         self._interceptors = interceptors
         self.closed = False
@@ -240,7 +246,7 @@ class Connection:
         self._callers: list[None] = []
         self._streams: set[Stream] = set()
         with _forks.opening():
-            self._channel = _channels.open_channel(grpc, address, credentials)
+            self._channel = _channels.open_channel(grpc, address, credentials, sole)
             _forks.connections.add(self)
 
     def has_calls(self) -> bool:

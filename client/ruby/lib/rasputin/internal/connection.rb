@@ -23,6 +23,9 @@ module Rasputin
         "grpc.keepalive_time_ms" => 30_000, "grpc.keepalive_timeout_ms" => 10_000,
         "grpc.primary_user_agent" => "rasputin-ruby/#{VERSION}"
       }.freeze
+      # A client's sole address may be a balancer's. Only a new connection leads past a frozen node
+      # there.
+      SOLE_OPTIONS = OPTIONS.merge("grpc.min_reconnect_backoff_ms" => 5000).freeze
       PROBE = "/grpc.health.v1.Health/Check"
       # Nodes that ignore the cluster's id know no method with this at the end of its name [L-18].
       CHECKED_SUFFIX = "InCluster"
@@ -44,7 +47,7 @@ module Rasputin
       attr_reader :address, :tls, :cluster, :avoided_until
       attr_accessor :users
 
-      def initialize(address, tls, workers, waiting:, cluster: nil)
+      def initialize(address, tls, workers, waiting:, cluster: nil, options: OPTIONS)
         @address = address
         @tls = tls
         @workers = workers
@@ -61,7 +64,7 @@ module Rasputin
         authority = address.ip ? { "grpc.default_authority" => address.endpoint } : {}
         @channel = Forks.guard do
           secret = tls ? GRPC::Core::ChannelCredentials.new(*tls) : :this_channel_is_insecure
-          GRPC::Core::Channel.new("dns:///#{address.target}", OPTIONS.merge(authority), secret)
+          GRPC::Core::Channel.new("dns:///#{address.target}", options.merge(authority), secret)
         end
       end
 

@@ -74,8 +74,9 @@ module Rasputin
         known = @open.find { |one| one.address == address && fit.call(one) && one.takes?(waiting) }
         return known if known
 
-        fresh = Connection.new(address, tls, @workers, waiting:)
         addresses = @endpoints.addresses
+        options = addresses.one? ? Connection::SOLE_OPTIONS : Connection::OPTIONS
+        fresh = Connection.new(address, tls, @workers, waiting:, options:)
         @open, unfit = @open.partition { |one| fit.call(one) && addresses.include?(one.address) }
         unfit.each { |one| one.close if one.users.zero? }
         (@open << fresh).last

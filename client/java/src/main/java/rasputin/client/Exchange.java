@@ -63,7 +63,7 @@ final class Exchange<R> {
     // A user's gRPC server may have made a context current, whose end must not cancel this call.
     Context users = Context.ROOT.attach();
     try {
-      boolean established = connection.prepare();
+      boolean established = connection.prepare(cluster.rotation.nodes().size() == 1);
       CallOptions options = nanos == 0
           ? CallOptions.DEFAULT
           : CallOptions.DEFAULT.withDeadlineAfter(nanos, TimeUnit.NANOSECONDS);

@@ -17,6 +17,8 @@ final class Node {
   private static final long RECONNECT_AFTER_FAILURE = TimeUnit.MILLISECONDS.toNanos(200);
   /** A handshake may wait so long in a node's line, and would lose its place if it began anew. */
   private static final long RECONNECT_AFTER_SILENCE = TimeUnit.SECONDS.toNanos(10);
+  /** A sole address may be a balancer's. Only a new connection leads past a frozen node there. */
+  private static final long RECONNECT_TO_SOLE = TimeUnit.SECONDS.toNanos(5);
   /** A connection on which a call fails is replaced unless it is younger than this. */
   private static final long AGE_MIN = TimeUnit.SECONDS.toNanos(1);
   private static final int KEPT_PER_WAIT = 10;
@@ -200,16 +202,17 @@ final class Node {
     }
 
     /** Tells whether the connection is established. If it has failed, the next call begins anew. */
-    boolean prepare() {
+    boolean prepare(boolean soleAddress) {
       ConnectivityState state = channel.getState(false);
       if (state == ConnectivityState.READY) {
         return true;
       }
       long now = System.nanoTime();
       boolean failed = state == ConnectivityState.TRANSIENT_FAILURE;
+      long patience = soleAddress ? RECONNECT_TO_SOLE : RECONNECT_AFTER_SILENCE;
       if (state == ConnectivityState.IDLE) {
         begun = now;
-      } else if (now - begun > (failed ? RECONNECT_AFTER_FAILURE : RECONNECT_AFTER_SILENCE)) {
+      } else if (now - begun > (failed ? RECONNECT_AFTER_FAILURE : patience)) {
         begun = now;
         channel.enterIdle();
       }
