@@ -24,6 +24,7 @@ const { TurnLines } = require('./turn-lines');
 
 // A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 const DELIVERY_MS = 300_000;
+const TIMEOUT_MS = 10_000;
 // Closing waits so long for the producers.
 const GRACE_MS = 5000;
 const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
@@ -39,6 +40,7 @@ const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
  * @property {boolean} lasting The call may stay open for long.
  * @property {boolean} [outlastsOverload] See Repeats.
  * @property {number} [queuedDeadline] See Repeats.
+ * @property {boolean} [unhurried] The program has named no timeout, so the call waits in a burst.
  * @property {boolean} [urgent] The call does not wait behind a burst.
  * @property {boolean} [stale] It is a read for which a near endpoint pays [L-25].
  */
@@ -67,6 +69,14 @@ function reserveOf(plan) {
   return plan.write ? Math.min(plan.timeoutMs / 8, plan.attemptMs) : 0;
 }
 
+/**
+ * A call may take so long behind a queue that advances. A time that the library has set stands.
+ * @param {Plan} plan
+ */
+function queueTimeOf(plan) {
+  return plan.unhurried && plan.timeoutMs === TIMEOUT_MS ? DELIVERY_MS : 0;
+}
+
 class Caller {
   /** It ends when the client is closed. */
   scope = new Scope();
@@ -74,6 +84,7 @@ class Caller {
   turnLines = new TurnLines();
   #gate = new Gate();
   #lookout;
+  #unhurried;
   /**
    * These producers have unanswered records.
    * @type {Set<api.Producer>}
@@ -87,7 +98,8 @@ class Caller {
       typeof endpoints === 'string' ? endpoints.split(',') : check.list(endpoints, 'endpoints');
     if (typed.length === 0) throw invalid('endpoints must name at least one host:port');
     const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs');
-    this.timeoutMs = timeoutMs ?? 10_000;
+    this.timeoutMs = timeoutMs ?? TIMEOUT_MS;
+    this.#unhurried = timeoutMs === undefined;
     this.deliveryMs = timeoutMs ?? DELIVERY_MS;
     this.attemptMs = check.positiveDuration(options.attemptTimeoutMs, 'attemptTimeoutMs') ?? 3000;
     this.silenceMs = check.positiveDuration(options.silenceTimeoutMs, 'silenceTimeoutMs') ?? 10_000;
@@ -136,6 +148,7 @@ class Caller {
       signal: checkSignal(options.signal),
       timeoutMs: check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? defaultMs,
       attemptMs: this.attemptMs,
+      unhurried: this.#unhurried && options.timeoutMs === undefined,
       attemptShare: 1,
       write: false,
       lasting: false,
@@ -206,7 +219,7 @@ class Caller {
     let { attemptMs } = plan;
     try {
       const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);
-      if (!free) await this.#gate.wait(repeats, scope, reserveOf(plan));
+      if (!free) await this.#gate.wait(repeats, scope, reserveOf(plan), queueTimeOf(plan));
       for (;;) {
         scope.check();
         const leader = target && !repeats.last ? this.leaders?.find(target) : undefined;
@@ -219,6 +232,7 @@ class Caller {
           if (underWay) {
             const result = await attempt(/** @type {OpenRoute} */ (route), ms, scope, repeats);
             this.journal.answered(repeats);
+            this.#gate.noteAnswer(repeats);
             if (plan.stale) this.cluster.seekNearest(this.scope);
             return result;
           }

@@ -14,6 +14,7 @@ class Gate {
   #inside = new Set();
   /** @type {Map<Repeats, () => void>} */
   #line = new Map();
+  #answeredAt = -Infinity;
 
   get isFull() {
     return this.#inside.size >= PLACES;
@@ -35,11 +36,15 @@ class Gate {
    * @param {Repeats} call
    * @param {Scope} scope
    * @param {number} reserveMs The wait ends so long before the time of the call.
+   * @param {number} queueMs Within this time, each answer to a call ahead renews the timeout.
    * @returns {Promise<void>}
    */
-  wait(call, scope, reserveMs) {
+  wait(call, scope, reserveMs, queueMs) {
     const timeoutMs = call.deadline - performance.now();
-    const latest = Math.max(call.deadline, call.queuedDeadline);
+    const limit = performance.now() + queueMs;
+    const latest = () =>
+      Math.max(call.deadline, call.queuedDeadline, Math.min(this.#answeredAt + timeoutMs, limit));
+    const leftMs = () => latest() - reserveMs - performance.now();
     return new Promise((resolve) => {
       const wake = () => {
         forget();
@@ -47,13 +52,26 @@ class Gate {
         this.#line.delete(call);
         // A call that has got no place ends without an attempt.
         const now = performance.now();
-        call.deadline = this.#inside.has(call) ? Math.min(latest, now + timeoutMs) : now;
+        call.deadline = this.#inside.has(call) ? Math.min(latest(), now + timeoutMs) : now;
         resolve();
       };
       const forget = scope.onEnd(wake);
-      const stop = startTimer(latest - reserveMs - performance.now(), wake);
+      const expire = () => {
+        if (leftMs() > 0) stop = startTimer(leftMs(), expire);
+        else wake();
+      };
+      let stop = startTimer(leftMs(), expire);
       this.#line.set(call, wake);
     });
+  }
+
+  /**
+   * Notes that the queue advances, if this call has a place. Failures do not count, or the queue
+   * would hide an outage.
+   * @param {Repeats} call
+   */
+  noteAnswer(call) {
+    if (this.#line.size > 0 && this.#inside.has(call)) this.#answeredAt = performance.now();
   }
 
   /**

@@ -3,6 +3,7 @@
 
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { Caller } = require('../src/caller');
 const { answer, connect, hang, until } = require('./fake-node');
 
 const PATIENT = { timeoutMs: 600_000, attemptTimeoutMs: 600_000 };
@@ -22,6 +23,31 @@ test('a burst waits within its timeout, and a waiting call can be cancelled', as
   for (const call of held) serve(...call);
   await burst;
 });
+
+for (const [claim, options, callOptions, stepMs, succeeds] of [
+  ['the default timeout waits for a queue that advances', {}, {}, 6000, true],
+  ["a client's timeout ends in a queue that advances", { timeoutMs: 10_000 }, {}, 6000, false],
+  ["a call's timeout ends in a queue that advances", {}, { timeoutMs: 10_000 }, 6000, false],
+  ['the wait in a queue has a limit', {}, {}, 150_000, false],
+]) {
+  test(claim, async (t) => {
+    let now = 0;
+    t.mock.method(performance, 'now', () => now);
+    const caller = new Caller({ endpoints: '127.0.0.1:1', ...options });
+    t.after(() => caller.close());
+    t.mock.method(caller.cluster, 'route', () => ({ link: {}, credentials: {} }));
+    const held = [];
+    const hold = () => new Promise((resolve) => held.push(resolve));
+    const ahead = Array.from({ length: 501 }, () => caller.run(caller.plan(PATIENT), hold));
+    const last = caller.run(caller.plan(callOptions), async () => true).catch(() => false);
+    for (const index of [0, 1]) {
+      now += stepMs;
+      held[index]();
+      await ahead[index];
+    }
+    assert.equal(await last, succeeds);
+  });
+}
 
 test('a blocked event loop does not use up the time for a connection', async (t) => {
   const lines = [];

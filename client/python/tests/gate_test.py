@@ -2,6 +2,9 @@
 
 import asyncio
 
+import pytest
+
+import rasputin
 from rasputin._attempts import Attempts
 from rasputin._endpoints import Rotation
 from rasputin.aio._gate import Gate
@@ -39,6 +42,32 @@ def test_calls_that_hang_hold_the_others_up_only_for_their_patience():
         deadlines = [call.deadline for call in calls]
         await asyncio.wait_for(asyncio.gather(*(gate.enter(c, Scope(), 0.01) for c in calls)), 30)
         assert [call.deadline for call in calls] == deadlines
+
+    asyncio.run(main())
+
+
+@pytest.mark.parametrize(
+    ("of_client", "of_call", "answered", "gains"),
+    [
+        (None, None, True, True),
+        (None, None, False, False),
+        (10, None, True, False),
+        (None, 10, True, False),
+    ],
+)
+def test_the_default_timeout_waits_for_a_queue_that_advances(of_client, of_call, answered, gains):
+    async def main():
+        async with rasputin.aio.Client("127.0.0.1:1", timeout=of_client) as client:
+            gate, first, call = Gate(1), new_call(), client._caller.attempts(of_call)
+            deadline = call.deadline
+            await gate.enter(first, Scope(), None)
+            waiting = asyncio.create_task(gate.enter(call, Scope(), None))
+            await asyncio.sleep(0.01)
+            if answered:
+                gate.note_answer(first)
+            gate.leave(first)
+            await waiting
+            assert (call.deadline > deadline) == gains
 
     asyncio.run(main())
 

@@ -7,7 +7,8 @@ async function main([count, seconds, certsDir, ...lists]) {
   const quiet = () => undefined;
   const options = {
     certsDir,
-    timeoutMs: seconds * 1000,
+    // Only the default timeout waits in a burst [L-2].
+    timeoutMs: seconds === '10' ? undefined : seconds * 1000,
     attemptTimeoutMs: seconds * 300,
     logger: { debug: quiet, info: quiet, warn: quiet },
   };

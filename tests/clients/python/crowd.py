@@ -11,6 +11,8 @@ import rasputin
 def main(count, seconds, certs_dir, *lists):
     logging.getLogger("rasputin").setLevel(logging.ERROR)
     times = {"timeout": float(seconds), "attempt_timeout": float(seconds) * 3 / 10}
+    if seconds == "10":
+        times = {}  # Only the default timeout waits in a burst [L-2].
     clients = [
         rasputin.Client(lists[number % len(lists)], certs_dir=certs_dir, **times)
         for number in range(int(count))

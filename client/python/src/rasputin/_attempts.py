@@ -43,6 +43,8 @@ class Attempts:
     outlasts_overload = False
     # A conflict or a burst moves the deadline on to this time [L-21].
     queued_deadline = -math.inf
+    # The program has named no timeout, so a queue that advances may add so many seconds [L-2].
+    queue_seconds = 0.0
     # The first attempt goes to the leader of this request's key [L-17].
     target: Message = None
     # The first attempt ends early if its node falls silent [L-35].

@@ -123,7 +123,10 @@ class Caller:
 
     def attempts(self, timeout: Duration | None, *, write: bool = False) -> Attempts:
         """Begins the time of a call."""
-        return Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        if timeout is None:
+            attempts.queue_seconds = self._delivery_timeout - self.timeout
+        return attempts
 
     async def run(
         self,
@@ -138,7 +141,9 @@ class Caller:
             if attempts.may_queue:
                 await self.nodes.first_commits.enter(attempts, scope or self.scope, None)
             await gate.enter(attempts, scope or self.scope, None)
-            return await self.run_at_once(attempts, attempt, scope, attempt_timeout)
+            result = await self.run_at_once(attempts, attempt, scope, attempt_timeout)
+            gate.note_answer(attempts)
+            return result
         finally:
             self._leave_gates(attempts)
 
@@ -256,7 +261,7 @@ class Caller:
                 return link.call_unscoped(path, encoded, seconds)
             return link.call(scope, path, encoded, seconds)
 
-        attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        attempts = self.attempts(timeout, write=write)
         attempts.outlasts_overload = outlasts_overload
         attempts.queued_deadline = queued_deadline
         attempts.watched = len(encoded) <= WATCHED_BYTES_MAX

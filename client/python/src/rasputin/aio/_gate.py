@@ -30,8 +30,8 @@ class Gate:
         """Waits for the call's turn, or until no call has begun for `patience` seconds.
 
         The call gets the time back in which others began. It must leave, even after an exception.
-        Without a patience, it waits until its deadline and gets no time back. When a call has
-        to wait, it and those inside count as queued [L-21].
+        Without a patience, it waits until its deadline, and gets back at most its `queue_seconds`.
+        When a call has to wait, it and those inside count as queued [L-21].
         """
         came = time.monotonic()
         with self._lock:
@@ -45,7 +45,10 @@ class Gate:
             turn = self._line[call] = Scope(scope)
         try:
             while not turn.ended:
-                end = call.deadline if patience is None else max(came, self._last_begun) + patience
+                if patience is None:
+                    end = self._deadline_of(call, came)
+                else:
+                    end = max(came, self._last_begun) + patience
                 left = end - time.monotonic()
                 if left <= 0:
                     break
@@ -56,6 +59,18 @@ class Gate:
             turn.end()
         if patience is not None:
             call.deadline += max(self._last_begun - came, 0)
+        else:
+            call.deadline = self._deadline_of(call, came)
+
+    def _deadline_of(self, call: Attempts, came: float) -> float:
+        if call.may_queue:
+            return call.deadline
+        return call.deadline + min(max(self._last_begun - came, 0), call.queue_seconds)
+
+    def note_answer(self, call: Attempts) -> None:
+        """Notes that the line advances. Failures do not count, or it would hide an outage."""
+        if self._line and call in self._inside:
+            self._last_begun = time.monotonic()
 
     def leave(self, call: Attempts, *, begun: bool = False) -> None:
         """Gives the call's place to the next one, if it has one."""

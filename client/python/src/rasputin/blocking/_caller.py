@@ -124,7 +124,10 @@ class Caller:
 
     def attempts(self, timeout: Duration | None, *, write: bool = False) -> Attempts:
         """Begins the time of a call."""
-        return Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        if timeout is None:
+            attempts.queue_seconds = self._delivery_timeout - self.timeout
+        return attempts
 
     def run(
         self,
@@ -139,7 +142,9 @@ class Caller:
             if attempts.may_queue:
                 self.nodes.first_commits.enter(attempts, scope or self.scope, None)
             gate.enter(attempts, scope or self.scope, None)
-            return self.run_at_once(attempts, attempt, scope, attempt_timeout)
+            result = self.run_at_once(attempts, attempt, scope, attempt_timeout)
+            gate.note_answer(attempts)
+            return result
         finally:
             self._leave_gates(attempts)
 
@@ -257,7 +262,7 @@ class Caller:
                 return link.call_unscoped(path, encoded, seconds)
             return link.call(scope, path, encoded, seconds)
 
-        attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
+        attempts = self.attempts(timeout, write=write)
         attempts.outlasts_overload = outlasts_overload
         attempts.queued_deadline = queued_deadline
         attempts.watched = len(encoded) <= WATCHED_BYTES_MAX
