@@ -23,7 +23,7 @@ def until(condition):
 
 @pytest.fixture
 def counter(endpoint):
-    with rasputin.Client(endpoint) as observer:
+    with rasputin.Client(endpoint, routing=False) as observer:
         until(lambda: observer.get("hanging").version == 0)
         yield lambda name: observer.get(name).version
 
