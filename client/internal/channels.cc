@@ -25,9 +25,8 @@ constexpr int kReconnectMinMs = 100;  // This is the lowest value that gRPC acce
 constexpr int kReconnectMaxMs = 1000;
 // Despite its name, GRPC_ARG_MIN_RECONNECT_BACKOFF_MS is the timeout for making a connection, which
 // takes two round trips. Its default of 20 s is too long: the kernel resends SYN less and less
-// often, so a machine that comes back would be noticed late. But a handshake may wait this long in
-// a node's line, and would lose its place if it began anew.
-constexpr int kConnectTimeMs = 10'000;
+// often, so a machine that comes back would be noticed late.
+constexpr int kConnectTimeMs = 5000;
 // gRPC cannot end a call, even a cancelled one, while its bytes wait for a full socket. So the
 // kernel must close a connection whose node takes no bytes for this long. gRPC sets that option,
 // TCP_USER_TIMEOUT, only together with keepalive pings, which are therefore on but rare.

@@ -188,7 +188,7 @@ def keeps_a_connection_that_was_slow_to_make(s):
     same(repeat.connection, first.connection)
 
 
-@scenario(without=("go", "c", "cpp"))
+@scenario(without=("go",))
 def a_sole_address_gets_a_new_handshake_within_the_default_timeout(s):
     """One timely handshake is enough, so a slow machine gets several tries."""
     with socket.create_server(("127.0.0.1", 0)) as frozen, contextlib.ExitStack() as held:
