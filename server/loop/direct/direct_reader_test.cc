@@ -126,6 +126,7 @@ TEST_F(DirectReaderTest, ShowsAnExpiringRowOnlyWhileClockAndCommandsAreBeforeIts
   EXPECT_EQ(Get("e"), kLoop);
   permit->ceiling = 9;
   now.boot += std::chrono::milliseconds(450);
+  now.wall_us += 450'000;
   EXPECT_EQ(Get("e"), kLoop);
   EXPECT_EQ(Get("c"), "value");
 }
@@ -181,7 +182,10 @@ TEST_F(DirectReaderTest, LeavesAColdRowToTheLoopUntilItIsLoaded) {
 }
 
 TEST_F(DirectReaderTest, AnswersAWholeMessageHoweverLongItsReadsTake) {
-  engine.on_get = [this] { now.boot += std::chrono::milliseconds(1); };
+  engine.on_get = [this] {
+    now.boot += std::chrono::milliseconds(1);
+    now.wall_us += 1000;
+  };
   kv::v1::PipelineRequest message;
   for (int i = 0; i < 96; ++i) {
     message.add_operations()->mutable_get()->set_key(i % 3 == 0 ? "c" : "d");
