@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -47,6 +48,16 @@ TEST_F(StorePermitTest, SurvivesWritesAndIsGrantedAgainWhenItHasRunOut) {
   ASSERT_TRUE(cluster.RunUntil([&] { return !Holds(); }));
   Earn(kLeft, "a");
   EXPECT_NE(permit, first);
+}
+
+TEST_F(StorePermitTest, AReadThatOutlastsEveryLeaseIsAnsweredButEarnsNone) {
+  ASSERT_TRUE(cluster.RunUntil([&] { return !Holds(); }));
+  cluster.RunFor(2000);  // The first lease is long.
+  cluster.iteration_ms = 500;
+  const auto began = cluster.Now().boot;
+  EXPECT_EQ(steps.Value(kLeft, "a"), "1");
+  EXPECT_LT(cluster.Now().boot - began, std::chrono::milliseconds(100));
+  EXPECT_FALSE(Holds());
 }
 
 TEST_F(StorePermitTest, IsEarnedByAScanAndKnowsTheVersionOfTheEngine) {

@@ -82,10 +82,14 @@ void ReplicaReader::Resume(PendingRequest read) {
   reads_.push_back(std::move(read));
 }
 
-void ReplicaReader::Requeue(ReadAnswer read) {
+// Reads that take longer than a lease would fail their check each time, so none tries that twice.
+void ReplicaReader::Requeue(const ClockReading& now, ReadAnswer read) {
   CHECK(read.by_lease) << "[H-10] only a lease can end during a read";
-  read.pending.needed = state_->group->core().commit_index();
-  read.pending.context = 0;
+  consensus::Core& core = state_->group->core();
+  read.pending.request.read_index = true;
+  read.pending.needed = core.commit_index();
+  read.pending.context = next_read_context_++;
+  read.pending.refused = !core.RequestReadIndex(now, read.pending.context);
   reads_.push_back(std::move(read.pending));
 }
 

@@ -47,8 +47,8 @@ class ReplicaReader {
   void Submit(const ClockReading& now, Request request, std::vector<Answer>* answers);
   // Takes a read back that has waited for locks.
   void Resume(PendingRequest read);
-  // Takes a read back whose check has failed. It waits again, or is refused.
-  void Requeue(ReadAnswer read);
+  // Takes a read back whose check has failed. It waits for a round of read index, or is refused.
+  void Requeue(const ClockReading& now, ReadAnswer read);
   void OnReadIndex(const consensus::ReadIndexResult& result);
   bool HasReads() const { return !reads_.empty(); }
   // Executes the reads that may be served now, and refuses those that never can be. It may

@@ -84,7 +84,12 @@ struct TestCluster::Node : public Transport, public Observer, public Clock {
   void OnReadPermit(const std::shared_ptr<const ReadPermit>& permit) override {
     if (cluster->on_permit) cluster->on_permit(permit);
   }
-  ClockReading Now() override { return cluster->NowAt(id); }
+  ClockReading Now() override {
+    ClockReading now = cluster->NowAt(id);
+    now.boot += std::chrono::milliseconds(cluster->iteration_ms);
+    now.raw += std::chrono::milliseconds(cluster->iteration_ms);
+    return now;
+  }
 
   kv::Engine* outer_engine() { return wrapper != nullptr ? wrapper.get() : &engine; }
   absl::Status Open() {

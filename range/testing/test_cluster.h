@@ -96,6 +96,8 @@ class TestCluster {
   void Isolate(int id, bool isolated) { isolated_[id] = isolated; }
   // All machines sleep: the boot clock counts on, the raw one does not.
   void Suspend(int milliseconds);
+  // A store that reads its clock within an iteration finds that so much time has passed.
+  int iteration_ms = 0;
   // Called in each turn of each store, when its inputs are in and before anything is done.
   std::function<void(int id)> before_turn;
   // Is called for each group message. The message is lost if it returns true.

@@ -65,7 +65,8 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
         continue;
       outbox_->answers()->push_back(std::move(read.answer));
     } else if (same_range) {
-      replica.reader().Requeue(std::move(read));
+      replica.reader().Requeue(now, std::move(read));
+      replicas_->Wake(&replica);
     } else {
       outbox_->answers()->push_back({request.completion, replicas_->Mismatch(request)});
     }
