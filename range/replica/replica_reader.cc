@@ -271,6 +271,11 @@ absl::Status ReplicaReader::ExecuteReads(const ClockReading& now, std::vector<Re
       answers->push_back({read.request.completion, RefuseLocked()});
       continue;
     }
+    // [E-19] Only a lease lets a read pass a long command, so one that came in a lapse uses it too.
+    if (read.confirmed && !read.request.read_index &&
+        state_->apply_state.Is(ApplyState::kSlicingCommand)) {
+      read.confirmed = !state_->group->core().MayServeRead(now);
+    }
     if (Servable(now, read)) {
       const size_t before = done->size();
       const absl::StatusOr<bool> taken = Serve(now, &read, &view, done, answers);

@@ -52,6 +52,21 @@ TEST_F(ReplicaReaderTest, AReadByLeasePassesALongCommandButNoHalfAppliedEntry) {
   EXPECT_EQ(Execute(leader).size(), 1u);
 }
 
+TEST_F(ReplicaReaderTest, AReadThatCameInALapsePassesALongCommandOnceTheLeaseIsBack) {
+  Replica* leader = AddLoneLeader();
+  leader->Submit(now, SetRequest("b"), outbox.answers());
+  Replicate(leader);
+  leader->state().apply_state.Enter(ApplyState::kSlicingCommand);
+  Advance(kLease);
+  leader->reader().Submit(now, GetRequest("b"), outbox.answers());
+  leader->reader().OnReadIndex({1, leader->group().core().commit_index()});
+  EXPECT_TRUE(Execute(leader).empty());
+  leases.Apply(SupportBy(1));
+  const std::vector<ReadAnswer> done = Execute(leader);
+  ASSERT_EQ(done.size(), 1u);
+  EXPECT_TRUE(done[0].by_lease);
+}
+
 TEST_F(ReplicaReaderTest, RefusesAReadThatWaitsBeyondItsDeadline) {
   Replica* leader = ReadBehindAWrite();
   Request hurried = GetRequest("b");
