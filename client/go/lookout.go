@@ -59,8 +59,8 @@ func (c *Client) keepLookout(l link) {
 		}
 		if l.lookout.calls.Load() > 0 && quiet() {
 			c.examine(l, patience, quiet)
-			l.lookout.quietSince.CompareAndSwap(since, int64(time.Since(l.made)))
 		}
+		l.lookout.quietSince.CompareAndSwap(since, int64(time.Since(l.made)))
 		l.lookout.runs.Store(false)
 		if l.lookout.calls.Load() == 0 || !l.lookout.runs.CompareAndSwap(false, true) {
 			return

@@ -61,8 +61,8 @@ class Lookout:
                 logger.debug("the silence of %s stays unexplained: %r", link.address, error)
             finally:
                 scope.end()
-            if link.quiet_since == since:
-                link.quiet_since = time.monotonic()
+        if link.quiet_since == since:
+            link.quiet_since = time.monotonic()
         self._timed.discard(link)
         if link.watched:
             self._set_timer(link)
