@@ -10,6 +10,12 @@ const { probe } = require('./probe');
 /** @import { Link } from './link' */
 /** @import { Scope } from './scope' */
 
+/**
+ * @typedef {object} Watch
+ * @property {number} calls
+ * @property {OpenRoute} route is that of the latest call, because a link outlives its tokens.
+ */
+
 const QUIET_MIN_MS = 500;
 const LAST_CHANCE_MS = 50;
 
@@ -22,7 +28,7 @@ function isQuiet(link, since) {
 }
 
 class Lookout {
-  /** @type {Map<Link, {calls: number}>} */
+  /** @type {Map<Link, Watch>} */
   #watched = new Map();
   #cluster;
   #scope;
@@ -45,26 +51,24 @@ class Lookout {
    */
   watch(route, call) {
     const known = this.#watched.get(route.link);
-    const count = known ?? { calls: 0 };
+    const count = known ?? { calls: 0, route };
+    count.route = route;
     if (count.calls++ === 0) route.link.quietSince = performance.now();
     const end = () => count.calls--;
     call.then(end, end);
-    if (!known) this.#keep(route, count).catch(ignore);
+    if (!known) this.#keep(count).catch(ignore);
   }
 
-  /**
-   * @param {OpenRoute} route
-   * @param {{calls: number}} count
-   */
-  async #keep(route, count) {
-    const { link } = route;
+  /** @param {Watch} count */
+  async #keep(count) {
+    const { link } = count.route;
     this.#watched.set(link, count);
     while (count.calls > 0) {
       const since = link.quietSince;
       await this.#scope.sleep(since + this.#patienceMs - performance.now(), false);
       if (count.calls > 0 && isQuiet(link, since)) {
         const scope = this.#scope.child();
-        await this.#examine(route, scope).catch(ignore);
+        await this.#examine(count.route, scope).catch(ignore);
         scope.end();
       }
       if (link.quietSince === since) link.quietSince = performance.now();
