@@ -150,6 +150,7 @@ class Link {
     return new Promise((resolve, reject) => {
       /** @type {grpc.ClientUnaryCall | undefined} There is none if an interceptor throws. */
       let call;
+      let ended = false;
       const forget = scope.onEnd(() => {
         reject(scope.reason);
         call?.cancel();
@@ -162,6 +163,7 @@ class Link {
         headersOf(credentials, this.cluster),
         deadlineIn(ms),
         (error, response) => {
+          ended = true;
           forget();
           this.#singleCalls.delete(call);
           if (large) this.transfers--;
@@ -172,7 +174,8 @@ class Link {
           resolve(/** @type {Message} */ (response));
         },
       );
-      this.#singleCalls.add(call);
+      // An interceptor may have answered already.
+      if (!ended) this.#singleCalls.add(call);
       if (large) this.transfers++;
       this.#open++;
     });
