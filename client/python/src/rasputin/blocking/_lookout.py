@@ -4,7 +4,6 @@
 Each link with calls has one timer, so that a call needs none.
 """
 
-import contextlib
 import functools
 import time
 
@@ -98,8 +97,11 @@ class Lookout:
         try:
             check = fresh.open(protocol.HEALTH_CHECK_PATH, b"", None)
             scope.at_end(check.cancel)
-            with contextlib.suppress(Failure):
+            try:
                 check.read()
+            except Failure as failure:
+                # These lead back to the call, and that cycle would keep its connection open.
+                failure.__traceback__ = failure.__context__ = None
             if fresh.is_ready():
                 link.quiet_since = time.monotonic()
         except Failure:
