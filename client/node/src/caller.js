@@ -245,7 +245,8 @@ class Caller {
           const wait = this.cluster.afterFailure(repeats, route, failure);
           if (wait === undefined) throw repeats.error();
           // A burst that waits for its connection must not arrive there all at once.
-          if (!failure.unsent) this.#gate.leave(repeats);
+          if (failure.unsent) this.#gate.outage = failure;
+          else this.#gate.leave(repeats);
           await scope.sleep(wait);
         }
       }

@@ -4,6 +4,7 @@
 
 const { startTimer } = require('./scope');
 
+/** @import { Failure } from './failure' */
 /** @import { Repeats } from './repeats' */
 /** @import { Scope } from './scope' */
 
@@ -15,6 +16,11 @@ class Gate {
   /** @type {Map<Repeats, () => void>} */
   #line = new Map();
   #answeredAt = -Infinity;
+  /**
+   * A call has kept its place after this failure, and none has succeeded since.
+   * @type {Failure | undefined}
+   */
+  outage;
 
   get isFull() {
     return this.#inside.size >= PLACES;
@@ -50,6 +56,7 @@ class Gate {
         forget();
         stop();
         this.#line.delete(call);
+        call.failureAhead = this.outage;
         // A call that has got no place ends without an attempt.
         const now = performance.now();
         call.deadline = this.#inside.has(call) ? Math.min(latest(), now + timeoutMs) : now;
@@ -71,6 +78,7 @@ class Gate {
    * @param {Repeats} call
    */
   noteAnswer(call) {
+    this.outage = undefined;
     if (this.#line.size > 0 && this.#inside.has(call)) this.#answeredAt = performance.now();
   }
 

@@ -46,6 +46,11 @@ class Repeats {
   /** @type {Failure | undefined} */
   last;
   /**
+   * The calls ahead in the queue have got no connection, which explains a wait in vain [L-2].
+   * @type {Failure | undefined}
+   */
+  failureAhead;
+  /**
    * These endpoints have refused the call for a reason of their own.
    * @type {Set<Endpoint> | undefined}
    */
@@ -145,6 +150,7 @@ class Repeats {
   error() {
     const failure =
       this.last ??
+      this.failureAhead ??
       new Failure(UNSENT, {
         code: 'DEADLINE_EXCEEDED',
         reason: 'DEADLINE_EXCEEDED',

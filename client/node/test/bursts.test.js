@@ -3,6 +3,7 @@
 
 const assert = require('node:assert/strict');
 const { test } = require('node:test');
+const { Client } = require('..');
 const { Caller } = require('../src/caller');
 const { answer, connect, hang, until } = require('./fake-node');
 
@@ -22,6 +23,13 @@ test('a burst waits within its timeout, and a waiting call can be cancelled', as
   serve = answer();
   for (const call of held) serve(...call);
   await burst;
+});
+
+test('calls that wait behind an outage report it', async (t) => {
+  const client = new Client({ endpoints: '127.0.0.1:1', timeoutMs: 5000 });
+  t.after(() => client.close());
+  const gets = Array.from({ length: 600 }, () => client.get('k').catch((error) => error.code));
+  assert.deepEqual(new Set(await Promise.all(gets)), new Set(['UNAVAILABLE']));
 });
 
 for (const [claim, options, callOptions, stepMs, succeeds] of [

@@ -1,6 +1,7 @@
 """Tests that a burst waits, and that a slow client does not blame its nodes."""
 
 import asyncio
+import socket
 import time
 
 import grpc
@@ -37,6 +38,18 @@ def test_a_burst_waits_within_its_timeout_and_renewals_pass_it(endpoint):
             assert all(await burst)
 
     asyncio.run(asyncio.wait_for(main(), 120))
+
+
+def test_calls_that_wait_behind_an_outage_report_it():
+    async def main(port):
+        async with rasputin.aio.Client(f"127.0.0.1:{port}", timeout=5) as client:
+            gets = (client.get("key") for _ in range(600))
+            return await asyncio.gather(*gets, return_exceptions=True)
+
+    with socket.socket() as deaf:
+        deaf.bind(("127.0.0.1", 0))
+        errors = asyncio.run(main(deaf.getsockname()[1]))
+    assert set(map(type, errors)) == {rasputin.UnavailableError}
 
 
 @pytest.mark.parametrize(

@@ -35,6 +35,8 @@ class Attempts:
 
     # Most calls never fail, so these begin as attributes of the class.
     last: Failure | None = None
+    # The calls ahead in the queue have got no connection, which explains a wait in vain [L-2].
+    failure_ahead: Failure | None = None
     failing_since = math.inf
     unknown = False
     # Request ids count for each user, so the write must not be repeated as another one [L-10].
@@ -116,7 +118,7 @@ class Attempts:
 
     def error(self) -> RasputinError:
         """Returns the error with which the call ends."""
-        failure = self.last
+        failure = self.last or self.failure_ahead
         if failure is None:
             failure = Failure(
                 Code.DEADLINE_EXCEEDED,

@@ -142,6 +142,7 @@ class Caller:
             if attempts.may_queue:
                 self.nodes.first_commits.enter(attempts, scope or self.scope, None)
             gate.enter(attempts, scope or self.scope, None)
+            attempts.failure_ahead = gate.outage
             result = self.run_at_once(attempts, attempt, scope, attempt_timeout)
             gate.note_answer(attempts)
             return result
@@ -204,7 +205,9 @@ class Caller:
                 if link is not None:
                     (link.waiters if waiting else link.watched).discard(attempts)
             # A burst that waits for its connection must not arrive there all at once.
-            if not isinstance(attempts.last, _failure.NoConnection):
+            if isinstance(attempts.last, _failure.NoConnection):
+                self.nodes.first_attempts.outage = attempts.last
+            else:
                 self._leave_gates(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)

@@ -9,6 +9,7 @@ import math
 import time
 
 from rasputin._attempts import Attempts
+from rasputin._failure import Failure
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._scope import Scope
 
@@ -26,6 +27,8 @@ class Gate:
         self._early: set[Attempts] = set()
         self._line: dict[Attempts, Scope] = {}
         self._last_begun = -math.inf
+        # A call has kept its place after this failure, and none has succeeded since.
+        self.outage: Failure | None = None
 
     def enter(self, call: Attempts, scope: Scope, patience: float | None) -> None:
         """Waits for the call's turn, or until no call has begun for `patience` seconds.
@@ -70,6 +73,7 @@ class Gate:
 
     def note_answer(self, call: Attempts) -> None:
         """Notes that the line advances. Failures do not count, or it would hide an outage."""
+        self.outage = None
         if self._line and call in self._inside:
             self._last_begun = time.monotonic()
 

@@ -96,6 +96,9 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
 
   final void succeed(T value) {
     caller.cluster().outage.noteAnswer();
+    if (gate != null) {
+      gate.outage = null;
+    }
     release();
     complete(value);
   }
@@ -111,6 +114,8 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     // A burst that waits for its connection must not arrive there all at once.
     if (exchange.isConnected()) {
       leavePlace();
+    } else if (gate != null) {
+      gate.outage = failure;
     }
     exchange = null;
     if (wait == Repeats.END) {
@@ -166,7 +171,8 @@ abstract class Call<R, T> extends Work<T> implements Exchange.Observer<R> {
     // An attempt that began at the last moment would have an unknown outcome.
     long reserve = Math.min(caller.timeout() / 8, caller.attemptTimeout());
     setTimer(repeats.latestDeadline() - reserve - System.nanoTime(), () -> {
-      repeats.note(NO_PLACE, null, false);
+      Failure outage = gate == null ? null : gate.outage;
+      repeats.note(outage == null ? NO_PLACE : outage, null, false);
       release();
       giveUp();
     });

@@ -13,6 +13,9 @@ import java.util.Set;
 final class Gate {
   static final int PLACES = 500;
 
+  /** A call has kept its place after this failure, and none has succeeded since. */
+  volatile Failure outage;
+
   private final Set<Call<?, ?>> inside = new HashSet<>();
   private final Set<Call<?, ?>> line = new LinkedHashSet<>();
 
