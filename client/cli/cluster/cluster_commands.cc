@@ -20,12 +20,23 @@
 #include "client/cli/context/records.h"
 #include "client/cli/monitoring/problem_text.h"
 #include "client/output/output.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
 
 // The list of problems must not hold up the status for long.
 constexpr std::chrono::milliseconds kProblemsTimeMax = std::chrono::seconds(5);
+
+// Only the node knows what it waits for, and whether `cluster init` would help.
+void NoteMissingCluster(const Context& context) {
+  ClientOptions options = context.options;
+  options.deadline = std::min(options.deadline, kProblemsTimeMax);
+  const absl::Status error = Admin(options).ListStores().status();
+  context.Note(ReasonOf(error) == v1::ERROR_REASON_NOT_INITIALIZED
+                   ? ExplainError(error, /*mutation=*/false)
+                   : "the node belongs to no cluster yet; run: rasputin cluster init");
+}
 
 int FinishUpgrade(const Context& context) {
   context.status_line->SetActivity("finishing the upgrade");
@@ -77,7 +88,7 @@ int ShowUpgrade(const Context& context) {
   const auto response = Admin(context.options).GetStatus();
   if (!response.ok()) return context.Fail(response.status(), false);
   if (!response->initialized()) {
-    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
+    NoteMissingCluster(context);
     return kNo;
   }
   if (!response->meta_available()) {
@@ -181,7 +192,7 @@ int ClusterStatus(const Context& context) {
   cancellation.Cancel();
   if (status.ok()) {
     context.Write({{"initialized", false}}, "");
-    context.Note("the node belongs to no cluster yet; run: rasputin cluster init");
+    NoteMissingCluster(context);
     return kNo;
   }
   const int code = context.Fail(status.status(), false);

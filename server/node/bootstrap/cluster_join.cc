@@ -15,8 +15,9 @@ ClusterJoin::ClusterJoin(Self self, Ports ports)
 
 ClusterJoin::Result ClusterJoin::Try() {
   if (ports_.has_store()) return {Outcome::kHasStore, "", 0};
-  std::vector<peer::v1::ProbeResponse> members = ProbeSeeds();
-  if (members.empty()) return {};
+  Result no_cluster;
+  std::vector<peer::v1::ProbeResponse> members = ProbeSeeds(&no_cluster.silent_seeds);
+  if (members.empty()) return no_cluster;
   const peer::v1::ProbeResponse first = members.front();
   if (self_.cluster_id != 0) {
     members.erase(std::remove_if(members.begin(), members.end(),
@@ -63,12 +64,13 @@ ClusterJoin::Result ClusterJoin::Try() {
   return {Outcome::kNotYet, why, cluster, /*transient=*/true};
 }
 
-std::vector<peer::v1::ProbeResponse> ClusterJoin::ProbeSeeds() {
+std::vector<peer::v1::ProbeResponse> ClusterJoin::ProbeSeeds(std::vector<std::string>* silent) {
   std::vector<peer::v1::ProbeResponse> members;
   for (const std::string& seed : self_.seeds) {
     if (seed == self_.store.peer_address()) continue;
     peer::v1::ProbeResponse probe;
     const absl::Status status = ports_.call_peer(seed, "Probe", peer::v1::ProbeRequest(), &probe);
+    if (!status.ok()) silent->push_back(seed);
     if (status.ok() && probe.cluster_id() != 0) members.push_back(std::move(probe));
   }
   return members;

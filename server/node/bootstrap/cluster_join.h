@@ -58,6 +58,7 @@ class ClusterJoin {
     std::string text;
     uint64_t cluster_id = 0;
     bool transient = false;  // With kNotYet, the obstacle may go away without an operator.
+    std::vector<std::string> silent_seeds{};  // With kNoCluster, these have not answered.
   };
 
   ClusterJoin(Self self, Ports ports);
@@ -65,8 +66,8 @@ class ClusterJoin {
   Result Try();
 
  private:
-  // Returns the answers of the seeds that belong to a cluster.
-  std::vector<peer::v1::ProbeResponse> ProbeSeeds();
+  // Returns the answers of the seeds that belong to a cluster, and lists those that gave none.
+  std::vector<peer::v1::ProbeResponse> ProbeSeeds(std::vector<std::string>* silent);
   absl::Status Join(const peer::v1::ProbeResponse& seed);
 
   const Self self_;

@@ -8,6 +8,8 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 #include "server/node/bootstrap/random_id.h"
@@ -16,11 +18,18 @@ namespace rasputin::server {
 namespace {
 
 constexpr std::chrono::milliseconds kJoinPeriod = std::chrono::seconds(1);
-constexpr char kAwaitsPermittedCluster[] =
-    "this node does not belong to a cluster yet, and no seed that answers does: start all seeds "
-    "and let them reach each other; only the first creates a cluster, and only with its "
-    "--init-permit, which it does not get again after a loss of all disks; see `rasputin "
-    "kubernetes start --help`";
+
+std::string DescribePermittedWait(const std::vector<std::string>& silent_seeds) {
+  const std::string lead = "this node does not belong to a cluster yet, and ";
+  const std::string rule =
+      "only the first seed creates a cluster, and only with its --init-permit, which it does not "
+      "get again after a loss of all disks; see `rasputin kubernetes start --help`";
+  if (silent_seeds.empty()) return absl::StrCat(lead, "no seed that answers does: ", rule);
+  return absl::StrCat(lead, "these seeds do not answer: ", absl::StrJoin(silent_seeds, ", "),
+                      "; start them (in Kubernetes, `kubectl describe pod NAME` says why one is "
+                      "pending, and deploy/laptop fits one machine); ",
+                      rule);
+}
 
 ClusterJoin::Self JoinSelf(const NodeInfo& node) {
   ClusterJoin::Self self;
@@ -69,6 +78,7 @@ void JoinLoop::Attempt() {
     if (!opened.ok()) ReportWaiting(std::string(opened.message()), /*soon=*/false);
   } else {
     const ClusterJoin::Result result = join_.Try();
+    silent_seeds_ = result.silent_seeds;
     if (store_->is_open()) {
       LOG(INFO) << "This node belongs to cluster " << store_->manifest()->cluster_id()
                 << " now. event=cluster-joined";
@@ -83,7 +93,7 @@ void JoinLoop::Attempt() {
 void JoinLoop::ReportWaiting(const std::string& why, bool soon) {
   const std::string text = node_.init_permit.empty() || !why.empty()
                                ? DescribeAwaited(node_.given_seeds, node_.peer_address, why)
-                               : kAwaitsPermittedCluster;
+                               : DescribePermittedWait(silent_seeds_);
   ports_.set_awaited(text, soon);
   // The report before the first attempt is not logged, because the start logs its own advice.
   const bool tried = !node_.given_seeds.empty() && (!soon || !why.empty());

@@ -11,6 +11,7 @@
 #include <functional>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "server/net/peer/peer_caller.h"
@@ -56,6 +57,7 @@ class JoinLoop {
   WorkScheduler* const scheduler_;
   const Ports ports_;
   ClusterJoin join_;
+  std::vector<std::string> silent_seeds_;
   std::string logged_text_;
 
   mutable std::mutex text_mutex_;

@@ -70,6 +70,17 @@ TEST_F(JoinLoopTest, LogsTheSameObstacleOnceAndEndsAtShutdown) {
   EXPECT_TRUE(scheduler_.idle());
 }
 
+TEST_F(JoinLoopTest, WithAPermitItNamesTheMissingSeedsAndDoesNotAdviseInit) {
+  NodeInfo node = TestNode({"n1:1", "n2:1", "n3:1", "n4:1"});
+  node.init_permit = "FOUNDER";
+  peers_.Add("n3:1", /*cluster=*/0, 0);
+  JoinLoop loop(node, store.get(), service_.cluster_init(), &scheduler_, Ports());
+  loop.Start({});
+  scheduler_.Advance();
+  EXPECT_THAT(loop.waiting_text(), HasSubstr("do not answer: n2:1, n4:1;"));
+  EXPECT_THAT(loop.waiting_text(), ::testing::Not(HasSubstr("cluster init")));
+}
+
 TEST_F(JoinLoopTest, RetriesOpeningWithoutJoiningAgainUnlessTheStoreIsDamaged) {
   peers_.Add("n2:1", kTestCluster, 2);
   peers_.new_store_id = 4;
