@@ -1,4 +1,4 @@
-// Implements pod_start.h. The ConfigMap's resourceVersion makes the patch a compare-and-set.
+// Implements pod_start.h.
 
 #include "client/kubernetes/pod_start.h"
 
@@ -51,36 +51,17 @@ absl::StatusOr<std::string> KeepToken(const std::string& folder, const std::stri
   return token;
 }
 
-absl::StatusOr<nlohmann::json> RecordOf(const absl::StatusOr<HttpAnswer>& answer) {
-  if (!answer.ok()) return answer.status();
-  if (answer->code == 401 || answer->code == 403 || answer->code == 404) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("it answers ", answer->code,
-                     "; apply the ConfigMap, and a Role that allows `get` and `patch` on it"));
-  }
-  if (answer->code != 200) return absl::UnavailableError(absl::StrCat("it answers ", answer->code));
-  nlohmann::json record = nlohmann::json::parse(answer->body, nullptr, /*allow_exceptions=*/false);
-  if (!record.is_object() || !record["metadata"].is_object() ||
-      !record["metadata"]["resourceVersion"].is_string() ||
-      !(record["data"].is_null() || record["data"].is_object())) {
-    return absl::UnavailableError("its answer is no ConfigMap");
-  }
-  return record;
-}
-
 // Records the token unless there is one, and returns whether it is the recorded one.
 absl::StatusOr<bool> ClaimFounding(const std::string& token, const AskForRecord& ask) {
-  absl::StatusOr<nlohmann::json> record = RecordOf(ask(""));
-  if (record.ok() && (*record)["data"]["founder"].is_null()) {
-    nlohmann::json patch;
-    patch["metadata"]["resourceVersion"] = (*record)["metadata"]["resourceVersion"];
-    patch["data"]["founder"] = token;
-    record = RecordOf(ask(patch.dump()));
+  SharedRecord record(ask);
+  absl::Status status = record.Read();
+  if (status.ok() && !record.TextAt("/data/founder").has_value()) {
+    status = record.Patch({{"data", {{"founder", token}}}});
   }
-  if (record.ok()) return (*record)["data"]["founder"] == token;
-  return absl::Status(record.status().code(),
+  if (status.ok()) return record.TextAt("/data/founder") == token;
+  return absl::Status(status.code(),
                       absl::StrCat("the API server does not say whether a cluster was founded: ",
-                                   record.status().message()));
+                                   status.message()));
 }
 
 }  // namespace

@@ -10,16 +10,12 @@
 #define RASPUTIN_CLIENT_KUBERNETES_POD_START_H_
 
 #include <cstdint>
-#include <functional>
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/kubernetes/http_answer.h"
+#include "client/kubernetes/shared_record.h"
 
 namespace rasputin::client::kubernetes {
-
-// Returns the ConfigMap, after applying the patch unless that is empty.
-using AskForRecord = std::function<absl::StatusOr<HttpAnswer>(const std::string& merge_patch)>;
 
 // Prepares the node's --storage-dir, and returns a sentence that says what the node will do. Only
 // an empty pod 0 needs an answer from the API server. After an error its node must not start.

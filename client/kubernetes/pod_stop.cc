@@ -120,40 +120,51 @@ class DepartureWait {
   std::string last_sentence_;
 };
 
-// Returns a store of another pod that is down and still has replicas, or is not sound yet, or 0. If
-// the own stores are down themselves, or hold nothing, their stop makes nothing worse.
-uint64_t FindStoreToAwait(const ClusterView& view) {
+// If the own stores are down themselves, or hold nothing, their stop makes nothing worse.
+bool IsPodNeeded(const ClusterView& view) {
+  return std::any_of(view.stores.begin(), view.stores.end(), [&view](const StoreView& store) {
+    return IsOfPod(store, view) && store.reachable && store.ranges != 0;
+  });
+}
+
+// Returns a sentence that says what a needed pod has to wait for, or "".
+std::string FindReasonToWait(const ClusterView& view, const std::string& stopping_pod) {
   uint64_t down = view.awaited_store;
-  bool is_needed = false;
   for (const StoreView& store : view.stores) {
-    if (store.ranges == 0) continue;
-    if (IsOfPod(store, view)) {
-      is_needed |= store.reachable;
-    } else if (!store.reachable) {
-      down = store.id;
-    }
+    if (store.ranges != 0 && !store.reachable && !IsOfPod(store, view)) down = store.id;
   }
-  return is_needed ? down : 0;
+  if (down != 0) {
+    return absl::StrCat("Store ", down,
+                        down == view.awaited_store ? " is down or behind" : " is down",
+                        ", so this pod restarts only when that is back or replaced. Mend or delete "
+                        "that store's pod.");
+  }
+  if (stopping_pod.empty()) return "";
+  return absl::StrCat("The pod ", stopping_pod, " stops, so this pod restarts after it.");
 }
 
 // Without the gate MaxUnavailableStatefulSet, an update deletes the last pod whatever state the
 // earlier ones are in, and heeds no disruption budget. The node serves as long as this waits.
-void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience) {
+void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience, bool can_lock) {
   auto answered_at = ports.now();
   auto settled_at = answered_at;
-  for (uint64_t reported = 0;; ports.pause()) {
+  for (std::string reported;; ports.pause()) {
+    // The lock is read first, so that taking it proves that no pod has stopped since the look.
+    const absl::StatusOr<std::string> stopping =
+        can_lock ? ports.find_stopping_pod() : absl::FailedPreconditionError("");
     const absl::StatusOr<ClusterView> view = ports.look();
     if (view.ok()) {
       answered_at = ports.now();
-      const uint64_t down = FindStoreToAwait(*view);
-      if (down != 0) settled_at = answered_at + kSettlingTime;
-      if (answered_at >= settled_at) return;
-      if (down != 0 && std::exchange(reported, down) != down) {
-        ports.say(absl::StrCat("Store ", down,
-                               down == view->awaited_store ? " is down or behind" : " is down",
-                               ", so this pod restarts only when that is ",
-                               "back or replaced. Mend or delete that store's pod."),
-                  "pod-stop-waits");
+      if (!IsPodNeeded(*view)) return;
+      const std::string reason = FindReasonToWait(*view, stopping.value_or(""));
+      if (!reason.empty()) {
+        settled_at = answered_at + kSettlingTime;
+        if (std::exchange(reported, reason) != reason) ports.say(reason, "pod-stop-waits");
+      }
+      // A pod that has no right to the lock stops without it.
+      if (answered_at >= settled_at &&
+          !absl::IsUnavailable(stopping.ok() ? ports.take_stop_lock() : stopping.status())) {
+        return;
       }
     } else if (absl::IsFailedPrecondition(view.status()) || ports.now() - answered_at >= patience) {
       return;  // This node keeps no quorum alive, and a restart may be the cure.
@@ -171,7 +182,7 @@ absl::Status AwaitStop(const StopPorts& ports, std::chrono::milliseconds patienc
     ports.pause();
     fate = ports.ask_for_fate();
   }
-  if (fate.value_or(Fate::kWanted) == Fate::kWanted) AwaitOtherStores(ports, patience);
+  if (fate.value_or(Fate::kWanted) == Fate::kWanted) AwaitOtherStores(ports, patience, fate.ok());
   if (!fate.ok()) return fate.status();
   if (*fate == Fate::kWanted) {
     ports.say("This pod is only restarted, so it keeps its store.", "pod-restarts");

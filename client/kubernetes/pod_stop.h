@@ -1,5 +1,5 @@
 // Holds back the stop of a pod until its stores have left the cluster, if the pod is scaled away.
-// A pod that only restarts is held back while a store of another pod is down.
+// A pod that only restarts is held back while a store of another pod is down, or another pod stops.
 //
 // It changes nothing in the cluster, and needs only the right to inspect. It creates the file
 // LEAVING, and the pod's node does the rest; server/node/membership/departure.h describes that. So
@@ -41,6 +41,9 @@ struct StopPorts {
   std::function<absl::Status()> mark_leaving;
   // FAILED_PRECONDITION says that the pod's node has no store in service.
   std::function<absl::StatusOr<ClusterView>()> look;
+  // These do what StopLock describes.
+  std::function<absl::StatusOr<std::string>()> find_stopping_pod;
+  std::function<absl::Status()> take_stop_lock;
   std::function<std::chrono::steady_clock::time_point()> now;
   std::function<void()> pause;  // It waits about a second.
   // Reports a sentence, with a fixed name for programs.

@@ -26,6 +26,11 @@ class PodStopTest : public ::testing::Test {
       return absl::OkStatus();
     };
     ports.look = [this] { return view_; };
+    ports.find_stopping_pod = [this] { return stopping_pod_; };
+    ports.take_stop_lock = [this] {
+      has_lock_ = lock_answer_.ok();
+      return lock_answer_;
+    };
     ports.now = [this] { return std::chrono::steady_clock::time_point(seconds(second_)); };
     ports.pause = [this] {
       if (const auto due = at_.find(++second_); due != at_.end()) due->second();
@@ -43,6 +48,9 @@ class PodStopTest : public ::testing::Test {
   std::map<int, std::function<void()>> at_;
   int second_ = 0;
   bool marked_ = false;
+  absl::StatusOr<std::string> stopping_pod_ = "";
+  absl::Status lock_answer_;
+  bool has_lock_ = false;
   std::vector<std::string> sentences_;
   std::string last_event_;
 };
@@ -66,6 +74,27 @@ TEST_F(PodStopTest, ARestartWaitsUntilTheOtherStoresHaveBeenBackForAWhile) {
   EXPECT_EQ(second_, 104);
   EXPECT_THAT(sentences_, Contains(HasSubstr("Store 5 is down")));
   EXPECT_FALSE(marked_);
+}
+
+TEST_F(PodStopTest, ARestartWaitsUntilItHasTheLock) {
+  fate_ = Fate::kWanted;
+  lock_answer_ = absl::UnavailableError("409");
+  at_[1] = [this] { stopping_pod_ = "db-1"; };
+  at_[2] = [this] { lock_answer_ = absl::OkStatus(); };
+  at_[30] = [this] { stopping_pod_ = absl::UnavailableError("down"); };
+  at_[100] = [this] { stopping_pod_ = ""; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 100);
+  EXPECT_TRUE(has_lock_);
+  EXPECT_THAT(sentences_, Contains(HasSubstr("db-1 stops")));
+}
+
+TEST_F(PodStopTest, ARestartNeedsNoLockThatItMayNotTake) {
+  fate_ = Fate::kWanted;
+  stopping_pod_ = absl::FailedPreconditionError("403");
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 0);
+  EXPECT_FALSE(has_lock_);
 }
 
 TEST_F(PodStopTest, ARestartDoesNotWaitWhereThatHelpsNobody) {

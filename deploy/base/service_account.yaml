@@ -1,4 +1,4 @@
-# Lets a pod read its own StatefulSet and record the founder, and nothing else.
+# Lets a pod read its own StatefulSet and change the ConfigMap of founder.yaml, and nothing else.
 ---
 apiVersion: v1
 kind: ServiceAccount

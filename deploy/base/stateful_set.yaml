@@ -120,7 +120,7 @@ spec:
             - --storage-dir=/var/lib/rasputin/data
             - --init-permit=/var/lib/rasputin/data/FOUNDER
             - --replace-lost-store
-            - --locality=zone=$(ZONE)
+            - --locality=zone=$(ZONE),host=$(MACHINE)
           env:
             - name: POD_NAME
               valueFrom:
@@ -143,6 +143,15 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
+            # The hook takes a lock in this ConfigMap, so that pods stop one at a time.
+            - name: FOUNDER
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.annotations['rasputin-founder']
           lifecycle:
             preStop:
               exec:

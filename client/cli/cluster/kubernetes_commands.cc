@@ -2,6 +2,8 @@
 
 #include "client/cli/cluster/kubernetes_commands.h"
 
+#include <netdb.h>
+
 #include <chrono>
 #include <cstdlib>
 #include <fstream>
@@ -10,11 +12,13 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "client/cli/context/exit_code.h"
 #include "client/kubernetes/cluster_look.h"
 #include "client/kubernetes/pod_start.h"
 #include "client/kubernetes/pod_stop.h"
 #include "client/kubernetes/stateful_set.h"
+#include "client/kubernetes/stop_lock.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::client {
@@ -38,16 +42,42 @@ absl::StatusOr<kubernetes::ApiServer> ApiServerOfPod(const Context& context) {
   return server;
 }
 
+kubernetes::AskForRecord RecordOfPod(const kubernetes::ApiServer& server, const std::string& name) {
+  return [server, name](const std::string& patch) {
+    return kubernetes::AskForObject(server, "api/v1", "configmaps/" + name, patch);
+  };
+}
+
+bool IsPeerServiceGone() {
+  if (PodVariable("PEERS").empty() || PodVariable("NAMESPACE").empty()) return false;
+  const std::string name =
+      absl::StrCat(PodVariable("PEERS"), ".", PodVariable("NAMESPACE"), ".svc");
+  addrinfo* found = nullptr;
+  if (getaddrinfo(name.c_str(), nullptr, nullptr, &found) != 0) return true;
+  freeaddrinfo(found);
+  return false;
+}
+
+// Whoever deletes the whole cluster also deletes the account with which its pods could learn that.
+// A refusal alone proves nothing, because an API server that is in trouble refuses too.
+absl::StatusOr<kubernetes::Fate> FateOfPod(const kubernetes::ApiServer& server,
+                                           const kubernetes::Pod& pod) {
+  absl::StatusOr<kubernetes::Fate> fate = kubernetes::AskForFate(server, pod);
+  if (absl::IsPermissionDenied(fate.status()) && IsPeerServiceGone()) {
+    return kubernetes::Fate::kSetStops;
+  }
+  return fate;
+}
+
 absl::StatusOr<std::string> PreparePod(const Context& context) {
   const absl::StatusOr<kubernetes::ApiServer> server = ApiServerOfPod(context);
   if (!server.ok()) return server.status();
   const absl::StatusOr<kubernetes::Pod> pod = kubernetes::PodOfName(PodVariable("POD_NAME"));
   if (!pod.ok()) return pod.status();
-  return kubernetes::PrepareStart(
-      pod->ordinal, context.line.Text("storage-dir"), [&](const std::string& patch) {
-        return kubernetes::AskForObject(*server, "api/v1",
-                                        "configmaps/" + context.line.Text("config-map"), patch);
-      });
+  const kubernetes::AskForRecord ask = RecordOfPod(*server, context.line.Text("config-map"));
+  // The lock soon ends by itself, so a failure only delays the next pod.
+  kubernetes::StopLock(PodVariable("POD_NAME"), ask).Release().IgnoreError();
+  return kubernetes::PrepareStart(pod->ordinal, context.line.Text("storage-dir"), ask);
 }
 
 int ExitCodeOfPod(const absl::Status& error) {
@@ -64,7 +94,10 @@ absl::Status HoldPod(const Context& context, kubernetes::StopPorts ports) {
   if (!seeds.ok()) return seeds.status();
   pod->seeds = static_cast<int64_t>(*seeds);
   kubernetes::ClusterLook cluster(context.options, context.line.Text("storage-dir"));
-  ports.ask_for_fate = [&] { return kubernetes::AskForFate(*server, *pod); };
+  kubernetes::StopLock lock(PodVariable("POD_NAME"), RecordOfPod(*server, PodVariable("FOUNDER")));
+  ports.ask_for_fate = [&] { return FateOfPod(*server, *pod); };
+  ports.find_stopping_pod = [&] { return lock.FindOtherHolder(absl::Now()); };
+  ports.take_stop_lock = [&] { return lock.Take(absl::Now()); };
   ports.mark_leaving = [&] { return kubernetes::MarkLeaving(context.line.Text("storage-dir")); };
   ports.look = [&] { return cluster.Look(); };
   ports.now = std::chrono::steady_clock::now;

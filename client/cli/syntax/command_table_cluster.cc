@@ -183,7 +183,8 @@ std::vector<CommandRow> StoreCommands() {
        "",
        "Runs as the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has "
        "its store decommissioned and waits for that. Otherwise it waits while another store is "
-       "down. It reads POD_NAME, KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT. --timeout "
+       "down or another pod stops. It reads POD_NAME, KUBERNETES_SERVICE_HOST and "
+       "KUBERNETES_SERVICE_PORT, and also FOUNDER, PEERS and NAMESPACE of deploy/base. --timeout "
        "limits only the wait for answers.",
        {storage,
         account,

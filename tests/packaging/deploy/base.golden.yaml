@@ -365,7 +365,7 @@ spec:
         - --storage-dir=/var/lib/rasputin/data
         - --init-permit=/var/lib/rasputin/data/FOUNDER
         - --replace-lost-store
-        - --locality=zone=$(ZONE)
+        - --locality=zone=$(ZONE),host=$(MACHINE)
         env:
         - name: POD_NAME
           valueFrom:
@@ -387,6 +387,14 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.labels['topology.kubernetes.io/zone']
+        - name: MACHINE
+          valueFrom:
+            fieldRef:
+              fieldPath: spec.nodeName
+        - name: FOUNDER
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.annotations['rasputin-founder']
         image: rasputin:0.4.0
         imagePullPolicy: IfNotPresent
         lifecycle:

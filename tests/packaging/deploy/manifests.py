@@ -50,7 +50,7 @@ def render_secure(resource="base", *beside, **more):
 
 def environment_of(template, container, pod_name, secrets=None):
     """The variables of a container, in a pod of the namespace shop and the zone east."""
-    fields = {"metadata.name": pod_name, "metadata.namespace": "shop",
+    fields = {"metadata.name": pod_name, "metadata.namespace": "shop", "spec.nodeName": "m1",
               "metadata.labels['topology.kubernetes.io/zone']": "east"}
     for key, value in template["metadata"].get("annotations", {}).items():
         fields["metadata.annotations['%s']" % key] = value

@@ -246,8 +246,8 @@ class PolicyTest(unittest.TestCase):
         self.assertGreater(token["expirationSeconds"] / 5,
                            self.node_pod["terminationGracePeriodSeconds"])
 
-    def test_the_zone_becomes_the_locality(self):
-        self.assertEqual(self.flags()["locality"], "zone=east")
+    def test_the_zone_and_the_machine_become_the_locality(self):
+        self.assertEqual(self.flags()["locality"], "zone=east,host=m1")
 
     def test_a_nightly_backup_is_overdue_only_when_the_next_has_had_its_time(self):
         (container,) = self.backup_template["spec"]["containers"]

@@ -7,6 +7,7 @@ It runs like scenarios_test.py.
 import os
 import shutil
 import sys
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.getcwd())
@@ -37,7 +38,9 @@ class Interruptions(Scenario):
 
     def test_stores_return_after_a_change_of_mind_and_after_the_grace_period(self):
         self.create(replicas=5)
-        self.assertEqual([one["locality"] for one in self.stores().values()], [{}] * 5)
+        self.assertEqual(
+            {ordinal: one["locality"] for ordinal, one in self.stores().items()},
+            {ordinal: {"host": pod.spec["nodeName"]} for ordinal, pod in self.pods.items()})
         ids = self.store_ids()
         self.rasputin("plan", "pause")
         self.move_to_added_stores()  # These ranges would fail if both pods restarted at once.
@@ -54,6 +57,24 @@ class Interruptions(Scenario):
             self.wait("the store has left without its pod", lambda: 4 not in self.stores())
             self.scale_up()
         self.assertGreater(self.store_ids()[4], max(ids.values()))
+
+    def test_pods_that_are_deleted_together_stop_one_at_a_time(self):
+        self.create()
+        with self.load():
+            self.delete_pods(0, 1, 2)
+            self.settle()
+
+    def test_a_hook_waits_without_its_account_but_not_for_a_cluster_that_is_deleted(self):
+        self.create(replicas=4)
+        self.rasputin("plan", "pause")
+        self.move_to_added_stores()
+        (pod,) = self.begin_scale_down(3)
+        self.kubectl("delete", "serviceaccount,rolebinding", "rasputin")
+        time.sleep(15)  # The API server remembers a valid token for ten seconds.
+        self.assertIsNone(pod.hook_code)
+        self.kubectl("delete", "-k", "deploy/shop", "--wait=false", "--ignore-not-found")
+        self.wait("the pods are gone", lambda: not self.pods)
+        self.assertIn("event=pod-stop-abandoned", pod.log())
 
 
 class NoAnswer(Scenario):

@@ -135,7 +135,8 @@ class Sandbox:
         path = source["fieldRef"]["fieldPath"]
         if entry := re.fullmatch(r"metadata\.(\w+)\['(.*)'\]", path):
             return self.metadata.get(entry[1], {}).get(entry[2], "")
-        return {"metadata.name": self.name, "metadata.namespace": self._machine.namespace}[path]
+        return {"metadata.name": self.name, "metadata.namespace": self._machine.namespace,
+                "spec.nodeName": self.spec.get("nodeName", "")}[path]
 
     def _volume(self, volume):
         if "persistentVolumeClaim" in volume:

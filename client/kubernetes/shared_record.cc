@@ -1,0 +1,45 @@
+// See shared_record.h.
+
+#include "client/kubernetes/shared_record.h"
+
+#include "absl/strings/str_cat.h"
+
+namespace rasputin::client::kubernetes {
+namespace {
+
+constexpr char kRecordVersionPath[] = "/metadata/resourceVersion";
+
+}  // namespace
+
+absl::Status SharedRecord::Patch(nlohmann::json patch) {
+  const std::optional<std::string> version = TextAt(kRecordVersionPath);
+  if (!version.has_value()) return absl::InternalError("the ConfigMap was not read");
+  patch["metadata"]["resourceVersion"] = *version;
+  return Ask(patch.dump());
+}
+
+std::optional<std::string> SharedRecord::TextAt(const std::string& path) const {
+  const nlohmann::json::json_pointer pointer(path);
+  if (!record_.contains(pointer) || !record_[pointer].is_string()) return std::nullopt;
+  return record_[pointer].get<std::string>();
+}
+
+absl::Status SharedRecord::Ask(const std::string& merge_patch) {
+  record_ = nullptr;
+  const absl::StatusOr<HttpAnswer> answer = ask_(merge_patch);
+  if (!answer.ok()) return answer.status();
+  if (answer->code == 401 || answer->code == 403 || answer->code == 404) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("it answers ", answer->code,
+                     "; apply the ConfigMap, and a Role that allows `get` and `patch` on it"));
+  }
+  if (answer->code != 200) return absl::UnavailableError(absl::StrCat("it answers ", answer->code));
+  record_ = nlohmann::json::parse(answer->body, nullptr, /*allow_exceptions=*/false);
+  if (!TextAt(kRecordVersionPath).has_value() ||
+      !(record_["data"].is_null() || record_["data"].is_object())) {
+    return absl::UnavailableError("its answer is no ConfigMap");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace rasputin::client::kubernetes
