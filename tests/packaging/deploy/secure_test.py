@@ -170,6 +170,19 @@ class ManifestsTest(unittest.TestCase):
                           for one in manifests.render(folder) if one["kind"] == "Job"],
                          ["a-rasputin", "b-rasputin"])
 
+    def test_the_laptops_pods_share_a_machine_and_do_not_hold_up_its_namespace(self):
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("base", "laptop", "namespace", "one_machine"):
+            shutil.copytree(f"deploy/{name}", folder / name)
+        (folder / "kustomization.yaml").write_text("resources: [laptop]")
+        objects = {manifests.name_of(one): one for one in manifests.render(folder)}
+        self.assertEqual(set(objects) ^ set(OBJECTS),
+                         {"Namespace/rasputin", "NetworkPolicy/rasputin", INIT})
+        pod = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]
+        self.assertNotIn("affinity", pod)
+        self.assertLess(pod["terminationGracePeriodSeconds"], 120)
+        self.assertIn("--tls=off", pod["containers"][0]["args"])
+
     def test_the_etcd_overlay_adds_only_a_flag_a_port_and_a_service_that_leads_there(self):
         objects = copy.deepcopy(ETCD_OBJECTS)
         service = objects.pop("Service/rasputin-etcd")["spec"]
