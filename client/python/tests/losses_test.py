@@ -192,6 +192,16 @@ def test_an_unread_subscription_does_not_disturb_the_exit(run_program):
     """)
 
 
+def test_a_worker_that_is_stopped_with_a_lock_does_not_disturb_the_exit(run_program):
+    run_program("""
+        import threading, rasputin
+        kept = rasputin.Client(ENDPOINT).subscribe()
+        worker = threading.Thread(target=kept._scope._changed.acquire)
+        worker.start()
+        worker.join()
+    """)
+
+
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")
 def test_a_lease_and_a_cache_fail_with_their_workers(client, monkeypatch):
     def fail(*_):

@@ -1,6 +1,7 @@
 """The iterator over results that come in pages or in a stream."""
 
 import collections
+import sys
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Generic, Self, TypeVar
@@ -76,8 +77,10 @@ class Cursor(Generic[T]):
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    def __del__(self) -> None:
-        self._scope.end()
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        # At its exit Python stops all workers where they are, so one may keep a lock for ever.
+        if not is_finalizing():
+            self._scope.end()
 
 
 def begun(scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> Cursor[T]:

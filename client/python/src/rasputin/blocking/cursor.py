@@ -3,6 +3,7 @@
 
 import collections
 import contextlib
+import sys
 from collections.abc import Callable, Iterable
 from typing import Generic, Self, TypeVar
 
@@ -77,8 +78,10 @@ class Cursor(Generic[T]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __del__(self) -> None:
-        self._scope.end()
+    def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        # At its exit Python stops all workers where they are, so one may keep a lock for ever.
+        if not is_finalizing():
+            self._scope.end()
 
 
 def begun(scope: Scope, fetch: Callable[[], Iterable[T] | None]) -> Cursor[T]:
