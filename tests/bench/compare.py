@@ -149,6 +149,7 @@ def _settings(runner: Runner) -> clusters.Json:
     server = clusters.find_program(options.programs, "rasputind")
     settings = {name: str(value) if isinstance(value, pathlib.Path) else value
                 for name, value in vars(options).items() if value is not None}
+    settings["before"] = list(map(str, options.before))
     settings["machine"] = f"{machine.CORES} cores, {platform.machine()}, Linux {platform.release()}"
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
