@@ -30,6 +30,17 @@ class Scenarios(Scenario):
             self.assertCountEqual([replica["store_id"] for replica in one["replicas"]],
                                   after.values())
 
+    def test_the_laptops_cluster_is_sound_on_one_machine_and_soon_gone(self):
+        self.start_kubernetes()
+        self.kubectl("cordon", "--selector=kubernetes.io/hostname!=machine-0")
+        self.apply(resources=["../laptop"], namespace="shop")
+        self.settle()
+        self.operator = self.job(volumes=[])
+        doctor = self.rasputin("doctor")
+        self.assertEqual(doctor["problems"], [])
+        self.assertEqual((doctor["can_lose"]["nodes"], doctor["can_lose"]["hosts"]), (1, 0))
+        self.kubectl("delete", "-k", "deploy/shop", "--timeout=120s")
+
     def test_apply_twice_with_a_prefix_and_lose_the_founder(self):
         self.create(prefix="blue-")
         before, ids = self.pods, self.store_ids()
