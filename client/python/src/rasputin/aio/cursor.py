@@ -1,8 +1,8 @@
 """The iterator over results that come in pages or in a stream."""
 
 import collections
-import sys
 import contextlib
+import sys
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Generic, Self, TypeVar
 
