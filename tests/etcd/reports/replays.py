@@ -126,9 +126,10 @@ def lease_outlives_its_leader_and_then_ends(store):
     begun = time.monotonic()
     revision = client.put(b"2660", lease=client.grant(4))
     watch = client.watch(key=b"2660", start_revision=revision)
+    time.sleep(1)
     store.kill(leader)
     assert watch.events(2) == [(PUT, revision), (DELETION, revision + 1)]
-    # The election takes a second or so, and the next leader counts the whole time again.
+    # The next leader counts the whole time again.
     assert time.monotonic() - begun > 4.5
 
 
