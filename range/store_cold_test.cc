@@ -208,5 +208,57 @@ TEST_F(StoreColdTest, ACatchUpOutlastsTheWaitOfItsRequest) {
   EXPECT_NE(AwaitAs<storage::v1::ChangesResult>(reply).changes().find("new"), std::string::npos);
 }
 
+// Store 3 lacks entries of two ranges that store 1 leads, and that have left its log's cache.
+class StoreCatchUpTest : public testing::Test {
+ protected:
+  StoreCatchUpTest() {
+    CHECK(steps.Split(2, "m", 10).outcome == Outcome::kOk);
+    CHECK(steps.Lead(2, 1) && steps.Lead(10, 1));
+    cluster.drop = [](const consensus::Message& m) { return m.to_store == StoreId(3); };
+    for (int i = 0; i < 20; ++i) {
+      CHECK(steps.Set(2, absl::StrCat("a", i), std::string(500, 'v')).outcome == Outcome::kOk);
+      CHECK(steps.Set(10, absl::StrCat("z", i), std::string(500, 'v')).outcome == Outcome::kOk);
+    }
+    readers.holds = true;
+    cluster.drop = nullptr;
+    cluster.directory(1).SetHook([this](consensus::log::DiskOperation what, const std::string&) {
+      if (what != consensus::log::DiskOperation::kRead) return absl::OkStatus();
+      ++disk_reads;
+      return read_status;
+    });
+    cluster.RunFor(3000);
+  }
+  TestClusterOptions Options() {
+    TestClusterOptions options;
+    options.store.log_cache_bytes = 4 << 10;
+    options.readers = [this](int store) { return store == 1 ? &readers : nullptr; };
+    return options;
+  }
+
+  int disk_reads = 0;
+  absl::Status read_status;
+  HeldReaders readers;
+  TestCluster cluster{Options()};
+  MergeSteps steps{&cluster};
+};
+
+TEST_F(StoreCatchUpTest, WritesGoOnWhileOneJobReadsWhatAMemberLacks) {
+  EXPECT_EQ(steps.Set(2, "b", "new").outcome, Outcome::kOk);
+  EXPECT_EQ(disk_reads, 0);
+  EXPECT_EQ(readers.waiting(), 1u);
+  readers.holds = false;
+  EXPECT_TRUE(cluster.Converges(2) && cluster.Converges(10));
+  EXPECT_GT(disk_reads, 0);
+}
+
+TEST_F(StoreCatchUpTest, AJobThatCannotReadStopsTheStore) {
+  absl::Status failure;
+  cluster.on_failure = [&failure](int, const absl::Status& status) { failure = status; };
+  read_status = absl::InternalError("the disk is gone");
+  readers.holds = false;
+  cluster.RunUntil([&failure] { return !failure.ok(); });
+  EXPECT_EQ(failure, read_status);
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -223,6 +223,9 @@ ProposeResult Core::ProposeConfiguration(const ClockReading& now, const Configur
 void Core::OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed) {
   impl_->replicator_.OnSnapshotSent(now, to, installed);
 }
+void Core::OnEntriesRead(ReplicaId member, std::vector<Entry> entries) {
+  impl_->replicator_.OnEntriesRead(member, std::move(entries));
+}
 bool Core::TransferLeadership(const ClockReading& now, ReplicaId target) {
   return impl_->leadership_.TransferLeadership(now, target);
 }

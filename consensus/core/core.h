@@ -148,6 +148,8 @@ class Core {
   // A transfer to `to` that Ready::snapshots_wanted asked for has ended. `installed`: the receiver
   // holds the state that was sent, or a newer one. Until then empty appends go on, which bind.
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
+  // Answers Ready::entries_wanted, however late. `entries` is empty if the log no longer held them.
+  void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 
   // Hands leadership to `target` [H-11]: stops accepting proposals, lets the target catch up, then
   // becomes unable to serve and releases. Ignored unless leader and `target` is another voter;

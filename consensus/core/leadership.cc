@@ -195,8 +195,9 @@ void Leadership::AppendOwn(EntryType type, absl::Cord payload) {
 ProposeResult Leadership::Propose(const ClockReading& now, absl::Cord command, Announce announce) {
   state_->Advance(now);
   ProposeResult result;
-  if (state_->damaged || !lease_->IsServingLeader(state_->now) || transfer_target_.IsSet())
-    return result;
+  if (state_->damaged || !lease_->IsServingLeader(state_->now)) return result;
+  // A target that is so far behind could hold the writes up until the handover is given up.
+  if (transfer_target_.IsSet() && !replicator_->IsServedFromDisk(transfer_target_)) return result;
   if (state_->reelection == Reelection::kVoting || !state_->AmVoter()) return result;
   if (uncommitted_bytes_ > 0 &&
       uncommitted_bytes_ + command.size() > state_->options.max_uncommitted_bytes) {

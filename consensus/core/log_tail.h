@@ -30,6 +30,9 @@ class LogTail {
   Term TermAt(Index index) const;
   LogPosition At(Index index) const { return {TermAt(index), index}; }
   bool Holds(LogPosition position) const;
+  bool IsInMemory(Index first) const {
+    return (!pending_.empty() && first >= pending_.front().index) || log_->IsInMemory(first);
+  }
   // Entries [first, last], as many as about `max_bytes` of payload allow, at least one.
   absl::StatusOr<std::vector<Entry>> Read(Index first, Index last, uint64_t max_bytes) const;
   // Reads entries that are to be applied, and stops keeping them. It may return fewer than Read.

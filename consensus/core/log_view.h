@@ -25,6 +25,8 @@ class LogView {
   virtual LogPosition Last() const = 0;
   // Term of the entry at `index`; needs Start().index <= index <= Last().index (CHECK).
   virtual Term TermAt(Index index) const = 0;
+  // Returns whether the entries from `first` on, which is held, can be read without the disk.
+  virtual bool IsInMemory(Index first) const = 0;
   // Entries from `first` on, at least one if there is one, at most about `max_bytes` of payload.
   // May read the disk; an error means that the log is damaged: the replica stops [H-18].
   virtual absl::StatusOr<std::vector<Entry>> Read(Index first, Index last,

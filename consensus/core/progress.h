@@ -65,6 +65,9 @@ struct Progress {
   Instant snapshot_retry_at = Instant::min();  // Not asked for before.
   int snapshot_failures = 0;
 
+  // The owner reads entries for it from the disk, from this index on; 0: none.
+  Index reading_from;
+
   bool NeedsSnapshot() const { return below_log_start || absent; }
 
   void Sent(Index last, uint64_t bytes, uint64_t round) {

@@ -37,6 +37,13 @@ struct ReadIndexResult {
   bool failed = false;
 };
 
+// Names entries that a leader wants to send to a member, and that only the disk holds.
+struct WantedEntries {
+  ReplicaId member;
+  Index first;
+  uint64_t max_bytes = 0;  // Limits the payload, but one entry is always wanted.
+};
+
 struct Ready {
   // 1. May leave at once, before anything below is durable: vouches for nothing unsaved.
   std::vector<Message> send_now;
@@ -61,7 +68,9 @@ struct Ready {
   // applied state, unless one to this member is under way, and calls OnSnapshotSent when it has
   // ended.
   std::vector<ReplicaId> snapshots_wanted;
-  // 9. What happened, for logs, metrics, golden tests and checkers.
+  // 9. The owner reads these without holding up the core, and calls OnEntriesRead for each.
+  std::vector<WantedEntries> entries_wanted;
+  // 10. What happened, for logs, metrics, golden tests and checkers.
   std::vector<Event> events;
 
   bool Empty() const;

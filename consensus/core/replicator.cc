@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <limits>
 #include <utility>
 
@@ -39,6 +40,7 @@ void Replicator::Begin(bool keeps_bindings) {
 
 void Replicator::End() {
   progress_.clear();
+  read_.clear();
   reads_.Fail(&state_->ready.reads);
 }
 
@@ -95,6 +97,7 @@ bool Replicator::Flush() {
   for (const Member& member : state_->others) {
     if (!FlushFollower(member, &progress_.at(member.replica))) return false;
   }
+  read_.clear();
   CompleteReads();  // A quorum of one needs no answers.
   return true;
 }
@@ -107,13 +110,13 @@ bool Replicator::FlushFollower(const Member& member, Progress* progress) {
   AskForSnapshot(member, progress);
   if (progress->absent) return true;
   bool sent = false;
-  const auto has_entries = [&] { return progress->next <= state_->log.Last().index; };
   if (progress->mode == Progress::Mode::kReplicate) {
-    while (has_entries() && progress->in_flight_bytes() < state_->options.max_inflight_bytes) {
+    while (progress->in_flight_bytes() < state_->options.max_inflight_bytes &&
+           PrepareEntries(member, progress)) {
       if (!SendAppend(member, progress, /*with_entries=*/true)) return false;
       sent = true;
     }
-  } else if (progress->probe_round == 0 && has_entries()) {
+  } else if (progress->probe_round == 0 && PrepareEntries(member, progress)) {
     if (!SendAppend(member, progress, /*with_entries=*/true)) return false;
     sent = true;
   }
@@ -128,13 +131,64 @@ bool Replicator::FlushFollower(const Member& member, Progress* progress) {
     const bool commit = matched && !DefersAnnouncement(*progress) &&
                         std::min(Announced(), progress->next.Previous()) > progress->sent_commit;
     const bool read = reads_.newest_round() > progress->sent_round;
-    if (bind || commit || read || progress->must_send) {
+    // An empty probe would open the whole window to a member that takes no entries.
+    const bool retry = progress->must_send && !OnlyAwaitsDisk(member, *progress);
+    if (bind || commit || read || retry) {
       if (!SendAppend(member, progress, /*with_entries=*/false)) return false;
     }
   }
   AskForSnapshot(member, progress);
   ArmRetry(member, progress);
   return true;
+}
+
+bool Replicator::PrepareEntries(const Member& member, Progress* progress) {
+  const Index next = progress->next;
+  if (next > state_->log.Last().index) return false;
+  if (next <= state_->log.Start().index) return true;  // SendAppend notices that they were cut.
+  if (const auto read = read_.find(member.replica); read != read_.end()) {
+    if (read->second.front().index == next) return true;
+    read_.erase(read);
+  }
+  if (state_->log.IsInMemory(next)) return true;
+  if (progress->reading_from.IsSet()) return false;
+  progress->reading_from = next;
+  const uint64_t window = progress->mode == Progress::Mode::kReplicate
+                              ? state_->options.max_inflight_bytes - progress->in_flight_bytes()
+                              : 0;
+  state_->ready.entries_wanted.push_back(
+      {member.replica, next, std::max(window, state_->options.max_append_bytes)});
+  return false;
+}
+
+// Since the read, another leader may have overwritten the entries. If the last one is still in the
+// log, then so are all before it.
+void Replicator::OnEntriesRead(ReplicaId member, std::vector<Entry> entries) {
+  Progress* progress = Find(member);
+  if (progress == nullptr) return;
+  // If the answer to an earlier term's question ended the wait, each would cause another question.
+  if (!entries.empty() && entries.front().index != progress->reading_from) return;
+  progress->reading_from = Index();
+  flush_needed_ = true;
+  if (entries.empty() || !state_->log.Holds({entries.back().term, entries.back().index})) return;
+  read_[member] = std::move(entries);
+}
+
+absl::StatusOr<std::vector<Entry>> Replicator::TakeEntries(ReplicaId member, Index first) {
+  const uint64_t max_bytes = state_->options.max_append_bytes;
+  const auto found = read_.find(member);
+  if (found == read_.end()) return state_->log.Read(first, state_->log.Last().index, max_bytes);
+  std::vector<Entry>& read = found->second;
+  CHECK(read.front().index == first) << "entries were read for another place";
+  auto end = read.begin() + 1;
+  for (uint64_t bytes = read.front().payload.size(); end != read.end(); ++end) {
+    bytes += end->payload.size();
+    if (bytes > max_bytes) break;
+  }
+  std::vector<Entry> taken(std::make_move_iterator(read.begin()), std::make_move_iterator(end));
+  read.erase(read.begin(), end);
+  if (read.empty()) read_.erase(found);
+  return taken;
 }
 
 bool Replicator::SendAppend(const Member& member, Progress* progress, bool with_entries) {
@@ -149,8 +203,7 @@ bool Replicator::SendAppend(const Member& member, Progress* progress, bool with_
   request.previous = state_->log.At(previous);
   uint64_t bytes = 0;
   if (with_entries) {
-    auto read = state_->log.Read(progress->next, state_->log.Last().index,
-                                 state_->options.max_append_bytes);
+    auto read = TakeEntries(member.replica, progress->next);
     if (!read.ok()) return false;
     request.entries = *std::move(read);
     for (const Entry& entry : request.entries) bytes += entry.payload.size() + kEntryOverheadBytes;
@@ -214,18 +267,26 @@ void Replicator::CompleteReads() {
   reads_.Complete(confirmed, &state_->ready.reads);
 }
 
+bool Replicator::OwesBindingOrRead(const Member& member, const Progress& progress) const {
+  const Epoch epoch = state_->leases->OwnEpoch(member.store);
+  return (epoch.IsSet() && progress.bound_epoch < epoch) ||
+         reads_.oldest_round() > progress.acked_round;
+}
+
+bool Replicator::OnlyAwaitsDisk(const Member& member, const Progress& progress) const {
+  return progress.reading_from.IsSet() && !OwesBindingOrRead(member, progress);
+}
+
 bool Replicator::Outstanding(const Member& member, const Progress& progress) const {
   if (!Reachable(progress) || progress.absent) return false;
-  const Epoch epoch = state_->leases->OwnEpoch(member.store);
-  if (epoch.IsSet() && progress.bound_epoch < epoch) return true;
-  if (reads_.oldest_round() > progress.acked_round) return true;
+  if (OwesBindingOrRead(member, progress)) return true;
   if (progress.below_log_start) return false;
   return progress.match < state_->log.Last().index || progress.probe_round != 0 ||
          progress.commit_round != 0;
 }
 
 void Replicator::ArmRetry(const Member& member, Progress* progress) {
-  if (progress->dormant || !Outstanding(member, *progress)) {
+  if (progress->dormant || OnlyAwaitsDisk(member, *progress) || !Outstanding(member, *progress)) {
     progress->retry_at = Instant::max();
   } else if (progress->retry_at == Instant::max()) {
     progress->retry_at =
@@ -344,6 +405,12 @@ bool Replicator::IsCaughtUp(ReplicaId id) const {
   const Progress& progress = found->second;
   return progress.mode == Progress::Mode::kReplicate && !progress.NeedsSnapshot() &&
          progress.match.Plus(kCaughtUpEntries) >= state_->commit;
+}
+
+bool Replicator::IsServedFromDisk(ReplicaId id) const {
+  const Index next = progress_.at(id).next;
+  return next > state_->log.Start().index && next <= state_->log.Last().index &&
+         !state_->log.IsInMemory(next);
 }
 
 bool Replicator::MayAskForSnapshot(const Member& member, const Progress& progress) const {

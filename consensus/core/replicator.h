@@ -2,8 +2,8 @@
 //
 // It sends once for each Ready, so that proposals share an append and the commit index rides on it.
 // An idle group sends nothing, because every timer ends once each follower has answered for
-// everything. The owner streams the snapshots that it asks for [H-13]. The class is not
-// thread-safe.
+// everything. The owner streams the snapshots that it asks for [H-13], and reads the entries that
+// only the disk holds. The class is not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_CORE_REPLICATOR_H_
 #define RASPUTIN_CONSENSUS_CORE_REPLICATOR_H_
@@ -12,6 +12,7 @@
 #include <map>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "consensus/core/core_state.h"
 #include "consensus/core/progress.h"
 #include "consensus/core/read_rounds.h"
@@ -45,6 +46,7 @@ class Replicator {
   bool OnAppendReply(Progress* progress, const AppendReply& reply);
   void ArmRetry(const Member& member, Progress* progress);
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
+  void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 
   // These return null for this replica, for strangers, and unless this replica leads.
   Progress* Find(ReplicaId id);
@@ -54,6 +56,8 @@ class Replicator {
   Index QuorumMatch() const;
   Index HeldByAll() const;
   bool IsCaughtUp(ReplicaId id) const;
+  // Returns whether the entries that this other member needs next have to come from the disk.
+  bool IsServedFromDisk(ReplicaId id) const;
   std::vector<MemberProgress> ListProgress(const ClockReading& now) const;
   void Prefetch() const;
 
@@ -65,10 +69,16 @@ class Replicator {
   // These return false like Flush.
   bool FlushFollower(const Member& member, Progress* progress);
   bool SendAppend(const Member& member, Progress* progress, bool with_entries);
+  // Returns whether the member lacks entries that are in memory. Others are asked of the owner.
+  bool PrepareEntries(const Member& member, Progress* progress);
+  absl::StatusOr<std::vector<Entry>> TakeEntries(ReplicaId member, Index first);
   // Returns what the leader tells others to be committed.
   Index Announced() const;
   // Returns whether the member may wait for the next append to learn of a commit.
   bool DefersAnnouncement(const Progress& progress) const;
+  bool OwesBindingOrRead(const Member& member, const Progress& progress) const;
+  // Returns whether nothing needs repeating, because an append follows the owner's read anyway.
+  bool OnlyAwaitsDisk(const Member& member, const Progress& progress) const;
   bool Outstanding(const Member& member, const Progress& progress) const;
   void TickFollower(const Member& member, Progress* progress);
   bool OnAppendRefused(Progress* progress, const AppendReply& reply);
@@ -78,6 +88,8 @@ class Replicator {
   CoreState* const state_;
 
   std::map<ReplicaId, Progress> progress_;
+  // Holds what the owner has read for each member, until the next Flush. No list is empty.
+  std::map<ReplicaId, std::vector<Entry>> read_;
   Index term_start_;    // The empty entry of this term has this index [H-9].
   uint64_t round_ = 0;  // It counts the appends of this term.
   bool flush_needed_ = false;

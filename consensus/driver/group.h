@@ -25,6 +25,7 @@ struct TurnEffects {
   // Of the group collected last; the owner takes them.
   std::vector<ReadIndexResult> reads;
   std::vector<ReplicaId> snapshots_wanted;
+  std::vector<WantedEntries> entries_wanted;
   std::vector<Event> events;
 };
 
@@ -60,6 +61,7 @@ class Group {
     LogPosition Start() const override;
     LogPosition Last() const override { return log_->Last(range_); }
     Term TermAt(Index index) const override { return log_->TermAt(range_, index); }
+    bool IsInMemory(Index first) const override { return log_->IsCached(range_, first); }
     absl::StatusOr<std::vector<Entry>> Read(Index first, Index last,
                                             uint64_t max_bytes) const override {
       return log_->ReadEntries(range_, first, last, max_bytes);

@@ -107,6 +107,7 @@ class SharedLog::Impl {
 
   absl::StatusOr<std::vector<Entry>> ReadEntries(RangeId range, Index first, Index last,
                                                  uint64_t max_bytes) const;
+  bool IsCached(RangeId range, Index index) const;
   LogPosition Start(RangeId range) const;
   uint64_t StartsRevision() const { return starts_revision_.load(); }
   LogPosition Last(RangeId range) const;
@@ -587,6 +588,14 @@ absl::Status SharedLog::Impl::ReadFromDisk(ReadMethod read, RangeId range,
   return absl::OkStatus();
 }
 
+// Later entries have higher sequences, and the cache forgets the lowest first.
+bool SharedLog::Impl::IsCached(RangeId range, Index index) const {
+  std::lock_guard<std::mutex> lock(mutex_);
+  const RangeIndex* known = index_.Find(range);
+  return known != nullptr && known->Holds(index) &&
+         cache_.Find(known->At(index).sequence) != nullptr;
+}
+
 LogPosition SharedLog::Impl::Start(RangeId range) const {
   std::lock_guard<std::mutex> lock(mutex_);
   const RangeIndex* known = index_.Find(range);
@@ -664,6 +673,7 @@ absl::StatusOr<std::vector<Entry>> SharedLog::ReadEntries(RangeId range, Index f
   return impl_->ReadEntries(range, first, last, max_bytes);
 }
 
+bool SharedLog::IsCached(RangeId range, Index index) const { return impl_->IsCached(range, index); }
 absl::Status SharedLog::read_failure() const { return impl_->read_failure(); }
 Term SharedLog::TermAt(RangeId range, Index index) const { return impl_->TermAt(range, index); }
 LogPosition SharedLog::Start(RangeId range) const { return impl_->Start(range); }

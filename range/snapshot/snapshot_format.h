@@ -21,6 +21,8 @@ inline constexpr uint64_t kSnapshotReadQueue = ~uint64_t{0} - 16;
 inline constexpr uint64_t kSnapshotStageQueue = kSnapshotReadQueue + 1;
 // So do the jobs that hash or list all rows of a replica.
 inline constexpr uint64_t kSliceQueue = kSnapshotReadQueue + 2;
+// The log entries that lagging members lack are read in this queue.
+inline constexpr uint64_t kCatchUpQueue = kSnapshotReadQueue + 3;
 
 inline kv::RangeBounds BoundsOf(const RangeDescriptor& descriptor) {
   return {descriptor.range_id(), descriptor.start_key(), descriptor.end_key()};

@@ -68,6 +68,10 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
       outgoing_->Enqueue(replica->range(), member);
     }
     effects.snapshots_wanted.clear();
+    for (const consensus::WantedEntries& wanted : effects.entries_wanted) {
+      catch_up_.Enqueue(replica->range(), wanted);
+    }
+    effects.entries_wanted.clear();
     replica->TendProposals(now, 2 * lease_duration_, outbox_->answers());
     if (replica->applier().HasApplicable()) applier_->Enqueue(replica);
     if (replica->reader().HasReads()) reads_->Enqueue(replica);
@@ -90,6 +94,7 @@ absl::Status GroupRunner::RunAwake(const ClockReading& now) {
     timers_->Reschedule(replica);
     ReportLeader(replica);
   }
+  catch_up_.StartJob();
   return absl::OkStatus();
 }
 

@@ -17,6 +17,7 @@
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
 #include "range/turn/applier.h"
+#include "range/turn/catch_up_reader.h"
 #include "range/turn/log_truncator.h"
 #include "range/turn/read_server.h"
 #include "range/turn/replica_timers.h"
@@ -57,6 +58,7 @@ class GroupRunner {
   LogTruncator* const truncator_;
   OutgoingSnapshots* const outgoing_;
 
+  CatchUpReader catch_up_{log_, replicas_};
   consensus::log::Lsn durable_;
   // Holds the appends that are not known to be durable, in order.
   std::deque<std::pair<consensus::log::Lsn, Replica*>> undurable_;

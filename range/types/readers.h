@@ -20,7 +20,7 @@ namespace rasputin::range {
 class Job {
  public:
   virtual ~Job() = default;
-  // Runs in any thread, beside turns. It may touch only what the job owns, and the engine's reads.
+  // Runs in any thread, beside turns. It may only touch what it owns, and read engine and log.
   virtual void Run() = 0;
   // Runs at the start of a later turn, when the replica may have changed or gone. An error stops
   // the store [H-18].

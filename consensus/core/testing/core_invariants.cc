@@ -85,7 +85,8 @@ void CoreInvariants::CheckProgress() {
     const Member* member = state.configuration.Find(id);
     Require(member != nullptr, "[H-2] progress of a stranger");
     if (member == nullptr || impl.replicator_.flush_needed_ || progress.dormant || voting) continue;
-    Require(!impl.replicator_.Outstanding(*member, progress) || progress.retry_at != Instant::max(),
+    Require(!impl.replicator_.Outstanding(*member, progress) || progress.reading_from.IsSet() ||
+                progress.retry_at != Instant::max(),
             "something is unanswered and no timer runs");
     Require(impl.replicator_.Outstanding(*member, progress) ||
                 !impl.replicator_.Reachable(progress) || progress.NeedsSnapshot() ||

@@ -134,6 +134,7 @@ class LoneCore {
       for (auto& event : ready.events) events.push_back(event);
       for (auto& read : ready.reads) reads.push_back(read);
       for (const ReplicaId id : ready.snapshots_wanted) wanted.push_back(id.value());
+      for (const WantedEntries& entries : ready.entries_wanted) entries_wanted.push_back(entries);
       if (ready.persist_sequence != 0) sequence = ready.persist_sequence;
       if (hold_persist && sequence != persisted) {
         for (Message& m : ready.send_after_persist) held.push_back(std::move(m));
@@ -178,6 +179,7 @@ class LoneCore {
     reads.clear();
     committed.clear();
     wanted.clear();
+    entries_wanted.clear();
   }
 
   // ---- Actions of the peers.
@@ -249,6 +251,7 @@ class LoneCore {
   std::vector<ReadIndexResult> reads;
   std::vector<Entry> committed;
   std::vector<uint64_t> wanted;  // Ready::snapshots_wanted.
+  std::vector<WantedEntries> entries_wanted;
   HardState durable;
   uint64_t sequence = 0;
   uint64_t persisted = 0;

@@ -39,6 +39,8 @@ class VectorLog : public LogView {
     start_ = start;
   }
   void set_unreadable(bool unreadable) { unreadable_ = unreadable; }
+  // From now on, the entries up to `last` count as being on the disk only.
+  void Evict(Index last) { evicted_ = last; }
   const std::vector<Entry>& entries() const { return entries_; }
 
   LogPosition Start() const override { return start_; }
@@ -50,6 +52,7 @@ class VectorLog : public LogView {
     if (index == start_.index) return start_.term;
     return entries_[index.value() - start_.index.value() - 1].term;
   }
+  bool IsInMemory(Index first) const override { return first > evicted_; }
   absl::StatusOr<std::vector<Entry>> Read(Index first, Index last,
                                           uint64_t max_bytes) const override {
     if (unreadable_) return absl::DataLossError("unreadable");
@@ -68,6 +71,7 @@ class VectorLog : public LogView {
  private:
   LogPosition start_;
   std::vector<Entry> entries_;
+  Index evicted_;
   bool unreadable_ = false;
 };
 
