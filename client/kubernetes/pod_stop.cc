@@ -26,6 +26,71 @@ bool IsOfPod(const StoreView& store, const ClusterView& view) {
   return store.id == view.own_store || (!view.own_node.empty() && store.node == view.own_node);
 }
 
+// If the own stores are down themselves, or hold nothing, their stop makes nothing worse.
+bool IsPodNeeded(const ClusterView& view) {
+  return std::any_of(view.stores.begin(), view.stores.end(), [&view](const StoreView& store) {
+    return IsOfPod(store, view) && store.reachable && store.ranges != 0;
+  });
+}
+
+// Returns a sentence that says what a needed pod has to wait for, or "".
+std::string FindReasonToWait(const ClusterView& view, const std::string& stopping_pod) {
+  uint64_t down = view.awaited_store;
+  for (const StoreView& store : view.stores) {
+    if (store.ranges != 0 && !store.reachable && !IsOfPod(store, view)) down = store.id;
+  }
+  if (down != 0) {
+    return absl::StrCat("Store ", down,
+                        down == view.awaited_store ? " is down or behind" : " is down",
+                        ", so this pod restarts only when that is back or replaced. Mend or delete "
+                        "that store's pod.");
+  }
+  if (stopping_pod.empty()) return "";
+  return absl::StrCat("The pod ", stopping_pod, " stops, so this pod restarts after it.");
+}
+
+// Without the gate MaxUnavailableStatefulSet, an update deletes the last pod whatever state the
+// earlier ones are in, and heeds no disruption budget. The node serves as long as this waits.
+void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience, bool can_lock) {
+  auto answered_at = ports.now();
+  auto settled_at = answered_at;
+  std::string reported;
+  const auto report = [&](const std::string& reason) {
+    if (std::exchange(reported, reason) != reason) ports.say(reason, "pod-stop-waits");
+  };
+  for (;; ports.pause()) {
+    // The lock is read first, so that taking it proves that no pod has stopped since the look.
+    const absl::StatusOr<std::string> stopping = can_lock ? ports.find_stopping_pod() : "";
+    const absl::StatusOr<ClusterView> view = ports.look();
+    if (view.ok()) {
+      answered_at = ports.now();
+      const bool is_needed = IsPodNeeded(*view);
+      const std::string reason = is_needed ? FindReasonToWait(*view, stopping.value_or("")) : "";
+      if (!reason.empty()) {
+        settled_at = answered_at + kSettlingTime;
+        report(reason);
+      } else if (answered_at >= settled_at) {
+        if (!is_needed || !can_lock) return;
+        const absl::Status lock = stopping.ok() ? ports.take_stop_lock() : stopping.status();
+        if (lock.ok()) return;
+        // After a wait, other pods probably wait too, and a refusal may be a passing fault.
+        if (!absl::IsUnavailable(lock) &&
+            (reported.empty() || answered_at >= settled_at + patience)) {
+          return ports.say(absl::StrCat("Other pods may stop together with this one, because the "
+                                        "API server gives it no lock: ",
+                                        lock.message(), "."),
+                           "pod-stop-unlocked");
+        }
+        report(absl::StrCat(
+            "This pod restarts when the API server gives it the lock: ", lock.message(), "."));
+      }
+    } else if (absl::IsFailedPrecondition(view.status()) || ports.now() - answered_at >= patience) {
+      return;  // This node keeps no quorum alive, and a restart may be the cure.
+    }
+    if (ports.ask_for_fate().value_or(Fate::kWanted) == Fate::kSetStops) return;
+  }
+}
+
 class DepartureWait {
  public:
   DepartureWait(const StopPorts& ports, std::chrono::milliseconds patience)
@@ -94,6 +159,7 @@ class DepartureWait {
       return std::nullopt;
     }
     if (ports_.now() - began_ < kSettlingTime) return std::nullopt;
+    AwaitOtherStores(ports_, patience_, /*can_lock=*/true);
     return End("This pod is wanted again. It restarts, and its store then goes back to work.",
                "pod-scale-down-cancelled");
   }
@@ -119,59 +185,6 @@ class DepartureWait {
   int failures_ = 0;
   std::string last_sentence_;
 };
-
-// If the own stores are down themselves, or hold nothing, their stop makes nothing worse.
-bool IsPodNeeded(const ClusterView& view) {
-  return std::any_of(view.stores.begin(), view.stores.end(), [&view](const StoreView& store) {
-    return IsOfPod(store, view) && store.reachable && store.ranges != 0;
-  });
-}
-
-// Returns a sentence that says what a needed pod has to wait for, or "".
-std::string FindReasonToWait(const ClusterView& view, const std::string& stopping_pod) {
-  uint64_t down = view.awaited_store;
-  for (const StoreView& store : view.stores) {
-    if (store.ranges != 0 && !store.reachable && !IsOfPod(store, view)) down = store.id;
-  }
-  if (down != 0) {
-    return absl::StrCat("Store ", down,
-                        down == view.awaited_store ? " is down or behind" : " is down",
-                        ", so this pod restarts only when that is back or replaced. Mend or delete "
-                        "that store's pod.");
-  }
-  if (stopping_pod.empty()) return "";
-  return absl::StrCat("The pod ", stopping_pod, " stops, so this pod restarts after it.");
-}
-
-// Without the gate MaxUnavailableStatefulSet, an update deletes the last pod whatever state the
-// earlier ones are in, and heeds no disruption budget. The node serves as long as this waits.
-void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience, bool can_lock) {
-  auto answered_at = ports.now();
-  auto settled_at = answered_at;
-  for (std::string reported;; ports.pause()) {
-    // The lock is read first, so that taking it proves that no pod has stopped since the look.
-    const absl::StatusOr<std::string> stopping =
-        can_lock ? ports.find_stopping_pod() : absl::FailedPreconditionError("");
-    const absl::StatusOr<ClusterView> view = ports.look();
-    if (view.ok()) {
-      answered_at = ports.now();
-      if (!IsPodNeeded(*view)) return;
-      const std::string reason = FindReasonToWait(*view, stopping.value_or(""));
-      if (!reason.empty()) {
-        settled_at = answered_at + kSettlingTime;
-        if (std::exchange(reported, reason) != reason) ports.say(reason, "pod-stop-waits");
-      }
-      // A pod that has no right to the lock stops without it.
-      if (answered_at >= settled_at &&
-          !absl::IsUnavailable(stopping.ok() ? ports.take_stop_lock() : stopping.status())) {
-        return;
-      }
-    } else if (absl::IsFailedPrecondition(view.status()) || ports.now() - answered_at >= patience) {
-      return;  // This node keeps no quorum alive, and a restart may be the cure.
-    }
-    if (ports.ask_for_fate().value_or(Fate::kWanted) == Fate::kSetStops) return;
-  }
-}
 
 }  // namespace
 

@@ -95,6 +95,29 @@ TEST_F(PodStopTest, ARestartNeedsNoLockThatItMayNotTake) {
   EXPECT_TRUE(Stop().ok());
   EXPECT_EQ(second_, 0);
   EXPECT_FALSE(has_lock_);
+  EXPECT_THAT(sentences_, Contains(HasSubstr("gives it no lock: 403")));
+}
+
+TEST_F(PodStopTest, AWaitOutlastsAPassingRefusalAndOneLookThatMissesTheOwnStore) {
+  fate_ = Fate::kWanted;
+  view_->stores[2].reachable = false;
+  at_[20] = [this] { view_->stores[1].reachable = false; };
+  at_[21] = [this] { view_->stores[1].reachable = true; };
+  at_[50] = [this] { view_->stores[2].reachable = true; };
+  lock_answer_ = absl::FailedPreconditionError("403");
+  at_[60] = [this] { lock_answer_ = absl::OkStatus(); };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 60);
+  EXPECT_TRUE(has_lock_);
+}
+
+TEST_F(PodStopTest, APodThatIsWantedAgainAlsoWaitsForAStoreThatIsDown) {
+  view_->stores[2] = {5, false, 7, /*reachable=*/false};
+  at_[10] = [this] { fate_ = Fate::kWanted; };
+  at_[100] = [this] { view_->stores[2].reachable = true; };
+  EXPECT_TRUE(Stop().ok());
+  EXPECT_EQ(second_, 104);
+  EXPECT_TRUE(has_lock_);
 }
 
 TEST_F(PodStopTest, ARestartDoesNotWaitWhereThatHelpsNobody) {

@@ -31,6 +31,10 @@ const nlohmann::json& FieldOf(const nlohmann::json& object, const char* name) {
   return found == object.end() ? *kMissing : *found;
 }
 
+bool IsBeingDeleted(const nlohmann::json& object) {
+  return !FieldOf(FieldOf(object, "metadata"), "deletionTimestamp").is_null();
+}
+
 std::optional<int64_t> CountOf(const nlohmann::json& number) {
   if (!number.is_number_unsigned() || number.get<uint64_t>() > INT32_MAX) return std::nullopt;
   return number.get<int64_t>();
@@ -74,30 +78,38 @@ absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer) {
   if (FieldOf(set, "kind") != "StatefulSet" || !start.has_value() || !replicas.has_value()) {
     return absl::UnavailableError("its answer is no StatefulSet with a number of replicas");
   }
-  const bool deleted = !FieldOf(FieldOf(set, "metadata"), "deletionTimestamp").is_null();
   // The first ordinal is raised to move pods to another cluster, together with their volumes.
-  if (deleted || *replicas < pod.seeds || pod.ordinal < *start) return Fate::kSetStops;
+  if (IsBeingDeleted(set) || *replicas < pod.seeds || pod.ordinal < *start) return Fate::kSetStops;
   return pod.ordinal < *start + *replicas ? Fate::kWanted : Fate::kScaledAway;
 }
 
 absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
                                         const std::string& object, const std::string& merge_patch) {
-  if (!IsObjectName(object.substr(object.find('/') + 1))) {
+  if (!object.empty() && !IsObjectName(object.substr(object.find('/') + 1))) {
     return absl::InvalidArgumentError(absl::StrCat("'", object, "' names no object"));
   }
   const absl::StatusOr<std::string> token = ReadAccountWord(server.account_dir + "/token");
   if (!token.ok()) return token.status();
   const absl::StatusOr<std::string> space = ReadAccountWord(server.account_dir + "/namespace");
   if (!space.ok()) return space.status();
-  return HttpsGet({server.host, server.port,
-                   absl::StrCat("/", api, "/namespaces/", *space, "/", object),
-                   server.account_dir + "/ca.crt", *token, kQuestionTimeout, merge_patch});
+  return HttpsGet(
+      {server.host, server.port,
+       absl::StrCat("/", api, "/namespaces/", *space, object.empty() ? "" : "/", object),
+       server.account_dir + "/ca.crt", *token, kQuestionTimeout, merge_patch});
 }
 
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod) {
   const absl::StatusOr<HttpAnswer> answer =
       AskForObject(server, "apis/apps/v1", "statefulsets/" + pod.stateful_set, "");
   absl::StatusOr<Fate> fate = answer.ok() ? FateOf(pod, *answer) : answer.status();
+  if (fate.ok() && *fate != Fate::kSetStops) {
+    // The deletion of a namespace begins with its pods, and leaves the set until they are gone.
+    const absl::StatusOr<HttpAnswer> space = AskForObject(server, "api/v1", "", "");
+    if (space.ok() && space->code == 200 &&
+        IsBeingDeleted(nlohmann::json::parse(space->body, nullptr, /*allow_exceptions=*/false))) {
+      return Fate::kSetStops;
+    }
+  }
   if (fate.ok()) return fate;
   return absl::Status(fate.status().code(),
                       absl::StrCat("API server ", JoinHostPort(server.host, server.port), ": ",

@@ -41,11 +41,12 @@ absl::StatusOr<Pod> PodOfName(const std::string& name);
 absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer);
 
 // Asks once, for at most 5 s, for an object of the pod's namespace, such as "configmaps/a" of the
-// API "api/v1". It reads the account's files each time, because they are renewed.
+// API "api/v1". An empty `object` is the namespace itself. It reads the account's files each time,
+// because they are renewed.
 absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
                                         const std::string& object, const std::string& merge_patch);
 
-// Asks once for the pod's set, and judges by the answer.
+// Asks once for the pod's set and namespace, and judges by the answers.
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod);
 
 }  // namespace rasputin::client::kubernetes

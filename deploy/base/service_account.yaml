@@ -1,4 +1,4 @@
-# Lets a pod read its own StatefulSet and change the ConfigMap of founder.yaml, and nothing else.
+# Lets a pod read its own StatefulSet and namespace and change the ConfigMap of founder.yaml, and nothing else.
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -34,6 +34,12 @@ rules:
     verbs:
       - get
       - patch
+  - apiGroups:
+      - ""
+    resources:
+      - namespaces
+    verbs:
+      - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

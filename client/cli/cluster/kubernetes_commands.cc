@@ -53,9 +53,9 @@ bool IsPeerServiceGone() {
   const std::string name =
       absl::StrCat(PodVariable("PEERS"), ".", PodVariable("NAMESPACE"), ".svc");
   addrinfo* found = nullptr;
-  if (getaddrinfo(name.c_str(), nullptr, nullptr, &found) != 0) return true;
-  freeaddrinfo(found);
-  return false;
+  const int error = getaddrinfo(name.c_str(), nullptr, nullptr, &found);
+  if (error == 0) freeaddrinfo(found);
+  return error == EAI_NONAME;  // A name server that fails proves nothing.
 }
 
 // Whoever deletes the whole cluster also deletes the account with which its pods could learn that.

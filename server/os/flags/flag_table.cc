@@ -203,7 +203,8 @@ Flag Locality() {
               const absl::string_view value = Unquoted(TrimBlanks(label.second));
               if (name.empty() || !absl::StrContains(part, '='))
                 return "must be like zone=a,rack=b";
-              if (!value.empty()) flags->locality.emplace(name, value);
+              // Kubernetes leaves this text if an overlay has dropped the variable.
+              if (!value.empty() && value != "$(MACHINE)") flags->locality.emplace(name, value);
             }
             return "";
           }};

@@ -307,7 +307,7 @@ TEST(Flags, TheCertificatesOfKeyspacesAddUpAndMustBeComplete) {
 
 // Kubernetes before 1.35 gives a pod an empty zone.
 TEST(Flags, ALabelWithAnEmptyValueIsLeftOut) {
-  const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b"});
+  const absl::StatusOr<Flags> flags = ParseFlags({"--locality=zone=,rack=b,host=$(MACHINE)"});
   ASSERT_TRUE(flags.ok());
   EXPECT_EQ(flags->locality, (std::map<std::string, std::string>{{"rack", "b"}}));
 }

@@ -237,7 +237,8 @@ class PolicyTest(unittest.TestCase):
             "apiGroups": ["apps"], "resources": ["statefulsets"], "resourceNames": ["rasputin"],
             "verbs": ["get"]}, {
             "apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["rasputin-founder"],
-            "verbs": ["get", "patch"]}])
+            "verbs": ["get", "patch"]}, {
+            "apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
                          ["rasputin", None, None, None])
 
