@@ -96,6 +96,20 @@ TEST_F(CatchUpTest, RepeatsABindingMeanwhile) {
   EXPECT_EQ(SentSizes(), (std::vector<uint64_t>{0, 0}));
 }
 
+TEST_F(CatchUpTest, TheWaitForTheDiskDoesNotCountAsTimeWithoutProgress) {
+  log->set_unreadable(false);
+  core->Propose(now, absl::Cord("x"));
+  Settle();
+  for (int i = 0; i < 10; ++i) Advance(kD / 2);
+  Deliver(Slice(1, 1));
+  log->Evict(Index());
+  Advance(Duration::zero());
+  Advance(kD / 2);
+  EXPECT_EQ(core->role(), Role::kLeader);
+  Advance(kD / 2);
+  EXPECT_NE(core->role(), Role::kLeader);
+}
+
 TEST_F(CatchUpTest, AHandoverToThatMemberStopsWritesOnlyOnceTheRestIsInMemory) {
   ASSERT_TRUE(core->TransferLeadership(now, ReplicaId(3)));
   EXPECT_EQ(core->Propose(now, absl::Cord("x")).status, ProposeStatus::kAccepted);

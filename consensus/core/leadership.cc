@@ -149,6 +149,8 @@ void Leadership::OnReleaseQuery(const Message& m, const ReleaseQuery& query) {
 }
 
 void Leadership::Tick() {
+  // Whoever waits for this store's disk would have to pull the same entries from it.
+  progress_at_ = std::min(progress_at_ + replicator_->TakeDiskWait(), state_->now.boot);
   if (state_->commit < state_->log.Last().index &&
       state_->now.boot >= progress_at_ + state_->options.lease_duration) {
     return StopLeading(AbdicationReason::kNoProgress, ReplicaId());

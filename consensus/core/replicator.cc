@@ -41,6 +41,7 @@ void Replicator::Begin(bool keeps_bindings) {
 void Replicator::End() {
   progress_.clear();
   read_.clear();
+  disk_wait_since_ = Instant::max();
   reads_.Fail(&state_->ready.reads);
 }
 
@@ -153,6 +154,9 @@ bool Replicator::PrepareEntries(const Member& member, Progress* progress) {
   if (state_->log.IsInMemory(next)) return true;
   if (progress->reading_from.IsSet()) return false;
   progress->reading_from = next;
+  if (state_->configuration.IsVoter(member.replica)) {
+    disk_wait_since_ = std::min(disk_wait_since_, state_->now.boot);
+  }
   const uint64_t window = progress->mode == Progress::Mode::kReplicate
                               ? state_->options.max_inflight_bytes - progress->in_flight_bytes()
                               : 0;
@@ -411,6 +415,15 @@ bool Replicator::IsServedFromDisk(ReplicaId id) const {
   const Index next = progress_.at(id).next;
   return next > state_->log.Start().index && next <= state_->log.Last().index &&
          !state_->log.IsInMemory(next);
+}
+
+Duration Replicator::TakeDiskWait() {
+  if (disk_wait_since_ == Instant::max()) return Duration::zero();
+  const bool lasts = std::any_of(progress_.begin(), progress_.end(), [this](const auto& entry) {
+    return entry.second.reading_from.IsSet() && state_->configuration.IsVoter(entry.first);
+  });
+  const Instant now = state_->now.boot;
+  return now - std::exchange(disk_wait_since_, lasts ? now : Instant::max());
 }
 
 bool Replicator::MayAskForSnapshot(const Member& member, const Progress& progress) const {

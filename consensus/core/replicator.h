@@ -58,6 +58,8 @@ class Replicator {
   bool IsCaughtUp(ReplicaId id) const;
   // Returns whether the entries that this other member needs next have to come from the disk.
   bool IsServedFromDisk(ReplicaId id) const;
+  // Returns for how long voters have waited for the owner's reads since the last call.
+  Duration TakeDiskWait();
   std::vector<MemberProgress> ListProgress(const ClockReading& now) const;
   void Prefetch() const;
 
@@ -90,6 +92,7 @@ class Replicator {
   std::map<ReplicaId, Progress> progress_;
   // Holds what the owner has read for each member, until the next Flush. No list is empty.
   std::map<ReplicaId, std::vector<Entry>> read_;
+  Instant disk_wait_since_ = Instant::max();  // It is max if TakeDiskWait has nothing to count.
   Index term_start_;    // The empty entry of this term has this index [H-9].
   uint64_t round_ = 0;  // It counts the appends of this term.
   bool flush_needed_ = false;
