@@ -87,7 +87,9 @@ void AwaitOtherStores(const StopPorts& ports, std::chrono::milliseconds patience
     } else if (absl::IsFailedPrecondition(view.status()) || ports.now() - answered_at >= patience) {
       return;  // This node keeps no quorum alive, and a restart may be the cure.
     }
-    if (ports.ask_for_fate().value_or(Fate::kWanted) == Fate::kSetStops) return;
+    const absl::StatusOr<Fate> fate = ports.ask_for_fate();
+    if (fate.value_or(Fate::kWanted) == Fate::kSetStops) return;
+    can_lock |= fate.ok();
   }
 }
 

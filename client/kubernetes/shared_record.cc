@@ -28,9 +28,12 @@ absl::Status SharedRecord::Ask(const std::string& merge_patch) {
   record_ = nullptr;
   const absl::StatusOr<HttpAnswer> answer = ask_(merge_patch);
   if (!answer.ok()) return answer.status();
-  // The rules of admission refuse with 400 or 422.
-  if (answer->code == 400 || answer->code == 401 || answer->code == 403 || answer->code == 404 ||
-      answer->code == 422) {
+  if (answer->code == 400 || answer->code == 422) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("it answers ", answer->code,
+                     "; let the rules of admission allow changes of the ConfigMap"));
+  }
+  if (answer->code == 401 || answer->code == 403 || answer->code == 404) {
     return absl::FailedPreconditionError(
         absl::StrCat("it answers ", answer->code,
                      "; apply the ConfigMap, and a Role that allows `get` and `patch` on it"));

@@ -162,7 +162,7 @@ spec:
                   - --storage-dir=/var/lib/rasputin/data
                   # Kubernetes drops the output of a hook, so it also goes to the container's log.
                   - --logfile=/proc/1/fd/1
-                  # The API server may be away for so long.
+                  # The API server has so long for its first answer.
                   - --timeout=20s
           ports:
             - name: peer
