@@ -37,6 +37,7 @@ HandshakeLog::HandshakeLog(MetricsRegistry* registry, const std::string& port, s
         "rasputin_tls_refusals_total", "Connections that ended without a complete TLS handshake.",
         absl::StrCat("port=\"", port, "\",reason=\"", label, "\""));
   }
+  hang_ups_ = reasons_[absl::StatusCode::kUnavailable].count;
 }
 
 void HandshakeLog::NoteFailure(const std::string& address, const absl::Status& failure) {

@@ -26,6 +26,8 @@ class HandshakeLog {
   // The code of `failure` selects the reason. It is one of Session::Handshake, DEADLINE_EXCEEDED,
   // or RESOURCE_EXHAUSTED for a busy port.
   void NoteFailure(const std::string& address, const absl::Status& failure);
+  // Counts a connection that the other side has closed, and logs nothing.
+  void NoteHangUp() { hang_ups_->Increment(); }
 
  private:
   struct Reason {
@@ -36,6 +38,7 @@ class HandshakeLog {
 
   const std::string lead_;
   Counter* const successes_;
+  Counter* hang_ups_ = nullptr;
   std::mutex mutex_;  // Guards the rest.
   std::map<absl::StatusCode, Reason> reasons_;
 };

@@ -42,6 +42,17 @@ class NodesTest(SecurityCase):
         cluster.found(*flags)
         return cluster
 
+    def test_a_client_that_drops_its_handshake_is_counted_and_not_logged(self):
+        cluster = self.founded(1)
+        host, port = cluster.endpoint(0).split(":")
+        before = cluster.metric(0, "tls_refusals_total")
+        for first_bytes in (b"\x16\x03", b"GET / HTTP/1.1\r\n\r\n"):
+            with socket.create_connection((host, int(port))) as connection:
+                connection.sendall(first_bytes)
+            before += 1
+            until(lambda count=before: cluster.metric(0, "tls_refusals_total") >= count, "a count")
+        self.assertIn("speaks plaintext", cluster.await_log(0, "event=handshake-failed"))
+
     def test_a_removed_store_learns_of_it_at_the_client_port_of_another(self):
         cluster = self.founded(1)
         cluster.launch(1)
