@@ -198,6 +198,8 @@ STEPS = (
     Step("install", "installations", 1, ("//server:rasputind", "//client:rasputin"),
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=2 * 3600, skip_code=_SKIPPED),
+    Step("kubelet", "installations", 1, (), ["tests/packaging/kubelet/run.sh"], alone=True,
+         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release="56288b8"),
     *(Step(f"first-run-{debian}-{user}", "installations", 1, (),
            ["tests/packaging/install/first_run.sh", debian, user], alone=True, seconds_max=3600,
            skip_code=_SKIPPED)

@@ -113,8 +113,9 @@ case "${1:-}" in
     go vet "./$1"
     go build -o "$cache/bin/$1" "./$1"
     ;;
+  writer) use_go; cd "$here"; go vet ./writer; go build -o "$2" ./writer ;;
   *)
-    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|failover ..." >&2
+    echo "usage: run.sh prepare|driver|lint|unit|install|sample|bench|crowd|failover|writer ..." >&2
     exit 2
     ;;
 esac

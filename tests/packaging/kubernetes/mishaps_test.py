@@ -58,11 +58,10 @@ class Interruptions(Scenario):
             self.scale_up()
         self.assertGreater(self.store_ids()[4], max(ids.values()))
 
-    def test_pods_that_are_deleted_together_stop_one_at_a_time(self):
+    def test_no_hook_waits_in_a_namespace_that_is_deleted(self):
         self.create()
-        with self.load():
-            self.delete_pods(0, 1, 2)
-            self.settle()
+        self.kubectl("delete", "namespace", "shop", "--wait=false")
+        self.wait("the pods are gone", lambda: not self.pods)
 
     def test_a_hook_waits_without_its_account_but_not_for_a_cluster_that_is_deleted(self):
         self.create(replicas=4)

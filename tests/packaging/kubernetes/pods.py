@@ -246,7 +246,6 @@ class Pod(Sandbox):
         self.held = False  # While this is set, the container is dead, as after a loss of power.
         self.deadline = None  # It is set once the pod terminates.
         self.hook_code = self.exit_code = None
-        self.restarts = 0
         self._process = None
         self._abandoned = False
         self.life = concurrent.futures.ThreadPoolExecutor(1).submit(self._live)
@@ -294,7 +293,6 @@ class Pod(Sandbox):
                     time.sleep(1)
 
     def _run(self, log):
-        self.restarts += self._process is not None
         self._process = self.start(stdout=log, stderr=log)
         self.phase = "Running"
         try:

@@ -55,7 +55,7 @@ class Scenario(harness.TestCase):
         self.plane.start()
         self.machine = pods.Machine(self.folder, self.programs, self.plane, "shop")
         self.runner = self.enterContext(contextlib.closing(pod_runner.PodRunner(self.machine)))
-        for name in ("base", "laptop", "namespace", "one_machine", "same_image", "secure"):
+        for name in ("base", "namespace", "same_image", "secure"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
         self.overlay = {}

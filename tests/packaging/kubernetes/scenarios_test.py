@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Follows the manual under Kubernetes' real controllers, while clients write.
+"""Runs the cases that ../kubelet leaves out under Kubernetes' real controllers, with clients.
 
     RASPUTIN_BIN=bazel-bin tests/packaging/kubernetes/scenarios_test.py [-k SCENARIO]...
 
@@ -29,17 +29,6 @@ class Scenarios(Scenario):
         for one in self.rasputin("range", "ls"):
             self.assertCountEqual([replica["store_id"] for replica in one["replicas"]],
                                   after.values())
-
-    def test_the_laptops_cluster_is_sound_on_one_machine_and_soon_gone(self):
-        self.start_kubernetes()
-        self.kubectl("cordon", "--selector=kubernetes.io/hostname!=machine-0")
-        self.apply(resources=["../laptop"], namespace="shop")
-        self.settle()
-        self.operator = self.job(volumes=[])
-        doctor = self.rasputin("doctor")
-        self.assertEqual(doctor["problems"], [])
-        self.assertEqual((doctor["can_lose"]["nodes"], doctor["can_lose"]["hosts"]), (1, 0))
-        self.kubectl("delete", "-k", "deploy/shop", "--timeout=120s")
 
     def test_apply_twice_with_a_prefix_and_lose_the_founder(self):
         self.create(prefix="blue-")
@@ -87,15 +76,6 @@ class Scenarios(Scenario):
                                       "storage", "50Gi")])
             self.settle()
         self.assertEqual(self.pods, {ordinal: before[ordinal] for ordinal in range(3)})
-
-    def test_lose_each_volume(self):
-        self.create()
-        with self.load(faults=True):
-            for ordinal in (2, 1, 0):
-                ids = self.store_ids()
-                self.lose_volumes(ordinal)
-                self.expect_healed(ordinal, ids)
-        self.assertEqual([pod.restarts for pod in self.all_node_pods()], [0] * 6)
 
     def test_cut_off_a_pod_and_an_empty_one(self):
         self.create()
@@ -155,26 +135,6 @@ class Scenarios(Scenario):
 
     def test_bad_image_with_the_gate_on(self):
         self.roll_out_a_bad_image_with_a_pod_down(has_gate=True)
-
-    def test_move_to_tls(self):
-        self.create()
-        ids = self.store_ids()
-        self.make_secrets()
-        with self.load():
-            self.apply(components=["../secure"], patches=[
-                patch("add", "template/spec/containers/0/args/-", "--tls=optional")])
-            self.settle()
-        self.act_as_root()
-        with self.load():
-            self.apply(patches=[])
-            self.settle()
-        self.assertEqual(self.store_ids(), ids)
-        self.assertNotEqual(self.attempt("--certs-dir=", "--timeout=1s", "store", "ls")[0], 0)
-        for words in manual_commands(r"rasputin --certs-dir=certs/root ((?:role|user) create .*)"):
-            self.rasputin(*words, "--wait")
-        self.kubectl(*manual_commands(r"kubectl -n shop (create job .*)")[0])
-        self.kubectl("wait", "--for=condition=complete", "job/backup-now", "--timeout=120s")
-        self.assertRegex(self.runner.all_pods[-1].log(), r"default +[1-9]")
 
 
 def patch(operation, path, value):
