@@ -96,17 +96,23 @@ TEST_F(CatchUpTest, RepeatsABindingMeanwhile) {
   EXPECT_EQ(SentSizes(), (std::vector<uint64_t>{0, 0}));
 }
 
-TEST_F(CatchUpTest, TheWaitForTheDiskDoesNotCountAsTimeWithoutProgress) {
+TEST_F(CatchUpTest, ASlowReadEndsTheLeadershipOnlyAfterTenTimesAsLong) {
   log->set_unreadable(false);
   core->Propose(now, absl::Cord("x"));
   Settle();
-  for (int i = 0; i < 10; ++i) Advance(kD / 2);
-  Deliver(Slice(1, 1));
-  log->Evict(Index());
-  Advance(Duration::zero());
-  Advance(kD / 2);
+  for (int i = 0; i < 19; ++i) Advance(kD / 2);
   EXPECT_EQ(core->role(), Role::kLeader);
-  Advance(kD / 2);
+  Advance(kD);
+  EXPECT_NE(core->role(), Role::kLeader);
+}
+
+TEST_F(CatchUpTest, PromptReadsForASilentVoterGainNoTime) {
+  log->set_unreadable(false);
+  core->Propose(now, absl::Cord("x"));
+  const Instant end = now.boot + kD;
+  for (; now.boot < end; AdvanceToDeadline()) {
+    if (!entries_wanted.empty()) Deliver(Slice(1, 1));
+  }
   EXPECT_NE(core->role(), Role::kLeader);
 }
 

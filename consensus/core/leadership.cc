@@ -149,8 +149,8 @@ void Leadership::OnReleaseQuery(const Message& m, const ReleaseQuery& query) {
 }
 
 void Leadership::Tick() {
-  // Whoever waits for this store's disk would have to pull the same entries from it.
-  progress_at_ = std::min(progress_at_ + replicator_->TakeDiskWait(), state_->now.boot);
+  // [H-7]: only a tenth of the wait for the own disk counts.
+  progress_at_ = std::min(progress_at_ + replicator_->TakeDiskWait() / 10 * 9, state_->now.boot);
   if (state_->commit < state_->log.Last().index &&
       state_->now.boot >= progress_at_ + state_->options.lease_duration) {
     return StopLeading(AbdicationReason::kNoProgress, ReplicaId());

@@ -21,6 +21,12 @@ constexpr uint64_t kEntryOverheadBytes = 32;
 constexpr uint64_t kCaughtUpEntries = 1024;
 constexpr int kSnapshotBackoffMax = 6;  // Doublings of retry_interval.
 
+bool AVoterAwaitsARead(const std::map<ReplicaId, Progress>& members, const Configuration& group) {
+  return std::any_of(members.begin(), members.end(), [&group](const auto& member) {
+    return member.second.reading_from.IsSet() && group.IsVoter(member.first);
+  });
+}
+
 }  // namespace
 
 void Replicator::Begin(bool keeps_bindings) {
@@ -333,6 +339,10 @@ void Replicator::TickFollower(const Member& member, Progress* progress) {
 }
 
 Instant Replicator::NextDeadline() const {
+  // TakeDiskWait counts until it is called, so that is due as soon as the wait has ended.
+  if (disk_wait_since_ != Instant::max() && !AVoterAwaitsARead(progress_, state_->configuration)) {
+    return state_->now.boot;
+  }
   Instant deadline = announce_at_;
   for (const Member& member : state_->others) {
     const Progress& progress = progress_.at(member.replica);
@@ -419,9 +429,7 @@ bool Replicator::IsServedFromDisk(ReplicaId id) const {
 
 Duration Replicator::TakeDiskWait() {
   if (disk_wait_since_ == Instant::max()) return Duration::zero();
-  const bool lasts = std::any_of(progress_.begin(), progress_.end(), [this](const auto& entry) {
-    return entry.second.reading_from.IsSet() && state_->configuration.IsVoter(entry.first);
-  });
+  const bool lasts = AVoterAwaitsARead(progress_, state_->configuration);
   const Instant now = state_->now.boot;
   return now - std::exchange(disk_wait_since_, lasts ? now : Instant::max());
 }

@@ -93,8 +93,8 @@ class Replicator {
   // Holds what the owner has read for each member, until the next Flush. No list is empty.
   std::map<ReplicaId, std::vector<Entry>> read_;
   Instant disk_wait_since_ = Instant::max();  // It is max if TakeDiskWait has nothing to count.
-  Index term_start_;    // The empty entry of this term has this index [H-9].
-  uint64_t round_ = 0;  // It counts the appends of this term.
+  Index term_start_;                          // The empty entry of this term has this index [H-9].
+  uint64_t round_ = 0;                        // It counts the appends of this term.
   bool flush_needed_ = false;
   ReadRounds reads_;
   // The entries in (lazy_after_, lazy_last_] were proposed with Announce::kLazily. Their commit
