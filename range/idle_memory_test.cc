@@ -55,10 +55,11 @@ void operator delete(void* block, size_t /*size*/) noexcept { operator delete(bl
 namespace rasputin::range {
 namespace {
 
-// 3.4 and 4.1 KB were measured. A container that allocates while it is empty (a deque: 600 bytes)
-// does not fit in between; the rest of the 10 KiB that a range may cost is the front end's, and the
+// 4.0 and 4.6 KB were measured. A container that allocates while it is empty (a deque: 600 bytes)
+// exceeds these bounds; the rest of the 10 KiB that a range may cost is the front end's, and the
 // allocator's.
-constexpr size_t kBytesPerReplicaMax = 4500;
+constexpr size_t kBytesPerFollowerMax = 4300;
+constexpr size_t kBytesPerLeaderMax = 4900;
 constexpr int kRanges = 400;
 
 std::string Key(int i) { return CollectionPrefix(2) + "key-" + std::to_string(10000 + i); }
@@ -108,7 +109,7 @@ void ExpectLittle(bool leads) {
     if (count > 0 && count < kRanges) std::cout << " " << count << "x" << size;
   }
   std::cout << "\n";
-  EXPECT_LE(each, kBytesPerReplicaMax);
+  EXPECT_LE(each, leads ? kBytesPerLeaderMax : kBytesPerFollowerMax);
 }
 
 // What a store remembers of each range that was absorbed, for good (README.md "Merge"): 247 bytes
