@@ -2,6 +2,7 @@
 
 #include "server/net/tls/handshaker.h"
 
+#include <glog/logging.h>
 #include <sched.h>
 
 #include <algorithm>
@@ -119,7 +120,8 @@ class Handshaker::Door final : public Watcher {
     if (status.ok() || (plaintext && rules_.takes_plaintext)) return hand_over_(std::move(socket));
     if (absl::IsCancelled(status)) return;  // Load balancers check a port in this way.
     // A client tries several addresses of a name at once, and drops those that answer later.
-    if (absl::IsUnavailable(status) && !urgent()) return log_.NoteHangUp();
+    // gRPC's clients also hang up without a word if they distrust the node, but tell their user.
+    if (absl::IsUnavailable(status) && !urgent() && !VLOG_IS_ON(1)) return log_.NoteHangUp();
     log_.NoteFailure(socket.remote().address, status);
     if (plaintext || absl::IsUnauthenticated(status) || absl::IsInvalidArgument(status)) {
       queue()->Add(std::make_unique<Farewell>(
