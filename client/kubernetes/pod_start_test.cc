@@ -46,7 +46,7 @@ TEST_F(PodStartTest, OnlyTheFirstVolumeOfPodZeroFounds) {
 }
 
 TEST_F(PodStartTest, NobodyFoundsWithoutAnAnswerAndALostAnswerCostsNothing) {
-  for (const int code : {403, 404, 500}) {
+  for (const int code : {403, 404, 422, 500}) {
     get_code_ = code;
     EXPECT_FALSE(Start(0).ok());
   }

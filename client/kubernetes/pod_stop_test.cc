@@ -111,6 +111,15 @@ TEST_F(PodStopTest, AWaitOutlastsAPassingRefusalAndOneLookThatMissesTheOwnStore)
   EXPECT_TRUE(has_lock_);
 }
 
+TEST_F(PodStopTest, AWaitThatBeganWithoutTheApiServerEndsWithTheLock) {
+  fate_ = absl::UnavailableError("down");
+  view_->stores[2].reachable = false;
+  at_[30] = [this] { fate_ = Fate::kWanted; };
+  at_[50] = [this] { view_->stores[2].reachable = true; };
+  EXPECT_FALSE(Stop().ok());
+  EXPECT_TRUE(has_lock_);
+}
+
 TEST_F(PodStopTest, APodThatIsWantedAgainAlsoWaitsForAStoreThatIsDown) {
   view_->stores[2] = {5, false, 7, /*reachable=*/false};
   at_[10] = [this] { fate_ = Fate::kWanted; };

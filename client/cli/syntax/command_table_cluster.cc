@@ -185,7 +185,7 @@ std::vector<CommandRow> StoreCommands() {
        "its store decommissioned and waits for that. Otherwise it waits while another store is "
        "down or another pod stops. It reads POD_NAME, KUBERNETES_SERVICE_HOST and "
        "KUBERNETES_SERVICE_PORT, and also FOUNDER, PEERS and NAMESPACE of deploy/base. --timeout "
-       "limits only the wait for first answers.",
+       "limits only the wait for answers.",
        {storage,
         account,
         {"seeds", "COUNT", "3", "With fewer pods than this, no store is decommissioned."},

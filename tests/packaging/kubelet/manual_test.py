@@ -194,6 +194,9 @@ class Life(Cluster):
         listed = self.in_pod("--output=json store ls 2>/dev/null")
         return [] if listed[0] else sorted(one["store_id"] for one in json.loads(listed[1]))
 
+    def restarts(self):
+        return [pod["status"]["containerStatuses"][0]["restartCount"] for pod in self.pods()]
+
     def start_the_former_release(self):
         self.apply("released", components=["../one_machine"],
                    images=[{"name": "rasputin", "newTag": "released"}])
@@ -236,13 +239,11 @@ class Life(Cluster):
         self.settle(gone=old[1:2])
         machine.wait("a new store has replaced the old one",
                      lambda: len(now := self.store_ids()) == 3 and now != ids)
+        self.assertEqual(self.restarts(), [0] * 3)
 
     def reset(self):
-        restarts = [pod["status"]["containerStatuses"][0]["restartCount"] for pod in self.pods()]
         machine.reset()
-        machine.wait("all containers have restarted", lambda: [
-            pod["status"]["containerStatuses"][0]["restartCount"] > before
-            for pod, before in zip(self.pods(), restarts)] == [True] * 3, 10)
+        machine.wait("all containers have restarted", lambda: min(self.restarts(), default=0), 10)
         self.settle()
 
     def run_backup(self):
@@ -265,6 +266,7 @@ class Life(Cluster):
         self.assertEqual(self.find_missing(saved, "old"), set())
 
     def secure(self):
+        ids = self.store_ids()
         machine.run(lines_of("certs create", "certs user", "=certs/rasputin",
                              "from-file=certs/root", "=certs/backup"))
         optional = {"target": {"kind": "StatefulSet"},
@@ -276,11 +278,12 @@ class Life(Cluster):
             self.settle(gone=old)
             self.kubectl("set env deployment/writer RASPUTIN_CERTS_DIR=/certs")
             self.kubectl("rollout status deployment/writer")
-        machine.run(lines_of("port-forward rasputin-0 8880").replace("&", "&>/dev/null &"))
+        self.assertEqual(self.store_ids(), ids)
+        self.assertIn("takes only TLS", self.in_pod("--certs-dir= store ls")[1])
+        machine.run(lines_of("port-forward rasputin-0 8880").replace("&", "&>forward.log &"))
         machine.wait("the port is forwarded", lambda: ":8880" in machine.run("ss -ltn"))
         machine.run(lines_of("role create", "user create"))
         self.as_root = True
-        self.assertNotEqual(machine.attempt("rasputin --timeout=3s store ls")[0], 0)
         since = machine.run("sleep 11; date -u +%FT%TZ").strip()  # A node logs one failure in 10 s.
         log = self.run_backup() + self.kubectl(f"logs {_NODES} --since-time={since} --tail=-1")
         self.assertNotRegex(log, "(?i)handshake.failed")
