@@ -563,14 +563,17 @@ TEST_F(RasputindTest, ACallThatNobodyCanAnswerDoesNotKeepAStoppedNode) {
   AwaitHttp(nodes_[0].http_port, "/metrics", "rasputin_calls_under_way 1\n");
   EXPECT_EQ(nodes_[0].process->Kill(SIGTERM), 0);
   caller.join();
-  EXPECT_EQ(status.error_code(), grpc::StatusCode::UNAVAILABLE) << status.error_message();
+  // If the node has proposed the write and abdicates before it stops, it says "unknown" itself.
+  const bool is_unknown = status.error_code() == grpc::StatusCode::UNKNOWN;
+  EXPECT_TRUE(is_unknown || status.error_code() == grpc::StatusCode::UNAVAILABLE)
+      << status.error_message();
   std::stringstream log;
   log << std::ifstream(nodes_[0].directory + "/log").rdbuf();
   if (status.error_details().empty()) {
     // The node had proposed the write. As if the connection had broken, the outcome is not known.
     EXPECT_THAT(log.str(), HasSubstr("cut off 1 calls"));
   } else {
-    EXPECT_THAT(status.error_message(), HasSubstr("not executed"));
+    EXPECT_THAT(status.error_message(), HasSubstr(is_unknown ? "may or may not" : "not executed"));
     EXPECT_THAT(log.str(), ::testing::Not(HasSubstr("cut off 1 calls")));
   }
 }
