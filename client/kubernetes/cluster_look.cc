@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -112,8 +113,17 @@ absl::StatusOr<ClusterView> ClusterLook::Look() {
   }
   // Without this answer, which older programs lack, the view still shows the stores that are down.
   const auto verdict = others_->CheckStop(own);
-  if (verdict.ok() && !verdict->awaited_store_ids().empty())
-    view.awaited_store = verdict->awaited_store_ids(0);
+  if (!verdict.ok()) return view;
+  std::set<uint64_t> leaving;
+  for (const StoreView& store : view.stores) {
+    if (store.decommissioning) leaving.insert(store.id);
+  }
+  // After a cancelled scale-down, leaving stores would otherwise wait for each other.
+  const bool is_leaving =
+      std::any_of(own.begin(), own.end(), [&](uint64_t id) { return leaving.count(id) > 0; });
+  for (const uint64_t id : verdict->awaited_store_ids()) {
+    if (view.awaited_store == 0 && !(is_leaving && leaving.count(id) > 0)) view.awaited_store = id;
+  }
   return view;
 }
 
