@@ -41,6 +41,7 @@ class HarpoonLog : public consensus::LogView {
     CHECK_LE(index.value(), entries_.size());
     return entries_[index.value() - 1].term;
   }
+  bool IsInMemory(consensus::Index /*first*/) const override { return true; }
   absl::StatusOr<Entries> Read(consensus::Index first, consensus::Index last,
                                uint64_t max_bytes) const override {
     CHECK(first.IsSet() && first <= last && last.value() <= entries_.size());
