@@ -25,6 +25,8 @@ build_programs() (  # FOLDER: an absolute path, which receives both programs.
   cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
   third_party/build_programs.sh
   install -D -t "$1" bazel-bin/server/rasputind bazel-bin/client/rasputin
+  [[ "$(toolchain_of "$1/rasputind")" == "$RASPUTIN_TOOLCHAIN" ]] ||
+    { echo "Another build has changed bazel-bin meanwhile; try again after it." >&2; exit 1; }
 )
 
 # The server keeps the names of its functions, because it logs its stack when it crashes.
