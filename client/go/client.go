@@ -15,7 +15,7 @@ import (
 )
 
 // LibraryVersion is the version of this library.
-const LibraryVersion = "0.4.0"
+const LibraryVersion = "0.5.0"
 
 const (
 	// A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].

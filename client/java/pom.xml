@@ -5,7 +5,7 @@
 
   <groupId>rasputin</groupId>
   <artifactId>rasputin-client</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
 
   <name>Rasputin client</name>
   <description>The Java client of the distributed database Rasputin.</description>

@@ -36,7 +36,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rasputin
-          image: rasputin:0.4.0
+          image: rasputin:0.5.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/rasputin

@@ -67,7 +67,7 @@ spec:
       initContainers:
         # It gives the first volume of pod 0 the file of --init-permit, and no other volume ever.
         - name: start
-          image: rasputin:0.4.0
+          image: rasputin:0.5.0
           imagePullPolicy: IfNotPresent
           command:
             - /usr/bin/rasputin
@@ -105,7 +105,7 @@ spec:
               readOnly: true
       containers:
         - name: rasputind
-          image: rasputin:0.4.0
+          image: rasputin:0.5.0
           imagePullPolicy: IfNotPresent
           # Names end in "svc": the resolver's search list adds the cluster's domain, whatever it
           # is. What a node advertises must be, letter by letter, its entry in --seed-peers.

@@ -45,7 +45,7 @@ spec:
                   fieldPath: metadata.annotations['rasputin-service']
             - name: RASPUTIN_BACKUP_OVERDUE_AFTER
               value: 30h
-            image: rasputin:0.4.0
+            image: rasputin:0.5.0
             imagePullPolicy: IfNotPresent
             name: rasputin
             resources:
@@ -124,7 +124,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-peer-service']
-        image: rasputin:0.4.0
+        image: rasputin:0.5.0
         imagePullPolicy: IfNotPresent
         name: rasputin
         resources:
@@ -401,7 +401,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-founder']
-        image: rasputin:0.4.0
+        image: rasputin:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -480,7 +480,7 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-founder']
-        image: rasputin:0.4.0
+        image: rasputin:0.5.0
         imagePullPolicy: IfNotPresent
         name: start
         resources:

@@ -117,7 +117,7 @@ from rasputin.results import (
 
 # A program may have its own stubs, such as rasputin.kv.v1.kv_pb2, in another folder of this name.
 __path__ = pkgutil.extend_path(__path__, __name__)
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 
 __all__ = [
     "Add",

@@ -4,5 +4,5 @@
 
 module Rasputin
   # The version of the library.
-  VERSION = "0.4.0"
+  VERSION = "0.5.0"
 end
