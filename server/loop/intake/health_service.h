@@ -19,7 +19,6 @@ namespace rasputin::server {
 
 class HealthService {
  public:
-  static constexpr char kCheckPath[] = "/grpc.health.v1.Health/Check";
   static constexpr char kListPath[] = "/grpc.health.v1.Health/List";
   static constexpr char kWatchPath[] = "/grpc.health.v1.Health/Watch";
 

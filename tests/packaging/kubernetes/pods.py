@@ -49,6 +49,11 @@ def _relay(one, other):
                 (other if source is one else one).sendall(data)
 
 
+def child_of(process):
+    """Returns the id of a container's first process."""
+    return int(pathlib.Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text())
+
+
 class Machine:
     """What all pods share: the image, the bridge, the names, and the volumes that stay."""
 
@@ -274,9 +279,8 @@ class Pod(Sandbox):
                           [*self.container["lifecycle"]["preStop"]["exec"]["command"], *more])
 
     def _pid(self):
-        children = pathlib.Path(f"/proc/{self._process.pid}/task/{self._process.pid}/children")
         with contextlib.suppress(OSError, ValueError):
-            return int(children.read_text())
+            return child_of(self._process)
         return None
 
     def _live(self):

@@ -9,6 +9,7 @@ import pathlib
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import time
 
@@ -255,7 +256,9 @@ class Scenario(harness.TestCase):
                 watch = None if faults else thread.submit(self._watch_replicas, witness)
                 yield
             except BaseException:
-                witness.kill()
+                # Killing its parent would not end it, because it has changed its user.
+                with contextlib.suppress(OSError, ValueError):
+                    os.kill(pods.child_of(witness), signal.SIGKILL)
                 raise
             finally:
                 self._loaded = False
