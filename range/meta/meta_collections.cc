@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
@@ -235,6 +236,30 @@ absl::StatusOr<kv::Outcome> ReplaceCollection(Collection old, Collection wanted,
   status.Update(PutCollection(wanted, batch));
   if (!status.ok()) return status;
   return AnswerWith(wanted);
+}
+
+absl::Status EnterMissedCollection(const Collection& collection, kv::IndexedBatch* batch) {
+  std::vector<Collection> older;
+  absl::Status status;
+  status.Update(batch->ForEach(Row("c"), CollectionRow(collection.id()),
+                               [&](absl::string_view, absl::string_view value) {
+                                 status.Update(Parse(value, &older.emplace_back()));
+                               }));
+  status.Update(PutCollection(collection, batch));
+  const uint32_t slot = collection.options().keyspace().slot_number();
+  for (Collection& old : older) {
+    const bool has_name = old.name() == collection.name();
+    const bool has_slot = slot != 0 && old.options().keyspace().slot_number() == slot;
+    if (has_slot) old.mutable_options()->mutable_keyspace()->clear_slot_number();
+    if (has_name) {
+      old.set_name(api::NameWithId(old));
+      old.set_dropping(true);
+    } else if (has_slot) {
+      status.Update(SettleSlot(*batch, &old).status());
+    }
+    if (has_name || has_slot) status.Update(PutCollection(old, batch));
+  }
+  return status;
 }
 
 absl::StatusOr<kv::Outcome> MarkReady(const storage::v1::CollectionReady& command,

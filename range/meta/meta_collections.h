@@ -58,6 +58,10 @@ absl::Status QueryCollection(const storage::v1::MetaQuery& query, const kv::Engi
 absl::StatusOr<kv::Outcome> ReplaceCollection(type::v1::Collection old, type::v1::Collection wanted,
                                               uint64_t* next_id, kv::IndexedBatch* batch);
 
+// Writes a collection that only lost members of the meta range knew. An older one with its name
+// must have been dropped, and is dropped again as NAME@ID. An older one with its slot gets another.
+absl::Status EnterMissedCollection(const type::v1::Collection& collection, kv::IndexedBatch* batch);
+
 absl::StatusOr<std::optional<type::v1::Collection>> LoadCollectionByName(
     const std::string& name, const kv::IndexedBatch& batch);
 

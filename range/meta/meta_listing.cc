@@ -23,6 +23,8 @@ absl::Status ListDirectory(const kv::IndexedBatch& rows, storage::v1::DirectoryR
   });
   each('i', [&](absl::string_view, absl::string_view value) {
     report->set_next_range_id(DecodeNumber(value.substr(0, 8)));
+    report->set_next_collection_id(DecodeNumber(value.substr(8, 8)));
+    report->set_next_store_id(DecodeNumber(value.substr(16, 8)));
   });
   return status;
 }

@@ -398,6 +398,10 @@ absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch) {
   return meta::SkipChanges(count, batch);
 }
 
+absl::Status EnterMissedStore(const StoreDescriptor& store, kv::IndexedBatch* batch) {
+  return WriteStore(store, batch);
+}
+
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine) {
   MetaQuery query;
   if (!query.ParseFromString(std::string(body))) {

@@ -34,6 +34,9 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
 // out are not given out again.
 absl::Status SkipIds(uint64_t count, kv::IndexedBatch* batch);
 
+// Lists a store that only such members knew.
+absl::Status EnterMissedStore(const type::v1::StoreDescriptor& store, kv::IndexedBatch* batch);
+
 // `body` is an encoded MetaQuery. The response is an encoded MetaQueryResult.
 absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::Engine& engine);
 

@@ -56,8 +56,8 @@ void PutRow(const std::string& user_key, const std::string& payload, NewRange* m
 
 class LossPlanner {
  public:
-  LossPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, uint32_t cluster_version,
-              std::string* obstacle)
+  LossPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, const MissedRows& missed,
+              uint32_t cluster_version, std::string* obstacle)
       : survivors_(survivors),
         verdicts_(verdicts),
         raises_terms_(cluster_version >= kKeyspaceUsersClusterVersion),
@@ -83,6 +83,7 @@ class LossPlanner {
       generation_max_ = std::max(generation_max_, range.generation());
     }
     for (const Collection& one : directory_->collections()) collections_[one.id()] = &one;
+    for (const auto& [id, one] : missed.collections) collections_[id] = &one;
   }
 
   std::vector<NewRange> Plan() {
@@ -291,8 +292,9 @@ class LossPlanner {
 }  // namespace
 
 std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
-                                     uint32_t cluster_version, std::string* obstacle) {
-  return LossPlanner(survivors, verdicts, cluster_version, obstacle).Plan();
+                                     const MissedRows& missed, uint32_t cluster_version,
+                                     std::string* obstacle) {
+  return LossPlanner(survivors, verdicts, missed, cluster_version, obstacle).Plan();
 }
 
 }  // namespace rasputin::range

@@ -14,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
+#include "range/offline/missed_rows.h"
 #include "range/offline/range_verdicts.h"
 #include "range/offline/survivors.h"
 #include "rasputin/storage/v1/recovery.pb.h"
@@ -32,7 +33,8 @@ struct NewRange {
 // Returns the ranges in key order. It sets `obstacle`, with advice, if they cannot be made. While
 // reports are missing, it returns only those that the directory lists on lost stores.
 std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
-                                     uint32_t cluster_version, std::string* obstacle);
+                                     const MissedRows& missed, uint32_t cluster_version,
+                                     std::string* obstacle);
 
 }  // namespace rasputin::range
 

@@ -105,6 +105,33 @@ TEST_F(LostRangesTest, KeepsTheIdAndOutranksTheLostReplicas) {
   EXPECT_THAT(plan_.obstacle, IsEmpty());
 }
 
+TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
+  *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
+  directory()->set_next_collection_id(4);
+  directory()->set_next_store_id(5);
+  for (const uint64_t store : {4, 5}) reports_[1].add_listed_stores()->set_store_id(store);
+  // Collection 3 was dropped earlier, 4 is lost, 5 survives, 6 was dropped, and 7 is too new.
+  for (const uint64_t id : {3, 4, 5, 6}) {
+    type::v1::Collection* collection = reports_[1].add_listed_collections();
+    collection->set_id(id);
+    collection->set_name(absl::StrCat("c", id));
+    collection->set_ready(true);
+  }
+  for (const uint64_t id : {2, 5, 6, 7}) {
+    RangeDescriptor range = Range(10 + id, "", "", 2);
+    range.set_collection_id(id);
+    range.set_start_key(CollectionPrefix(id));
+    if (id < 7) range.set_end_key(CollectionPrefix(id == 2 ? 4 : id + 1));
+    range.set_dropped(id == 6);
+    Hold(range);
+  }
+  EXPECT_THAT(Plan(), ElementsAre("2 c4:"));
+  EXPECT_THAT(plan_.missed.stores, ElementsAre(testing::Key(5)));
+  EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(4), testing::Key(5)));
+  EXPECT_THAT(plan_.missed.without_ranges, ElementsAre(testing::Key(6)));
+  EXPECT_THAT(plan_.missed.without_rows, ElementsAre(7));
+}
+
 TEST_F(LostRangesTest, BelievesAReplicaThatTheDirectoryDoesNotKnow) {
   List(Range(2, "", "", 3));
   Hold(Range(2, "", "", 2));

@@ -12,11 +12,14 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
 #include "kv/engine/bulk_values.h"
+#include "kv/engine/indexed_batch.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/history/history_start.h"
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
+#include "range/meta/meta_collections.h"
+#include "range/meta/meta_state.h"
 #include "range/offline/log_outcome.h"
 #include "range/offline/rehearsal.h"
 #include "range/replica/replica.h"
@@ -339,6 +342,18 @@ absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::stri
   if (!staged.ok()) return staged.status();
   absl::Status status = (*staged)->Put(row, range.SerializeAsString());
   return status.ok() ? engine_->Ingest(staged->get()) : status;
+}
+
+absl::Status OfflineStore::Enter(const ReplicaReport& replica, const MissedRows& missed) {
+  CHECK_EQ(replica.applied_index(), replica.last_index()) << "an entry could take one of the ids";
+  kv::IndexedBatch batch(engine_);
+  absl::Status status;
+  for (const auto& [id, store] : missed.stores) status.Update(EnterMissedStore(store, &batch));
+  for (const auto& [id, collection] : missed.collections) {
+    status.Update(meta::EnterMissedCollection(collection, &batch));
+  }
+  if (status.ok()) status = batch.Commit();
+  return status.ok() ? FlushNow(engine_) : status;
 }
 
 absl::Status OfflineStore::MakeLone(const ReplicaReport& replica) {

@@ -56,6 +56,8 @@ class OfflineStore {
   absl::Status Commit(const std::map<RangeId, consensus::LogPosition>& positions);
   // Thaws a replica that has applied its whole log, and deletes its rows from `end_key` on.
   absl::Status Confine(const storage::v1::ReplicaReport& replica, const std::string& end_key);
+  // Writes the rows into a replica of the meta range that has applied its whole log.
+  absl::Status Enter(const storage::v1::ReplicaReport& replica, const MissedRows& missed);
   // Appends a configuration whose only member is the local replica, in a term above any that it
   // knows, and ends its binding.
   absl::Status MakeLone(const storage::v1::ReplicaReport& replica);

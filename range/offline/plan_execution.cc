@@ -53,6 +53,10 @@ class PlanExecution {
            (verdict.is_cut() || IsFrozen(verdict.outcome.range()));
   }
 
+  bool HasMissedRows(const RangeVerdict& verdict) const {
+    return verdict.id() == kMetaRangeId && !plan_->missed.empty();
+  }
+
   absl::Status ForEachReplica(Step step) {
     for (const auto& [id, verdict] : plan_->verdicts) {
       if (verdict.fate == RangeVerdict::Fate::kKeepsMajority || verdict.spared.contains(self_))
@@ -67,7 +71,7 @@ class PlanExecution {
 
   absl::Status PrepareCommit(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (verdict.survivor != self_) return absl::OkStatus();
-    if (MustConfine(verdict) || !verdict.outcome.children().empty() ||
+    if (MustConfine(verdict) || HasMissedRows(verdict) || !verdict.outcome.children().empty() ||
         !verdict.outcome.merges().empty()) {
       commits_[RangeId(verdict.id())] = {consensus::Term(replica.last_term()),
                                          consensus::Index(replica.last_index())};
@@ -101,6 +105,7 @@ class PlanExecution {
     }
     absl::Status status;
     if (MustConfine(verdict)) status = store_->Confine(replica, verdict.end_key);
+    if (status.ok() && HasMissedRows(verdict)) status = store_->Enter(replica, plan_->missed);
     if (status.ok()) status = store_->MakeLone(replica);
     if (!status.ok()) return status;
     return note_(absl::StrCat("range ", verdict.id(),

@@ -50,7 +50,9 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
   if (!survivors.ok()) return survivors.status();
   RecoveryPlan plan;
   plan.verdicts = JudgeRanges(*survivors, &plan.obstacle);
-  plan.new_ranges = PlanLostRanges(*survivors, plan.verdicts, cluster_version, &plan.obstacle);
+  plan.missed = FindMissedRows(*survivors, plan.verdicts);
+  plan.new_ranges =
+      PlanLostRanges(*survivors, plan.verdicts, plan.missed, cluster_version, &plan.obstacle);
   // Even a store that no surviving descriptor names may have got a part of a range since.
   if (const std::set<uint64_t> unreported = survivors->ListUnreported(); !unreported.empty()) {
     std::erase_if(plan.verdicts, [](const auto& one) {

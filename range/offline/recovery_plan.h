@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "range/offline/lost_ranges.h"
+#include "range/offline/missed_rows.h"
 #include "range/offline/range_verdicts.h"
 
 namespace rasputin::range {
@@ -21,6 +22,7 @@ struct RecoveryPlan {
   bool HasWork() const;
 
   RangeVerdicts verdicts;
+  MissedRows missed;
   std::vector<NewRange> new_ranges;  // They are in key order.
   // If this is not empty, it says why the plan must not be carried out, and what to do. The rest is
   // then only what the reports suggest.

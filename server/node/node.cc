@@ -23,7 +23,6 @@
 #include "consensus/core/types.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
-#include "kv/types/table.h"
 #include "range/store.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
@@ -68,17 +67,6 @@ void LogSeedAdvice(const NodeInfo& node, bool single_node) {
     LOG(INFO) << "There is no --seed-peers, so `cluster init` here makes a cluster of this node "
                  "alone. event=seed-advice";
   }
-}
-
-// A node saves these, so that it can serve them after a restart without the meta range.
-std::vector<type::v1::Collection> KeyspacesToSave(const Flags& flags,
-                                                  const client::Router& router) {
-  std::vector<type::v1::Collection> keyspaces;
-  if (flags.etcd_port_first == 0) return keyspaces;
-  router.VisitCollections([&keyspaces](const type::v1::Collection& collection) {
-    if (kv::HasOwnPort(collection.type())) keyspaces.push_back(collection);
-  });
-  return keyspaces;
 }
 
 }  // namespace
@@ -267,8 +255,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
     membership_.OnStoreList(stores);
     reporter_.OnStores(stores);
     const FrontEnd& known = *runtime_.loop()->front();
-    store_list_.Save(stores, meta_range, KeyspacesToSave(flags_, known.router()),
-                     known.settings().stored());
+    store_list_.Save(stores, meta_range, known.router().Collections(), known.settings().stored(),
+                     /*serves_keyspaces=*/flags_.etcd_port_first != 0);
   };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);
@@ -326,6 +314,7 @@ LocalStore::Ports Node::StorePorts() {
 BootstrapService::Ports Node::BootstrapPorts() {
   BootstrapService::Ports ports;
   ports.call_peer = tls_.caller();
+  ports.last_greeting = [this] { return runtime_.lease_thread()->LastGreetingWithoutStore(); };
   ports.ranges_have_leaders = [this] { return runtime_.access()->RangesHaveLeaders(); };
   ports.finish_init = [this](const CallResult& result) {
     runtime_.access()->Run([&] {
@@ -466,6 +455,7 @@ void Node::TrimMemory() {
 FileWatch::Ports Node::FileWatchPorts() {
   FileWatch::Ports ports;
   ports.check_writes = [this] {
+    store_.MarkNewestSegment();
     return store_.storage_dir()->CheckNothingHasVanished(store_.log_directory());
   };
   ports.list_missing = [this] {

@@ -87,13 +87,17 @@ void StoreList::Update(const std::vector<type::v1::StoreDescriptor>& stores) {
 
 void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
                      const type::v1::RangeDescriptor& meta_range,
-                     const std::vector<type::v1::Collection>& keyspaces,
-                     const std::map<std::string, type::v1::Setting>& settings) {
+                     const std::vector<type::v1::Collection>& collections,
+                     const std::map<std::string, type::v1::Setting>& settings,
+                     bool serves_keyspaces) {
   storage::v1::StoreBook book;
   book.set_cluster_id(store_->manifest()->cluster_id());
   *book.mutable_stores() = {stores.begin(), stores.end()};
   *book.mutable_meta_range() = meta_range;
-  *book.mutable_keyspaces() = {keyspaces.begin(), keyspaces.end()};
+  for (const type::v1::Collection& one : collections) {
+    const bool is_served = serves_keyspaces && one.type() == type::v1::COLLECTION_TYPE_ETCD;
+    *(is_served ? book.add_keyspaces() : book.add_collections()) = one;
+  }
   for (const auto& [name, setting] : settings) *book.add_settings() = setting;
   std::string encoded = EncodeBook(book);
   if (encoded == saved_book_) return;

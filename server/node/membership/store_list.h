@@ -42,11 +42,13 @@ class StoreList {
   storage::v1::StoreBook Load(const std::vector<std::string>& seeds, const Probes& probes);
   // Applies a list that was read from the meta range.
   void Update(const std::vector<type::v1::StoreDescriptor>& stores);
-  // Writes that list to disk in the background, with the other two, if any of them has changed.
+  // Writes that list to disk in the background, with the rest, if anything has changed. A node
+  // serves the saved keyspaces after a restart without the meta range.
   void Save(const std::vector<type::v1::StoreDescriptor>& stores,
             const type::v1::RangeDescriptor& meta_range,
-            const std::vector<type::v1::Collection>& keyspaces = {},
-            const std::map<std::string, type::v1::Setting>& settings = {});
+            const std::vector<type::v1::Collection>& collections = {},
+            const std::map<std::string, type::v1::Setting>& settings = {},
+            bool serves_keyspaces = true);
   // Applies the address that a store has given for itself.
   void OnAnnounced(consensus::StoreId store, const std::string& address);
 

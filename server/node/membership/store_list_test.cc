@@ -123,6 +123,7 @@ TEST_F(StoreListTest, ALateTaskDoesNotSaveAnOlderList) {
 TEST_F(StoreListTest, TheKeyspacesOutliveARestart) {
   type::v1::Collection keyspace;
   keyspace.set_name("k8s");
+  keyspace.set_type(type::v1::COLLECTION_TYPE_ETCD);
   list_.Save(Stores({{4, "n4:1"}}), {}, {keyspace});
   scheduler_.Advance();
   const storage::v1::StoreBook book = list_.Load({}, {});

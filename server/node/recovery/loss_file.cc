@@ -53,7 +53,7 @@ void ShowLostRanges(const std::vector<range::NewRange>& ranges, bool are_made, s
       *out << ": it begins anew, empty, on store " << range.replicas(0).store_id();
     }
     if (made.lost.collection().empty()) {
-      *out << "\n  its collection was dropped, so no key is gone\n";
+      *out << "\n  its collection was dropped, or no survivor has heard of it\n";
       continue;
     }
     *out << "\n  gone: collection " << made.lost.collection() << ", from "

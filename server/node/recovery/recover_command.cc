@@ -317,6 +317,9 @@ SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ost
   const auto& listed = opened.book.stores().empty() ? opened.store->manifest().bootstrap().stores()
                                                     : opened.book.stores();
   for (const auto& store : listed) report->add_listed_store_ids(store.store_id());
+  *report->mutable_listed_stores() = listed;
+  *report->mutable_listed_collections() = opened.book.collections();
+  report->mutable_listed_collections()->MergeFrom(opened.book.keyspaces());
   return *std::move(report);
 }
 
@@ -427,6 +430,24 @@ void Show(const StoreReport& report, const range::RangeVerdicts& verdicts, std::
          << ", applied up to " << replica.applied_index() << "\n";
     const auto verdict = verdicts.find(descriptor.range_id());
     if (verdict != verdicts.end()) ShowVerdict(verdict->second, report.store_id(), out);
+  }
+}
+
+void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
+  const char* const lead = "the meta range has missed ";
+  for (const auto& [id, store] : missed.stores) {
+    *out << lead << "store " << id << ", which is listed again\n";
+  }
+  for (const auto& [id, collection] : missed.collections) {
+    *out << lead << "the collection " << collection.name() << ", which is listed again\n";
+  }
+  for (const auto& [id, collection] : missed.without_ranges) {
+    *out << lead << "the collection " << collection.name()
+         << ", and IT IS GONE: unless it was dropped, restore it from a backup\n";
+  }
+  for (const uint64_t id : missed.without_rows) {
+    *out << lead << "collection " << id
+         << ", whose name no survivor knows, so IT IS GONE: restore it from a backup\n";
   }
 }
 
@@ -564,6 +585,7 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
       options->lost.empty() ? NodePlan() : Plan(*options, *stores, own, out);
   if (!plan.ok()) return Fail(plan.status(), err);
   for (const Opened& opened : *stores) Show(opened.report, plan->verdicts, out);
+  if (plan->obstacle.empty()) ShowMissedRows(plan->missed, out);
   ShowLostRanges(plan->new_ranges, /*are_made=*/plan->obstacle.empty(), out);
   for (const Opened& opened : *stores) ShowLocks(opened, out);
   if (options->command == "lost-majority") {
