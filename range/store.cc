@@ -537,6 +537,15 @@ void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {
   impl_->siblings = Siblings(impl_->replicas.store(), stores);
   impl_->versions.SetSiblings(impl_->siblings);
   impl_->witness.SetSiblings(impl_->siblings);
+  std::vector<StoreId> remote;
+  const auto& lost = impl_->manifest.forgotten_store_ids();
+  for (const type::v1::StoreDescriptor& store : stores) {
+    const StoreId id(store.store_id());
+    if (!impl_->siblings.IsLocal(id) && std::count(lost.begin(), lost.end(), id.value()) == 0)
+      remote.push_back(id);
+  }
+  std::sort(remote.begin(), remote.end());
+  impl_->peers.SetRemoteStores(std::move(remote));
 }
 void Store::ForceCommit(const ClockReading& now, RangeId range, consensus::LogPosition position) {
   Replica* replica = impl_->replicas.Find(range);
@@ -635,6 +644,10 @@ void Store::SetLeasePeers(const std::vector<StoreId>& peers) {
 void Store::LeaseTick(const ClockReading& now) { impl_->lease_driver.Tick(now); }
 void Store::LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   impl_->lease_driver.Step(now, message);
+}
+void Store::LeaseHearStranger(const ClockReading& now,
+                              const consensus::lease::LeaseMessage& message) {
+  impl_->lease_driver.HearStranger(now, message);
 }
 void Store::SetLeaseConnected(const ClockReading& now, StoreId peer, bool is_connected) {
   impl_->lease_driver.SetConnected(now, peer, is_connected);

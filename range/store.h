@@ -188,7 +188,7 @@ class Store {
   // Reports the processor time of the last turn, including the feeding of its inputs.
   void OnTurnCpu(const ClockReading& now, consensus::Duration cpu);
 
-  // Returns the stores that share a range with this one, if they have changed. Call it after each
+  // Returns the stores that this one asks for leases, if they have changed. Call it after each
   // turn and pass the result to SetLeasePeers.
   std::optional<std::vector<StoreId>> TakeLeasePeers();
   // Returns whether `store` shares a range with this one, by the applied state or by the log.
@@ -214,6 +214,9 @@ class Store {
   void SetLeasePeers(const std::vector<StoreId>& peers);
   void LeaseTick(const ClockReading& now);
   void LeaseStep(const ClockReading& now, const consensus::lease::LeaseMessage& message);
+  // Takes a message from a store of this cluster that the list lacks. It gets no answer, but may
+  // show that this store has gone back to a time before the sender joined [S-10].
+  void LeaseHearStranger(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   // See StoreLeases::SetConnected.
   void SetLeaseConnected(const ClockReading& now, StoreId peer, bool is_connected);
   // A write job began at `started` and everything up to `durable` is synced.

@@ -78,7 +78,14 @@ void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMes
   CollectEffects(now.boot);
 }
 
+void LeaseDriver::HearStranger(const ClockReading& now,
+                               const consensus::lease::LeaseMessage& message) {
+  witness_->HearStranger(message);
+  CollectEffects(now.boot);
+}
+
 void LeaseDriver::SetConnected(const ClockReading& now, StoreId peer, bool is_connected) {
+  if (!is_connected) witness_->OnDisconnected(peer);
   store_leases_->SetConnected(now, peer, is_connected);
   CollectEffects(now.boot);
 }

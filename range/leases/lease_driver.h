@@ -41,6 +41,7 @@ class LeaseDriver {
   void SetPeers(const std::vector<StoreId>& peers);
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const consensus::lease::LeaseMessage& message);
+  void HearStranger(const ClockReading& now, const consensus::lease::LeaseMessage& message);
   void SetConnected(const ClockReading& now, StoreId peer, bool is_connected);
   bool OnLogDurable(const ClockReading& now, const consensus::DualInstant& started,
                     consensus::log::Lsn durable);

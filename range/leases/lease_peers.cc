@@ -2,12 +2,19 @@
 
 #include "range/leases/lease_peers.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <set>
 #include <utility>
 
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
+namespace {
+
+constexpr std::ptrdiff_t kWitnesses = 2;
+
+}  // namespace
 
 LeasePeers::LeasePeers(const ReplicaTable* replicas) : replicas_(replicas) {}
 
@@ -18,15 +25,26 @@ void LeasePeers::Update() {
       if (member.store_id() != replicas_->store().value()) peers.insert(StoreId(member.store_id()));
     }
   }
+  stores_.assign(peers.begin(), peers.end());
+  const auto is_peer = [&peers](StoreId store) { return peers.contains(store); };
+  if (!replicas_->all().empty() && std::none_of(remote_.begin(), remote_.end(), is_peer)) {
+    peers.insert(remote_.begin(), remote_.begin() + std::min(kWitnesses, std::ssize(remote_)));
+  }
   std::vector<StoreId> list(peers.begin(), peers.end());
-  if (stores_ == list) return;
-  stores_ = std::move(list);
+  if (with_witnesses_ == list) return;
+  with_witnesses_ = std::move(list);
   changed_ = true;
+}
+
+void LeasePeers::SetRemoteStores(std::vector<StoreId> stores) {
+  if (remote_ == stores) return;
+  remote_ = std::move(stores);
+  Update();
 }
 
 std::optional<std::vector<StoreId>> LeasePeers::TakeIfChanged() {
   if (!std::exchange(changed_, false)) return std::nullopt;
-  return stores_;
+  return with_witnesses_;
 }
 
 bool LeasePeers::SharesRangeWith(StoreId store) const {

@@ -1,4 +1,5 @@
-// Tracks the stores that share a range with this one. Store leases are exchanged only with them.
+// Tracks the stores that share a range with this one. Store leases are exchanged only with them,
+// and with two witnesses if none of them is on another node [S-13].
 //
 // The class belongs to the event loop side of the store. It is not thread-safe.
 
@@ -20,8 +21,10 @@ class LeasePeers {
 
   // Recomputes the list from the descriptors. Call it after members or replicas have changed.
   void Update();
+  // Names the listed stores of other nodes, in ascending order.
+  void SetRemoteStores(std::vector<StoreId> stores);
   const std::vector<StoreId>& stores() const { return stores_; }
-  // Returns the sorted list if it has changed since the last call.
+  // Returns the sorted list, with the witnesses, if it has changed since the last call.
   std::optional<std::vector<StoreId>> TakeIfChanged();
   // Unlike the list, this also counts members whose configuration is logged but not applied.
   bool SharesRangeWith(StoreId store) const;
@@ -30,6 +33,8 @@ class LeasePeers {
   const ReplicaTable* const replicas_;
 
   std::vector<StoreId> stores_;
+  std::vector<StoreId> remote_;
+  std::vector<StoreId> with_witnesses_;
   bool changed_ = false;
 };
 

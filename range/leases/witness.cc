@@ -36,6 +36,12 @@ uint64_t DrawIncarnation(uint64_t seed, const ClockReading& now, uint64_t sequen
   return FoldIn(FoldIn(seed, time), sequence);
 }
 
+bool ParseLineages(StoreId from, const Stamp& stamp, storage::v1::Lineages* told) {
+  return told->ParseFromString(std::string(stamp.lineages)) && IsWellFormed(told->own()) &&
+         told->own().store_id() == from.value() &&
+         std::all_of(told->others().begin(), told->others().end(), IsWellFormed);
+}
+
 }  // namespace
 
 Witness::Witness(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
@@ -43,6 +49,7 @@ Witness::Witness(const StoreOptions& options, const storage::v1::StoreManifest& 
                  Transport* transport, const ClockReading& now)
     : self_(manifest.store_id()),
       lease_duration_(options.lease_duration),
+      expects_peers_(options.expects_peers),
       incarnation_(DrawIncarnation(options.seed, now, log->DurableSequence())),
       forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()),
       log_(log),
@@ -137,21 +144,40 @@ bool Witness::Hear(StoreId from, const Stamp& stamp) {
          std::find(views_.begin(), views_.end(), stamp.view) != views_.end();
 }
 
-void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
+void Witness::HearStranger(const consensus::lease::LeaseMessage& message) {
+  const std::lock_guard<std::mutex> lock(mutex_);
   storage::v1::Lineages told;
-  if (!told.ParseFromString(std::string(stamp.lineages)) || !IsWellFormed(told.own()) ||
-      told.own().store_id() != from.value() || from == self_ ||
-      !std::all_of(told.others().begin(), told.others().end(), IsWellFormed)) {
+  if (message.from == self_ || forgotten_.contains(message.from.value()) ||
+      !ParseLineages(message.from, message.stamp, &told) || IsOfClones(told)) {
     return;
   }
-  // [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
-  const auto is_forked = [this](const Lineage& lineage) {
-    const auto known = known_.find(StoreId(lineage.store_id()));
-    return known != known_.end() && AreForked(known->second, lineage);
-  };
+  for (const Lineage& lineage : told.others()) {
+    if (lineage.store_id() == self_.value()) JudgeSelf(message.from, lineage);
+  }
+}
+
+void Witness::OnDisconnected(StoreId peer) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  contacts_[peer].fell_back = true;
+}
+
+bool Witness::IsForked(const Lineage& lineage) const {
+  const auto known = known_.find(StoreId(lineage.store_id()));
+  return known != known_.end() && AreForked(known->second, lineage);
+}
+
+// [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
+bool Witness::IsOfClones(const storage::v1::Lineages& told) const {
+  if (known_.contains(StoreId(told.own().store_id()))) return IsForked(told.own());
   // A store that has joined the clones has no past here, but knows only them.
-  if (known_.contains(from) ? is_forked(told.own())
-                            : std::any_of(told.others().begin(), told.others().end(), is_forked)) {
+  return std::any_of(told.others().begin(), told.others().end(),
+                     [this](const Lineage& lineage) { return IsForked(lineage); });
+}
+
+void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
+  storage::v1::Lineages told;
+  if (from == self_ || !ParseLineages(from, stamp, &told)) return;
+  if (IsOfClones(told)) {
     contact->forked = from;
     // A starting store cannot tell which of the two is the copy, so it waits for other witnesses.
     const auto confirms = [this](StoreId peer) {
@@ -171,7 +197,7 @@ void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
   const auto compare = [&](const Lineage& lineage) {
     const StoreId store(lineage.store_id());
     if (store == self_) return JudgeSelf(from, lineage);
-    if (is_forked(lineage)) contact->forked = store;
+    if (IsForked(lineage)) contact->forked = store;
   };
   for (const Lineage& lineage : told.others()) compare(lineage);
   compare(told.own());
@@ -293,7 +319,7 @@ void Witness::ReviewProbation() {
   // [S-13] So does one that asks only its siblings, which may have gone back with it.
   const bool is_alone = std::all_of(peers_.begin(), peers_.end(),
                                     [this](StoreId peer) { return siblings_.IsLocal(peer); });
-  const bool confirmed = is_alone ? peers_.empty() && known_.empty()
+  const bool confirmed = is_alone ? peers_.empty() && known_.empty() && !expects_peers_
                                   : std::all_of(peers_.begin(), peers_.end(), has_answered);
   if (confirmed || probation_left_ <= consensus::Duration::zero()) standing_ = Standing::kSound;
 }

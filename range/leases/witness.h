@@ -50,6 +50,10 @@ class Witness final : public Transport {
   consensus::Instant NextDeadline() const;
   // Returns whether support may be granted or counted because of the message.
   bool Admit(const consensus::lease::LeaseMessage& message);
+  // Judges this store by the message, and remembers nothing of its sender.
+  void HearStranger(const consensus::lease::LeaseMessage& message);
+  // The peer may return as an older copy that does not know this store, and so never speaks to it.
+  void OnDisconnected(StoreId peer);
   void AddStamp(consensus::lease::LeaseMessage* message);
 
   // ---- Either side.
@@ -68,7 +72,7 @@ class Witness final : public Transport {
     uint64_t checked_view = 0;    // Its lineages were found to agree with ours in this view.
     uint64_t lease_sequence = 0;  // This is the highest of its lease messages.
     bool has_answered = false;    // It has told this incarnation what it remembers.
-    bool fell_back = false;       // Its last lease message had a lower sequence.
+    bool fell_back = false;       // Its last lease message had a lower sequence, or it is gone.
     StoreId forked;               // Its account of this store contradicts ours.
   };
 
@@ -77,6 +81,8 @@ class Witness final : public Transport {
   void BeginIncarnation();
   bool IsStamping();
   bool Hear(StoreId from, const consensus::Stamp& stamp);
+  bool IsForked(const Lineage& lineage) const;
+  bool IsOfClones(const storage::v1::Lineages& told) const;
   void Compare(StoreId from, const consensus::Stamp& stamp, Contact* contact);
   void JudgeSelf(StoreId from, const Lineage& remembered);
   void Learn(const Lineage& lineage);
@@ -89,6 +95,7 @@ class Witness final : public Transport {
 
   const StoreId self_;
   const consensus::Duration lease_duration_;
+  const bool expects_peers_;
   const uint64_t incarnation_;
   const std::set<uint64_t> forgotten_;
   consensus::log::SharedLog* const log_;

@@ -275,5 +275,19 @@ TEST(WitnessUpgrade, WritesNothingBeforeItsVersionAndThenKnowsOlderCopies) {
   EXPECT_TRUE(two.IsCondemned());
 }
 
+TEST(WitnessOfStrangers, ExposesACopyFromBeforeItJoinedButNoSoundStore) {
+  Life founder(1);
+  const auto alone = founder.disk->Clone();
+  Life joiner(2);
+  Meet(founder, joiner);
+  Meet(founder, joiner);
+  joiner.witness->OnDisconnected(founder.id);
+  founder.witness->HearStranger(joiner.MessageTo(founder));
+  EXPECT_FALSE(founder.IsCondemned());
+  founder.StartOn(*alone);
+  founder.witness->HearStranger(joiner.MessageTo(founder));
+  EXPECT_TRUE(founder.IsCondemned());
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -20,6 +20,8 @@ struct StoreOptions {
   consensus::Duration lease_duration = std::chrono::seconds(2);  // D.
   double clock_rate_error_max = 0.01;                            // r.
   bool fast_failover = true;                                     // See LeaseOptions.
+  // Others may have joined since a copy was taken, so even a lone store listens first [S-11].
+  bool expects_peers = false;
   uint64_t seed = 1;
   // Returns the cluster version in force. Without it, that of the manifest holds.
   std::function<uint32_t()> cluster_version;

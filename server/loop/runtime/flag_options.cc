@@ -173,6 +173,7 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.lease_duration = std::chrono::milliseconds(flags.lease_duration_ms);
   options.fast_failover = !flags.is_lease_duration_given;
   options.clock_rate_error_max = flags.clock_rate_error_max;
+  options.expects_peers = !flags.single_node;
   options.seed = seed;
   options.log_segment_bytes = flags.log_segment_bytes;
   options.log_reserve_bytes = flags.log_reserve_bytes;

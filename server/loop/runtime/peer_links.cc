@@ -67,16 +67,15 @@ void PeerLinks::Disconnect(StoreId store) {
 consensus::wire::Hello PeerLinks::HelloTo(StoreId store) const {
   consensus::wire::Hello hello = hello_;
   hello.to_store = store;
+  hello.peer_address = own_address_;
   return hello;
 }
 
 std::unique_ptr<ReplicateLink> PeerLinks::MakeLink(StoreId store, const std::string& address) {
   hosts_.Set(store, address);
   if (!dropped_.has_value()) dropped_ = AddDroppedCounters(registry_);
-  consensus::wire::Hello hello = HelloTo(store);
-  hello.peer_address = own_address_;
   auto link = std::make_unique<ReplicateLink>(
-      hello, *dropped_, ReplicateLink::Sent(registry_),
+      HelloTo(store), *dropped_, ReplicateLink::Sent(registry_),
       [loop = loop_, leases = lease_thread_, store](const std::vector<uint64_t>& not_sent) {
         leases->DoubtPath(store);
         loop->OnPeerBroken(store, not_sent);

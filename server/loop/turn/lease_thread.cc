@@ -23,6 +23,8 @@ constexpr std::chrono::seconds kDoubtFor(20);
 constexpr consensus::Duration kPeriodMax = std::chrono::milliseconds(20);
 constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
 constexpr consensus::Duration kRefusalLogInterval = std::chrono::seconds(10);
+// Peers knock every second.
+constexpr consensus::Duration kGreetingMemory = std::chrono::seconds(5);
 constexpr size_t kMessagesQueuedMax = 64;
 
 // The protocol reports a return only if it begins a new epoch. The log must tell of the others too.
@@ -71,6 +73,7 @@ absl::Cord LeaseThread::Link::NextFrame(bool first) {
   if (!first && messages_.empty()) return absl::Cord();
   wire::Hello hello = hello_;
   hello.wall_us = static_cast<uint64_t>(std::max<int64_t>(ReadClocks().wall_us, 0));
+  if (!first) hello.peer_address.clear();
   absl::Cord frame = wire::EncodeLeaseHelloFrame(hello);
   if (const consensus::Instant now = Now(); now < doubted_until_ && (first || now >= pads_at_)) {
     frame.Append(wire::EncodeLeasePadding(kPaddingBytes));
@@ -141,6 +144,13 @@ std::optional<range::Store::LeaseWithdrawal> LeaseThread::Withdraw(consensus::St
 std::string LeaseThread::DescribeRollback() {
   std::lock_guard<std::mutex> lock(mutex_);
   return store_ == nullptr ? "" : store_->DescribeRollback();
+}
+
+std::optional<wire::Hello> LeaseThread::LastGreetingWithoutStore() {
+  std::lock_guard<std::mutex> lock(mutex_);
+  if (!storeless_greeting_.has_value() || Now() > storeless_greeting_->first + kGreetingMemory)
+    return std::nullopt;
+  return storeless_greeting_->second;
 }
 
 void LeaseThread::OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable) {
@@ -273,14 +283,25 @@ void LeaseThread::TickLinks() {
   }
 }
 
-absl::Status LeaseThread::Greet(uint64_t stream, const wire::Hello& hello) {
+absl::Status LeaseThread::Greet(uint64_t stream, const wire::LeaseFrame& frame) {
+  const wire::Hello& hello = *frame.hello;
   {
     std::lock_guard<std::mutex> lock(mutex_);
     if (store_ == nullptr) {
+      LOG_IF(INFO, !storeless_greeting_.has_value())
+          << "Store " << hello.store << " of cluster " << hello.cluster << " expects store "
+          << hello.to_store << " here, which is not open. event=store-expected";
+      storeless_greeting_ = {Now(), hello};
       return absl::FailedPreconditionError("this node does not belong to a cluster yet");
     }
-    const absl::Status status = greetings_.Check(store_->manifest(), known_.count(hello.store) > 0,
-                                                 hello, Now(), versions_);
+    const storage::v1::StoreManifest& manifest = store_->manifest();
+    const bool is_known = known_.contains(hello.store);
+    if (!is_known && hello.cluster.value() == manifest.cluster_id() &&
+        hello.to_store.value() == manifest.store_id() && !frame.messages.empty()) {
+      store_->LeaseHearStranger(ReadClocks(), frame.messages.back());
+      output_pending_ = true;
+    }
+    const absl::Status status = greetings_.Check(manifest, is_known, hello, Now(), versions_);
     if (!status.ok()) return status;
   }
   if (absl::Status status = CheckLeaseRules(hello.to_store, rules_, hello); !status.ok()) {
@@ -304,7 +325,7 @@ absl::Status LeaseThread::OnFrame(uint64_t stream, bool first, const absl::Cord&
   if (!decoded.ok()) return decoded.status();
   if (first) {
     if (!decoded->hello.has_value()) return absl::InvalidArgumentError("no greeting");
-    if (absl::Status status = Greet(stream, *decoded->hello); !status.ok()) return status;
+    if (absl::Status status = Greet(stream, *decoded); !status.ok()) return status;
   }
   const consensus::StoreId from = inbound_.at(stream);
   if (!Knows(from)) {

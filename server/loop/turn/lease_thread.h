@@ -18,6 +18,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "consensus/wire/frame.h"
@@ -78,6 +79,8 @@ class LeaseThread final : public FrameSink {
   std::optional<range::Store::LeaseWithdrawal> Withdraw(consensus::StoreId dead);
   // See range::Store::DescribeRollback. Any thread.
   std::string DescribeRollback();
+  // Returns who has just looked for a store here, while there was none. Any thread.
+  std::optional<consensus::wire::Hello> LastGreetingWithoutStore();
   // The log writer's report; see range::Store::LeaseLogDurable. Any thread.
   void OnLogDurable(const consensus::DualInstant& started, consensus::log::Lsn durable);
   // Ends the thread; the store is not touched any more.
@@ -119,7 +122,7 @@ class LeaseThread final : public FrameSink {
   void DriveLeases();
   void ReportConnections(const consensus::ClockReading& now);
   void TickLinks();
-  absl::Status Greet(uint64_t stream, const consensus::wire::Hello& hello);
+  absl::Status Greet(uint64_t stream, const consensus::wire::LeaseFrame& frame);
   bool Knows(consensus::StoreId store);
 
   const Ports ports_;
@@ -135,6 +138,7 @@ class LeaseThread final : public FrameSink {
   std::vector<Peer> new_peers_;
   std::vector<consensus::StoreId> dropped_peers_;
   std::set<consensus::StoreId> doubted_peers_;
+  std::optional<std::pair<consensus::Instant, consensus::wire::Hello>> storeless_greeting_;
   std::set<consensus::StoreId> known_;  // Stores that may speak.
   bool output_pending_ = false;         // The log writer's report may have left something to take.
 

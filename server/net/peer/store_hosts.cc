@@ -56,7 +56,7 @@ absl::Status StoreHosts::Check(const client::Identity& node, const std::string& 
       leases ? HelloOf(consensus::wire::DecodeLeaseFrame(message))
              : HelloOf(consensus::wire::DecodeFrame(message));
   if (!hello.has_value()) return absl::InvalidArgumentError("no greeting");
-  return CheckGreeting(node, hello->store, leases ? "" : hello->peer_address);
+  return CheckGreeting(node, hello->store, hello->peer_address);
 }
 
 // If the announced address were enough, any node could speak for any store by announcing its own.

@@ -74,6 +74,7 @@ void MembershipWatch::Poll() {
   if (scheduler_->shutting_down()) return;
   bool fresh = false;
   ports_.run_in_loop([this, &fresh] { fresh = ports_.now() < list_fresh_until_; });
+  if (fresh) was_unlisted_ = false;
   if (!fresh) AskOtherNodes();
   scheduler_->AddAfter(kPollPeriod, [this] { Poll(); });
 }
@@ -108,6 +109,8 @@ void MembershipWatch::AskOtherNodes() {
   const absl::Status answered = ListStoresOf(ports_.call_peer, asked->second, &list, kListTimeout);
   if (!answered.ok() || list.stores_size() == 0) return;
   const bool listed = IsListed(list.stores(), manifest.store_id());
+  // The list may be an old copy's, which this store's knocking exposes before the next round.
+  if (!std::exchange(was_unlisted_, !listed) && !listed) return;
   ports_.run_in_loop([this, listed] { SetRetired(!listed); });
 }
 

@@ -68,6 +68,7 @@ class MembershipWatch {
   consensus::Instant list_fresh_until_ = consensus::Instant::min();
   // These are used only by Poll.
   size_t rounds_ = 0;
+  bool was_unlisted_ = false;
   bool isolation_logged_ = false;
 };
 
