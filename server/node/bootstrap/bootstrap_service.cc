@@ -48,9 +48,24 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
   return self;
 }
 
-ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store, const PeerCaller& call_peer) {
+absl::Status RefuseIfClaimed(const std::optional<consensus::wire::Hello>& hello) {
+  if (!hello.has_value()) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("store ", hello->store.value(), " of cluster ", hello->cluster.value(),
+                   " expects store ", hello->to_store.value(),
+                   " here, but this node's directory is empty: mount its disk; if that ",
+                   "is lost, add the other nodes to --seed-peers, and start with "
+                   "--join-as-new-store; for a new ",
+                   "cluster, stop the old one or run `rasputin store forget ",
+                   hello->to_store.value(), "` in it"));
+}
+
+ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store,
+                             const BootstrapService::Ports& outer) {
   ClusterInit::Ports ports;
-  ports.call_peer = BindPeerService(call_peer, kSeedProbeTimeout, kPeerCallTimeout);
+  if (outer.last_greeting != nullptr && !node.given_seeds.empty())
+    ports.check_unclaimed = [last = outer.last_greeting] { return RefuseIfClaimed(last()); };
+  ports.call_peer = BindPeerService(outer.call_peer, kSeedProbeTimeout, kPeerCallTimeout);
   ports.manifest = [store] { return store->manifest(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };
   ports.is_complete = [store] { return store->storage_dir()->IsInitializationComplete(); };
@@ -67,7 +82,7 @@ BootstrapService::BootstrapService(const NodeInfo& node, int first_replicas, Loc
     : store_(store),
       scheduler_(scheduler),
       ports_(std::move(ports)),
-      cluster_init_(InitSelf(node, first_replicas), InitPorts(node, store, ports_.call_peer)) {}
+      cluster_init_(InitSelf(node, first_replicas), InitPorts(node, store, ports_)) {}
 
 bool BootstrapService::StartInit() {
   return scheduler_->Add([this] { ports_.finish_init(Init()); });

@@ -9,10 +9,12 @@
 #define RASPUTIN_SERVER_NODE_BOOTSTRAP_BOOTSTRAP_SERVICE_H_
 
 #include <functional>
+#include <optional>
 #include <vector>
 
 #include "absl/strings/cord.h"
 #include "consensus/core/types.h"
+#include "consensus/wire/frame.h"
 #include "server/front/ports/ports.h"
 #include "server/net/peer/peer_caller.h"
 #include "server/net/peer/peer_listener.h"
@@ -29,6 +31,8 @@ class BootstrapService {
   // The functions are called on background threads and may block.
   struct Ports {
     PeerCaller call_peer;
+    // Returns who has just looked for a store at this node. It may be null.
+    std::function<std::optional<consensus::wire::Hello>()> last_greeting;
     // Returns whether the store is open and each of its replicas knows a leader.
     std::function<bool()> ranges_have_leaders;
     // Answers the clients that wait for Init.

@@ -61,12 +61,19 @@ absl::StatusOr<ClusterInit::Result> ClusterInit::Init() {
   const std::optional<storage::v1::StoreManifest> manifest = ports_.manifest();
   const std::string& appointed = self_.seeds.front();
   if (appointed == self_.probe.peer_address()) return Initialize();
+  // The seeds of a store that joined later may be empty by now, and would begin another cluster.
+  if (manifest.has_value() && manifest->joined()) return ResultOf(manifest->bootstrap(), true);
   // The appointed seed is asked even if this node has its identity. An earlier attempt may have
   // been interrupted before it reached another seed, and only the appointed seed can finish it.
   peer::v1::InitializeResponse response;
   const absl::Status status =
       ports_.call_peer(appointed, "Initialize", peer::v1::InitializeRequest(), &response);
   if (!status.ok()) return AppointedSeedFailed(appointed, manifest, status);
+  if (manifest.has_value() && manifest->cluster_id() != response.cluster_id()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "this node belongs to cluster ", manifest->cluster_id(), ", but seed ", appointed,
+        " to cluster ", response.cluster_id(), ": correct --seed-peers, or that seed's directory"));
+  }
   // Every founding node has received its identity by now. One without a manifest has lost it.
   const bool listed = std::any_of(
       response.stores().begin(), response.stores().end(),
@@ -137,6 +144,9 @@ absl::StatusOr<storage::v1::BootstrapRecord> ClusterInit::Plan() {
   if (!listed) {
     return absl::FailedPreconditionError(
         absl::StrCat("this node, ", self_.probe.peer_address(), ", is not in its --seed-peers"));
+  }
+  if (self_.seeds.size() == 1 && ports_.check_unclaimed != nullptr) {
+    if (absl::Status unclaimed = ports_.check_unclaimed(); !unclaimed.ok()) return unclaimed;
   }
   if (ports_.check_permit != nullptr) {
     if (absl::Status permitted = ports_.check_permit(); !permitted.ok()) return permitted;

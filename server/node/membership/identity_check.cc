@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/nodes/node_groups.h"
 #include "consensus/core/types.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
@@ -45,12 +46,14 @@ absl::Status IdentityCheck::Check(const StoreManifest& manifest,
     if (store.store_id() == manifest.store_id()) old_address = store.peer_address();
   }
   moved_ = old_address != node_.peer_address;
+  is_alone_ = api::GroupByNode(book.stores()).size() <= 1;
   // A clone with unchanged flags finds the original at the address that it takes for its own.
   first_probes_ =
       ProbeOthers(call_peer_, addresses, book.stores_size() > 1 ? "" : node_.peer_address);
-  if (const auto own = first_probes_.extract(node_.peer_address);
-      own && IsTwin(manifest, own.mapped()))
-    return RefuseTwin(manifest, node_.peer_address);
+  for (const auto& [address, probe] : first_probes_) {
+    if (IsTwin(manifest, probe)) return RefuseTwin(manifest, address);
+  }
+  first_probes_.erase(node_.peer_address);
   absl::Status status = CheckClaims(manifest, first_probes_);
   if (status.ok()) status = CheckNotForgotten(manifest);
   if (!status.ok()) return status;
@@ -80,13 +83,14 @@ absl::Status IdentityCheck::CheckClaims(const StoreManifest& manifest, const Pro
     const peer::v1::ProbeResponse& probe = found->second;
     // If one seed agrees with this node, a seed that disagrees has the wrong directory itself.
     if (probe.cluster_id() == manifest.cluster_id()) return absl::OkStatus();
-    if (probe.cluster_id() == 0 || !ClaimsThisNode(probe)) continue;
+    if (probe.cluster_id() == 0 || !(is_alone_ || ClaimsThisNode(probe))) continue;
     if (++claims > 1) continue;
     claim =
         absl::StrCat("--storage-dir ", node_.storage_dir, " belongs to store ", manifest.store_id(),
                      " of cluster ", manifest.cluster_id(), ", but this node, ", node_.peer_address,
                      ", to cluster ", probe.cluster_id(), ", as seed ", seed,
-                     " says; use the directory of that cluster");
+                     " says; use the directory of that cluster",
+                     is_alone_ ? ", set this one aside to join it, or correct --seed-peers" : "");
   }
   if (claims > silent) return absl::FailedPreconditionError(claim);
   // One node with a wrong disk must not keep all others of its cluster from starting.

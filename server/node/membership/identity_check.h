@@ -65,6 +65,8 @@ class IdentityCheck {
   const PeerCaller call_peer_;
   const std::function<void(const absl::Status&)> end_process_;
   Probes first_probes_;
+  // The cluster has no other node, so foreign seeds can only mean that this one is to join them.
+  bool is_alone_ = false;
   bool moved_ = false;  // The store was last used at another address, or at an unknown one.
 };
 
