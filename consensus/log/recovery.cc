@@ -269,7 +269,9 @@ absl::Status Scanner::List() {
   std::sort(segments_.begin(), segments_.end());
   for (size_t i = 1; i < segments_.size(); ++i) {
     if (segments_[i] != segments_[i - 1] + 1) {
-      return Corruption(segments_[i - 1] + 1, 0, "the file is missing");
+      return Corruption(segments_[i - 1] + 1, 0,
+                        "the file is missing; if this directory was copied over an earlier copy, "
+                        "copy it again into an empty one");
     }
   }
   if (!segments_.empty() && (segments_.front() == 0 || segments_.back() >= UINT32_MAX)) {

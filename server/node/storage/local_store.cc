@@ -138,6 +138,13 @@ absl::Status LocalStore::AdoptReplacement(const StoreManifest& manifest, uint64_
   return Adopt(manifest);
 }
 
+// A full disk is asked again the next time.
+void LocalStore::MarkNewestSegment() {
+  const std::string name = log_directory_->NewestSegment();
+  if (name > marked_segment_ && server::MarkNewestSegment(*storage_dir_, name).ok())
+    marked_segment_ = name;
+}
+
 absl::Status LocalStore::MarkIfDamaged(const absl::Status& error) const {
   if (!absl::IsDataLoss(error) || storage_dir_ == nullptr) return error;
   const absl::Status marked = quarantine_.MarkDamaged(std::string(error.message()));

@@ -73,6 +73,8 @@ class LocalStore {
                                 const std::function<void()>& replaced);
   // Marks the store as damaged if `error` is DATA_LOSS. Returns the error to show to the user.
   absl::Status MarkIfDamaged(const absl::Status& error) const;
+  // Keeps log/NEWEST up to date. One thread at a time may call it, once the store is open.
+  void MarkNewestSegment();
 
   // Returns the manifest even if the store is not open. It does not wait for an adoption.
   std::optional<storage::v1::StoreManifest> manifest() const;
@@ -100,6 +102,7 @@ class LocalStore {
   std::mutex
       adopt_mutex_;  // It is taken before `manifest_mutex_` and before entering the event loop.
   std::unique_ptr<PosixDirectory> log_directory_;
+  std::string marked_segment_;
   std::atomic<bool> open_{false};
   std::atomic<bool> blocked_{false};
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <random>
 #include <sstream>
@@ -27,6 +28,7 @@ namespace rasputin::server {
 namespace {
 
 constexpr char kBeforeStarts[] = ", starts ";
+constexpr char kNewestMark[] = "/NEWEST";
 constexpr size_t kStartsKept = 32;
 
 struct OwnerMark {
@@ -80,7 +82,35 @@ absl::Status CheckStarts(const StorageDir& directory) {
   return absl::OkStatus();
 }
 
+absl::Status CheckNewestSegment(const StorageDir& directory) {
+  const std::string mark = directory.log_path() + kNewestMark;
+  std::string marked;
+  uint32_t checksum = 0;
+  std::ifstream(mark) >> marked >> checksum;
+  if (marked.empty() || checksum != api::Crc32c(marked)) return absl::OkStatus();
+  std::error_code error;
+  std::filesystem::directory_iterator it(directory.log_path(), error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
+    const std::string name = it->path().filename();
+    if (name.starts_with("segment-") && name >= marked) return absl::OkStatus();
+  }
+  if (error) return absl::FailedPreconditionError(absl::StrCat("log/: ", error.message()));
+  return absl::DataLossError(
+      absl::StrCat("the log is damaged: ", marked, " is missing; put it back, or delete ", mark,
+                   " to go on without its writes; then run `rasputind verify --clear`"));
+}
+
 }  // namespace
+
+absl::Status MarkNewestSegment(const StorageDir& directory, const std::string& name) {
+  const std::string mark = directory.log_path() + kNewestMark;
+  // The segment's name must be durable first.
+  int error = api::SyncFolder(directory.log_path());
+  if (error == 0)
+    error = api::ReplaceFileDurably(mark, absl::StrCat(name, "\n", api::Crc32c(name), "\n"));
+  return error == 0 ? absl::OkStatus()
+                    : absl::InternalError(absl::StrCat(mark, ": ", strerror(error)));
+}
 
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest) {
   for (const std::string& folder : OwnedFolders(directory)) {
@@ -91,7 +121,8 @@ absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreMan
         absl::StrCat(folder, " belongs to ", mark->owner, ", but log/ to ", OwnerOf(manifest),
                      ": mount this node's own volumes; nothing was changed"));
   }
-  return CheckStarts(directory);
+  const absl::Status status = CheckStarts(directory);
+  return status.ok() ? CheckNewestSegment(directory) : status;
 }
 
 absl::Status CheckMarksAreThere(const StorageDir& directory) {

@@ -18,8 +18,8 @@ namespace rasputin::server {
 inline constexpr char kRanWithoutLog[] = " has run without this log/";
 
 // Returns FAILED_PRECONDITION if a folder names another owner, or its mark cannot be read. Returns
-// DATA_LOSS, with the words above, if it has had a start that the log does not know. Call it before
-// the engine opens, which deletes the bulk files that it does not know.
+// DATA_LOSS, with the words above, if it has had a start that the log does not know, and DATA_LOSS
+// if the log has lost its end. Call it before the engine opens, which deletes unknown bulk files.
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
 
 // Returns FAILED_PRECONDITION if a folder has lost its mark, as an empty mount point has. What the
@@ -28,6 +28,9 @@ absl::Status CheckMarksAreThere(const StorageDir& directory);
 
 // Call it after the store has opened with these folders. It adds a start to each mark.
 absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
+
+// Notes in log/NEWEST that the log has reached this segment. Nothing else would miss the last one.
+absl::Status MarkNewestSegment(const StorageDir& directory, const std::string& name);
 
 }  // namespace rasputin::server
 

@@ -73,6 +73,16 @@ absl::StatusOr<std::unique_ptr<StorageDir>> StorageDir::Open(const std::string& 
         absl::StrCat("--storage-dir ", path, " is in use by another rasputind; stop it first"));
   }
   std::unique_ptr<StorageDir> directory(new StorageDir(path, fd));
+  // A copy of the directory shares the folders to which its links lead.
+  for (const char* name : {"/log", "/state", "/state/bulk"}) {
+    if (!std::filesystem::is_symlink(path + name, error)) continue;
+    const int folder = open((path + name).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0) continue;
+    directory->lock_fds_.push_back(folder);
+    if (flock(folder, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) continue;
+    return absl::UnavailableError(absl::StrCat(
+        path, name, " is a link to a folder that another rasputind uses; stop that one first"));
+  }
   // A process that was killed may have left directory entries that are not durable yet.
   absl::Status synced = SyncDirectory(path);
   if (synced.ok() && made) synced = SyncDirectory(path + "/..");
@@ -80,7 +90,9 @@ absl::StatusOr<std::unique_ptr<StorageDir>> StorageDir::Open(const std::string& 
   return directory;
 }
 
-StorageDir::~StorageDir() { close(lock_fd_); }
+StorageDir::~StorageDir() {
+  for (const int fd : lock_fds_) close(fd);
+}
 
 absl::Status StorageDir::CheckManifestIsThere() const {
   const std::string manifest = log_path() + "/MANIFEST";

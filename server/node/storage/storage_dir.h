@@ -10,6 +10,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -53,10 +54,10 @@ class StorageDir {
   absl::Status WriteStores(const std::string& book);
 
  private:
-  StorageDir(std::string path, int lock_fd) : path_(std::move(path)), lock_fd_(lock_fd) {}
+  StorageDir(std::string path, int lock_fd) : path_(std::move(path)), lock_fds_{lock_fd} {}
 
   const std::string path_;
-  const int lock_fd_;
+  std::vector<int> lock_fds_;
 };
 
 }  // namespace rasputin::server

@@ -400,11 +400,14 @@ std::vector<std::string> PosixDirectory::ListVanishedSegments() const {
   return paths;
 }
 
+std::string PosixDirectory::NewestSegment() const {
+  const std::lock_guard<std::mutex> lock(segments_mutex_);
+  return segments_.empty() ? "" : *segments_.rbegin();
+}
+
 std::optional<std::string> PosixDirectory::FindVanishedTail() const {
-  std::unique_lock<std::mutex> lock(segments_mutex_);
-  if (segments_.empty()) return std::nullopt;
-  const std::string name = *segments_.rbegin();
-  lock.unlock();
+  const std::string name = NewestSegment();
+  if (name.empty()) return std::nullopt;
   return HasVanished(name) ? std::optional(absl::StrCat(path_, "/", name)) : std::nullopt;
 }
 

@@ -53,6 +53,8 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   // The first returns their paths, and the second that of the newest segment if it is one of them.
   std::vector<std::string> ListVanishedSegments() const;
   std::optional<std::string> FindVanishedTail() const;
+  // Returns the name of the newest segment, or an empty string. Any thread may call it.
+  std::string NewestSegment() const;
 
  private:
   bool HasVanished(const std::string& name) const;
