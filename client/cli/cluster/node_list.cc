@@ -56,4 +56,15 @@ absl::StatusOr<NodeStores> FindNode(const StoreStatusList& stores, const std::st
   return found;
 }
 
+absl::Status CheckIsOneNode(const NodeStores& found, const std::string& name) {
+  std::set<uint64_t> firsts;
+  for (const admin::v1::StoreStatus* status : found) {
+    if (api::StoreNumberOf(status->store()) <= 1) firsts.insert(status->store().store_id());
+  }
+  if (firsts.size() <= 1) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      "'", name, "' fits both the lost store ", *firsts.begin(), " and its successor, store ",
+      *firsts.rbegin(), "; name each store by its id, which `rasputin store ls` shows"));
+}
+
 }  // namespace rasputin::client

@@ -24,6 +24,8 @@ std::vector<uint64_t> StoreIdsOf(const NodeStores& node);
 // `name` is a host, or the peer or client address of one of the node's stores. Returns
 // INVALID_ARGUMENT unless it fits exactly one node.
 absl::StatusOr<NodeStores> FindNode(const StoreStatusList& stores, const std::string& name);
+// Returns INVALID_ARGUMENT if the stores are those of a lost node and of its successor.
+absl::Status CheckIsOneNode(const NodeStores& found, const std::string& name);
 
 }  // namespace rasputin::client
 

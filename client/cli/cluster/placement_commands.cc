@@ -217,6 +217,9 @@ int WantOfNode(const Context& context, const std::string& name, const StateWish&
   if (!listed.ok()) return context.Fail(listed.status(), false);
   const absl::StatusOr<NodeStores> node = FindNode(listed->statuses(), name);
   if (!node.ok()) return context.FailUsage(node.status());
+  if (wish.state == type::v1::STORE_STATE_DECOMMISSIONING) {
+    if (absl::Status one = CheckIsOneNode(*node, name); !one.ok()) return context.FailUsage(one);
+  }
   NodeStores changed;
   const auto response = SetStates(&admin, *node, wish.state, &changed);
   if (!response.ok()) {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <set>
 #include <string>
 #include <utility>
@@ -43,6 +44,22 @@ bool AreGapsElsewhere(const Survey& survey, const Coverage& coverage,
     }
   }
   return is_listed && coverage.overlapping.empty() && coverage.led.contains(range::kMetaRangeId);
+}
+
+// The present leader may be the only store that reaches the others.
+bool CanElect(const Survey& survey, const range::RangeDescriptor& range,
+              const std::function<bool(uint64_t)>& counts) {
+  return std::any_of(range.replicas().begin(), range.replicas().end(), [&](const auto& member) {
+    const auto candidate =
+        std::lower_bound(survey.stores.begin(), survey.stores.end(), member.store_id(),
+                         [](const SurveyedStore& store, uint64_t id) { return store.id() < id; });
+    if (!counts(member.store_id()) || candidate == survey.stores.end()) return false;
+    const auto& supporting = candidate->answer.health().store().supporting_store_ids();
+    return range::HasQuorumOn(range, [&](uint64_t store) {
+      return counts(store) && (store == member.store_id() ||
+                               std::count(supporting.begin(), supporting.end(), store) > 0);
+    });
+  });
 }
 
 }  // namespace
@@ -94,15 +111,16 @@ admin::v1::CheckStopResponse CheckStop(const Survey& survey, const std::set<uint
     };
     bool is_touched = false;
     bool is_needed = false;
+    const bool has_quorum = range::HasQuorumOn(*led.second, counts);
     std::set<uint64_t> unsound;
     for (const type::v1::ReplicaDescriptor& member : led.second->replicas()) {
       const uint64_t store = member.store_id();
       if (!range::IsVoter(member)) continue;
       is_touched |= !stays(store);
       is_needed |= !stays(store) && replicas.Works(led.first, store);
-      if (stays(store) && !counts(store)) unsound.insert(store);
+      if (stays(store) && (has_quorum || !counts(store))) unsound.insert(store);
     }
-    if (!is_touched || range::HasQuorumOn(*led.second, counts)) continue;
+    if (!is_touched || CanElect(survey, *led.second, counts)) continue;
     endangered.insert(led.first);
     if (!range::HasQuorumOn(*led.second, works)) response.set_keeps_quorums(false);
     if (is_needed && range::HasQuorumOn(*led.second, stays)) awaited.merge(unsound);
@@ -113,7 +131,8 @@ admin::v1::CheckStopResponse CheckStop(const Survey& survey, const std::set<uint
         absl::StrCat(NameIds("range", endangered), " would have no quorum of sound replicas",
                      awaited.empty() ? ""
                                      : " as long as those on " + NameIds("store", awaited) +
-                                           " are away, behind, leaving or without their files"));
+                                           " are away, cut off, behind, leaving or without their "
+                                           "files"));
   }
   response.set_may_stop(response.obstacle().empty());
   return response;

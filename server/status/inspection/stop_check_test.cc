@@ -30,6 +30,7 @@ class StopCheckTest : public testing::Test {
         type::v1::ReplicaDescriptor* member = range->add_replicas();
         member->set_store_id(store);
         member->set_replica_id(store);
+        if (store != id) At(id)->add_supporting_store_ids(store);
       }
     }
   }
@@ -42,6 +43,16 @@ TEST_F(StopCheckTest, OneOfThreeMayGoButNotTwo) {
   EXPECT_TRUE(CheckStop(survey_, {1}).may_stop());
   EXPECT_FALSE(CheckStop(survey_, {1, 2}).may_stop());
   EXPECT_TRUE(CheckStop(survey_, {1, 2}).awaited_store_ids().empty());
+}
+
+TEST_F(StopCheckTest, TheOnlyLinkBetweenTheOthersMayNotGo) {
+  for (const uint64_t store : {2, 3}) {
+    At(store)->clear_supporting_store_ids();
+    At(store)->add_supporting_store_ids(1);
+  }
+  EXPECT_FALSE(CheckStop(survey_, {1}).may_stop());
+  EXPECT_THAT(CheckStop(survey_, {1}).awaited_store_ids(), ElementsAre(2u, 3u));
+  EXPECT_TRUE(CheckStop(survey_, {2}).may_stop());
 }
 
 TEST_F(StopCheckTest, AnUnsoundStoreMayGoAndHoldsTheOthersBack) {

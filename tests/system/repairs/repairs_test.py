@@ -2,6 +2,7 @@
 """Slips of an operator stop at a guard, and lose nothing."""
 
 import json
+import os
 import pathlib
 import shutil
 import subprocess
@@ -43,7 +44,8 @@ class RepairsTest(unittest.TestCase):
         self.assertEqual(self.settings()["store-dead-after-seconds"], "900")
         cluster.check("cluster", "settings", "store-dead-after-seconds", "--reset")
         until(lambda: self.settings()["store-dead-after-seconds"] == "300")
-        self.assertNotEqual(cluster.cli("cluster", "settings", "replicas", "0").returncode, 0)
+        for count in 0, 2:
+            self.assertNotEqual(cluster.cli("cluster", "settings", "replicas", count).returncode, 0)
         cluster.check("cluster", "settings", "replicas", "1")
         until(lambda: {len(one["replicas"]) for one in self.read("range", "ls")} == {1})
 
@@ -83,6 +85,38 @@ class RepairsTest(unittest.TestCase):
         subprocess.run(clear, check=True)
         cluster.start(0)
         self.assertIn(b"own", cluster.check("kv", "get", "key").stdout)
+
+    def test_a_log_without_its_last_segment_does_not_serve_until_that_is_back(self):
+        cluster = self.start(count=1)
+        log = cluster.storage(0) / "log"
+        first = max(log.glob("segment-*")).name
+        while max(log.glob("segment-*")).name == first:
+            cluster.check("kv", "set", "k", os.urandom(7000).hex())
+        until(lambda: (log / "NEWEST").exists() and
+              max(log.glob("segment-*")).name in (log / "NEWEST").read_text())
+        cluster.kill(0)
+        last = max(log.glob("segment-*"))
+        kept = last.rename(pathlib.Path(cluster.folder, "kept"))
+        cluster.start(0)
+        cluster.await_page(0, "readyz", 503, f"{last.name} is missing")
+        cluster.stop(0)
+        kept.rename(last)
+        subprocess.run([cluster.programs.rasputind, "verify", "--clear",
+                        f"--storage-dir={cluster.storage(0)}"], check=True)
+        cluster.start(0)
+        cluster.check("kv", "get", "k")
+
+    def test_no_tool_opens_a_running_log_through_the_link_of_a_copy(self):
+        cluster = self.start(count=1)
+        cluster.stop(0)
+        log = cluster.storage(0) / "log"
+        log.symlink_to(log.rename(pathlib.Path(cluster.folder, "disk")))
+        shutil.copytree(cluster.storage(0), cluster.storage(1), symlinks=True)
+        cluster.start(0)
+        cluster.await_page(0, "readyz")
+        done = subprocess.run([cluster.programs.rasputind, "recover", "inspect",
+                               f"--storage-dir={cluster.storage(1)}"], capture_output=True)
+        self.assertIn(b"a link to a folder that another rasputind uses", done.stderr)
 
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
@@ -144,6 +178,8 @@ class RepairsTest(unittest.TestCase):
         cluster.start(2, flags=["--join-as-new-store"])
         cluster.await_page(2, "readyz", 503, "store replace 3 4")
         cluster.check("store", "ok-to-stop", "1", code=1)
+        refusal = cluster.check("store", "decommission", cluster.peer_endpoint(2), code=2)
+        self.assertIn(b"its successor, store 4", refusal.stderr)
         for _ in range(2):
             cluster.check("store", "decommission", "3", "--wait")
         cluster.await_page(2, "readyz")

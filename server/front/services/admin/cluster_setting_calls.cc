@@ -41,6 +41,10 @@ absl::StatusOr<type::v1::Setting> ClusterSettingCalls::Parse(
   const absl::StatusOr<std::string> value =
       options_->settings.parse(setting.name(), request.value());
   if (!value.ok()) return value.status();
+  if (setting.name() == range::kReplicasSetting && (value->back() - '0') % 2 == 0) {
+    return absl::InvalidArgumentError(
+        "an even number of replicas survives no more than one fewer does: give an odd number");
+  }
   setting.set_value(*value);
   setting.set_pinned(true);
   return setting;
