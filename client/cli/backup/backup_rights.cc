@@ -2,12 +2,12 @@
 
 #include "client/cli/backup/backup_rights.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "client/archive/record.h"
 #include "client/backup/saved_rights.h"
+#include "client/cli/context/admin_right.h"
 
 namespace rasputin::client {
 namespace {
@@ -44,8 +44,7 @@ absl::Status RightsBackup::Begin() {
   const auto me = auth.WhoAmI();
   if (!me.ok()) return me.status();
   std::string obstacle = "that needs the right admin";
-  if (std::any_of(me->grants().begin(), me->grants().end(),
-                  [](const auto& grant) { return grant.action() == type::v1::ACTION_ADMIN; })) {
+  if (HasAdminRight(*me)) {
     const absl::Status status = auth.ReadRightsState().status();
     if (!absl::IsInvalidArgument(status)) {
       ClientOptions options = context_.options;

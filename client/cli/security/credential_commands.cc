@@ -18,6 +18,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "client/auth.h"
+#include "client/cli/context/admin_right.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/security/grant_text.h"
 #include "client/cli/security/rights_change.h"
@@ -148,6 +149,14 @@ int TokenCreate(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
 
   const type::v1::Token& token = response->token();
+  // This asks before the file is replaced, which may be that of the caller's own token.
+  if (const auto me = auth.WhoAmI(); me.ok() && !HasAdminRight(*me)) {
+    context.Note(absl::StrCat("the new token ENDS WITH THE ",
+                              absl::AsciiStrToUpper(CredentialName(me->credential())), " ",
+                              me->credential_id(),
+                              " that made it, so do not revoke that; to renew a token, ask a user "
+                              "with the right admin"));
+  }
   const std::string sentence =
       absl::StrCat("token ", token.id(), " of user ", token.user(), " lasts until ",
                    DateOfSeconds(token.expires_at_seconds()));

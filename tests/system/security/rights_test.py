@@ -136,6 +136,16 @@ class RightsTest(SecurityCase):
         self.expect("revoked", user.get(b"a"), UNKNOWN_CALLER)
         self.expect("a token that it made", child.get(b"a"), UNKNOWN_CALLER)
 
+    def test_a_user_who_renews_a_token_learns_that_it_ends_with_the_old_one(self):
+        token = self.cluster.add_user("renewer", grant("read", "default"))
+        file = self.cluster.home / "renewer.token"
+        file.touch(0o600)
+        file.write_text(token)
+        renew = ("token", "create", "renewer", "--out", file)
+        said = self.cluster.rasputin("--token-file", file, *renew, folder=self.cluster.public)
+        self.assertIn("ENDS WITH THE TOKEN " + token.split("_")[1], said)
+        self.assertNotIn("ENDS WITH", self.cluster.rasputin(*renew))
+
     def test_a_new_user_of_an_old_name_inherits_no_token(self):
         user = self.user("twice", grant("read", "default"))
         self.assertEqual(user.get(b"a").code, "OK")
