@@ -52,6 +52,27 @@ absl::StatusOr<std::vector<std::string>> ListSeries(Archive* place) {
 // An empty file with this prefix and a version says until when an old backup stays.
 constexpr char kKeptUntilPrefix[] = "kept-until-";
 
+// This file has `a` for an admin or `u` for another user, and then the name.
+constexpr char kTakerName[] = "taken-by";
+
+absl::StatusOr<Series::Taker> ReadTaker(Archive* archive) {
+  const absl::StatusOr<std::vector<std::string>> names = archive->List(kTakerName);
+  if (!names.ok()) return names.status();
+  if (names->empty()) return Series::Taker();
+  const absl::StatusOr<std::string> text = archive->Get(kTakerName);
+  if (!text.ok()) return text.status();
+  return Series::Taker{text->substr(text->empty() ? 0 : 1), text->starts_with('a')};
+}
+
+// Only an admin saves the users of the cluster, and those of a keyspace.
+bool MayHaveUsers(const Manifest& manifest, const Series::Taker& taker) {
+  const auto& all = manifest.collections();
+  return manifest.has_rights() ||
+         (taker.is_admin && std::any_of(all.begin(), all.end(), [](const SavedCollection& saved) {
+            return saved.collection().type() == type::v1::COLLECTION_TYPE_ETCD;
+          }));
+}
+
 bool WasClosed(const Manifest& manifest, const std::string& name) {
   return ClosedAt(manifest, manifest.first_mark()).contains(name);
 }
@@ -129,6 +150,8 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
                                                         size_t keep, const OnRecord& on_checked) {
   const absl::StatusOr<BackupReader> reader = BackupReader::Open(archive.get());
   absl::Status status = reader.ok() ? reader->Verify(on_checked).status() : reader.status();
+  if (status.ok() && !taker_.user.empty())
+    status = archive->Put(kTakerName, (taker_.is_admin ? "a" : "u") + taker_.user);
   if (!status.ok()) {
     archive.reset();
     if (absl::IsDataLoss(status)) Delete(name_).IgnoreError();
@@ -172,16 +195,33 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
   }
   std::set<std::string> copied;
   AddCopied(manifest, &copied);
+  bool lacks_users = !taker_.user.empty() && !taker_.is_admin && !gives_up_users_;
   size_t count = 1;
   for (const auto& [mark, name] : others) {
     const std::unique_ptr<Archive> archive = place_->Child(name);
     const absl::StatusOr<Manifest> old = ReadManifest(archive.get());
     if (!old.ok()) return old.status();
-    const absl::StatusOr<bool> stays =
-        ++count <= keep ? true : HasLastCopy(archive.get(), *old, manifest, copied);
+    // Another user may see other collections.
+    const absl::StatusOr<Taker> taker = ReadTaker(archive.get());
+    if (!taker.ok() && !absl::IsDataLoss(taker.status())) return taker.status();
+    if (!taker.ok() || (!taker->user.empty() && taker->user != taker_.user)) continue;
+    // A newer one does not count. A command has overtaken this one, or the versions were rewound.
+    if (mark > manifest.first_mark()) {
+      if (mark > LocalVersion())
+        Spare(*archive, "is dated in the future, and only looks like the newest; move it away");
+      continue;
+    }
+    const bool has_last_users = MayHaveUsers(*old, *taker) && std::exchange(lacks_users, false);
+    absl::StatusOr<bool> stays = ++count <= keep;
+    if (!*stays) {
+      stays = has_last_users ? Spare(*archive,
+                                     "may have the last copy of users, roles and tokens; give the "
+                                     "user of the backup the right admin again, or give them up "
+                                     "with --without-rights")
+                             : HasLastCopy(archive.get(), *old, manifest, copied);
+    }
     if (!stays.ok()) return stays.status();
-    // A newer one is that of a command which has overtaken this one.
-    if (*stays || mark > manifest.first_mark()) {
+    if (*stays) {
       AddCopied(*old, &copied);
       continue;
     }
@@ -198,22 +238,24 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
   return absl::OkStatus();
 }
 
+bool Series::Spare(const Archive& archive, const std::string& reason) {
+  problem_ = absl::FailedPreconditionError(
+      absl::StrCat(archive.storage()->location(), " stays, because it ", reason));
+  source_->options().on_note(std::string(problem_.message()));
+  return true;
+}
+
 absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
                                          const Manifest& newest,
                                          const std::set<std::string>& copied) {
-  const auto stay = [&](const std::string& what) {
-    problem_ = absl::FailedPreconditionError(
-        absl::StrCat(archive->storage()->location(), " stays, because it ", what));
-    source_->options().on_note(std::string(problem_.message()));
-    return true;
-  };
   const absl::StatusOr<bool> is_lost = IsOfLostHistory(source_, old, newest);
   if (!is_lost.ok()) return is_lost.status();
   const absl::StatusOr<Testimony> testimony =
       old.history().empty() ? AskWitnesses(source_, old) : Testimony::kSameHistory;
   if (!testimony.ok()) return testimony.status();
   if (*is_lost || *testimony == Testimony::kLeaseIsGone)
-    return stay(
+    return Spare(
+        *archive,
         "may have the last copy of writes that the cluster lost when it was put back or recovered; "
         "move it away, or delete it");
 
@@ -233,7 +275,8 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
           "because it is deleted after ",
           DateOf(*until));
     }
-    return stay(absl::StrCat("has the last copy of the collection '", name, "', which ", why));
+    return Spare(*archive,
+                 absl::StrCat("has the last copy of the collection '", name, "', which ", why));
   }
   if (*testimony == Testimony::kSameHistory) return false;
   const absl::StatusOr<uint64_t> until = KeptUntil(archive, newest.first_mark());

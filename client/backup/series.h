@@ -1,8 +1,8 @@
 // Keeps the newest backups in the children of one place, for `rasputin backup --keep`.
 //
 // Old backups are deleted only once the new one has been read back, so a failed backup never costs
-// a good one. In a folder, it has a temporary name until then. Backups of another cluster or key,
-// damaged manifests and all other files are left alone. The class is not thread-safe.
+// a good one. In a folder, it has a temporary name until then. Backups of another cluster, key or
+// user, damaged manifests and all other files are left alone. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_SERIES_H_
 #define RASPUTIN_CLIENT_BACKUP_SERIES_H_
@@ -11,6 +11,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "absl/status/statusor.h"
 #include "client/archive/archive.h"
@@ -21,8 +22,15 @@ namespace rasputin::client::backup {
 
 class Series {
  public:
-  // The arguments must outlive the series.
-  Series(Archive* place, Source* source) : place_(place), source_(source) {}
+  // Says who takes a backup.
+  struct Taker {
+    std::string user;  // It is empty without TLS, and for a backup of version 0.4.0.
+    bool is_admin = false;
+  };
+
+  // The pointers must outlive the series. With `gives_up_users`, no backup stays for its users.
+  Series(Archive* place, Source* source, Taker taker, bool gives_up_users)
+      : place_(place), source_(source), taker_(std::move(taker)), gives_up_users_(gives_up_users) {}
 
   // Locks the place, removes what an interrupted run has left, and returns the archive for the
   // backup.
@@ -40,12 +48,16 @@ class Series {
   // still exist. `copied` names those that newer backups have.
   absl::StatusOr<bool> HasLastCopy(Archive* archive, const Manifest& old, const Manifest& newest,
                                    const std::set<std::string>& copied);
+  // Reports that an old backup stays, and returns true.
+  bool Spare(const Archive& archive, const std::string& reason);
   absl::Status DeleteUnfinished() const;
   absl::Status Delete(const std::string& name) const;
   bool can_rename() const { return place_->storage()->is_folder(); }
 
   Archive* const place_;
   Source* const source_;
+  const Taker taker_;
+  const bool gives_up_users_;
   absl::Status problem_;
   std::string name_;  // The new backup has this name at present.
 };

@@ -18,11 +18,13 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "client/archive/pruning.h"
+#include "client/auth.h"
 #include "client/backup/backup.h"
 #include "client/backup/reporter.h"
 #include "client/backup/series.h"
 #include "client/cli/backup/backup_flags.h"
 #include "client/cli/backup/backup_rights.h"
+#include "client/cli/context/admin_right.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"
@@ -229,7 +231,13 @@ class BackupCommand {
     options_.is_in_series = true;
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
     backup::Source source(context_.options, &options_);
-    backup::Series series(place_.get(), &source);
+    backup::Series::Taker taker;
+    if (!context_.options.certs_dir.empty()) {
+      const auto me = Auth(context_.options).WhoAmI();
+      if (!me.ok()) return me.status();
+      taker = {me->user(), HasAdminRight(*me)};
+    }
+    backup::Series series(place_.get(), &source, taker, context_.line.Has("without-rights"));
     absl::StatusOr<std::unique_ptr<backup::Archive>> child = series.Begin();
     if (!child.ok()) return child.status();
     child_ = *std::move(child);

@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import struct
+import time
 
 from tests.harness import network
 from tests.harness.callers import Caller
@@ -180,6 +181,22 @@ class HistoryTest(Test):
         empty = Cluster(self)
         empty.run("restore", self.backup)
         self.assertEqual(empty.rows(), {b"a": b"50", b"b": b"150", b"c": b"100"})
+
+    def test_backups_from_the_future_push_out_no_real_one(self):
+        cluster = Cluster(self)
+        faults = self.folder / "faults"
+        faults.write_bytes(struct.pack("3q", 7200, 0, 0))
+        shim = os.path.abspath("tests/system/problems/fault_shim.so")
+        cluster.restart(0, before=["env", f"LD_PRELOAD={shim}", f"RASPUTIN_TEST_FAULTS={faults}"])
+        ahead = cluster.set(b"k")
+        nightly = ("backup", self.backup, "--keep=2")
+        cluster.run(*nightly)
+        today = time.strftime("%Y-%m-%d", time.gmtime())
+        cluster.restart(0, "--rewind-versions", f"--confirm-date={today}")
+        until(lambda: cluster.set(b"k") < ahead)
+        for _ in range(3):
+            cluster.fails(0, "is dated in the future", *nightly)
+        self.assertEqual(len(list(self.backup.iterdir())), 3)
 
     def test_a_clock_that_is_behind_is_not_the_callers_mistake(self):
         cluster = Cluster(self)

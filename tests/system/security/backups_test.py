@@ -60,6 +60,36 @@ class BackupsTest(SecurityCase):
         self.root.ok("KvService/Set", collection="fay-1", key=b"k", idempotency_key="order 1")
         self.assertTrue(is_noted("with-keys"))
 
+    def test_keep_counts_and_deletes_only_the_backups_of_its_user(self) -> None:
+        place = self.cluster.home / "shared"
+        for name, keep, total in (("gus", 3, 3), ("hal", 1, 4)):
+            self.cluster.rasputin("collection", "create", name + "-1")
+            self.user(name, grant("read", "default"))
+            folder = self.cluster.user_folder(name)
+            for _ in range(keep + 1):
+                self.cluster.rasputin("backup", place, f"--keep={keep}", f"--name={name}",
+                                      folder=folder)
+            self.assertEqual(len(list(place.iterdir())), total)
+            self.root.ok(FORGET, name=name)
+
+    def test_keep_spares_the_last_copy_of_the_rights_until_they_are_given_up(self) -> None:
+        place = self.cluster.home / "nightly"
+        self.user("ida", grant("read", "default"), grant("admin"))
+        folder = self.cluster.user_folder("ida")
+
+        def save(*flags: str) -> str:
+            return self.cluster.rasputin("backup", place, "--keep=1", "--name=ida",
+                                         "--overdue-after=26h", *flags, folder=folder)
+        save()
+        self.cluster.rasputin("role", "update", "ida", "--remove=admin", "--wait")
+        for _ in range(2):
+            self.assertIn("last copy of users", save())
+        self.assertEqual((len(list(place.glob("*/RIGHTS"))), len(list(place.iterdir()))), (1, 2))
+        self.assertIn("last copy of users", self.cluster.rasputin("backups", "ls", "--output=json"))
+        save("--without-rights")
+        self.assertEqual(len(list(place.iterdir())), 1)
+        self.root.ok(FORGET, name="ida")
+
     def test_a_report_of_many_collections_is_cut_and_still_covers_them(self) -> None:
         names = [f"di-{number}" for number in range(3000)]
         self.user("di").ok(REPORT, backup=dict(name="many", running=True, collections=names))
