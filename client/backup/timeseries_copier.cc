@@ -51,6 +51,13 @@ bool Covers(const Cell& cell, const Cell& earlier) {
          both.samples().size() == own;
 }
 
+// A stored cell keeps its samples and points until it is deleted, so a record may matter although a
+// later one has the same place. A deletion always does.
+bool Supersedes(const Cell& cell, const Cell& earlier) {
+  return earlier.has_histogram() && (!HasPackedSamples(cell) || Covers(cell, earlier)) &&
+         (!HasPoints(cell) || HasPoints(earlier));
+}
+
 bool MakeSampleCell(absl::string_view series, absl::Span<const api::Sample> samples, Cell* cell) {
   cell->set_metric(api::Unescaped(api::TakeEscaped(&series)));
   if (!api::ParseCellPosition(absl::StrCat(series, std::string(api::kCellSuffixBytes, '\0')), cell))
@@ -107,10 +114,8 @@ class TimeseriesCopier final : public ItemCopier {
       bytes += cell.ByteSizeLong();
       const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
       Cells::key_type place(cell.metric(), labels, cell.time_ms(), cell.level());
-      // A cell keeps its samples and points until it is deleted, so an earlier record may matter.
       const auto earlier = cells.find(place);
-      if (earlier != cells.end() && ((HasPackedSamples(cell) && !Covers(cell, earlier->second)) ||
-                                     (HasPoints(cell) && !HasPoints(earlier->second)))) {
+      if (earlier != cells.end() && !Supersedes(cell, earlier->second)) {
         if (absl::Status status = Replace(std::exchange(cells, {})); !status.ok()) return status;
       }
       cells[std::move(place)].Swap(&cell);
