@@ -44,7 +44,12 @@ void HoldKeeper::RenewIfDue() {
   Cursors cursors = cursors_;
   lock.unlock();
   if (!cursors.empty() && source_->options().follow) AddNewCollections(source_, &cursors);
-  source_->Poll(cursors, 0, hold_, [](auto...) { return absl::OkStatus(); }).IgnoreError();
+  const auto renew = [this](const Cursors& some) {
+    return source_->Poll(some, 0, hold_, [](auto...) { return absl::OkStatus(); }).status();
+  };
+  if (!absl::IsPermissionDenied(renew(cursors))) return;
+  // One collection that the user may not read must not cost the others their history.
+  for (const service::Cursor& cursor : cursors) renew({cursor}).IgnoreError();
 }
 
 }  // namespace rasputin::client::backup

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/archive/pruning.h"
+#include "client/archive/reader_lease.h"
 #include "client/archive/threads.h"
 
 namespace rasputin::client::backup {
@@ -89,13 +90,13 @@ absl::StatusOr<Tracks::Round> Tracks::Advance(uint64_t until) {
   for (bool lists = true;;) {
     const absl::StatusOr<uint64_t> closed = Poll(due, until, &round);
     if (MayHaveLostSight(closed.status())) {
-      absl::Status status = Reconcile().status();
+      absl::Status status = Reconcile(until, /*was_denied=*/true).status();
       return status.ok() ? absl::UnavailableError(closed.status().message()) : status;
     }
     if (!closed.ok()) return closed.status();
     until = *closed;
     if (!lists) break;
-    absl::StatusOr<std::vector<Track*>> added = Reconcile();
+    absl::StatusOr<std::vector<Track*>> added = Reconcile(until, /*was_denied=*/false);
     if (!added.ok()) return added.status();
     due = *std::move(added);
     lists = std::any_of(due.begin(), due.end(), [&](const Track* track) {
@@ -219,26 +220,38 @@ absl::Status Tracks::CollectJobs(std::chrono::milliseconds wait) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile() {
+absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bool was_denied) {
   std::set<std::string> closed;
-  const absl::StatusOr<Source::Collections> listed = source_->ListChosen(&closed);
+  absl::StatusOr<Source::Collections> listed = source_->ListChosen(&closed);
   if (!listed.ok()) return listed.status();
   if (absl::Status same = CheckListed(*listed); !same.ok()) return same;
   NoteClosed(std::move(closed), listed_at_, manifest_);
+  // A collection that the list lacks may have existed at any version before this round. If no range
+  // has accepted `until`, it may come from a wrong clock.
+  const uint64_t gone_after =
+      std::max({listed_at_ + 1, closed_at_, std::min(until, LocalVersion())}) - 1;
   for (auto next = tracks_.begin(); next != tracks_.end();) {
     const auto track = next++;
+    // Any grant puts a collection on the list, also one that does not let the user read it.
+    if (was_denied && MayHaveLostSight(Exists(track->second.saved->collection()).status()))
+      listed->erase(track->first);
     if (listed->contains(track->first)) continue;
     const absl::StatusOr<bool> ended = EndIfDropped(&track->second);
     if (!ended.ok()) return ended.status();
-    if (*ended) tracks_.erase(track);
+    if (!*ended) continue;
+    track->second.saved->set_hidden_until(gone_after);
+    tracks_.erase(track);
   }
   for (SavedCollection& saved : *manifest_->mutable_collections()) {
     if (!IsHidden(saved)) continue;
-    const auto named = source_->List({saved.collection().name()});
-    if (!named.ok()) continue;
-    saved.set_interrupted(named->contains(saved.collection().id()));
+    const absl::StatusOr<bool> exists = Exists(saved.collection());
+    if (!exists.ok()) {
+      listed->erase(saved.collection().id());
+      continue;
+    }
+    saved.set_interrupted(*exists);
     saved.set_dropped(!saved.interrupted());
-    saved.set_hidden_until(listed_at_);
+    saved.set_hidden_until(gone_after);
   }
   std::vector<Track*> added;
   for (const auto& [id, collection] : *listed) {
@@ -277,21 +290,32 @@ bool Tracks::MayHaveLostSight(const absl::Status& status) const {
          manifest_->names().empty();
 }
 
+absl::StatusOr<bool> Tracks::Exists(const type::v1::Collection& collection) const {
+  const auto named = source_->List({collection.name()});
+  if (!named.ok()) return named.status();
+  if (!named->contains(collection.id())) return false;
+  const auto polled = source_->Poll({CursorOf(collection, 0)}, 0, std::chrono::milliseconds(1),
+                                    [](auto...) { return absl::OkStatus(); });
+  if (!polled.ok()) return polled.status();
+  return true;
+}
+
 absl::StatusOr<bool> Tracks::EndIfDropped(Track* track) {
   if (track->job.valid()) return false;
   SavedCollection& saved = *track->saved;
   // The list also lacks a collection that the user may no longer see. Asking by name tells.
-  const auto named = source_->List({saved.collection().name()});
-  if (MayHaveLostSight(named.status())) {
+  const absl::StatusOr<bool> exists = Exists(saved.collection());
+  if (MayHaveLostSight(exists.status())) {
     // It counts as dropped, but may come back.
     saved.set_dropped(true);
     saved.set_interrupted(true);
-    source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
-                                            "' is not saved any more: ", named.status().message()));
+    source_->options().on_note(
+        absl::StrCat("the collection '", saved.collection().name(),
+                     "' is not saved any more: ", exists.status().message()));
     return true;
   }
-  if (!named.ok()) return named.status();
-  if (named->contains(saved.collection().id())) return false;
+  if (!exists.ok()) return exists.status();
+  if (*exists) return false;
   saved.set_dropped(true);
   source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
                                           "' was dropped; it can be restored up to restore point ",

@@ -76,11 +76,14 @@ class Tracks {
   absl::Status Finish(Track* track, absl::StatusOr<Saved> result);
   absl::Status CollectJobs(std::chrono::milliseconds wait);
 
-  // Compares the tracks with the cluster's list. Returns the new ones.
-  absl::StatusOr<std::vector<Track*>> Reconcile();
+  // Compares the tracks with the cluster's list. Returns the new ones. `until` is the version of
+  // the round's poll. If that `was_denied`, it finds out for which collections.
+  absl::StatusOr<std::vector<Track*>> Reconcile(uint64_t until, bool was_denied);
   absl::Status CheckListed(const Source::Collections& listed) const;
   // A backup with a window goes on without a tenant whose rights were taken back.
   bool MayHaveLostSight(const absl::Status& status) const;
+  // Gives PERMISSION_DENIED if the user may not see the collection, or may not read all its keys.
+  absl::StatusOr<bool> Exists(const type::v1::Collection& collection) const;
   // Returns whether the track's collection, which the list lacks, has ended now.
   absl::StatusOr<bool> EndIfDropped(Track* track);
   // Acts on the errors of a collection that exists. Returns whether it begins anew.

@@ -165,11 +165,18 @@ class WindowTest(Test):
         self.assertEqual(cluster.rows("copy"), {b"k": b"first"})
 
     def test_a_lost_right_to_one_tenant_does_not_stop_the_others(self):
+        self.lose_a_tenant()
+
+    def test_a_tenant_that_is_seen_but_not_read_does_not_stop_the_others(self):
+        self.lose_a_tenant(secure.grant("manage", "*"))
+
+    def lose_a_tenant(self, *grants):
         cluster = secure.Cluster(1)
         self.addCleanup(cluster.close)
         cluster.found()
         cluster.rasputin("collection", "create", "tenant")
-        cluster.add_user("saver", secure.grant("read", "default"), secure.grant("read", "tenant"))
+        cluster.add_user("saver", secure.grant("read", "default"), secure.grant("read", "tenant"),
+                         *grants)
         follower = self.spawn([RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
                                cluster.user_folder("saver"), "--output=json", "backup",
                                self.backup, "--window=1s", "--overdue-after=1s"])
