@@ -2,11 +2,21 @@
 
 #include "client/backup/disowned_writes.h"
 
+#include <algorithm>
+
+#include "api/wire/flat_fields.h"
 #include "client/backup/idempotency_collection.h"
+#include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::client::backup {
 
 absl::StatusOr<bool> DisownedWrites::Concern(absl::string_view row, uint64_t version) {
+  // A row that was restored or filled in is younger than its write, whose answer follows its head.
+  api::FlatFields head(row);
+  if (txn::v1::CommitResponse answer;
+      head.Next() && answer.ParseFromString(std::string(row.substr(head.encoded().size()))) &&
+      answer.version() != 0)
+    version = std::min(version, answer.version());
   for (const std::string& collection : CollectionsWrittenBy(row)) {
     Known& known = known_[collection];
     if (version > known.disowned_up_to && version < known.owned_from) {

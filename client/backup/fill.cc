@@ -104,22 +104,15 @@ class CollectionFill {
   }
 
   absl::Status Run() {
-    const auto make = CopierOf(saved_.collection().type());
-    if (make == nullptr) {
-      if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
-      const auto set = [this](const NextRecord& next) {
-        return SetAbsentKeys(
-                   &client_, name_, [this] { return ClusterMs(); }, next)
-            .status();
-      };
-      return Load(set, nullptr);
-    }
-    // Doing it again would set groups and cells back.
+    // Doing it again would bring deleted keys and objects back, and set groups and cells back.
     if (present_.restore_note() == FinalOptions().restore_note()) {
-      result_->left_out.push_back(
-          absl::StrCat("the lost ranges of ", name_, " were filled before"));
+      result_->left_out.push_back(absl::StrCat(
+          "the lost ranges of ", name_,
+          " were filled before, and stay as they are; to read another restore point, use --into"));
       return absl::OkStatus();
     }
+    const auto make = CopierOf(saved_.collection().type());
+    if (make == nullptr) return FillKeys();
     if (!refusal_.ok()) {
       result_->left_out.emplace_back(refusal_.message());
       result_->incomplete = true;
@@ -142,6 +135,28 @@ class CollectionFill {
   }
 
  private:
+  absl::Status FillKeys() {
+    if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
+    absl::Status noted = SetOptions(OptionsWhileFilling());
+    // Version 0.4.0 has no note for kv, and fills keys without the right `manage`.
+    if (absl::IsInvalidArgument(noted) || absl::IsFailedPrecondition(noted) ||
+        absl::IsPermissionDenied(noted)) {
+      options_.on_note(absl::StrCat(
+          "DO NOT REPEAT THIS once clients use ", name_,
+          ", because keys that they have deleted would come back; the cluster remembers that it is "
+          "filled only from cluster version 15 on, and if the user has the right `manage`"));
+    } else if (!noted.ok()) {
+      return noted;
+    }
+    const auto set = [this](const NextRecord& next) {
+      return SetAbsentKeys(
+                 &client_, name_, [this] { return ClusterMs(); }, next)
+          .status();
+    };
+    const absl::Status status = Load(set, nullptr);
+    return status.ok() && noted.ok() ? SetOptions(FinalOptions()) : status;
+  }
+
   absl::Status Read(const TakeRecord& take) const {
     return reader_->Read(replay_, [&](const Batch& batch) { return batch.read(take); });
   }
@@ -211,7 +226,7 @@ class CollectionFill {
       options_.on_loaded(++done, records_);
       const absl::StatusOr<bool> takes = rows_.Takes(*record);
       if (!takes.ok() || !*takes) return takes.status();
-      const bool leased = record->lease_id() != 0 && !options_.with_leased_keys;
+      const bool leased = GoesWithLease(*record, options_);
       const bool expired = copier == nullptr && record->expires() != 0 &&
                            MsOfVersion(record->expires()) <= ClusterMs();
       ++(leased ? result_->leased : expired ? result_->expired : result_->written);

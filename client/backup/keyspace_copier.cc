@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/restores/revision_rule.h"
+#include "client/archive/manifest.h"
 #include "client/backup/item_copier.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/keyspace_extras.h"
@@ -59,6 +60,7 @@ class KeyspaceCopier final : public ItemCopier {
                        "' has fallen, so the nodes were put back on older disks"));
     }
     version_ = std::max(version_, after + 1);
+    piece_end_ = to;
     absl::Status status = SaveExtras(next_.from_revision(), add);
     if (!status.ok() || *revision < next_.from_revision()) return status;
     return SaveRevisions(*revision, add);
@@ -197,6 +199,12 @@ class KeyspaceCopier final : public ItemCopier {
 
   absl::Status PlanUsers(const std::string& keyspace, const RestoreOptions& options,
                          Restored* result) {
+    if (const uint64_t known_at = survey_.ChooseUsers(result->mark); known_at != 0) {
+      result->left_out.push_back(absl::StrCat(
+          "the users of ", keyspace, " may differ from those of the restore point, because they ",
+          "changed at an unknown time before ", DateOf(known_at),
+          "; check them with `etcdctl user list` and `etcdctl auth status`"));
+    }
     if (survey_.users().empty()) return absl::OkStatus();
     restores_users_ = options.with_keyspace_users && !survey_.lacks_users();
     if (restores_users_) {
@@ -241,7 +249,8 @@ class KeyspaceCopier final : public ItemCopier {
 
   KeyspaceExtras::Add AddExtra(uint64_t revision, const AddRecord& add) const {
     return [this, revision, &add](const char* position, const std::string& payload, int64_t kind) {
-      return add(MakeKeyspaceRecord(position, version_, revision, payload, kind));
+      const uint64_t known_at = kind == 0 ? 0 : piece_end_;
+      return add(MakeKeyspaceRecord(position, version_, revision, payload, kind, known_at));
     };
   }
 
@@ -328,6 +337,7 @@ class KeyspaceCopier final : public ItemCopier {
   keyspace::v1::DumpRequest dump_;         // It has a revision while a dump is under way.
   keyspace::v1::ListChangesRequest next_;  // It names the first change that is not saved.
   uint64_t version_ = 0;                   // Later records get no lower version.
+  uint64_t piece_end_ = 0;                 // It is 0 for a dump.
   std::mutex mutex_;                       // It guards the next one while Load runs.
   uint64_t highest_loaded_ = 0;
   KeyspaceSurvey survey_;

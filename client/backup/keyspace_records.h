@@ -27,12 +27,15 @@ enum class UsersPart : int64_t {
   kForbidden = 3,  // The backup was not allowed to read them, and has only `enabled`.
 };
 
-// `revision` is the first one that is not saved completely, or that of a dump.
+// `revision` is the first one that is not saved completely, or that of a dump. What the record says
+// has come true at some time from `version` to `known_at`, if that is not 0.
 inline Record MakeKeyspaceRecord(const char* position, uint64_t version, uint64_t revision,
-                                 const std::string& payload = "", int64_t kind = 0) {
+                                 const std::string& payload = "", int64_t kind = 0,
+                                 uint64_t known_at = 0) {
   keyspace::v1::Key key;
   key.set_mod_revision(static_cast<int64_t>(revision));
   key.set_version(kind);
+  key.set_create_revision(static_cast<int64_t>(known_at));
   key.set_value(payload);
   Record record;
   record.set_position(position);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 
 namespace rasputin::client::backup {
 
@@ -46,11 +47,26 @@ bool KeyspaceSurvey::AddUsers(const Record& record) {
   keyspace::v1::Key key;
   if (!key.ParseFromString(record.value())) return false;
   if (const auto kind = static_cast<UsersPart>(key.version()); kind != UsersPart::kFurther) {
-    users_.clear();
-    lacks_users_ = kind == UsersPart::kForbidden;
+    const auto known_at = static_cast<uint64_t>(key.create_revision());
+    if (known_at != users_.known_at) earlier_users_ = std::move(users_);
+    users_ = {{}, kind == UsersPart::kForbidden, known_at};
   }
-  if (!users_.empty()) users_.back().clear_enabled();
-  return users_.emplace_back().ParseFromString(key.value());
+  if (!users_.parts.empty()) users_.parts.back().clear_enabled();
+  return users_.parts.emplace_back().ParseFromString(key.value());
+}
+
+uint64_t KeyspaceSurvey::ChooseUsers(uint64_t mark) {
+  const uint64_t known_at = users_.known_at;
+  // A follower saves the users again whenever it starts.
+  if (known_at <= mark ||
+      std::equal(users_.parts.begin(), users_.parts.end(), earlier_users_.parts.begin(),
+                 earlier_users_.parts.end(), [](const auto& a, const auto& b) {
+                   return a.SerializeAsString() == b.SerializeAsString();
+                 }))
+    return 0;
+  const bool earlier_protect = earlier_users_.authenticates() && !earlier_users_.are_forbidden;
+  if (earlier_protect || !users_.authenticates()) users_ = std::move(earlier_users_);
+  return known_at;
 }
 
 void KeyspaceSurvey::DropIfGone(int64_t id) {

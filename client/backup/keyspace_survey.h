@@ -28,11 +28,15 @@ class KeyspaceSurvey {
   keyspace::v1::Lease LeaseOf(int64_t id) const;
   uint64_t leased_keys() const { return lease_of_key_.size(); }
 
+  // Call this after the last record. If the last users may be of a time after `mark`, it goes back
+  // to those before them, unless only the last ones can protect the keys. If the two differ, it
+  // returns the version by which they had changed, and otherwise 0.
+  uint64_t ChooseUsers(uint64_t mark);
   // There are none if the keyspace has never had users. Only the last part can have `enabled`.
-  const std::vector<keyspace::v1::Users>& users() const { return users_; }
-  bool authenticates() const { return !users_.empty() && users_.back().enabled(); }
+  const std::vector<keyspace::v1::Users>& users() const { return users_.parts; }
+  bool authenticates() const { return users_.authenticates(); }
   // The backup was not allowed to read the users, so `users` has none.
-  bool lacks_users() const { return lacks_users_; }
+  bool lacks_users() const { return users_.are_forbidden; }
 
  private:
   struct Lease {
@@ -42,14 +46,22 @@ class KeyspaceSurvey {
     bool lives = false;  // Its last record is not its end. That may come before its keys go.
   };
 
+  struct SavedUsers {
+    bool authenticates() const { return !parts.empty() && parts.back().enabled(); }
+
+    std::vector<keyspace::v1::Users> parts;
+    bool are_forbidden = false;
+    uint64_t known_at = 0;
+  };
+
   void AddKey(const Record& record);
   bool AddUsers(const Record& record);
   void DropIfGone(int64_t id);
 
   absl::flat_hash_map<int64_t, Lease> leases_;
   absl::flat_hash_map<size_t, int64_t> lease_of_key_;  // A key is known by its hash of 64 bits.
-  std::vector<keyspace::v1::Users> users_;
-  bool lacks_users_ = false;
+  SavedUsers users_;
+  SavedUsers earlier_users_;  // They are of an earlier piece.
 };
 
 }  // namespace rasputin::client::backup

@@ -36,6 +36,18 @@ bool LastStates::Takes(const Record& record) {
   return takes_ = !record.deleted() && (last == last_changes_.end() || last->second == seen_);
 }
 
+// These are the keys of kv/format/waiter_key.h, which never change.
+bool GoesWithLease(const Record& record, const RestoreOptions& options) {
+  const uint64_t lease = record.lease_id();
+  if (lease == 0 || !options.with_leased_keys) return lease != 0;
+  const size_t last_zero = record.key().rfind('\0');
+  if (last_zero == std::string::npos) return false;
+  const std::string end = record.key().substr(last_zero + 1);
+  return end == absl::StrCat("lease/", lease) ||
+         (end.starts_with("queue/") &&
+          end.ends_with(absl::StrCat(absl::Hex(~lease, absl::kZeroPad16))));
+}
+
 absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options) {
   if (options.senders_are_stopped) return absl::OkStatus();
   const std::string text = absl::StrCat(

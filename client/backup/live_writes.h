@@ -36,6 +36,10 @@ class LastStates {
   bool takes_ = false;                            // That was the answer for the last key or head.
 };
 
+// Returns whether a key is left out because of its client lease. The waiter of a lock always is,
+// because it would keep its place in the queue for ever [T-29].
+bool GoesWithLease(const Record& record, const RestoreOptions& options);
+
 // Refuses to write where that could destroy clients' writes, unless the operator has stopped them.
 absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options);
 

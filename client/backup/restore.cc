@@ -13,6 +13,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -45,6 +46,10 @@ constexpr size_t kTargetsPerThread = 32;
 constexpr size_t kRestoreThreadsMax = 8;
 // The threads share their counts once for so many records.
 constexpr uint64_t kRecordsPerReport = 256;
+
+uint32_t SlotOf(const type::v1::Collection& collection) {
+  return collection.options().keyspace().slot_number();
+}
 
 // What a restore has written to one collection.
 struct LoadTally {
@@ -85,6 +90,11 @@ class Restorer {
     together_.cluster_id = reader.manifest().cluster_id();
     replay_.at = result->mark;
     replay_.base = &reader.BaseFor(result->mark);
+    for (const SavedCollection& saved : reader.manifest().collections()) {
+      if (saved.absent_at() < result->mark &&
+          (!saved.dropped() || result->mark <= LastMention(saved)))
+        saved_slots_.insert(SlotOf(saved.collection()));
+    }
     for (const auto& [name, saved] : chosen) {
       targets_.push_back(
           std::make_unique<RestoreTarget>(&cluster_, &options, name, saved,
@@ -110,7 +120,7 @@ class Restorer {
       if (!status.ok()) break;
       status = ForEach([this, of_keys](size_t i) {
         const bool is_due = (targets_[i]->name() == kIdempotencyCollection) == of_keys;
-        return is_due ? targets_[i]->Begin(can_close_) : absl::OkStatus();
+        return is_due ? targets_[i]->Begin(can_close_, saved_slots_) : absl::OkStatus();
       });
     }
     result_->in_place = !can_close_;
@@ -283,6 +293,13 @@ class Restorer {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (const std::string warning = LongRevisionText(target->name(), *revision); !warning.empty())
       options_.on_note(warning);
+    if (const uint32_t slot = SlotOf(target->collection());
+        slot != SlotOf(target->saved().collection())) {
+      options_.on_note(
+          absl::StrCat("the keyspace '", target->name(), "' has slot ", slot - 1,
+                       ", and so ANOTHER PORT than the saved one; `rasputin collection describe ",
+                       target->name(), "` shows it"));
+    }
     if (const InPlace* const in_place = InPlaceOf(*target); in_place && in_place->spared > 0) {
       result_->incomplete = true;
       result_->left_out.push_back(absl::StrCat(
@@ -309,8 +326,9 @@ class Restorer {
     const bool expired = record->expires() != 0 &&
                          (record->expires() <= result_->mark ||
                           (copier == nullptr && MsOfVersion(record->expires()) <= ClusterMs()));
-    const bool leased = record->lease_id() != 0 && !options_.with_leased_keys &&
-                        (copier == nullptr || !copier->KeepsLeases());
+    const bool leased = copier == nullptr ? GoesWithLease(*record, options_)
+                                          : record->lease_id() != 0 && !options_.with_leased_keys &&
+                                                !copier->KeepsLeases();
     if (leased || expired) record->set_deleted(true);
     LoadTally& tally = tallies_[index];
     tally.AddToBounds(*record, record->version() <= RowsAt(targets_[index]->saved()));
@@ -403,6 +421,7 @@ class Restorer {
   std::map<const RestoreTarget*, InPlace> in_place_;
   Replay replay_;  // Its collections are those of the targets.
   RestoredTogether together_;
+  std::set<uint32_t> saved_slots_;  // Keyspaces had these at the restore point.
   bool can_close_ = false;
   uint64_t records_ = 0;
   std::mutex mutex_;  // It guards the next one and the result.

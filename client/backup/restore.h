@@ -53,8 +53,8 @@ struct Restored {
   bool in_place = false;  // It cannot close the collections.
   uint64_t mark = 0;
   std::vector<std::string> collections;
-  // These were left out, because they were dropped at some time after the given mark. They may
-  // still have existed at `mark`.
+  // These were left out, because they were dropped at some time after the given mark. If one may
+  // still have existed at `mark`, the restore is incomplete.
   std::map<std::string, uint64_t> dropped;
   // These were left out, because the backup was still copying their changes after the given mark.
   std::map<std::string, uint64_t> behind;

@@ -51,6 +51,7 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
   const uint64_t at = result->mark;
   const std::set<std::string> names(options.collections.begin(), options.collections.end());
   std::map<std::string, const SavedCollection*> chosen;
+  std::set<std::string> missed;  // These may have existed at the restore point.
   for (const SavedCollection& saved : manifest.collections()) {
     const std::string& name = saved.collection().name();
     if ((!names.empty() && !names.contains(name)) || at <= saved.absent_at()) continue;
@@ -65,10 +66,12 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     // A later entry of the same name says more than an earlier one.
     result->dropped.erase(name);
     result->behind.erase(name);
+    missed.erase(name);
     if (at <= saved.complete_to()) {
       chosen[name] = &saved;
-    } else if (saved.dropped() && !IsHidden(saved) && at > saved.hidden_until()) {
+    } else if (saved.dropped() && !IsHidden(saved)) {
       result->dropped[name] = ReachOf(saved);
+      if (at <= saved.hidden_until()) missed.insert(name);
     } else {
       result->behind[name] = ReachOf(saved);
     }
@@ -87,7 +90,7 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     return absl::FailedPreconditionError(
         "all collections were dropped by then; choose an earlier restore point with --at");
   }
-  result->incomplete = !result->behind.empty();
+  result->incomplete = !result->behind.empty() || !missed.empty();
   for (const std::string& name : ClosedAt(manifest, at)) {
     if (!names.empty() || chosen.contains(name) || !options.into.empty()) continue;
     result->left_out.push_back(WasClosedText(name));

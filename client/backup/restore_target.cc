@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -160,9 +161,10 @@ CollectionOptions RestoreTarget::FinalOptions() const {
   options.set_partitions(saved.partitions());
   *options.mutable_levels() = saved.levels();
   *options.mutable_resource_attributes() = saved.resource_attributes();
-  // A keyspace that exists keeps its port, and a copy does not take that of the original.
-  if (options.has_keyspace() && (collection_.ready() || !options_.into.empty())) {
-    options.mutable_keyspace()->set_slot_number(present.keyspace().slot_number());
+  // A keyspace that exists keeps its port.
+  if (saved.has_keyspace()) {
+    options.mutable_keyspace()->set_slot_number(
+        collection_.ready() ? present.keyspace().slot_number() : slot_);
     if (!options_.into.empty())
       *options.mutable_keyspace()->mutable_client_urls() = present.keyspace().client_urls();
   }
@@ -171,8 +173,7 @@ CollectionOptions RestoreTarget::FinalOptions() const {
     options.clear_retention_bytes();
     for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
   }
-
-  if (copier_ != nullptr) options.set_restore_note("restored " + origin_);
+  options.set_restore_note(copier_ == nullptr ? "" : "restored " + origin_);
   return options;
 }
 
@@ -192,10 +193,11 @@ CollectionOptions RestoreTarget::OptionsWhileLoading() const {
   return options;
 }
 
-absl::Status RestoreTarget::Begin(bool can_close) {
+absl::Status RestoreTarget::Begin(bool can_close, const std::set<uint32_t>& reserved_slots) {
   const bool closes = can_close && !KeepsUsers();
   absl::Status status = is_discarded_ && !closes ? DiscardInPlace() : absl::OkStatus();
-  if (status.ok() && (closes || !collection_.ready())) status = Create(closes);
+  if (status.ok() && (closes || !collection_.ready()))
+    status = CreateInFreeSlot(closes, reserved_slots);
   if (!status.ok()) return status;
   is_begun_ = true;
   was_async_ = collection_.options().durability() == type::v1::DURABILITY_ASYNC;
@@ -231,6 +233,26 @@ absl::Status RestoreTarget::Create(bool closed) {
   }
   if (created.ok()) collection_ = *created;
   return created.status();
+}
+
+// Clients know a keyspace only by its port. So it gets the saved one even without options, and
+// never one at which the clients of another saved keyspace may be waiting.
+absl::Status RestoreTarget::CreateInFreeSlot(bool closed,
+                                             const std::set<uint32_t>& reserved_slots) {
+  const uint32_t own = saved_->collection().options().keyspace().slot_number();
+  if (own == 0 || collection_.ready()) return Create(closed);
+  // The user may not see all keyspaces, so only an attempt tells whether a slot is free.
+  absl::Status status;
+  const auto is_taken = [&](uint32_t slot) {
+    slot_ = slot;
+    status = Create(closed);
+    return absl::StrContains(status.message(), "belongs to the keyspace");
+  };
+  const bool needs_own = options_.with_options && options_.into.empty();
+  if (name_ == saved_->collection().name() && (!is_taken(own) || needs_own)) return status;
+  uint32_t slot = 1;
+  while ((slot != own && reserved_slots.contains(slot)) || is_taken(slot)) ++slot;
+  return status;
 }
 
 // A kv collection may be `default`, which cannot be dropped. Its mark stays for the next attempt.

@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -28,7 +29,8 @@ class RestoreTarget {
   absl::Status Inspect();
   // Stops the writes to a collection that is to be replaced, and inspects it again.
   absl::Status Seal();
-  absl::Status Begin(bool can_close);
+  // A new keyspace takes none of the `reserved_slots`, except the one that it had itself.
+  absl::Status Begin(bool can_close, const std::set<uint32_t>& reserved_slots);
   // Fails unless the collection has from `least` to `most` keys or objects.
   absl::Status CheckCount(uint64_t least, uint64_t most);
   // Returns the revision of a keyspace, or 0. A closed collection is then ready to be opened.
@@ -53,6 +55,7 @@ class RestoreTarget {
   absl::StatusOr<std::string> ReadUnfinishedKey() const;
   type::v1::CollectionOptions OptionsWhileLoading() const;
   absl::Status Create(bool closed);
+  absl::Status CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots);
   absl::Status DiscardInPlace();
   absl::Status BeginInPlace();
   absl::Status SetOptions(const type::v1::CollectionOptions& options);
@@ -66,6 +69,7 @@ class RestoreTarget {
   type::v1::Collection collection_;
   bool is_discarded_ = false;  // It holds an unfinished restore, which the user has given up.
   bool is_begun_ = false;
+  uint32_t slot_ = 0;  // A keyspace that does not exist asks for this slot number.
   bool was_async_ = false;
 };
 

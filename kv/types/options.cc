@@ -66,7 +66,7 @@ absl::Status CheckFitsType(type::v1::CollectionType type, const CollectionOption
       {"keep_ms", options.keep_ms() != 0, is_object},
       {"levels", !options.levels().empty(), is_series},
       {"resource_attributes", !options.resource_attributes().empty(), is_series},
-      {"restore_note", !options.restore_note().empty(), HasItems(type)},
+      {"restore_note", !options.restore_note().empty(), of_users},
       {"keyspace options", options.keyspace().ByteSizeLong() != 0, is_keyspace},
   };
   for (const auto& option : all) {

@@ -158,7 +158,8 @@ class Soak:
                 done = target.check("restore", *self._backup, f"--at={at}", code=None)
             age = (clock() - at) / SECOND
             text = f"the restore to {at}, {age:.0f} s ago, in {self._now() - begun:.1f} s"
-            if done.returncode != 0:
+            # The comparison judges a collection that was dropped before the moment was saved.
+            if done.returncode != 0 and not (done.returncode == 1 and done.stdout):
                 has_expired = may_expire and age > self._options.window_seconds
                 (self._say if has_expired else self._find)(f"{text} has failed: {done.stderr!r}")
                 return not has_expired

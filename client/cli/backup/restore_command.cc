@@ -143,7 +143,8 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   if (!status.ok()) {
     const int code = FailOnBackup(context, status);
     if (!restored.begun) return code;
-    context.Note(fills ? "the restore is unfinished; the same command finishes it"
+    context.Note(fills ? "the restore is unfinished; keep the programs stopped until the same "
+                         "command has finished it"
                        : absl::StrCat("the restore is unfinished, and `rasputin doctor` names its "
                                       "collections; the same command begins it anew",
                                       restored.in_place ? " with --discard-unfinished" : ""));

@@ -65,7 +65,8 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
       marks.push_back(
           {one.name(), /*is_in_key=*/false,
            one.sealed() ? "restoring has stopped its writes" : "restoring has closed it"});
-    } else if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready()) {
+    } else if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready() ||
+               absl::StartsWith(one.options().restore_note(), "restoring ")) {
       marks.push_back({one.name(), /*is_in_key=*/false, one.options().restore_note()});
     } else if (!me.has_value() || std::any_of(me->grants().begin(), me->grants().end(), allows)) {
       marks.push_back({one.name(), /*is_in_key=*/true, ""});

@@ -7,11 +7,13 @@ import pathlib
 import re
 import time
 import unittest
+import urllib.request
 import zlib
 
 from tests.harness import network
 from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIN
+from tests.harness.remote_write import HEADERS, write_of
 from tests.harness.waiting import until
 from tests.system.backup.harness import Cluster, Test, await_mark
 from tests.system.security import cluster as secure
@@ -199,10 +201,54 @@ class FaultsTest(Test):
         self.cluster.fails(4, advice, *restore, "--collection=orders")
         self.cluster.fails(4, "choose it with --collection", *restore, "--into=other")
         empty = Cluster(self)
-        self.ends(empty.start(*restore), 0, advice)
-        self.assertEqual(empty.run(*restore)["dropped"], ["orders"])
+        self.ends(empty.start(*restore), 1, advice)
+        self.assertEqual(empty.run("restore", self.backup, "--dry-run")["dropped"], ["orders"])
         self.assertEqual(empty.run("restore", self.backup, *advice.split())["collections"],
                          ["orders"])
+
+    def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):
+        hour = (int(time.time()) // 3600 - 240) * 3_600_000
+
+        def scrape(hosts, value, time_ms):
+            series = [({"__name__": "m", "host": str(one)}, value) for one in hosts]
+            body = write_of(series, time_ms)
+            urllib.request.urlopen(urllib.request.Request(
+                f"http://{self.cluster.endpoints[0]}/api/v1/write?collection=t", body,
+                HEADERS)).close()
+
+        def ask(rpc, collection, host, **fields):
+            return self.cluster.call("TimeseriesService/" + rpc, collection=collection, metric="m",
+                                     conditions=[dict(label="host", values=[host])], **fields)
+
+        self.cluster.run("collection", "create", "t", "--type=timeseries")
+        for step in range(3):  # The restore needs more than one request for so many series.
+            scrape(range(1100), 1000, hour + 15_000 * step)
+        follower = self.follow()
+        ask("DeleteSeries", "t", "0")
+        self.cluster.call("TimeseriesService/Record", collection="t", cells=[
+            dict(metric="m", labels={"host": "0"}, time_ms=hour + 1000, values=[1])])
+        scrape([0, 5], 1, hour + 2000)
+        ask("DeleteSeries", "t", "5")  # This hands the journal over.
+        follower.terminate()
+        self.ends(follower)
+        self.cluster.run("restore", self.backup, "--collection=t", "--into=copy")
+        for name in ("t", "copy"):
+            pages = ask("Query", name, "0", from_ms=hour, to_ms=hour + 3_600_000)
+            self.assertEqual(sum(one.histogram.sum for page in pages for one in page.points), 2)
+
+    def test_the_waiters_of_a_lock_never_become_plain_keys(self):
+        follower = self.follow()
+        holder, waiter = (self.cluster.call("LeaseService/Grant", ttl_ms=600_000)[0].lease_id
+                          for _ in range(2))
+        self.cluster.call("LockService/Acquire", key=b"job", lease_id=holder)
+        caller = Caller(self.cluster.endpoints[0])
+        self.addCleanup(caller.close)
+        queue = dict(start=b"job\0queue/", end=b"job\0queue0")
+        until(lambda: caller.call("LockService/Acquire", 1, key=b"job", lease_id=waiter) and
+              self.cluster.call("KvService/Scan", **queue)[0].rows)
+        await_mark(follower, self.cluster.set(b"k"))
+        self.cluster.run("restore", self.backup, "--into=copy", "--with-leased-keys")
+        self.assertEqual(list(self.cluster.rows("copy")), [b"job", b"k"])
 
     def test_a_date_chooses_the_moment(self):
         follower = self.follow()

@@ -190,6 +190,57 @@ class KeyspaceTest(harness.Test):
                            "--without-keyspace-users")
         self.assertEqual(Keyspace(self, 2382).content(), (self.first.keys()[1:], {}))
 
+    def test_a_moment_within_a_pause_does_not_get_the_users_of_its_end(self):
+        def catch_up():
+            follower = self.cluster.start("backup", self.backup, "--follow")
+            harness.await_mark(follower, self.cluster.set(b"k"))
+            follower.terminate()
+            self.ends(follower)
+
+        catch_up()
+        moments = [self.cluster.set(b"k")]
+        self.first.enable_authentication()
+        catch_up()
+        unchanged = self.cluster.set(b"k")
+        catch_up()
+        moments.append(self.cluster.set(b"k"))
+        self.first.call("Auth", "AuthDisable")
+        catch_up()
+        restore = ("restore", self.backup, "--collection=first")
+        for port, at in enumerate(moments, 2380):
+            self.cluster.fails(0, "may differ from those", *restore, f"--into={port}", f"--at={at}")
+            self.assertRaisesRegex(grpc.RpcError, "user name is empty", Keyspace(self, port).keys)
+        for flags, names in (([f"--at={unchanged}"], ["copy"]), ([], [])):
+            process = self.cluster.start(*restore, "--into=copy", "--dry-run", *flags)
+            self.ends(process)
+            self.assertNotIn("may differ", process.err.read_text())
+            self.assertEqual(json.loads(process.out.read_text())["authenticating"], names)
+
+    def test_keyspaces_keep_their_ports_without_options_unless_those_are_taken(self):
+        self.create("early", 2380).put(b"early")
+        self.cluster.run("backup", self.backup, "--collection=early,first")
+        restore = ("restore", self.backup, "--without-options", "--with-leases")
+        saved = [Keyspace(self, port).keys() for port in (2379, 2380)]
+
+        def drop_both():
+            for name in ("early", "first"):
+                self.cluster.run("collection", "drop", name, "--yes")
+
+        def slots():
+            return [self.cluster.call("CollectionService/GetCollection", name=name)[0]
+                    .collection.options.keyspace.slot_number for name in ("first", "early")]
+
+        drop_both()
+        self.cluster.run(*restore)
+        self.assertEqual(slots(), [1, 2])
+        self.assertEqual([Keyspace(self, port).keys() for port in (2379, 2380)], saved)
+        drop_both()
+        self.cluster.run("collection", "create", "other", "--type=etcd", "--slot=1")
+        self.cluster.fails(0, "'early' has slot 2, and so ANOTHER PORT", *restore)
+        self.assertEqual(slots(), [1, 3])
+        drop_both()
+        self.cluster.fails(0, "'copy' has slot 2", *restore, "--collection=early", "--into=copy")
+
     def test_an_import_brings_users_on_request_and_warns_otherwise(self):
         self.first.enable_authentication()
         second, third = self.create("second", 2380), self.create("third", 2381)

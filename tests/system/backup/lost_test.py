@@ -203,6 +203,14 @@ class LostRangesTest(harness.Test):
         self.assertIn("without its data", repeat.message)
         self.assertEqual(other.set(b"order", idempotency_key="survives"), self.ordered_at)
 
+    def assert_keys_are_filled_once(self, cluster, fill):
+        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
+                                                 b"m-kept": b"old", b"m-rewritten": b"since"})
+        cluster.call("KvService/Delete", collection="users", key=b"m-kept")
+        cluster.fails(0, "users were filled before", *fill)
+        self.assertNotIn(b"m-kept", cluster.rows("users"))
+        self.assertEqual(cluster.unfinished_restores(), [])
+
     def test_ranges_of_all_types_with_one_replica(self):
         cluster = Cluster(self, 3)
         self.fill_all_types(cluster)
@@ -252,8 +260,7 @@ class LostRangesTest(harness.Test):
         self.ends(process, 1, "'gap' of events keeps a gap")
         self.ends(process, 1, "'used' of events has new records")
         cluster.run(*fill)
-        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
-                                                 b"m-kept": b"old", b"m-rewritten": b"since"})
+        self.assert_keys_are_filled_once(cluster, fill)
         for stream in (b"tail", b"whole"):
             self.assertEqual(cluster.append(stream, b"3"), 3)
             self.assertEqual(cluster.records(stream), [b"0", b"1", b"2", b"3"])
@@ -273,6 +280,30 @@ class LostRangesTest(harness.Test):
         cluster.run("collection", "create", "later")
         cluster.run("collection", "drop", "last", "--yes")
         self.assert_no_backup_vouches_for_the_lost_order(cluster)
+
+    def test_a_filled_idempotency_key_vouches_only_for_a_surviving_write(self):
+        cluster = Cluster(self, 3)
+        cluster.run("collection", "create", "users")
+        cluster.set(**LOST_ORDER)
+        version = cluster.set(b"order", idempotency_key="survives")
+        for name in ("users", "_rasputin_idempotency"):
+            cluster.move(cluster.ranges(name)[0], {3})
+        cluster.run("backup", self.backup)
+        cluster.kill([1, 2, 3])
+        cluster.use_only([1, 2])
+        recover = ["lost-majority", "--lost-stores=3", cluster.inspect([1, 2]), ACCEPT]
+        for store in (1, 2):
+            cluster.recover(store, *recover)
+        cluster.launch([1, 2])
+        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json",
+                    "--collection=_rasputin_idempotency")
+        for generation in ("second", "third"):
+            cluster.run("backup", self.folder / generation)
+            cluster = Cluster(self, 1)
+            cluster.run("restore", self.folder / generation)
+            self.assertIn("without its data",
+                          cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
+            self.assertEqual(cluster.set(b"order", idempotency_key="survives"), version)
 
     def test_a_zone_with_the_majority_of_the_meta_range(self):
         cluster = Cluster(self, 6)

@@ -44,7 +44,8 @@ constexpr Duration kBackupSilenceMin = std::chrono::seconds(30);
 
 uint32_t ClusterVersionFor(type::v1::CollectionType type,
                            const type::v1::CollectionOptions& options) {
-  if (options.no_record_isolation()) return range::kGroupsClusterVersion;
+  if (options.no_record_isolation() || (!kv::HasItems(type) && !options.restore_note().empty()))
+    return range::kGroupsClusterVersion;
   if (!options.placement().leader_labels().empty()) return range::kBackupsClusterVersion;
   if (kv::AllowsLargeRequests(options.keyspace())) return range::kKeyspaceUsersClusterVersion;
   if (!options.resource_attributes().empty()) return range::kSeriesClusterVersion;

@@ -432,7 +432,8 @@ type CollectionOptions struct {
 	Levels []*Level `protobuf:"bytes,12,rep,name=levels,proto3" json:"levels,omitempty"`
 	// For logs, objects and time series, `rasputin restore` notes here what it is loading or has
 	// loaded, in at most 512 bytes. Below cluster version 14, the collection refuses OpenTelemetry's
-	// cumulative points while the note begins with "restoring".
+	// cumulative points while the note begins with "restoring". From cluster version 15 on,
+	// `restore --lost` also writes it for keys.
 	RestoreNote string `protobuf:"bytes,13,opt,name=restore_note,json=restoreNote,proto3" json:"restore_note,omitempty"`
 	// Type etcd: its port and its limits.
 	Keyspace *KeyspaceOptions `protobuf:"bytes,14,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
