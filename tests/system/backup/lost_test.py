@@ -295,6 +295,9 @@ class LostRangesTest(harness.Test):
         for store in (1, 2):
             cluster.recover(store, *recover)
         cluster.launch([1, 2])
+        # The filled rows must be younger than the history of the recovered range.
+        begun = cluster.set(b"since", collection="users")
+        until(lambda: cluster.set(b"k") > begun + (2000 << 16))
         cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json",
                     "--collection=_rasputin_idempotency")
         for generation in ("second", "third"):
