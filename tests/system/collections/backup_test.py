@@ -179,8 +179,12 @@ class BackupTest(cluster.ClusterCase):
 
     def test_a_backup_that_broke_off_within_an_object_is_continued(self):
         self.create("--type", "object")
+        self.stop(self.follow()[0])
+
+        def index():
+            return [self.folder / "MANIFEST", *self.folder.glob("0-commit-*")]
+        older = {file: file.read_bytes() for file in index()}
         process, _ = self.follow()
-        manifest = (self.folder / "MANIFEST").read_bytes()
         source = self.folder.with_suffix(".data")
         with source.open("wb") as file:
             for _ in range(OBJECT_MIB):
@@ -188,7 +192,10 @@ class BackupTest(cluster.ClusterCase):
         self.cluster.rasputin("object", "put", "large", source, "--collection", self.name)
         self.stop(process)
         # A kill leaves the older manifest, and only some of the object's files.
-        (self.folder / "MANIFEST").write_bytes(manifest)
+        for file in index():
+            file.unlink()
+        for file, content in older.items():
+            file.write_bytes(content)
         *orphans, last = sorted(self.folder.glob("*-piece-*"))
         last.unlink()
         self.stop(self.follow()[0])
@@ -208,7 +215,9 @@ class BackupTest(cluster.ClusterCase):
         mark = saved["last_mark"]
         self.note("first", f"restored first of backup {mark} at {mark}")
         self.note("second", f"restoring second of backup {mark} at {mark}")
-        self.cluster.rasputin("restore", self.folder)
+        repeat = ("restore", self.folder, "--discard-unfinished")
+        self.cluster.rasputin(*repeat, code=REFUSED)
+        self.cluster.rasputin(*repeat, "--collection=second")
         self.assertTrue(self.options("second").restore_note.startswith("restored "))
         self.cluster.rasputin("restore", self.folder, code=REFUSED)
 
