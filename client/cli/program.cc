@@ -203,6 +203,38 @@ absl::Status CheckNames(const CommandLine& line) {
   return absl::OkStatus();
 }
 
+// These flags say which data or which stores are meant, so a second value must not silently replace
+// the first. Of other flags the last value counts, which lets a user override those of an alias.
+constexpr const char* kSingleFlags[] = {
+    "collection", "prefix", "partition", "group",          "key-column", "value-column", "file",
+    "lost",       "levels", "require",   "prefer-leaders", "nodes",      "expect",       "into"};
+
+// An empty name, as of a variable that is not set, must not mean `default` or all collections.
+absl::Status CheckSelection(const CommandLine& line) {
+  const std::string& name = line.command->name;
+  const bool has_operand = absl::StartsWith(name, "collection ") && !line.operands().empty();
+  if (has_operand && line.Operand(0).empty()) {
+    return absl::InvalidArgumentError(
+        "the name of the collection is empty: give one, like orders or default");
+  }
+  for (const FlagRow& flag : line.command->flags) {
+    const std::vector<std::string> values = line.Texts(flag.name);
+    if (values.empty() || (flag.name == "collection" && flag.value != "NAME")) continue;
+    const bool is_single = std::count(std::begin(kSingleFlags), std::end(kSingleFlags), flag.name);
+    if (is_single && !std::equal(values.begin() + 1, values.end(), values.begin())) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("flag --", flag.name, " is given with different values: give it once, ",
+                       absl::EndsWith(flag.value, ",...") ? "with commas between them"
+                                                          : "and run the command for each"));
+    }
+    if (flag.name == "collection" && values[0].empty()) {
+      return absl::InvalidArgumentError(
+          "flag --collection is empty: give a name, like orders or default, or leave the flag out");
+    }
+  }
+  return absl::OkStatus();
+}
+
 // Fills in what flags of every command say.
 absl::Status Prepare(const std::string& endpoints, Context* context) {
   const CommandLine& line = context->line;
@@ -390,6 +422,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   }
   absl::Status prepared = CheckNoToken(context.line);
   prepared.Update(CheckDashes(Commands(), context.line));
+  prepared.Update(CheckSelection(context.line));
   prepared.Update(Prepare(endpoints, &context));
   prepared.Update(PrepareCredentials(defaults, &context));
   if (!prepared.ok()) return context.FailUsage(prepared);

@@ -356,6 +356,28 @@ TEST_F(ProgramTest, ChangesOptionsOfACollectionAndLeavesTheOthers) {
   EXPECT_EQ(Rasputin({"collection", "update", "users", "--require", "zone"}).code, 2);
 }
 
+TEST_F(ProgramTest, RefusesWhatAnUnsetVariableOrARepeatedFlagWouldTurnIntoOtherData) {
+  ASSERT_EQ(Rasputin({"kv", "set", "a/1", "v"}).code, 0);
+  const std::pair<std::vector<std::string>, const char*> cases[] = {
+      {{"kv", "del", "--prefix", "a/", "--collection", "", "--yes"}, "--collection is empty"},
+      {{"collection", "update", "", "--history", "0"}, "name of the collection is empty"},
+      {{"kv", "del", "--prefix", "b/", "--prefix", "a/", "--yes"}, "run the command for each"},
+      {{"kv", "del", "a/1", "--collection=c", "--collection=default"}, "different values"},
+      {{"collection", "update", "c", "--require", "a=1", "--require", "b=2"}, "with commas"},
+      {{"kv", "add", "n", "1", "--idempotency-key", "--output=json"}, "another flag follows"},
+      {{"restore", "folder", "--into", "--dry-run"}, "another flag follows"}};
+  for (const auto& [arguments, error] : cases) {
+    const Outcome refused = Rasputin(arguments);
+    EXPECT_EQ(refused.code, 2) << error;
+    EXPECT_THAT(refused.err, HasSubstr(error));
+  }
+  EXPECT_EQ(Rasputin({"kv", "cas", "a/1", "w", "--expect=--hex"}).code, 1);
+  EXPECT_EQ(Rasputin({"kv", "cas", "a/1", "w", "--expect", "--- text"}).code, 1);
+  const Outcome overridden = Rasputin({"--output=json", "--collection=default", "kv", "get", "a/1",
+                                       "--output=table", "--collection=default"});
+  EXPECT_EQ(overridden.out, "v\n");
+}
+
 TEST_F(ProgramTest, DropsACollectionOnlyIfToldThatItIsMeant) {
   EXPECT_EQ(Rasputin({"collection", "drop", "users"}).code, 2);
   EXPECT_EQ(RasputinJson({"collection", "drop", "users", "--yes"})["ranges_emptied"], 4);

@@ -40,6 +40,11 @@ struct Split {
   bool prefix_is_operand = false;   // It was typed as for etcdctl: KEY --prefix.
 };
 
+bool NamesFlag(const CommandTable& table, const CommandRow* command, absl::string_view text) {
+  return absl::ConsumePrefix(&text, "--") &&
+         FindFlagOfAny(table, command, text.substr(0, text.find('='))) != nullptr;
+}
+
 // Reads the flag at `*at`, and moves `*at` to its value if that is the next argument.
 absl::Status TakeFlag(const CommandTable& table, const Words& arguments, size_t* at, Split* split) {
   Words words = split->words;
@@ -69,11 +74,16 @@ absl::Status TakeFlag(const CommandTable& table, const Words& arguments, size_t*
              split->words.size() == named.words + 1 &&
              (is_last || (named.alias != nullptr && absl::StartsWith(arguments[*at + 1], "--")))) {
     split->prefix_is_operand = true;
-  } else if (!is_last) {
-    split->flags.emplace_back(name, arguments[++*at]);
-  } else {
+  } else if (is_last) {
     return absl::InvalidArgumentError(
         absl::StrCat("flag ", typed, " takes a value: ", typed, " ", flag->value));
+  } else if (NamesFlag(table, named.command, arguments[*at + 1])) {
+    // A shell leaves out a variable that is neither set nor quoted.
+    return absl::InvalidArgumentError(
+        absl::StrCat("flag ", typed, " takes a value, but another flag follows it: write ", typed,
+                     "=", flag->value));
+  } else {
+    split->flags.emplace_back(name, arguments[++*at]);
   }
   return absl::OkStatus();
 }
