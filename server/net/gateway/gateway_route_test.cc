@@ -76,6 +76,8 @@ TEST(GatewayRoute, ASingleRequestIsTheFirstObjectOrAnError) {
       {R"( {"key":"YQ==","new":["\\","}\""],"rangeEnd":"Yg"} junk)", R"(key: "a" range_end: "b")"},
       {R"({"limit":"7","revision":8,"sort_order":"DESCEND"})",
        "limit: 7 revision: 8 sort_order: DESCEND"},
+      {R"({"sortOrder":"descend"})", "code 3"},
+      {R"({"new":{"sort_order":"any"},"sort_order":2})", "sort_order: DESCEND"},
       {" \n", ""},
       {R"({"key":"YQ==")", "code 3"},
       {"{key:'YQ=='}", "code 3"},
@@ -92,6 +94,14 @@ TEST(GatewayRoute, ASingleRequestIsTheFirstObjectOrAnError) {
   }
   EXPECT_EQ(ReaderOfBody("/v3/kv/range", many, 1 << 18).status().message(),
             "etcdserver: request is too large");
+}
+
+TEST(GatewayRoute, AMisspeltComparisonIsRefusedAtAnyDepth) {
+  const std::string compare = R"({"compare":[{"target":"VALUE"},{"result":"NOT_EQUALS"}]})";
+  for (const std::string& body : {compare, R"({"failure":[{"requestTxn":)" + compare + "}]}"}) {
+    MessageReader reader = ReaderOfBody("/v3/kv/txn", body);
+    EXPECT_EQ(NextRequest(&reader, etcdserverpb::TxnRequest()), "code 3") << body;
+  }
 }
 
 TEST(GatewayRoute, ATransactionOfTenThousandOperationsInEachListPasses) {

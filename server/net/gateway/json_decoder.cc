@@ -5,8 +5,10 @@
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "google/protobuf/util/json_util.h"
 #include "google/protobuf/util/type_resolver.h"
@@ -16,6 +18,85 @@ namespace rasputin::server {
 namespace {
 
 constexpr char kTypeUrlPrefix[] = "type.googleapis.com";
+
+// Finds errors of syntax, and names that their enum lacks. Protobuf's parser would skip such a name
+// like an unknown field, and so turn a comparison into another one.
+class JsonJudge final : public nlohmann::json_sax<nlohmann::json> {
+ public:
+  explicit JsonJudge(const google::protobuf::Descriptor* type) : type_(type) {}
+
+  // After a failure, this is the field with the unknown name, or null if the syntax is wrong.
+  const google::protobuf::FieldDescriptor* misnamed() const { return misnamed_; }
+
+  bool start_object(size_t /*members*/) override {
+    const google::protobuf::FieldDescriptor* field = Field();
+    open_.push_back({open_.empty() ? type_ : field == nullptr ? nullptr : field->message_type()});
+    return true;
+  }
+  bool end_object() override {
+    open_.pop_back();
+    return true;
+  }
+  bool key(std::string& name) override {
+    Object& object = open_.back();
+    object.field = nullptr;
+    for (int i = 0; object.type != nullptr && i < object.type->field_count(); ++i) {
+      const google::protobuf::FieldDescriptor* field = object.type->field(i);
+      if (field->name() == name || field->json_name() == name) object.field = field;
+    }
+    return true;
+  }
+  bool string(std::string& text) override {
+    const google::protobuf::FieldDescriptor* field = Field();
+    if (field == nullptr || field->enum_type() == nullptr) return true;
+    int number = 0;
+    const auto* value = absl::SimpleAtoi(text, &number)
+                            ? field->enum_type()->FindValueByNumber(number)
+                            : field->enum_type()->FindValueByName(text);
+    if (value == nullptr) misnamed_ = field;
+    return value != nullptr;
+  }
+  bool parse_error(size_t, const std::string&, const nlohmann::json::exception&) override {
+    return false;
+  }
+  bool start_array(size_t /*elements*/) override { return true; }
+  bool end_array() override { return true; }
+  bool null() override { return true; }
+  bool boolean(bool) override { return true; }
+  bool number_integer(number_integer_t) override { return true; }
+  bool number_unsigned(number_unsigned_t) override { return true; }
+  bool number_float(number_float_t, const std::string&) override { return true; }
+  bool binary(binary_t&) override { return true; }
+
+ private:
+  // The members are null within an unknown field.
+  struct Object {
+    const google::protobuf::Descriptor* type = nullptr;
+    const google::protobuf::FieldDescriptor* field = nullptr;  // The last key names it.
+  };
+
+  const google::protobuf::FieldDescriptor* Field() const {
+    return open_.empty() ? nullptr : open_.back().field;
+  }
+
+  const google::protobuf::Descriptor* const type_;
+  const google::protobuf::FieldDescriptor* misnamed_ = nullptr;
+  std::vector<Object> open_;
+};
+
+absl::Status CheckJson(absl::string_view json, const google::protobuf::Descriptor* type) {
+  JsonJudge judge(type);
+  if (nlohmann::json::sax_parse(json.data(), json.data() + json.size(), &judge))
+    return absl::OkStatus();
+  if (judge.misnamed() == nullptr)
+    return absl::InvalidArgumentError("invalid character in the request; send valid JSON");
+  std::string message =
+      absl::StrCat("proto: unknown value for ", judge.misnamed()->full_name(), "; send one of");
+  const google::protobuf::EnumDescriptor& names = *judge.misnamed()->enum_type();
+  for (int i = 0; i < names.value_count(); ++i)
+    absl::StrAppend(&message, i == 0 ? " " : ", ", names.value(i)->name());
+  return absl::InvalidArgumentError(message);
+}
 
 }  // namespace
 
@@ -83,9 +164,7 @@ absl::StatusOr<absl::Cord> JsonDecoder::Convert(absl::Cord text) const {
   static util::TypeResolver* const kResolver = util::NewTypeResolverForDescriptorPool(
       kTypeUrlPrefix, google::protobuf::DescriptorPool::generated_pool());
   const absl::string_view json = text.Flatten();
-  if (!nlohmann::json::accept(json.data(), json.data() + json.size())) {
-    return absl::InvalidArgumentError("invalid character in the request; send valid JSON");
-  }
+  if (absl::Status checked = CheckJson(json, type_); !checked.ok()) return checked;
   util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   const std::string url = absl::StrCat(kTypeUrlPrefix, "/", type_->full_name());

@@ -2,7 +2,7 @@
 //
 // The class only finds where an object ends, and bounds its size, its depth and its values. Then
 // nlohmann's parser judges the syntax, because protobuf's also takes what is not JSON. Unknown
-// fields are ignored. The class is not thread-safe.
+// fields are ignored, but unknown names of an enum are refused. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_GATEWAY_JSON_DECODER_H_
 #define RASPUTIN_SERVER_NET_GATEWAY_JSON_DECODER_H_
