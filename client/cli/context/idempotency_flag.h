@@ -20,7 +20,7 @@ inline absl::StatusOr<std::string> IdempotencyKeyFlag(const CommandLine& line) {
   const std::string key = line.Text("idempotency-key");
   if (!line.Has("idempotency-key") || (!key.empty() && IsUtf8(key))) return key;
   return absl::InvalidArgumentError(
-      "flag --idempotency-key must be a text in UTF-8 that is not empty, like order-17");
+      "flag --idempotency-key must be a text in UTF-8 that is not empty, like shop/sale/17");
 }
 
 }  // namespace rasputin::client

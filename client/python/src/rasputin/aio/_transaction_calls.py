@@ -61,6 +61,7 @@ class TransactionCalls:
             collections: The collections of that snapshot. Without any, that is "default".
             idempotency_key: Your own name for the transaction. For 24 hours after it has
                 committed, a call with this name writes nothing and raises `AlreadyExistsError`.
+                All collections share these names, so name the step too, as in "shop/place/18".
             timeout: No run begins after this time; `ConflictError` is raised instead. Each read
                 and the commit may take it by themselves. A transaction that queues for a busy key
                 or in a burst has five minutes, unless this call or the client names a timeout.
