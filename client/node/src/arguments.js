@@ -213,16 +213,18 @@ function keepExpiry(options) {
  * @param {{idempotencyKey?: string | undefined}} options
  */
 function idempotencyKey(options) {
+  without(options, ['idempotency_key'], 'write idempotencyKey');
   if (options.idempotencyKey !== '') return text(options.idempotencyKey, 'idempotencyKey');
   throw invalid('idempotencyKey is empty; give it a text, or leave it out');
 }
 
 /**
- * Checks the options of a write that travels with others.
+ * Checks the options of a write that has no idempotency key of its own.
  * @param {Record<string, any>} given
  */
 function asPart(given) {
-  without(given, ['idempotencyKey'], 'give it to a single write, a commit or a transaction');
+  const advice = 'give idempotencyKey to a write of one key, an append, a commit or a transaction';
+  without(given, ['idempotencyKey', 'idempotency_key'], advice);
 }
 
 /** @param {{readIndex?: boolean | undefined}} options */

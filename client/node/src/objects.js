@@ -88,6 +88,7 @@ class Objects {
   async #put(name, data, options = {}) {
     const source = new ByteSource(data);
     try {
+      check.asPart(options);
       const object = this.#request(name, { options: putOptionsOf(options) });
       const { success, version, size, crc32c } = await inScope(this.#caller.plan(options), (plan) =>
         putObject(this.#caller, object, source, plan),
@@ -147,6 +148,7 @@ class Objects {
 
   /** @type {api.Objects['delete']} */
   async delete(name, options = {}) {
+    check.asPart(options);
     const expectedVersion = check.id(options.expectedVersion, 'expectedVersion');
     const request = this.#request(name, { expectedVersion });
     const response = await this.#caller.write(objects.Delete, request, this.#caller.plan(options));

@@ -128,6 +128,7 @@ class Timeseries {
 
   /** @type {api.Timeseries['record']} */
   async #record(cells, options = {}) {
+    check.asPart(options);
     const request = {
       collection: this.#collection,
       cells: check.list(cells, 'the cells').map(cellRequest),

@@ -1,6 +1,7 @@
 // Runs the function of a transaction until a run has committed, or has needed no commit [L-11].
 'use strict';
 
+const { types } = require('node:util');
 const check = require('./arguments');
 const { inScope } = require('./caller');
 const { sendCommit } = require('./commit');
@@ -196,6 +197,9 @@ class Runs {
  */
 function runTransaction(caller, body, options) {
   if (typeof body !== 'function') throw invalid('a transaction needs a function');
+  if (types.isGeneratorFunction(body)) {
+    throw invalid('a generator would not run in a transaction; pass an async function');
+  }
   return inScope(caller.plan(options), (plan) => {
     const runs = new Runs(caller, plan, body, options);
     if (!options.readOnly) return runs.untilCommitted();

@@ -175,6 +175,7 @@ class Transaction {
   /** @type {api.Transaction['get']} */
   async #get(key, options = {}) {
     const request = this.#inCollection(keyRequest(key, options));
+    check.without(options, ['at'], 'read an older version outside of the transaction');
     const { reads, snapshot, writes } = this.#footprint;
     if (snapshot) return this.#footprint.track(snapshot.get(request));
     const place = placeOf(request);
@@ -202,6 +203,7 @@ class Transaction {
     const span = this.#inCollection(spanOf(options));
     const limit = check.integer(options.limit, 'limit', 1);
     check.without(options, ['reverse'], 'a transaction scans in ascending order');
+    check.without(options, ['at'], 'read an older version outside of the transaction');
     if (!isBelow(span.start, span.end)) return [];
     const { snapshot } = this.#footprint;
     return this.#footprint.track(snapshot?.scan(span, limit) ?? this.#scanPresent(span, limit));

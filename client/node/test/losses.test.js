@@ -34,6 +34,21 @@ test('an iterator is refused after a failed call has read it, but an array is no
   }
 });
 
+test('an option that would be ignored, and so change the result, is refused', async (t) => {
+  const client = await connect(t, {});
+  const keyed = { idempotencyKey: 'a' };
+  for (const call of [
+    () => client.timeseries('t').record([{ metric: 'm', values: [1] }], keyed),
+    () => client.objects('o').put('n', 'data', keyed),
+    () => client.objects('o').delete('n', keyed),
+    () => client.add('k', 1, { idempotency_key: 'a' }),
+    () => client.transaction((tx) => tx.get('k', { at: 1n })),
+    () => client.transaction((tx) => tx.scan({ at: 1n })),
+  ]) {
+    await assert.rejects(call(), /this call does not take/);
+  }
+});
+
 test('a dry run leaves no empty iterator with which all series would be deleted', async (t) => {
   const series = (await connect(t, { 'timeseries/DeleteSeries': answer() })).timeseries('t');
   const conditions = only({ label: 'l', values: ['v'] });

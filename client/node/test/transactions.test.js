@@ -31,6 +31,14 @@ test('gets that wait share a call, and one that is refused does not fail the oth
   assert.deepEqual(calls, ['bc', 'dxe', 'd', 'x', 'e']);
 });
 
+test('a generator, which would never run, is refused as the function', async (t) => {
+  const client = await connect(t, {}, PATIENT);
+  async function* body(tx) {
+    yield tx.set('a', '1');
+  }
+  await assert.rejects(client.transaction(body), InvalidArgumentError);
+});
+
 test('a conflict leaves no unhandled rejection in reads that are awaited in order', async (t) => {
   let commits = 0;
   const commit = answer((request) => (commits++ === 0 ? { success: false } : echo(request)));

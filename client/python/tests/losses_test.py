@@ -139,6 +139,26 @@ def test_a_used_sink_that_cannot_seek_is_refused(client):
             client.objects("o").download("name", sink, length=2 * MIB)
 
 
+@pytest.mark.parametrize("ending", [SystemExit, GeneratorExit])
+def test_a_block_that_is_left_by_an_exit_sends_what_it_has_accepted(client, ending):
+    with pytest.raises(ending), client.logs("l").producer(ending.__name__) as producer:
+        for _ in range(100):
+            producer.send("record")
+        raise ending
+    assert producer.appended == 100
+    with pytest.raises(ending), client.pipeline() as pipeline:
+        futures = [pipeline.set("k", "v") for _ in range(100)]
+        raise ending
+    assert not any(future.exception() for future in futures)
+
+
+def test_an_interrupted_pipeline_says_what_it_loses(client, caplog):
+    with pytest.raises(KeyboardInterrupt), client.pipeline() as pipeline:
+        pipeline.set("hang", "v")
+        raise KeyboardInterrupt
+    assert "ends with 1 operations" in caplog.text
+
+
 def test_each_process_sends_its_own_records_at_its_exit(client, run_program):
     run_program("""
         import multiprocessing, rasputin

@@ -128,8 +128,9 @@ def test_an_interrupted_scan_skips_no_page(client, monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         next(scan)
     monkeypatch.undo()
-    with pytest.raises(rasputin.ClosedError):
-        next(scan)
+    for _ in range(2):
+        with pytest.raises(rasputin.ClosedError):
+            next(scan)
 
 
 def test_an_interrupted_grant_is_not_renewed(client, monkeypatch):
@@ -148,3 +149,22 @@ def test_a_pipeline_that_is_interrupted_at_its_start_can_be_closed(endpoint, mon
     closing.start()
     closing.join(5)
     assert not closing.is_alive()
+
+
+def test_a_transaction_refuses_a_function_that_has_not_done_its_work(client):
+    async def coroutine(transaction):
+        transaction.set("a", "1")
+
+    async def wrapper(*arguments):
+        await coroutine(*arguments)
+
+    def generator(transaction):
+        yield transaction.set("a", "1")
+
+    async def both(transaction):
+        yield transaction.set("a", "1")
+
+    for function in (coroutine, wrapper, generator, both, lambda given: coroutine(given)):
+        with pytest.raises(TypeError, match="nothing was written"):
+            client.transaction(function)
+    assert list(client.transaction(lambda _: (2 * n for n in (1, 2)))) == [2, 4]

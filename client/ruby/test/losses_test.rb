@@ -75,6 +75,24 @@ module Rasputin
       assert_equal before + 11, count("produced")
     end
 
+    def test_an_exit_within_a_block_sends_what_was_accepted
+      before = [count("produced"), count("pipelined")]
+      assert_equal "", run_program(<<~RUBY)
+        client.log("l").producer("s") do |producer|
+          client.pipeline do |pipeline|
+            10.times { (producer << "record").then { pipeline.set("k", "v") } }
+            exit
+          end
+        end
+      RUBY
+      assert_equal before.map { _1 + 10 }, [count("produced"), count("pipelined")]
+    end
+
+    def test_a_block_that_raises_counts_what_its_pipeline_loses
+      printed = run_program('client.pipeline { _1.set("hang", "v").then { raise } } rescue nil')
+      assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, printed)
+    end
+
     def test_closing_a_client_counts_what_its_pipeline_loses
       printed = run_program('client.pipeline.set("hang", "v"); client.close')
       assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, printed)

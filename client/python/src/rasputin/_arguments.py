@@ -3,6 +3,7 @@
 import datetime
 import math
 import operator
+import types
 from collections.abc import Iterable
 from typing import Protocol, TypeVar
 
@@ -185,3 +186,25 @@ def time_ms(name: str, time: Time | None) -> int:
 def datetime_of(since_1970_ms: int) -> datetime.datetime:
     """Returns a time of the API in UTC."""
     return _EPOCH + since_1970_ms * _MILLISECOND
+
+
+def finished(result: T, transaction: object) -> T:
+    """Refuses a coroutine or a generator that would use the transaction after its end."""
+    if isinstance(result, types.CoroutineType):
+        frame = result.cr_frame
+    elif isinstance(result, types.GeneratorType):
+        frame = result.gi_frame
+    elif isinstance(result, types.AsyncGeneratorType):
+        frame = result.ag_frame
+    else:
+        return result
+    for value in frame.f_locals.values() if frame else ():
+        # A decorator's wrapper holds its arguments in a tuple.
+        if any(one is transaction for one in (value if isinstance(value, tuple) else (value,))):
+            if isinstance(result, types.CoroutineType):
+                result.close()
+            raise TypeError(
+                "the function returned a coroutine or a generator instead of doing its work, so "
+                "nothing was written; do not yield in it, and use rasputin.aio to await in it"
+            )
+    return result

@@ -126,8 +126,10 @@ module Rasputin
     def use
       ended = failed = false
       yield(self).tap { ended = true }
-    rescue Exception # rubocop:disable Lint/RescueException
+    rescue Exception => e # rubocop:disable Lint/RescueException
       failed = true
+      finish_at_exit(Internal::Clock.now + Internal::Ending::SECONDS) if e.is_a?(SystemExit)
+      report_cut_off unless @intake.inherited?
       raise
     ensure
       close if ended || !(failed || @intake.interrupted? || Thread.current.status == "aborting")

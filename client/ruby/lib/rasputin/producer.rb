@@ -123,8 +123,9 @@ module Rasputin
     def use
       failed = false
       yield self
-    rescue Exception # rubocop:disable Lint/RescueException
+    rescue Exception => e # rubocop:disable Lint/RescueException
       failed = true
+      finish_at_exit(Internal::Clock.now + Internal::Ending::SECONDS) if e.is_a?(SystemExit)
       raise
     ensure
       failed || Thread.current.status == "aborting" ? cancel : close

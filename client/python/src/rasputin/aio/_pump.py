@@ -115,13 +115,15 @@ class Pump:
                 lambda: next(iter(backlog.open), math.inf) > last, seconds
             )
 
-    async def close(self, *, wait: bool) -> None:
-        """Ends the pipeline, after its results or without them."""
+    async def close(self, seconds: float | None) -> None:
+        """Waits so long for the results, warns of those that are missing, and ends the pipeline."""
         self._closing = True
         try:
-            if wait:
-                await self.flush()
+            if seconds != 0:
+                await self.flush(seconds)
         finally:
+            if not self.scope.ended:
+                self._report(True)
             await self.scope.close()
 
     def _start(self) -> None:

@@ -9,7 +9,7 @@ from typing import TypeVar
 
 from rasputin import _protocol as protocol
 from rasputin import _spent
-from rasputin._arguments import Duration
+from rasputin._arguments import Duration, finished
 from rasputin._attempts import next_wait
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller
@@ -56,7 +56,7 @@ class Runs:
         await reads.hold()
         transaction = Transaction(reads)
         try:
-            return await function(transaction)
+            return finished(await function(transaction), transaction)
         finally:
             transaction._ended = True
 
@@ -85,7 +85,7 @@ class Runs:
         reads = CheckedReads(commits)
         transaction = Transaction(reads)
         try:
-            result = await function(transaction)
+            result = finished(await function(transaction), transaction)
         except OutcomeUnknownError:
             raise
         except Exception:

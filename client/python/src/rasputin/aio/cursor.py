@@ -20,8 +20,8 @@ class Cursor(Generic[T]):
     It begins with the first item that is asked for, or when it is entered as a context manager.
     One that reads from now on begins when it is made. Leaving the block, closing the cursor or
     dropping it ends its calls. If a task is cancelled while it waits for an item, the cursor goes
-    on from there when it is asked again. An error ends it. After a `KeyboardInterrupt` during a
-    wait, it raises `ClosedError`.
+    on from there when it is asked again. An error ends it, and each later read raises that error
+    again. After a `KeyboardInterrupt` during a wait, it raises `ClosedError`.
     """
 
     def __init__(self, scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> None:
@@ -31,12 +31,15 @@ class Cursor(Generic[T]):
         self._items: collections.deque[T] = collections.deque()
         self._started = False
         self._finished = False
+        self._failure: Exception | None = None
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> T:
         while not self._items or self._scope.ended:
+            if self._failure is not None:
+                raise self._failure
             if self._finished:
                 raise StopAsyncIteration
             try:
@@ -52,8 +55,10 @@ class Cursor(Generic[T]):
             if self._scope.ended:
                 raise Closed().error()
             items = await self._fetch()
-        except Exception:
+        except Exception as error:
             closed_by_user = self._finished
+            if not closed_by_user:
+                self._failure = error
             await self.close()
             if closed_by_user:
                 return

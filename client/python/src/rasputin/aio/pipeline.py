@@ -3,6 +3,7 @@
 from typing import Self
 
 from rasputin import _arguments as arguments
+from rasputin import _exit
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
@@ -21,7 +22,8 @@ class Pipeline:
 
     As a context manager, the pipeline waits for all results at the end of the block, unless the
     block was cancelled or interrupted. If it is not closed, the end of the program or of its event
-    loop waits up to five seconds for it.
+    loop waits up to five seconds for it. So does a block that ends with `sys.exit`, or with the
+    generator that it is in.
     """
 
     def __init__(self, pump: Pump) -> None:
@@ -96,10 +98,10 @@ class Pipeline:
 
     async def close(self) -> None:
         """Waits for all results, and ends the pipeline."""
-        await self._pump.close(wait=True)
+        await self._pump.close(None)
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await self._pump.close(wait=kind is None or issubclass(kind, Exception))
+        await self._pump.close(_exit.patience(kind))

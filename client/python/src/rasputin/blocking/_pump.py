@@ -114,13 +114,15 @@ class Pump:
             last = backlog.last_id
             self._progress.wait_for(lambda: next(iter(backlog.open), math.inf) > last, seconds)
 
-    def close(self, *, wait: bool) -> None:
-        """Ends the pipeline, after its results or without them."""
+    def close(self, seconds: float | None) -> None:
+        """Waits so long for the results, warns of those that are missing, and ends the pipeline."""
         self._closing = True
         try:
-            if wait:
-                self.flush()
+            if seconds != 0:
+                self.flush(seconds)
         finally:
+            if not self.scope.ended:
+                self._report(True)
             self.scope.close()
 
     def _start(self) -> None:

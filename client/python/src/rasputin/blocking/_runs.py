@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from rasputin import _protocol as protocol
 from rasputin import _spent
-from rasputin._arguments import Duration
+from rasputin._arguments import Duration, finished
 from rasputin._attempts import next_wait
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller
@@ -55,7 +55,7 @@ class Runs:
         reads.hold()
         transaction = Transaction(reads)
         try:
-            return function(transaction)
+            return finished(function(transaction), transaction)
         finally:
             transaction._ended = True
 
@@ -82,7 +82,7 @@ class Runs:
         reads = CheckedReads(commits)
         transaction = Transaction(reads)
         try:
-            result = function(transaction)
+            result = finished(function(transaction), transaction)
         except OutcomeUnknownError:
             raise
         except Exception:

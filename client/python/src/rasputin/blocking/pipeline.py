@@ -4,6 +4,7 @@
 from typing import Self
 
 from rasputin import _arguments as arguments
+from rasputin import _exit
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
@@ -22,7 +23,8 @@ class Pipeline:
 
     As a context manager, the pipeline waits for all results at the end of the block, unless the
     block was cancelled or interrupted. If it is not closed, the end of the program or of its event
-    loop waits up to five seconds for it.
+    loop waits up to five seconds for it. So does a block that ends with `sys.exit`, or with the
+    generator that it is in.
     """
 
     def __init__(self, pump: Pump) -> None:
@@ -95,10 +97,10 @@ class Pipeline:
 
     def close(self) -> None:
         """Waits for all results, and ends the pipeline."""
-        self._pump.close(wait=True)
+        self._pump.close(None)
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._pump.close(wait=kind is None or issubclass(kind, Exception))
+        self._pump.close(_exit.patience(kind))

@@ -38,7 +38,8 @@ class Producer:
 
     After a failure it sends nothing more, and every call raises that error. As a context manager,
     it flushes at the end of the block, unless the block was cancelled or interrupted. If it is
-    not closed, the end of the program or of its event loop waits up to five seconds for it.
+    not closed, the end of the program or of its event loop waits up to five seconds for it. So does
+    a block that ends with `sys.exit`, or with the generator that it is in.
     """
 
     def __init__(self, caller: Caller, template: Message, timeout: float) -> None:
@@ -118,9 +119,14 @@ class Producer:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if (kind is None or issubclass(kind, Exception)) and not (kind and self._error):
-            self.close()
-        self._scope.close()
+        seconds = _exit.patience(kind)
+        try:
+            if seconds is None and not (kind and self._error):
+                self.close()
+            elif seconds:
+                self._finish_at_exit(seconds)
+        finally:
+            self._scope.close()
 
     def _finish(self, seconds: float | None) -> None:
         with self._changed:
