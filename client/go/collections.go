@@ -170,27 +170,37 @@ func (c *Client) ListCollections(ctx context.Context, options ...Option) (Collec
 	}
 }
 
-// UpdateCollection reads the options of a collection, lets a function change them, and stores them.
-// Of two updates at the same time, one may undo the other.
+// UpdateCollection reads the options of a collection, lets a function change them, and stores the
+// changes. Other updates stay. If one has changed the same option meanwhile, the error is
+// [ErrFailedPrecondition].
 func (c *Client) UpdateCollection(ctx context.Context, name string, change func(*CollectionOptions),
 	options ...Option) (CollectionInfo, error) {
 	s, err := c.settings(options, "UpdateCollection", 0)
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	found, err := c.getCollection(ctx, s.plan, name)
+	return c.updateCollection(ctx, s.plan, name, func(stored *typev1.CollectionOptions) error {
+		wanted := collectionOptionsOf(stored)
+		change(&wanted)
+		return wanted.writeTo(stored)
+	})
+}
+
+func (c *Client) updateCollection(ctx context.Context, p plan, name string,
+	change func(*typev1.CollectionOptions) error) (CollectionInfo, error) {
+	var found adminv1.GetCollectionResponse
+	err := c.call(ctx, p, adminv1.CollectionService_GetCollection_FullMethodName,
+		&adminv1.GetCollectionRequest{Name: name}, &found)
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	stored := cmp.Or(found.GetOptions(), &typev1.CollectionOptions{})
-	wanted := collectionOptionsOf(stored)
-	change(&wanted)
-	if err := wanted.writeTo(stored); err != nil {
+	stored := cmp.Or(found.Collection.GetOptions(), &typev1.CollectionOptions{})
+	if err := change(stored); err != nil {
 		return CollectionInfo{}, err
 	}
 	var response adminv1.UpdateCollectionResponse
-	err = c.call(ctx, s.plan.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
-		&adminv1.UpdateCollectionRequest{Name: name, Options: stored}, &response)
+	err = c.call(ctx, p.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
+		&adminv1.UpdateCollectionRequest{Name: name, Options: stored, Basis: found.Basis}, &response)
 	return collectionInfoOf(response.Collection), err
 }
 
@@ -214,13 +224,9 @@ func (c *Client) SetRecordIsolation(ctx context.Context, name string, on bool,
 	if err != nil {
 		return err
 	}
-	found, err := c.getCollection(ctx, s.plan, name)
-	if err != nil {
-		return err
-	}
-	stored := cmp.Or(found.GetOptions(), &typev1.CollectionOptions{})
-	stored.NoRecordIsolation = !on
-	return c.call(ctx, s.plan.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
-		&adminv1.UpdateCollectionRequest{Name: name, Options: stored},
-		&adminv1.UpdateCollectionResponse{})
+	_, err = c.updateCollection(ctx, s.plan, name, func(stored *typev1.CollectionOptions) error {
+		stored.NoRecordIsolation = !on
+		return nil
+	})
+	return err
 }

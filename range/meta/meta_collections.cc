@@ -297,6 +297,8 @@ absl::StatusOr<kv::Outcome> UpdateCollection(const storage::v1::UpdateCollection
   if (!found.ok()) return found.status();
   if (!found->has_value() || (*found)->dropping()) return NoSuchId(command.collection_id());
   Collection collection = **found;
+  if (command.has_expected() && Serialize(command.expected()) != Serialize(collection.options()))
+    return AnswerWith(collection);
   const uint64_t quota = command.options().quota_bytes();
   if (quota == 0 || quota > collection.options().quota_bytes()) collection.clear_over_quota();
   *collection.mutable_options() = command.options();

@@ -215,6 +215,7 @@ rasputin_error* rasputin_collection_update(rasputin_client* client, const char* 
   Lists lists;
   rasputin_collection_settings settings = ViewOfSettings(found->collection().options(), &lists);
   if (rasputin_error* error = edit(context, &settings)) return error;
+  request.set_basis(found->basis());
   *request.mutable_options() = found->collection().options();
   CopySettings(call.Options(&settings), &call, request.mutable_options());
   if (!call.status().ok()) return NewError(call.status());

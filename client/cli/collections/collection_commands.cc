@@ -292,6 +292,7 @@ int CollectionUpdate(const Context& context) {
   if (!now.ok()) return context.Fail(now.status(), false);
   admin::v1::UpdateCollectionRequest request;
   request.set_name(now->collection().name());
+  request.set_basis(now->basis());
   *request.mutable_options() = now->collection().options();
   const absl::Status flags = ReadOptions(context.line, request.mutable_options());
   if (!flags.ok()) return context.FailUsage(flags);

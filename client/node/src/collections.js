@@ -109,7 +109,7 @@ class Collections {
 
   /** @type {api.Catalog['get']} */
   async get(name, options = {}) {
-    return infoOf(await this.#read(name, options));
+    return infoOf((await this.#read(name, options)).collection);
   }
 
   /** @type {api.Catalog['list']} */
@@ -137,8 +137,9 @@ class Collections {
   /** @type {api.Catalog['update']} */
   async update(name, options) {
     check.without(options, ['retention', 'historyRetention', 'keep'], 'add Ms to its name');
-    const former = await this.#read(name, options);
-    const request = { name, options: SETTINGS.write(options, 'the options', former.options) };
+    const { collection, basis } = await this.#read(name, options);
+    const wanted = SETTINGS.write(options, 'the options', collection.options);
+    const request = { name, options: wanted, ...(basis.length > 0 && { basis }) };
     return infoOf((await this.#change(admin.UpdateCollection, request, options)).collection);
   }
 
@@ -153,8 +154,7 @@ class Collections {
    */
   async #read(name, options) {
     const request = { name: collectionName(name) };
-    const found = await this.#caller.call(admin.GetCollection, request, this.#caller.plan(options));
-    return found.collection;
+    return await this.#caller.call(admin.GetCollection, request, this.#caller.plan(options));
   }
 
   /**

@@ -104,8 +104,8 @@ export interface Catalog extends Collections {
   /** Describes the collections by id. It is `incomplete` if an older node stops at 1,000. */
   list(options?: CallOptions): Promise<{ collections: CollectionInfo[]; incomplete: boolean }>;
   /**
-   * Changes the settings that are given. It reads the others and writes them back, so it can undo
-   * an update that runs at the same time.
+   * Changes the settings that are given. It rejects with a `FailedPreconditionError` if another
+   * update changes one of them at the same time.
    */
   update(name: string, options: CollectionSettings & CallOptions): Promise<CollectionInfo>;
 }

@@ -170,7 +170,7 @@ const Fields kJudged = {
     {"ForgetBackupRequest", "name"},
     {"ListCollectionsRequest", "after_id"},
     {"GetCollectionRequest", "name"},
-    {"UpdateCollectionRequest", "name options"},
+    {"UpdateCollectionRequest", "name options basis"},
     {"DropCollectionRequest", "name"},
     {"ListHoldsRequest", "name"},
     {"EndHoldsRequest", "name"},

@@ -63,6 +63,7 @@ Result UpdateCollection(const Invocation& call) {
   request.set_name(call.command.value("collection", ""));
   const auto found = call.clients->admin.GetCollection(request.name());
   if (!found.ok()) return found.status();
+  request.set_basis(found->basis());
   *request.mutable_options() = found->collection().options();
   Fill(call.command["options"], request.mutable_options());
   if (Has(call.command["options"], "placement")) {  // Each kind of labels is an option of its own.

@@ -91,6 +91,17 @@ def a_creation_and_an_update_carry_every_option(s):
 
 
 @scenario
+def an_update_hands_back_the_basis_of_its_read(s):
+    collection = dict(id=9, name="all", type="COLLECTION_TYPE_LOG", ready=True, options=ALL)
+    for changes in (dict(quota_bytes=7), dict(no_record_isolation=True)):
+        for basis in (b"", b"\xff\x00read"):
+            s.on("Collection/GetCollection", answer(dict(collection=collection, basis=basis)))
+            s.on("Collection/UpdateCollection", answer(dict(collection=collection)))
+            s.call("update_collection", collection="all", options=changes)
+            same(s.requests("Collection/UpdateCollection")[-1].basis, basis)
+
+
+@scenario
 def an_update_changes_only_the_named_options(s):
     def check(described, options):
         same(described.pick("collection", "type"), (name, "log"))

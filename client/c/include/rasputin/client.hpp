@@ -347,7 +347,7 @@ class Client {
     return detail::Take<CollectionList>(rasputin_collections(native_handle(), &plain, &out), &out,
                                         rasputin_collection_list_free, detail::From);
   }
-  // Reads the settings, runs `edit` once, and stores them. Of two updates at once, one may be lost.
+  // Reads the settings, runs `edit` once, and stores its changes. Other updates stay.
   Status UpdateCollection(const std::string& name,
                           const std::function<void(CollectionSettings&)>& edit,
                           const CallOptions& call = {}) const {

@@ -118,7 +118,7 @@ void rasputin_collection_list_free(rasputin_collection_list* list) RASPUTIN_NOEX
 typedef rasputin_error* (*rasputin_settings_editor)(void* context,
                                                     rasputin_collection_settings* settings);
 
-// Reads the settings, runs `edit` once, and stores them. Of two updates at once, one may be lost.
+// Reads the settings, runs `edit` once, and stores its changes. Other updates stay.
 RASPUTIN_NODISCARD rasputin_error* rasputin_collection_update(
     rasputin_client* client, const char* name, rasputin_settings_editor edit, void* context,
     const rasputin_call_options* call) RASPUTIN_NOEXCEPT;

@@ -26,6 +26,7 @@
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
+#include "server/front/services/admin/option_merge.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -80,6 +81,21 @@ absl::Status CheckName(const std::string& name) {
         "the name of a collection consists of a-z, A-Z, 0-9, '-', '_' and '.'");
   }
   return absl::OkStatus();
+}
+
+AnswerOr<type::v1::CollectionOptions> OptionsToStore(
+    const admin::v1::UpdateCollectionRequest& request, const type::v1::Collection& present) {
+  absl::StatusOr<type::v1::CollectionOptions> options = request.options();
+  if (!request.basis().empty()) options = MergeOptions(request.basis(), request.options(), present);
+  const absl::Status valid = options.ok()
+                                 ? kv::SettleOptions(present.type(), &present.options(), &*options)
+                                 : options.status();
+  if (valid.ok()) return *std::move(options);
+  AnswerOr<type::v1::CollectionOptions> refused;
+  refused.response = range::Refuse(
+      absl::IsFailedPrecondition(valid) ? Outcome::kFailedPrecondition : Outcome::kInvalidArgument,
+      std::string(valid.message()));
+  return refused;
 }
 
 }  // namespace
@@ -237,6 +253,7 @@ Task<CallResult> CollectionCalls::GetCollection(OpenCall call,
   if (!found.ok() && found->id() == 0) co_return ToCallResult(found, *router_);
   admin::v1::GetCollectionResponse response;
   *response.mutable_collection() = *found;
+  if (version_->in_force() >= range::kGroupsClusterVersion) response.set_basis(BasisOf(*found));
   co_return OkResult(response);
 }
 
@@ -280,21 +297,9 @@ Task<CallResult> CollectionCalls::Update(admin::v1::UpdateCollectionRequest requ
   // A collection may be updated while it is being created.
   const bool there = before->id() != 0 && !before->dropping();
   if (!before.ok() && !there) co_return ToCallResult(before, *router_);
-  type::v1::CollectionOptions options = request.options();
-  const absl::Status valid = kv::SettleOptions(before->type(), &before->options(), &options);
-  if (!valid.ok()) co_return RefuseInvalid(valid);
-  if (ResourceAttributesOf(options) != ResourceAttributesOf(before->options()))
-    options.set_resource_attributes_changed_ms(now().wall_us / 1000);
-  const RangeAnswer allowed =
-      co_await version_->Require(ClusterVersionFor(before->type(), options), deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
-
-  storage::v1::MetaCommand command;
-  command.mutable_update_collection()->set_collection_id(before->id());
-  *command.mutable_update_collection()->mutable_options() = options;
-  const auto stored = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+  const AnswerOr<Collection> stored = co_await StoreOptions(std::move(request), *before, deadline);
   if (!stored.ok()) co_return ToCallResult(stored, *router_);
-  const Collection& after = stored->collection();
+  const Collection& after = *stored;
   if (after.ready()) {
     router_->LearnCollection(after);
     const RangeAnswer spread = co_await Spread(before->options(), after, deadline);
@@ -303,6 +308,31 @@ Task<CallResult> CollectionCalls::Update(admin::v1::UpdateCollectionRequest requ
   admin::v1::UpdateCollectionResponse response;
   *response.mutable_collection() = after;
   co_return OkResult(response);
+}
+
+Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::StoreOptions(
+    admin::v1::UpdateCollectionRequest request, Collection present, Instant deadline) {
+  const bool merges = !request.basis().empty();
+  while (true) {
+    AnswerOr<type::v1::CollectionOptions> options = OptionsToStore(request, present);
+    if (!options.ok()) co_return options;
+    if (ResourceAttributesOf(*options) != ResourceAttributesOf(present.options()))
+      options->set_resource_attributes_changed_ms(now().wall_us / 1000);
+    const uint32_t needed =
+        merges ? range::kGroupsClusterVersion : ClusterVersionFor(present.type(), *options);
+    const RangeAnswer allowed = co_await version_->Require(needed, deadline);
+    if (!allowed.ok()) co_return allowed;
+
+    storage::v1::MetaCommand command;
+    storage::v1::UpdateCollection& update = *command.mutable_update_collection();
+    update.set_collection_id(present.id());
+    *update.mutable_options() = *options;
+    if (merges) *update.mutable_expected() = present.options();
+    const auto stored = co_await meta_->Command(command, /*repeatable=*/true, deadline);
+    if (!stored.ok()) co_return stored;
+    present = stored->collection();
+    if (!merges || AreSameOptions(present.options(), *options)) co_return present;
+  }
 }
 
 Task<RangeAnswer> CollectionCalls::Spread(type::v1::CollectionOptions before, Collection after,

@@ -58,6 +58,10 @@ class CollectionCalls : public FrontPart {
   // [T-91] Holds the collection's history first, if a running backup covers it.
   Task<AnswerOr<storage::v1::MetaResult>> MarkReady(uint64_t collection, Instant deadline);
   CallResult AnswerCreated(const Collection& collection);
+  // Returns the updated collection. With a basis, it merges again whenever another update has come
+  // between `present` and its command.
+  Task<AnswerOr<Collection>> StoreOptions(admin::v1::UpdateCollectionRequest request,
+                                          Collection present, Instant deadline);
   // Passes the new options of a ready collection on to the ranges and stores that need them.
   Task<RangeAnswer> Spread(type::v1::CollectionOptions before, Collection after, Instant deadline);
 

@@ -362,6 +362,73 @@ TEST(UpdateCollection, NamesTheLimitThatIsExceeded) {
             absl::StatusCode::kNotFound);
 }
 
+admin::v1::UpdateCollectionRequest ReadForUpdate(FakeCluster* cluster) {
+  admin::v1::GetCollectionRequest get;
+  get.set_name("orders");
+  const auto found =
+      cluster->Call(1, Rpc::kCollectionGetCollection, get).Body<admin::v1::GetCollectionResponse>();
+  admin::v1::UpdateCollectionRequest request;
+  request.set_name("orders");
+  *request.mutable_options() = found.collection().options();
+  request.set_basis(found.basis());
+  return request;
+}
+
+TEST(UpdateCollection, KeepsWhatOthersHaveChangedSinceItsBasis) {
+  FakeCluster cluster(3, {}, 0, range::kGroupsClusterVersion);
+  auto create = Create("orders");
+  create.mutable_options()->mutable_split()->set_cpu_millicores(500);
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, create).ok());
+  std::vector updates(4, ReadForUpdate(&cluster));
+  updates[0].mutable_options()->set_quota_bytes(1 << 30);
+  updates[1].mutable_options()->mutable_split()->set_size_bytes(1 << 20);
+  updates[2].mutable_options()->clear_split();
+  (*updates[3].mutable_options()->mutable_placement()->mutable_leader_labels())["zone"] = "a";
+  // All calls read the collection before the first command is applied.
+  std::vector<FakeCall> calls(updates.size());
+  for (size_t i = 0; i < calls.size(); ++i)
+    cluster.Start(2, Rpc::kCollectionUpdateCollection, updates[i].SerializeAsString(), &calls[i]);
+  for (const FakeCall& call : calls) {
+    cluster.RunUntilDone(call);
+    EXPECT_TRUE(call.ok()) << call.result->message;
+  }
+  EXPECT_TRUE(cluster.Call(3, Rpc::kCollectionUpdateCollection, updates[3]).ok());
+  const auto stored = ReadForUpdate(&cluster).options();
+  EXPECT_EQ(stored.quota_bytes(), 1u << 30);
+  EXPECT_EQ(stored.split().size_bytes(), 1u << 20);
+  EXPECT_EQ(stored.split().cpu_millicores(), 0u);
+  EXPECT_EQ(stored.placement().leader_labels().size(), 1u);
+}
+
+TEST(UpdateCollection, ALateAttemptChangesNeitherALaterUpdateNorALaterCollection) {
+  FakeCluster cluster(3, {}, 0, range::kGroupsClusterVersion);
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  const auto code_of = [&](const admin::v1::UpdateCollectionRequest& request) {
+    return cluster.Call(2, Rpc::kCollectionUpdateCollection, request).result->code;
+  };
+  auto late = ReadForUpdate(&cluster);
+  late.mutable_options()->set_quota_bytes(1000);
+  ASSERT_EQ(code_of(late), absl::StatusCode::kOk);
+  auto next = ReadForUpdate(&cluster);
+  next.mutable_options()->set_quota_bytes(2000);
+  ASSERT_EQ(code_of(next), absl::StatusCode::kOk);
+  EXPECT_EQ(code_of(late), absl::StatusCode::kFailedPrecondition);
+  EXPECT_EQ(ReadForUpdate(&cluster).options().quota_bytes(), 2000u);
+
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionDropCollection, Drop("orders")).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  EXPECT_EQ(code_of(late), absl::StatusCode::kFailedPrecondition);
+  late.set_basis("?");
+  EXPECT_EQ(code_of(late), absl::StatusCode::kInvalidArgument);
+  EXPECT_EQ(ReadForUpdate(&cluster).options().quota_bytes(), 0u);
+}
+
+TEST(UpdateCollection, GetsNoBasisWhileOlderNodesMayRefuseIt) {
+  FakeCluster cluster(3, {}, 0, range::kPointsClusterVersion);
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
+  EXPECT_EQ(ReadForUpdate(&cluster).basis(), "");
+}
+
 TEST(DropCollection, EmptiesAllItsRangesAndNoNodeServesThemAnyMore) {
   FakeCluster cluster;
   ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());

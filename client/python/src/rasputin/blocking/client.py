@@ -241,10 +241,11 @@ class Client(KeyCalls, TransactionCalls):
     ) -> CollectionInfo:
         """Changes the given options, and keeps the others.
 
-        It reads all options and writes them back, so of two updates at one time only one may stay.
+        Raises `FailedPreconditionError` if another update changes one of them at the same time.
         """
         fields, method = changed_fields(options), protocol.COLLECTION_UPDATE
-        request = method.request(name=name, options=(self._collection(name, timeout)).options)
+        found = self._read_collection(name, timeout)
+        request = method.request(name=name, options=found.collection.options, basis=found.basis)
         for field in fields.keys() - {"placement"}:
             request.options.ClearField(field)
         for field in options.keys() & {"required_labels", "leader_labels"}:
@@ -255,7 +256,7 @@ class Client(KeyCalls, TransactionCalls):
 
     def get_collection(self, name: str, *, timeout: Duration | None = None) -> CollectionInfo:
         """Describes a collection. Raises `NotFoundError` if there is none."""
-        return collection_info(self._collection(name, timeout))
+        return collection_info((self._read_collection(name, timeout)).collection)
 
     def list_collections(self, *, timeout: Duration | None = None) -> CollectionList:
         """Describes the collections."""
@@ -293,6 +294,6 @@ class Client(KeyCalls, TransactionCalls):
         """Returns the calls on a collection of the type "timeseries"."""
         return TimeSeries(self._caller, collection)
 
-    def _collection(self, name: str, timeout: Duration | None) -> protocol.Message:
+    def _read_collection(self, name: str, timeout: Duration | None) -> protocol.Message:
         request = protocol.COLLECTION_GET.request(name=name)
-        return (self._caller.call(protocol.COLLECTION_GET, request, timeout)).collection
+        return self._caller.call(protocol.COLLECTION_GET, request, timeout)

@@ -48,15 +48,16 @@ module Rasputin
         nil
       end
 
-      # Changes those options of {#create_collection} that are given; 0 lifts a limit. It reads the
-      # others and writes them back, so it can undo an update that runs at the same time.
+      # Changes those options of {#create_collection} that are given; 0 lifts a limit.
       # @return [nil]
+      # @raise [FailedPreconditionError] if another update changes one of them at the same time
       # @raise [NotFoundError] if there is no such collection
       def update_collection(name, timeout: nil, **options)
         fields = Internal::CollectionMessages.changes(options)
-        former = Internal::CollectionMessages.options_of(read_collection(name, timeout))
+        found = read_collection(name, timeout)
+        former = Internal::CollectionMessages.options_of(found.collection)
         options = Internal::CollectionMessages.apply(former, fields)
-        change_collection(:update_collection, name, timeout, options:)
+        change_collection(:update_collection, name, timeout, options:, basis: found.basis)
         nil
       end
 
@@ -64,7 +65,7 @@ module Rasputin
       # @return [CollectionInfo]
       # @raise [NotFoundError] if there is no such collection
       def describe_collection(name, timeout: nil)
-        Internal::CollectionMessages.info(read_collection(name, timeout))
+        Internal::CollectionMessages.info(read_collection(name, timeout).collection)
       end
 
       # Describes all collections.
@@ -110,7 +111,7 @@ module Rasputin
 
       def read_collection(name, timeout)
         fields = { name: Internal::Arguments.text(name, "name") }
-        @transport.call(Internal::Api::COLLECTION[:get_collection], fields, timeout).collection
+        @transport.call(Internal::Api::COLLECTION[:get_collection], fields, timeout)
       end
 
       def change_collection(method, name, timeout, **fields)

@@ -89,13 +89,17 @@ public final class Catalog {
   }
 
   /**
-   * Reads the options of a collection, and stores what a function makes of them. Of two updates at
-   * the same time, one may undo the other.
+   * Reads the options of a collection, and stores what a function changes. Other updates stay.
+   *
+   * @throws RasputinException.FailedPrecondition One has changed the same option meanwhile.
    */
   public CollectionInfo update(String name, UnaryOperator<CollectionOptions> change) {
+    var read = AdminProto.GetCollectionRequest.newBuilder().setName(name).build();
+    AdminProto.GetCollectionResponse found = caller.await(() -> caller.read(GET, read, all -> all));
     var request = AdminProto.UpdateCollectionRequest.newBuilder()
         .setName(name)
-        .setOptions(change.apply(get(name).options()).message)
+        .setOptions(change.apply(CollectionInfo.of(found.getCollection()).options()).message)
+        .setBasis(found.getBasis())
         .build();
     return caller.await(
         () -> caller.change(UPDATE, request, done -> CollectionInfo.of(done.getCollection())));
