@@ -31,8 +31,6 @@ class BootstrapService {
   // The functions are called on background threads and may block.
   struct Ports {
     PeerCaller call_peer;
-    // Returns who has just looked for a store at this node. It may be null.
-    std::function<std::optional<consensus::wire::Hello>()> last_greeting;
     // Returns whether the store is open and each of its replicas knows a leader.
     std::function<bool()> ranges_have_leaders;
     // Answers the clients that wait for Init.
@@ -40,6 +38,8 @@ class BootstrapService {
     // Hands an encoded JoinRequest to the front end, which answers within `timeout`.
     std::function<void(const absl::Cord& request, consensus::Duration timeout, const Done& done)>
         start_join;
+    // Returns who has just looked for a store at this node. It may be null.
+    std::function<std::optional<consensus::wire::Hello>()> last_greeting{};
   };
 
   // `first_replicas` is the number of replicas of each range of a new cluster. The store and the
