@@ -191,10 +191,16 @@ class CollectionFill {
     return options;
   }
 
+  // Takes only the note and the levels, because an operator may change the rest during the fill.
   absl::Status SetOptions(const type::v1::CollectionOptions& options) {
+    const auto found = admin_.GetCollection(name_);
+    if (!found.ok()) return found.status();
     admin::v1::UpdateCollectionRequest request;
     request.set_name(name_);
-    *request.mutable_options() = options;
+    request.set_basis(found->basis());
+    *request.mutable_options() = found->collection().options();
+    request.mutable_options()->set_restore_note(options.restore_note());
+    *request.mutable_options()->mutable_levels() = options.levels();
     return admin_.UpdateCollection(request).status();
   }
 

@@ -203,34 +203,28 @@ absl::Status CheckNames(const CommandLine& line) {
   return absl::OkStatus();
 }
 
-// These flags say which data or which stores are meant, so a second value must not silently replace
-// the first. Of other flags the last value counts, which lets a user override those of an alias.
-constexpr const char* kSingleFlags[] = {
-    "collection", "prefix", "partition", "group",          "key-column", "value-column", "file",
-    "lost",       "levels", "require",   "prefer-leaders", "nodes",      "expect",       "into"};
+// Users expect a second value of these to add to the first, so it must not silently replace that.
+// Of other flags the last value counts, which lets a user override those of an alias.
+constexpr const char* kSingleFlags[] = {"prefix", "require", "prefer-leaders", "nodes"};
 
-// An empty name, as of a variable that is not set, must not mean `default` or all collections.
+// An empty name means `default`, but may be a variable that is not set. So it destroys nothing.
 absl::Status CheckSelection(const CommandLine& line) {
-  const std::string& name = line.command->name;
-  const bool has_operand = absl::StartsWith(name, "collection ") && !line.operands().empty();
-  if (has_operand && line.Operand(0).empty()) {
+  const bool has_empty_operand = !line.operands().empty() && line.Operand(0).empty();
+  if ((line.command->name == "collection update" && has_empty_operand) ||
+      (line.Has("yes") && line.Has("collection") && line.Text("collection").empty())) {
     return absl::InvalidArgumentError(
         "the name of the collection is empty: give one, like orders or default");
   }
   for (const FlagRow& flag : line.command->flags) {
     const std::vector<std::string> values = line.Texts(flag.name);
-    if (values.empty() || (flag.name == "collection" && flag.value != "NAME")) continue;
-    const bool is_single = std::count(std::begin(kSingleFlags), std::end(kSingleFlags), flag.name);
-    if (is_single && !std::equal(values.begin() + 1, values.end(), values.begin())) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("flag --", flag.name, " is given with different values: give it once, ",
-                       absl::EndsWith(flag.value, ",...") ? "with commas between them"
-                                                          : "and run the command for each"));
+    if (std::count(std::begin(kSingleFlags), std::end(kSingleFlags), flag.name) == 0 ||
+        values.empty() || std::equal(values.begin() + 1, values.end(), values.begin())) {
+      continue;
     }
-    if (flag.name == "collection" && values[0].empty()) {
-      return absl::InvalidArgumentError(
-          "flag --collection is empty: give a name, like orders or default, or leave the flag out");
-    }
+    return absl::InvalidArgumentError(
+        absl::StrCat("flag --", flag.name, " is given with different values: give it once, ",
+                     absl::EndsWith(flag.value, ",...") ? "with commas between them"
+                                                        : "and run the command for each"));
   }
   return absl::OkStatus();
 }

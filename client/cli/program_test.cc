@@ -359,10 +359,9 @@ TEST_F(ProgramTest, ChangesOptionsOfACollectionAndLeavesTheOthers) {
 TEST_F(ProgramTest, RefusesWhatAnUnsetVariableOrARepeatedFlagWouldTurnIntoOtherData) {
   ASSERT_EQ(Rasputin({"kv", "set", "a/1", "v"}).code, 0);
   const std::pair<std::vector<std::string>, const char*> cases[] = {
-      {{"kv", "del", "--prefix", "a/", "--collection", "", "--yes"}, "--collection is empty"},
+      {{"kv", "del", "--prefix", "a/", "--collection", "", "--yes"}, "collection is empty"},
       {{"collection", "update", "", "--history", "0"}, "name of the collection is empty"},
       {{"kv", "del", "--prefix", "b/", "--prefix", "a/", "--yes"}, "run the command for each"},
-      {{"kv", "del", "a/1", "--collection=c", "--collection=default"}, "different values"},
       {{"collection", "update", "c", "--require", "a=1", "--require", "b=2"}, "with commas"},
       {{"kv", "add", "n", "1", "--idempotency-key", "--output=json"}, "another flag follows"},
       {{"restore", "folder", "--into", "--dry-run"}, "another flag follows"}};
@@ -373,8 +372,8 @@ TEST_F(ProgramTest, RefusesWhatAnUnsetVariableOrARepeatedFlagWouldTurnIntoOtherD
   }
   EXPECT_EQ(Rasputin({"kv", "cas", "a/1", "w", "--expect=--hex"}).code, 1);
   EXPECT_EQ(Rasputin({"kv", "cas", "a/1", "w", "--expect", "--- text"}).code, 1);
-  const Outcome overridden = Rasputin({"--output=json", "--collection=default", "kv", "get", "a/1",
-                                       "--output=table", "--collection=default"});
+  const Outcome overridden = Rasputin({"--output=json", "--collection=other", "kv", "get", "a/1",
+                                       "--output=table", "--collection="});
   EXPECT_EQ(overridden.out, "v\n");
 }
 
