@@ -81,7 +81,7 @@ class OtlpSendersTest(collections.ClusterCase):
         self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 13)
         self.assertEqual(self.graph("sum(rate(busy_total[2m]))", 840, 840), [2])
 
-    def test_a_short_job_and_a_first_error_count_in_full_but_no_older_total(self):
+    def test_a_short_job_counts_in_full_but_no_first_total_with_an_old_start(self):
         for pid, total in ((1, 5), (2, 7)):
             self.send({**NODE, "process.pid": pid}, sum_of("jobs", point(pid, -1, as_int=total)))
         self.assertEqual(self.query("jobs").histogram.sum, 12)
@@ -89,14 +89,7 @@ class OtlpSendersTest(collections.ClusterCase):
             hits = [sum_of("hits", point(60 * minute, -DAY, as_int=9000 + minute))]
             errors = [sum_of("errors", point(60 * minute, -DAY, as_int=1))] if minute else []
             self.send({**NODE, **added}, *hits, *errors)
-        self.assertEqual([self.query(name).histogram.sum for name in ("hits", "errors")], [2, 1])
-
-    def test_a_status_that_appears_late_counts_in_full(self):
-        for minute in range(3):
-            points = [point(60 * minute, -DAY, {"status": status}, as_int=total)
-                      for status, total in (("200", 9000 + minute), ("500", 40))[:1 + minute]]
-            self.send({**NODE, "service.name": "late"}, sum_of("answers", *points))
-        self.assertEqual(self.query("answers").histogram.sum, 42)
+        self.assertEqual([self.query(name).histogram.sum for name in ("hits", "errors")], [2, 0])
 
     def test_workers_with_equal_labels_add_up_until_they_are_gone(self):
         for minute in range(7):

@@ -43,7 +43,6 @@ constexpr uint64_t kPointNanosecondsPerMs = 1'000'000;
 constexpr uint64_t kRelabelledWithinMs = 10 * 60 * 1000;
 // A stream that is older at its first point may have been counted under other labels.
 constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
-constexpr uint64_t kYoungSdkStreamMs = 60 * 60 * 1000;
 constexpr uint64_t kTargetInfoEveryMs = 60'000;
 // The times of the points of one export differ by less.
 constexpr uint64_t kOneExportMs = 1000;
@@ -167,8 +166,7 @@ bool OtlpReader::FindInMetric(absl::string_view metric, PointList list) {
       list.unit = kCountedUnit;
     const size_t before = points_.size();
     const bool ok = ForEachOtlpField(points, otlp::Numbers::kDataPointsFieldNumber, add);
-    list.points = points_.size() - before;
-    if (list.points > 0) lists_.push_back(list);
+    if (points_.size() > before) lists_.push_back(list);
     return ok;
   };
   for (const uint32_t kind : {otlp::Metric::kGauge, otlp::Metric::kSum, otlp::Metric::kHistogram,
@@ -266,36 +264,19 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   cell->set_stream(std::max<uint64_t>(stream, 1));
   cell->set_nanoseconds(static_cast<uint32_t>(point_.time_ns % kPointNanosecondsPerMs));
   if (!list.unit.empty()) cell->set_unit(list.unit.data(), list.unit.size());
-  cell->set_may_be_counted(MayHavePast(list));
+  cell->set_may_be_counted(MayHavePast());
   return absl::OkStatus();
 }
 
-bool OtlpReader::MayHavePast(const PointList& list) {
+bool OtlpReader::MayHavePast() const {
   const uint64_t start_ms = point_.start_ns / kPointNanosecondsPerMs;
   const uint64_t time_ms = point_.time_ns / kPointNanosecondsPerMs;
   // With equal times, a Collector says that it does not know the start, as after its own restart.
   // An SDK knows it, and gives equal times if its clock is coarse.
   if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
-  // A receiver finds an old counter whenever its version or its settings change.
-  const bool is_new = known_ != nullptr && !is_scraped_ && HasNewStreams(list);
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
-  return !is_new && time_ms > start_ms + kYoungStreamMs;
-}
-
-bool OtlpReader::HasNewStreams(const PointList& list) {
-  const uint64_t time_ms = point_.time_ns / kPointNanosecondsPerMs;
-  const uint64_t start_ms = point_.start_ns / kPointNanosecondsPerMs;
-  const uint64_t instrument = MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns);
-  const bool has_new = known_->HasNewStreams(
-      {.instrument = instrument,
-       .resource = resource_.attributes.hash(),
-       .process = MixIntoHash(resource_.pid_hash, point_.start_ns),
-       .streams = list.points,
-       .time_ms = time_ms,
-       .is_young = resource_.is_sdk && time_ms <= start_ms + kYoungSdkStreamMs});
-  if (has_new && (grown_.empty() || grown_.back() != instrument)) grown_.push_back(instrument);
-  return has_new;
+  return time_ms > start_ms + kYoungStreamMs;
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -469,7 +450,6 @@ CellPortion OtlpReader::Next() {
 CallResult OtlpReader::Answer(const IngestResult& result) const {
   if (result.refused >= points_.size() && result.refused > 0 && result.recorded == 0)
     return RefuseInvalid(absl::InvalidArgumentError(result.reasons));
-  for (const uint64_t instrument : grown_) known_->NoteStored(instrument);
   otlp::ExportMetricsServiceResponse response;
   if (result.refused > 0) {
     response.mutable_partial_success()->set_rejected_data_points(

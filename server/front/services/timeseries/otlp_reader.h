@@ -22,7 +22,6 @@
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/series.h"
 #include "server/front/services/timeseries/cell_source.h"
-#include "server/front/services/timeseries/known_instruments.h"
 #include "server/front/services/timeseries/otlp_labels.h"
 #include "server/front/services/timeseries/otlp_point.h"
 #include "server/front/services/timeseries/otlp_resource.h"
@@ -31,9 +30,6 @@ namespace rasputin::server {
 
 class OtlpReader final : public CellSource {
  public:
-  // `known` must outlive the reader. Without it, each first total with an old start is a baseline.
-  explicit OtlpReader(KnownInstruments* known = nullptr) : known_(known) {}
-
   bool NeedsNewFormat() const override { return false; }
   // Finds the points without parsing them.
   absl::Status Open(absl::Cord message, IngestTarget target) override;
@@ -52,7 +48,6 @@ class OtlpReader final : public CellSource {
     uint32_t kind = 0;  // The number of its field in the Metric.
     bool is_cumulative = false;
     bool is_gauge = false;
-    size_t points = 0;
   };
   struct FoundPoint {
     absl::string_view bytes;
@@ -80,8 +75,7 @@ class OtlpReader final : public CellSource {
   absl::Status AddEnd(const PointList& list, CellPortion* portion);
   absl::Status MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell);
   // Returns whether the first total of the stream may have values that are not new.
-  bool MayHavePast(const PointList& list);
-  bool HasNewStreams(const PointList& list);
+  bool MayHavePast() const;
   // Returns false, and does nothing, unless other processes may add to the same gauge.
   bool MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const;
   absl::Status AddQuantiles(const PointList& list, CellPortion* portion);
@@ -91,9 +85,7 @@ class OtlpReader final : public CellSource {
   std::string EncodeEnd(api::MetricKind kind, absl::string_view unit);
   std::string EncodeGauge(double value, absl::string_view unit);
 
-  KnownInstruments* const known_;
-  std::vector<uint64_t> grown_;  // These instruments have new streams.
-  absl::Cord message_;           // It is flat.
+  absl::Cord message_;  // It is flat.
   IngestTarget target_;
   std::optional<ResourceChoice> choice_;
   std::vector<PointList> lists_;

@@ -133,56 +133,6 @@ TEST(OtlpReader, AFirstTotalCountsInFullOnlyIfItIsYoung) {
   }
 }
 
-// An SDK that gives all its streams the start of its process.
-struct LongLivedSdk {
-  // Returns whether first totals count in full. Each letter is the label of a stream.
-  bool Sends(uint64_t minute, const std::string& letters, bool is_stored = true) {
-    std::string points;
-    for (const char letter : letters) {
-      absl::StrAppend(&points, "data_points { as_int: 5 start_time_unix_nano: 1 time_unix_nano: ",
-                      minute * 60'000'000'000, " ", Attribute("status", {letter}), "} ");
-    }
-    Export request;
-    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(
-        absl::StrCat("resource_metrics { resource { ", resource, " } scope_metrics { metrics { ",
-                     "name: '", metric, "' sum { aggregation_temporality: 2 is_monotonic: true ",
-                     points, "} } } }"),
-        &request));
-    OtlpReader reader(&known);
-    EXPECT_TRUE(reader.Open(absl::Cord(request.SerializeAsString()), {{}, true}).ok());
-    const CellPortion portion = reader.Next();
-    if (is_stored) reader.Answer({});
-    return !portion.cells.at(letters.size() - 1).may_be_counted();
-  }
-
-  KnownInstruments known;
-  std::string resource = Attribute("telemetry.sdk.name", "x");
-  std::string metric = "hits";
-};
-
-TEST(OtlpReader, ALateStreamCountsInFullButNotOneWithChangedLabels) {
-  LongLivedSdk sdk;
-  EXPECT_FALSE(sdk.Sends(600, "a"));
-  EXPECT_TRUE(sdk.Sends(601, "ab"));
-  EXPECT_FALSE(sdk.Sends(602, "AB"));
-  EXPECT_TRUE(sdk.Sends(603, "ABC", /*is_stored=*/false));
-  EXPECT_TRUE(sdk.Sends(605, "ABC"));
-  EXPECT_TRUE(sdk.Sends(604, "ABC"));
-  EXPECT_FALSE(sdk.Sends(606, "abc"));
-  sdk.metric = "errors";
-  EXPECT_TRUE(sdk.Sends(607, "a"));
-  sdk.resource += Attribute("k8s.pod.name", "p");
-  EXPECT_FALSE(sdk.Sends(608, "a"));
-}
-
-TEST(OtlpReader, TheFirstExportOfAJobCountsInFullOnce) {
-  LongLivedSdk sdk;
-  EXPECT_TRUE(sdk.Sends(10, "a"));
-  EXPECT_FALSE(sdk.Sends(11, "A"));
-  sdk.resource += Attribute("k8s.pod.name", "p");
-  EXPECT_FALSE(sdk.Sends(12, "A"));
-}
-
 TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
   const auto lineage = [](const std::string& resource, const std::string& scope,
                           const std::string& start = "1", bool packs = true) {

@@ -137,7 +137,7 @@ Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, 
 }
 
 void RecordCalls::Export(const ClockReading& /*now*/, OpenCall call) {
-  ingestion_->Start(std::move(call), std::make_unique<OtlpReader>(&instruments_));
+  ingestion_->Start(std::move(call), std::make_unique<OtlpReader>());
 }
 
 }  // namespace rasputin::server

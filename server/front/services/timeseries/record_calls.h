@@ -9,7 +9,6 @@
 #include "server/front/calls/items.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/ingestion.h"
-#include "server/front/services/timeseries/known_instruments.h"
 
 namespace rasputin::server {
 
@@ -29,7 +28,6 @@ class RecordCalls : public FrontPart {
 
   Items* const items_;
   Ingestion* const ingestion_;
-  KnownInstruments instruments_;
 };
 
 }  // namespace rasputin::server
