@@ -40,6 +40,16 @@ struct StartlessPoint {
   std::string metric;
 };
 
+// A stream that is older at its first point may have been counted under other labels.
+inline constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
+
+// A cumulative point that names a start.
+struct StartedPoint {
+  size_t cell = 0;
+  uint64_t family = 0;  // A hash of what it shares with the streams that are exported with it.
+  uint64_t stream = 0;  // Unlike that of the cell, it differs between metrics.
+};
+
 // A sample that needs no cell, because its series is known.
 struct KnownSample {
   SeriesHash hash;
@@ -85,6 +95,7 @@ struct CellPortion {
   std::vector<std::pair<size_t, SeriesHash>> unknown;
   std::vector<RefusedPoints> refused;
   std::vector<StartlessPoint> startless;  // These have cells too.
+  std::vector<StartedPoint> started;
   // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
   // its sender.
   std::vector<Sender> senders;

@@ -16,6 +16,7 @@
 #include "server/front/services/timeseries/cell_source.h"
 #include "server/front/services/timeseries/journal_writer.h"
 #include "server/front/services/timeseries/refusal_tally.h"
+#include "server/front/services/timeseries/stream_births.h"
 
 namespace rasputin::server {
 
@@ -41,6 +42,7 @@ class Ingestion : public FrontPart {
   Items* const items_;
   RefusalTally refusals_;
   BypassTally bypasses_;
+  StreamBirths births_;
   JournalWriter journal_{*this};
   std::optional<Instant> old_format_until_;
 };

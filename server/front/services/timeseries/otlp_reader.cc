@@ -41,8 +41,6 @@ constexpr uint64_t kPointNanosecondsPerMs = 1'000'000;
 // A stream that began before its collection chose other labels goes on in a new series. It is
 // expected there within this time.
 constexpr uint64_t kRelabelledWithinMs = 10 * 60 * 1000;
-// A stream that is older at its first point may have been counted under other labels.
-constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
 constexpr uint64_t kTargetInfoEveryMs = 60'000;
 // The times of the points of one export differ by less.
 constexpr uint64_t kOneExportMs = 1000;
@@ -373,7 +371,17 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
       portion->startless.push_back({MixIntoHash(list_hash_ + point_.attributes.hash(), list.name),
                                     time_ms, resource_.sender, std::string(list.name)});
     }
+    const size_t place = portion->cells.size() - 1;
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
+    if (status.ok() && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
+      // An SDK sends a metric from its first value on. Other senders may add one with a long past.
+      const uint64_t sender = resource_.is_sdk && !is_scraped_ ? resource_.attributes.hash()
+                                                               : MixIntoHash(list_hash_, list.name);
+      // The instruments of a process start within a moment, and its replicas usually do not.
+      const uint64_t family = MixIntoHash(sender, point_.start_ns / 1'000'000'000);
+      portion->started.push_back(
+          {place, family, MixIntoHash(portion->cells[place].stream(), list.name)});
+    }
   }
   return status;
 }

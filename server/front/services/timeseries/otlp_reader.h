@@ -1,7 +1,7 @@
 // Turns the points of an OTLP export into cells, one portion at a time.
 //
-// A repeated export gives the same cells in the same portions at any node. Only their
-// `may_be_counted` depends on what the node knows. docs/guide/time-series.md maps each kind of
+// A repeated export gives the same cells in the same portions at any node.
+// docs/guide/time-series.md maps each kind of
 // point. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_OTLP_READER_H_

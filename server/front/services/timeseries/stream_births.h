@@ -1,0 +1,46 @@
+// Notices the streams that begin while a node watches their sender [C-21].
+//
+// Many SDKs give each stream the start of the process, so a status code that first occurs after a
+// day looks a day old. Its first total is new all the same if the export has every stream that its
+// *family* had a few minutes earlier. A missing one may be the same stream with other labels. In
+// doubt nothing is new, since a lost export does less harm than a past that counts twice. The class
+// is deterministic, and not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_BIRTHS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_BIRTHS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <unordered_map>
+
+#include "absl/types/span.h"
+#include "server/front/ports/ports.h"
+#include "server/front/services/timeseries/cell_source.h"
+
+namespace rasputin::server {
+
+class StreamBirths {
+ public:
+  // Clears `may_be_counted` in the cells of streams that have just begun.
+  void Judge(Instant now, CellPortion* portion);
+
+ private:
+  // The newest export of a family.
+  struct Family {
+    // Has the time of each stream's first point, or 0 if it may be older.
+    std::unordered_map<uint64_t, uint64_t> born_ms;
+    uint64_t time_ms = 0;
+    Instant seen_at;
+  };
+
+  void JudgeFamily(Instant now, absl::Span<const StartedPoint> points, CellPortion* portion);
+  void ForgetSilent(Instant now);
+
+  std::unordered_map<uint64_t, Family> families_;
+  size_t streams_ = 0;
+  Instant forgets_at_;
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_BIRTHS_H_

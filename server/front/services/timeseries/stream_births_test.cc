@@ -1,0 +1,65 @@
+// Which first totals with an old start count in full.
+
+#include "server/front/services/timeseries/stream_births.h"
+
+#include <cstdint>
+#include <vector>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+
+namespace rasputin::server {
+namespace {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+class StreamBirthsTest : public testing::Test {
+ protected:
+  // Returns the streams that count from zero.
+  std::vector<uint64_t> Send(uint64_t minute, const std::vector<uint64_t>& streams,
+                             uint64_t family = 1) {
+    CellPortion portion;
+    for (const uint64_t stream : streams) {
+      portion.started.push_back({portion.cells.size(), family, stream});
+      storage::v1::RecordedCell& cell = portion.cells.emplace_back();
+      cell.set_stream(stream);
+      cell.set_time_ms(minute * 60'000);
+      cell.set_may_be_counted(true);
+    }
+    births_.Judge(Instant(), &portion);
+    std::vector<uint64_t> young;
+    for (const auto& cell : portion.cells) {
+      if (!cell.may_be_counted()) young.push_back(cell.stream());
+    }
+    return young;
+  }
+
+  StreamBirths births_;
+};
+
+TEST_F(StreamBirthsTest, AStreamBesideKnownOnesIsYoungForAWhileAlsoInARetry) {
+  EXPECT_THAT(Send(10, {1, 2}), IsEmpty());
+  EXPECT_THAT(Send(11, {3, 1, 2}), ElementsAre(3));
+  EXPECT_THAT(Send(11, {3, 1, 2}), ElementsAre(3));
+  EXPECT_THAT(Send(10, {1, 2}), IsEmpty());
+  EXPECT_THAT(Send(12, {3, 1, 2}), ElementsAre(3));
+  EXPECT_THAT(Send(17, {3, 1, 2}), IsEmpty());
+  EXPECT_THAT(Send(17, {1, 4}, /*family=*/2), IsEmpty());
+}
+
+TEST_F(StreamBirthsTest, AStreamInThePlaceOfAnotherIsNot) {
+  Send(10, {1, 2});
+  EXPECT_THAT(Send(11, {1, 3, 4}), IsEmpty());
+  EXPECT_THAT(Send(12, {5, 6, 7, 8}), IsEmpty());
+}
+
+TEST_F(StreamBirthsTest, NorIsOneAfterAPartOfAnExportOrAfterAPause) {
+  Send(10, {1, 2});
+  EXPECT_THAT(Send(10, {3, 4}), IsEmpty());
+  EXPECT_THAT(Send(11, {1, 2, 3}), IsEmpty());
+  EXPECT_THAT(Send(17, {1, 2, 3, 5}), IsEmpty());
+}
+
+}  // namespace
+}  // namespace rasputin::server
