@@ -67,7 +67,9 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
     absl::StatusOr<Source::Collections> listed = source->ListChosen(&moment.closed);
     if (!listed.ok()) return listed.status();
     std::erase_if(*listed, [&](const auto& one) {
-      return moment.version != 0 && one.second.created_version() > moment.version;
+      // One that was there before the moment keeps a later version if the clocks were rewound.
+      return moment.version != 0 && one.second.created_version() > moment.version &&
+             !closed.contains(one.first);
     });
     Cursors fresh;
     for (const auto& [id, collection] : *listed) {

@@ -18,7 +18,7 @@ import tempfile
 import time
 import unittest
 
-from tests.harness import network
+from tests.harness import network, nodes
 from tests.harness.programs import bin_folder
 from tests.harness.waiting import until
 from tests.system.problems.stage import YEAR_SECONDS, Stage, confirm_date
@@ -197,6 +197,13 @@ def taken_back(stage):
           lambda: "the clocks to be believed")
     time.sleep(2)  # Each node hears the others.
     write(stage, "future", YEAR_SECONDS)
+    # Beside a running backup, a collection remembers the version of its creation.
+    with nodes.spawn([stage.programs.rasputin, "--endpoints", stage.endpoints(), "backup",
+                      f"{stage.folder}/followed", "--follow"]) as follower:
+        until(lambda: b"followed" in run(stage, "backups ls", YEAR_SECONDS).stdout)
+        must(stage, "collection create ahead", YEAR_SECONDS)
+        follower.terminate()
+    must(stage, f"backups forget {stage.folder}/followed", YEAR_SECONDS)
     must(stage, "collection create dropped", YEAR_SECONDS)
     must(stage, "collection drop dropped --yes", YEAR_SECONDS)
     for node in range(stage.count):
@@ -228,7 +235,7 @@ def taken_back(stage):
           lambda: "the retention to trim the records from the future")
     until(lambda: any(has_removed_pieces(stage, node) for node in range(stage.count)),
           lambda: "the pieces from the future to go")
-    must(stage, f"backup {stage.folder}/backup")
+    assert b"ahead" in must(stage, f"backup {stage.folder}/backup")
 
 
 STORIES = {story.__name__: (story, count) for story, count in (
