@@ -125,7 +125,15 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
     range.set_dropped(id == 6);
     Hold(range);
   }
+  directory()->mutable_collections(0)->mutable_options()->set_retention_ms(10);
+  directory()->mutable_collections(0)->mutable_options()->set_history_retention_ms(9);
+  type::v1::Collection* seen = reports_[1].add_listed_collections();
+  seen->set_id(2);
+  seen->mutable_options()->set_retention_ms(3000);
   EXPECT_THAT(Plan(), ElementsAre("2 c4:"));
+  ASSERT_THAT(plan_.missed.lengthened, ElementsAre(testing::Key(2)));
+  EXPECT_EQ(plan_.missed.lengthened[2].options().retention_ms(), 3000u);
+  EXPECT_EQ(plan_.missed.lengthened[2].options().history_retention_ms(), 9u);
   EXPECT_THAT(plan_.missed.stores, ElementsAre(testing::Key(5)));
   EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(4), testing::Key(5)));
   EXPECT_THAT(plan_.missed.without_ranges, ElementsAre(testing::Key(6)));

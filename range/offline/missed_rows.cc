@@ -2,12 +2,50 @@
 
 #include "range/offline/missed_rows.h"
 
+#include <algorithm>
 #include <iterator>
 #include <string>
 
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
+namespace {
+
+// With 0 there is no limit.
+uint64_t WiderLimit(uint64_t a, uint64_t b) { return a == 0 || b == 0 ? 0 : std::max(a, b); }
+
+// Raises the options that delete data. Returns whether any has changed.
+bool Lengthen(const type::v1::CollectionOptions& seen, type::v1::CollectionOptions* own) {
+  const std::string before = own->ShortDebugString();
+  own->set_retention_ms(WiderLimit(own->retention_ms(), seen.retention_ms()));
+  own->set_retention_bytes(WiderLimit(own->retention_bytes(), seen.retention_bytes()));
+  own->set_history_retention_ms(std::max(own->history_retention_ms(), seen.history_retention_ms()));
+  own->set_keep_ms(std::max(own->keep_ms(), seen.keep_ms()));
+  for (int i = 0; i < std::min(own->levels_size(), seen.levels_size()); ++i) {
+    type::v1::Level* level = own->mutable_levels(i);
+    level->set_keep_ms(WiderLimit(level->keep_ms(), seen.levels(i).keep_ms()));
+  }
+  return own->ShortDebugString() != before;
+}
+
+std::map<uint64_t, type::v1::Collection> FindLengthened(
+    const Survivors& survivors, const std::map<uint64_t, type::v1::Collection>& missed) {
+  std::map<uint64_t, type::v1::Collection> rows = missed;
+  for (const auto& row : survivors.directory().collections()) rows.emplace(row.id(), row);
+  std::map<uint64_t, type::v1::Collection> lengthened;
+  for (const storage::v1::SurvivorReport& report : survivors.reports()) {
+    for (const type::v1::Collection& seen : report.listed_collections()) {
+      const auto row = rows.find(seen.id());
+      // A restore lifts the limits of its collection while that is closed.
+      if (row == rows.end() || row->second.dropping() || seen.closed_by() != 0) continue;
+      if (Lengthen(seen.options(), row->second.mutable_options()))
+        lengthened[seen.id()] = row->second;
+    }
+  }
+  return lengthened;
+}
+
+}  // namespace
 
 MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdicts) {
   MissedRows missed;
@@ -50,6 +88,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     missed.without_ranges.insert(one);
     return true;
   });
+  missed.lengthened = FindLengthened(survivors, missed.collections);
   return missed;
 }
 

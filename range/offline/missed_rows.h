@@ -20,10 +20,12 @@ namespace rasputin::range {
 
 // The keys are ids.
 struct MissedRows {
-  bool empty() const { return stores.empty() && collections.empty(); }
+  bool empty() const { return stores.empty() && collections.empty() && lengthened.empty(); }
 
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
   std::map<uint64_t, type::v1::Collection> collections;
+  // A survivor has seen these keep their data for longer. Nobody can tell which row is newer.
+  std::map<uint64_t, type::v1::Collection> lengthened;
   // These cannot be entered. An older or a dropped range has the keys of the first kind, and no
   // node has saved the row of the second.
   std::map<uint64_t, type::v1::Collection> without_ranges;

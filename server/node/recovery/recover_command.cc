@@ -441,6 +441,10 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
   for (const auto& [id, collection] : missed.collections) {
     *out << lead << "the collection " << collection.name() << ", which is listed again\n";
   }
+  for (const auto& [id, collection] : missed.lengthened) {
+    *out << "the survivors differ on how long " << collection.name()
+         << " keeps its data, so the longest times apply: check its options afterwards\n";
+  }
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
          << ", and IT IS GONE: unless it was dropped, restore it from a backup\n";
