@@ -27,6 +27,8 @@ namespace {
 // This is long because opening a store for the first time writes its log segments.
 constexpr consensus::Duration kPeerCallTimeout = std::chrono::seconds(20);
 constexpr consensus::Duration kSeedProbeTimeout = std::chrono::seconds(3);
+// The stores of an existing cluster knock every second, and a new one is not begun before that.
+constexpr consensus::Duration kKnockWait = std::chrono::milliseconds(1300);
 // Init waits this long for the first ranges to get leaders, and then answers anyway.
 constexpr consensus::Duration kFirstLeadersWait = std::chrono::seconds(10);
 // Join is answered within this time, which is less than its caller waits.
@@ -64,7 +66,10 @@ ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store,
                              const BootstrapService::Ports& outer) {
   ClusterInit::Ports ports;
   if (outer.last_greeting != nullptr && !node.given_seeds.empty())
-    ports.check_unclaimed = [last = outer.last_greeting] { return RefuseIfClaimed(last()); };
+    ports.check_unclaimed = [last = outer.last_greeting, listens_until = Now() + kKnockWait] {
+      std::this_thread::sleep_for(listens_until - Now());
+      return RefuseIfClaimed(last());
+    };
   ports.call_peer = BindPeerService(outer.call_peer, kSeedProbeTimeout, kPeerCallTimeout);
   ports.manifest = [store] { return store->manifest(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };

@@ -145,7 +145,7 @@ absl::StatusOr<storage::v1::BootstrapRecord> ClusterInit::Plan() {
     return absl::FailedPreconditionError(
         absl::StrCat("this node, ", self_.probe.peer_address(), ", is not in its --seed-peers"));
   }
-  if (self_.seeds.size() == 1 && ports_.check_unclaimed != nullptr) {
+  if (ports_.check_unclaimed != nullptr) {
     if (absl::Status unclaimed = ports_.check_unclaimed(); !unclaimed.ok()) return unclaimed;
   }
   if (ports_.check_permit != nullptr) {

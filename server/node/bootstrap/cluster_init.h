@@ -40,7 +40,7 @@ class ClusterInit {
     std::function<absl::Status()> mark_complete;
     // Returns why this node must not create a cluster. If it is null, the node always may.
     std::function<absl::Status()> check_permit;
-    // The same, for a lone seed that the stores of a cluster take for one of theirs.
+    // The same, for a seed that the stores of a cluster take for one of theirs.
     std::function<absl::Status()> check_unclaimed;
     // Returns a random number other than 0.
     std::function<uint64_t()> new_cluster_id;

@@ -77,6 +77,8 @@ TEST_F(MembershipWatchTest, AsksOthersOnlyWhenItsListIsStale) {
   scheduler_.Advance(14'999);
   EXPECT_EQ(peers_.calls, 0);
   scheduler_.Advance(1);
+  EXPECT_EQ(watch_.RetiredText(), "") << "one answer may be that of an old copy";
+  scheduler_.Advance(3000);
   EXPECT_THAT(watch_.RetiredText(), HasSubstr("store 1 of this node"));
 }
 

@@ -87,9 +87,8 @@ class GrownClusterTest(unittest.TestCase):
         cluster.stop(0)
         cluster.storage(0).rename(self.folder / "unmounted")
         cluster.start(0)
-        self.assertIn("existed already", self.ask(1, "cluster", "init"))
-        until(lambda: "expects store 1 here" in cluster.said(0), cluster.log_tails)
         self.assertIn("mount its disk", self.ask(0, "cluster", "init", code=4))
+        self.assertIn("existed already", self.ask(1, "cluster", "init"))
         self.assertFalse((cluster.storage(0) / "log/MANIFEST").exists())
 
     def test_a_node_with_a_cluster_of_its_own_does_not_serve_beside_its_seed(self):
@@ -114,6 +113,7 @@ class GrownClusterTest(unittest.TestCase):
     def test_a_recovery_keeps_the_stores_and_collections_that_the_meta_range_has_missed(self):
         cluster = self.found(3, "--placement=false")
         self.ask(0, "collection", "create", "orders")
+        self.ask(0, "collection", "create", "events", "--type=log", "--retention=1h")
         cluster.stop(0)
         cluster.seeds = range(1, 3)
         self.start(3, 4)
@@ -124,6 +124,7 @@ class GrownClusterTest(unittest.TestCase):
         for old, new in zip(sorted(stores - {4, 5}, reverse=True), sorted({4, 5} - stores)):
             self.ask(1, "range", "replicas", orders["range_id"], "replace", old, new)
         self.ask(1, "kv", "set", "--collection=orders", "key", "value")
+        self.ask(1, "collection", "update", "events", "--retention=9h")
         self.ask(1, "collection", "create", "last")
         until(lambda: b"last" in (cluster.storage(3) / "STORES").read_bytes())
         for node in 1, 2, 3, 4:
@@ -139,6 +140,7 @@ class GrownClusterTest(unittest.TestCase):
             cluster.start(node)
         self.assertIn("value", self.ask(0, "kv", "get", "--collection=orders", "key"))
         self.assertRegex(self.ask(0, "collection", "describe", "orders"), r"history +3h")
+        self.assertRegex(self.ask(0, "collection", "describe", "events"), r"retention +9h")
         listed = json.loads(self.ask(0, "store", "ls", "--output=json"))
         self.assertEqual([one["store_id"] for one in listed], [1, 2, 3, 4, 5])
 
