@@ -131,9 +131,13 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
   seen->set_id(2);
   seen->mutable_options()->set_retention_ms(3000);
   EXPECT_THAT(Plan(), ElementsAre("2 c4:"));
-  ASSERT_THAT(plan_.missed.lengthened, ElementsAre(testing::Key(2)));
-  EXPECT_EQ(plan_.missed.lengthened[2].options().retention_ms(), 3000u);
-  EXPECT_EQ(plan_.missed.lengthened[2].options().history_retention_ms(), 9u);
+  ASSERT_THAT(plan_.missed.amended, ElementsAre(testing::Key(2)));
+  EXPECT_EQ(plan_.missed.amended[2].options().retention_ms(), 3000u);
+  EXPECT_EQ(plan_.missed.amended[2].options().history_retention_ms(), 9u);
+  directory()->mutable_collections(0)->set_closed_by(77);
+  seen->set_ready(true);
+  Plan();
+  EXPECT_EQ(plan_.missed.amended.at(2).closed_by(), 0u);
   EXPECT_THAT(plan_.missed.stores, ElementsAre(testing::Key(5)));
   EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(4), testing::Key(5)));
   EXPECT_THAT(plan_.missed.without_ranges, ElementsAre(testing::Key(6)));

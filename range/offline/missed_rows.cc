@@ -28,21 +28,24 @@ bool Lengthen(const type::v1::CollectionOptions& seen, type::v1::CollectionOptio
   return own->ShortDebugString() != before;
 }
 
-std::map<uint64_t, type::v1::Collection> FindLengthened(
+std::map<uint64_t, type::v1::Collection> FindAmended(
     const Survivors& survivors, const std::map<uint64_t, type::v1::Collection>& missed) {
   std::map<uint64_t, type::v1::Collection> rows = missed;
   for (const auto& row : survivors.directory().collections()) rows.emplace(row.id(), row);
-  std::map<uint64_t, type::v1::Collection> lengthened;
+  std::map<uint64_t, type::v1::Collection> amended;
   for (const storage::v1::SurvivorReport& report : survivors.reports()) {
     for (const type::v1::Collection& seen : report.listed_collections()) {
-      const auto row = rows.find(seen.id());
+      const auto found = rows.find(seen.id());
       // A restore lifts the limits of its collection while that is closed.
-      if (row == rows.end() || row->second.dropping() || seen.closed_by() != 0) continue;
-      if (Lengthen(seen.options(), row->second.mutable_options()))
-        lengthened[seen.id()] = row->second;
+      if (found == rows.end() || found->second.dropping() || seen.closed_by() != 0) continue;
+      type::v1::Collection& row = found->second;
+      // No collection closes again. A repeat of its restore would delete what clients have written.
+      const bool has_opened = row.closed_by() != 0 || !row.ready();
+      if (has_opened) row = seen;
+      if (has_opened || Lengthen(seen.options(), row.mutable_options())) amended[row.id()] = row;
     }
   }
-  return lengthened;
+  return amended;
 }
 
 }  // namespace
@@ -88,7 +91,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     missed.without_ranges.insert(one);
     return true;
   });
-  missed.lengthened = FindLengthened(survivors, missed.collections);
+  missed.amended = FindAmended(survivors, missed.collections);
   return missed;
 }
 

@@ -20,12 +20,13 @@ namespace rasputin::range {
 
 // The keys are ids.
 struct MissedRows {
-  bool empty() const { return stores.empty() && collections.empty() && lengthened.empty(); }
+  bool empty() const { return stores.empty() && collections.empty() && amended.empty(); }
 
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
   std::map<uint64_t, type::v1::Collection> collections;
-  // A survivor has seen these keep their data for longer. Nobody can tell which row is newer.
-  std::map<uint64_t, type::v1::Collection> lengthened;
+  // A survivor has seen these open, or keeping their data for longer. Rows have no version, so
+  // nobody can tell which options are newer.
+  std::map<uint64_t, type::v1::Collection> amended;
   // These cannot be entered. An older or a dropped range has the keys of the first kind, and no
   // node has saved the row of the second.
   std::map<uint64_t, type::v1::Collection> without_ranges;

@@ -349,7 +349,7 @@ absl::Status OfflineStore::Enter(const ReplicaReport& replica, const MissedRows&
   kv::IndexedBatch batch(engine_);
   absl::Status status;
   for (const auto& [id, store] : missed.stores) status.Update(EnterMissedStore(store, &batch));
-  std::map<uint64_t, type::v1::Collection> collections = missed.lengthened;
+  std::map<uint64_t, type::v1::Collection> collections = missed.amended;
   collections.insert(missed.collections.begin(), missed.collections.end());
   for (const auto& [id, collection] : collections) {
     status.Update(meta::EnterMissedCollection(collection, &batch));

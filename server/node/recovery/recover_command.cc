@@ -441,9 +441,9 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
   for (const auto& [id, collection] : missed.collections) {
     *out << lead << "the collection " << collection.name() << ", which is listed again\n";
   }
-  for (const auto& [id, collection] : missed.lengthened) {
-    *out << "the survivors differ on how long " << collection.name()
-         << " keeps its data, so the longest times apply: check its options afterwards\n";
+  for (const auto& [id, collection] : missed.amended) {
+    *out << "the survivors differ on the collection " << collection.name()
+         << ", so the longest times of keeping data apply: check its options afterwards\n";
   }
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
