@@ -23,6 +23,7 @@ OK_OR_VOID = ("OK", "NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION", "INVAL
 # These fields have no bearing on rights. Every other field must be set in some case.
 NEUTRAL_FIELDS = {
     "RequestId": "acked_below",
+    "UpdateCollectionRequest": "basis",
     "LogPosition": "partition next_offset claim expected_offset",
     "Cell": "labels time_ms histogram level",
     "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot "
