@@ -123,6 +123,7 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
     range.set_start_key(CollectionPrefix(id));
     if (id < 7) range.set_end_key(CollectionPrefix(id == 2 ? 4 : id + 1));
     range.set_dropped(id == 6);
+    if (id == 7) range.set_collection_type(type::v1::COLLECTION_TYPE_LOG);
     Hold(range);
   }
   directory()->mutable_collections(0)->mutable_options()->set_retention_ms(10);
@@ -142,6 +143,23 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
   EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(4), testing::Key(5)));
   EXPECT_THAT(plan_.missed.without_ranges, ElementsAre(testing::Key(6)));
   EXPECT_THAT(plan_.missed.without_rows, ElementsAre(7));
+}
+
+TEST_F(LostRangesTest, AStaleLastRangeHidesNoMissedCollection) {
+  *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
+  directory()->set_next_collection_id(3);
+  directory()->set_next_store_id(4);
+  HoldStale(Range(2, "", "", 1));
+  RangeDescriptor nameless = Range(9, "", "", 2);
+  nameless.set_collection_id(4);
+  nameless.set_start_key(CollectionPrefix(4));
+  Hold(nameless);
+  type::v1::Collection* collection = reports_[1].add_listed_collections();
+  collection->set_id(3);
+  collection->set_name("c3");
+  collection->set_ready(true);
+  EXPECT_THAT(Plan(), ElementsAre("3 c3:"));
+  EXPECT_EQ(plan_.missed.collections.at(4).name(), "recovered-4");
 }
 
 TEST_F(LostRangesTest, BelievesAReplicaThatTheDirectoryDoesNotKnow) {

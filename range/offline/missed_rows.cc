@@ -6,6 +6,7 @@
 #include <iterator>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
@@ -77,10 +78,20 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
     const RangeDescriptor& range = verdict.outcome.range();
     kept[range.start_key()] = &verdict;
-    if (!range.dropped() && range.collection_id() >= directory.next_collection_id() &&
-        !missed.collections.contains(range.collection_id())) {
-      missed.without_rows.insert(range.collection_id());
+    if (range.dropped() || range.collection_id() < directory.next_collection_id() ||
+        missed.collections.contains(range.collection_id())) {
+      continue;
     }
+    // Only keys can be read without the options.
+    if (range.collection_type() != 0) {
+      missed.without_rows.insert(range.collection_id());
+      continue;
+    }
+    type::v1::Collection& nameless = missed.collections[range.collection_id()];
+    nameless.set_id(range.collection_id());
+    nameless.set_name(absl::StrCat("recovered-", range.collection_id()));
+    nameless.set_type(type::v1::COLLECTION_TYPE_KV);
+    nameless.set_ready(true);
   }
   std::erase_if(missed.collections, [&](const auto& one) {
     const std::string first = CollectionPrefix(one.first);

@@ -23,6 +23,7 @@ struct MissedRows {
   bool empty() const { return stores.empty() && collections.empty() && amended.empty(); }
 
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
+  // A collection of keys whose row no node has saved is called `recovered-ID`.
   std::map<uint64_t, type::v1::Collection> collections;
   // A survivor has seen these open, or keeping their data for longer. Rows have no version, so
   // nobody can tell which options are newer.

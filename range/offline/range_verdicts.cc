@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -25,6 +26,12 @@ class KeyAllotter {
       : survivors_(*survivors), obstacle_(obstacle) {
     for (const RangeDescriptor& range : survivors_.directory().ranges())
       listed_[range.start_key()] = &range;
+    const uint64_t first_missed = survivors_.directory().next_collection_id();
+    for (const storage::v1::SurvivorReport& report : survivors_.reports()) {
+      for (const type::v1::Collection& collection : report.listed_collections()) {
+        if (first_missed != 0 && collection.id() >= first_missed) missed_.insert(collection.id());
+      }
+    }
   }
 
   RangeVerdicts Run() {
@@ -117,6 +124,9 @@ class KeyAllotter {
       if (is_other && !listed.dropped() && listed.generation() > range->generation())
         range->set_end_key(it->first);
     }
+    const auto missed = missed_.lower_bound(range->collection_id() + (range->vacant() ? 0 : 1));
+    if (missed != missed_.end() && Contains(*range, CollectionPrefix(*missed)))
+      range->set_end_key(CollectionPrefix(*missed));
   }
 
   // A survivor may have carried out an earlier plan, which had an outdated report of another store.
@@ -188,6 +198,7 @@ class KeyAllotter {
   // The key of these two is the start key.
   std::map<std::string, const RangeDescriptor*> listed_;
   std::map<std::string, RangeDescriptor> taken_;
+  std::set<uint64_t> missed_;  // The directory has missed the creation of these collections.
   RangeVerdicts verdicts_;
 };
 
