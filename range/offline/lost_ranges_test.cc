@@ -162,6 +162,21 @@ TEST_F(LostRangesTest, AStaleLastRangeHidesNoMissedCollection) {
   EXPECT_EQ(plan_.missed.collections.at(4).name(), "recovered-4");
 }
 
+TEST_F(LostRangesTest, OnlyARangeWithAMajorityProvesAMissedDrop) {
+  *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
+  directory()->set_next_collection_id(3);
+  directory()->set_next_store_id(4);
+  RangeDescriptor dropped = Range(2, "", "", 2);
+  dropped.set_dropped(true);
+  HoldStale(dropped);
+  Plan();
+  EXPECT_THAT(plan_.missed.amended, IsEmpty());
+  reports_[1].clear_replicas();
+  Hold(dropped);
+  Plan();
+  EXPECT_TRUE(plan_.missed.amended.at(2).dropping());
+}
+
 TEST_F(LostRangesTest, BelievesAReplicaThatTheDirectoryDoesNotKnow) {
   List(Range(2, "", "", 3));
   Hold(Range(2, "", "", 2));

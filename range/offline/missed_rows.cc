@@ -93,16 +93,27 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     nameless.set_type(type::v1::COLLECTION_TYPE_KV);
     nameless.set_ready(true);
   }
+  // Returns the range that has the collection's first key without serving the collection, or null.
+  const auto find_successor = [&kept](uint64_t id) -> const RangeVerdict* {
+    const std::string first = CollectionPrefix(id);
+    const RangeVerdict* before = std::prev(kept.upper_bound(first))->second;
+    const bool is_gap = !before->end_key.empty() && before->end_key <= first;
+    const RangeDescriptor& range = before->outcome.range();
+    return is_gap || (range.collection_id() == id && !range.dropped()) ? nullptr : before;
+  };
   std::erase_if(missed.collections, [&](const auto& one) {
-    const std::string first = CollectionPrefix(one.first);
-    const RangeVerdict& before = *std::prev(kept.upper_bound(first))->second;
-    const bool is_gap = !before.end_key.empty() && before.end_key <= first;
-    const RangeDescriptor& range = before.outcome.range();
-    if (is_gap || (range.collection_id() == one.first && !range.dropped())) return false;
+    if (find_successor(one.first) == nullptr) return false;
     missed.without_ranges.insert(one);
     return true;
   });
   missed.amended = FindAmended(survivors, missed.collections);
+  for (const type::v1::Collection& row : directory.collections()) {
+    if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
+    // A row is ready only after a majority has made its range, so only a drop can have undone that.
+    const RangeVerdict* successor = find_successor(row.id());
+    if (successor == nullptr || successor->fate != RangeVerdict::Fate::kKeepsMajority) continue;
+    (missed.amended[row.id()] = row).set_dropping(true);
+  }
   return missed;
 }
 

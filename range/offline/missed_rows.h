@@ -25,8 +25,8 @@ struct MissedRows {
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
   // A collection of keys whose row no node has saved is called `recovered-ID`.
   std::map<uint64_t, type::v1::Collection> collections;
-  // A survivor has seen these open, or keeping their data for longer. Rows have no version, so
-  // nobody can tell which options are newer.
+  // A survivor has seen these open, dropped, or keeping their data for longer. Rows have no
+  // version, so nobody can tell which options are newer.
   std::map<uint64_t, type::v1::Collection> amended;
   // These cannot be entered. An older or a dropped range has the keys of the first kind, and no
   // node has saved the row of the second.

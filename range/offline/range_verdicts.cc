@@ -32,6 +32,11 @@ class KeyAllotter {
         if (first_missed != 0 && collection.id() >= first_missed) missed_.insert(collection.id());
       }
     }
+    for (const auto& [id, range] : survivors_.ranges()) {
+      const RangeDescriptor& best = range.best().range();
+      if (first_missed != 0 && best.collection_id() >= first_missed && !best.dropped())
+        missed_.insert(best.collection_id());
+    }
   }
 
   RangeVerdicts Run() {

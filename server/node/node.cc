@@ -250,14 +250,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   EventLoop::Hooks hooks;
   versions_.Open(manifest, log);
   hooks.versions = &versions_;
-  hooks.stores = [this](const auto& stores, const auto& meta_range) {
-    store_list_.Update(stores);
-    membership_.OnStoreList(stores);
-    reporter_.OnStores(stores);
-    const FrontEnd& known = *runtime_.loop()->front();
-    store_list_.Save(stores, meta_range, known.router().Collections(), known.settings().stored(),
-                     /*serves_keyspaces=*/flags_.etcd_port_first != 0);
-  };
+  hooks.stores = [this](const auto& stores, const auto& meta) { OnStores(stores, meta); };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
   rights_keeper_.Load(manifest);
   hooks.rights = &rights_keeper_;
@@ -274,11 +267,26 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   return absl::OkStatus();
 }
 
+void Node::OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
+                    const type::v1::RangeDescriptor& meta_range) {
+  store_list_.Update(stores);
+  membership_.OnStoreList(stores);
+  reporter_.OnStores(stores);
+  save_book_ = [this, stores, meta_range] {
+    const FrontEnd& known = *runtime_.loop()->front();
+    saved_collection_changes_ = known.router().collections_changed();
+    store_list_.Save(stores, meta_range, known.router().Collections(), known.settings().stored(),
+                     /*serves_keyspaces=*/flags_.etcd_port_first != 0);
+  };
+  save_book_();
+}
+
 void Node::OnStoreOpened(const StoreManifest& manifest) {
   runtime_.executor()->Wake();
   LOG(INFO) << "Store " << manifest.store_id() << " of cluster " << manifest.cluster_id()
             << " is open. event=store-opened";
   membership_.Start();
+  slow_work_.AddAfter({}, [this] { SaveChangedCollections(); });
   departure_.Start(manifest.store_id());
   keyspace_ports_.Start();
   scrubber_.Start();
@@ -444,6 +452,17 @@ void Node::PollHealth() {
     runtime_.access()->RunWithin(kHealthPollPeriod, [this] { dispatch_.health()->Review(); });
   }
   slow_work_.AddAfter(kHealthPollPeriod, [this] { PollHealth(); });
+}
+
+// A recovery needs the newest collections, and the list of stores comes too rarely for that.
+void Node::SaveChangedCollections() {
+  if (slow_work_.shutting_down()) return;
+  runtime_.access()->RunWithin(kHealthPollPeriod, [this] {
+    if (save_book_ != nullptr &&
+        runtime_.loop()->front()->router().collections_changed() != saved_collection_changes_)
+      save_book_();
+  });
+  slow_work_.AddAfter(std::chrono::seconds(1), [this] { SaveChangedCollections(); });
 }
 
 void Node::TrimMemory() {

@@ -107,7 +107,10 @@ class Node {
   // Tells probes at once that the node stops. It is called inside the event loop.
   void MarkStopping();
   // Keeps those who watch gRPC's health up to date, until the node stops.
+  void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
+                const type::v1::RangeDescriptor& meta_range);
   void PollHealth();
+  void SaveChangedCollections();
   // Keeps the allocator's free memory within its share, until the node stops.
   void TrimMemory();
   // Returns why the store that this node once had is gone, or an empty string.
@@ -141,6 +144,9 @@ class Node {
   JoinLoop join_loop_;
   IdentityCheck identity_check_;
   StoreList store_list_;
+  // These two are used inside the event loop. The first is null until a list of stores was read.
+  std::function<void()> save_book_;
+  uint64_t saved_collection_changes_ = 0;
   MembershipWatch membership_;
   Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};

@@ -442,6 +442,10 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
     *out << lead << "the collection " << collection.name() << ", which is listed again\n";
   }
   for (const auto& [id, collection] : missed.amended) {
+    if (collection.dropping()) {
+      *out << lead << "the drop of the collection " << collection.name() << ", which goes on\n";
+      continue;
+    }
     *out << "the survivors differ on the collection " << collection.name()
          << ", so the longest times of keeping data apply: check its options afterwards\n";
   }
