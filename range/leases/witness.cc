@@ -152,7 +152,10 @@ void Witness::HearStranger(const consensus::lease::LeaseMessage& message) {
     return;
   }
   for (const Lineage& lineage : told.others()) {
-    if (lineage.store_id() == self_.value()) JudgeSelf(message.from, lineage);
+    if (lineage.store_id() != self_.value() || standing_ == Standing::kWentBack) continue;
+    JudgeSelf(message.from, lineage);
+    if (standing_ == Standing::kWentBack)
+      verdict_ = absl::DataLossError(absl::StrCat(verdict_.message(), "; ", kUnknownToItsPeers));
   }
 }
 

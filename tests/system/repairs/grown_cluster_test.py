@@ -62,7 +62,7 @@ class GrownClusterTest(unittest.TestCase):
         self.assertIn("went back in time", (self.cluster.storage(node) / "DAMAGED").read_text())
 
     def test_a_copy_from_before_the_others_joined_does_not_serve(self):
-        self.found(1, tls=True)
+        cluster = self.found(1, tls=True)
         self.ask(0, "kv", "set", "color", "red")
         self.copy(0)
         self.grow_to_three()
@@ -70,6 +70,14 @@ class GrownClusterTest(unittest.TestCase):
         self.put_back(0)
         self.expect_rollback(0)
         self.assertIn("green", self.ask(1, "kv", "get", "color"))
+        cluster.seeds = range(3)
+        cluster.kill(0)
+        cluster.start(0)
+        cluster.await_page(0, "readyz", 503, "choose a side")
+        cluster.stop(0)
+        (cluster.storage(0) / "DAMAGED").write_text("")
+        self.start(0)
+        self.assertIn("green", self.ask(0, "kv", "get", "color"))
 
     def test_the_rollback_of_a_store_that_shares_no_range_is_noticed(self):
         self.found(1, "--first-replicas=1", "--placement=false")
