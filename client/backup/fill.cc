@@ -103,14 +103,25 @@ class CollectionFill {
     return true;
   }
 
-  absl::Status Run() {
-    // Doing it again would bring deleted keys and objects back, and set groups and cells back.
+  // Doing it again would bring deleted keys and objects back, and set groups and cells back.
+  bool WasFilled() const { return absl::StartsWith(present_.restore_note(), Note("restored")); }
+
+  // Takes the place of Run then. It counts as done only if the earlier fill has done the same.
+  void Skip() {
     if (present_.restore_note() == FinalOptions().restore_note()) {
-      result_->left_out.push_back(absl::StrCat(
-          "the lost ranges of ", name_,
-          " were filled before, and stay as they are; to read another restore point, use --into"));
-      return absl::OkStatus();
+      result_->left_out.push_back(
+          absl::StrCat("the lost ranges of ", name_, " were filled before, and stay as they are"));
+      result_->collections.push_back(name_);
+      return;
     }
+    result_->left_out.push_back(
+        absl::StrCat("nothing is restored into ", name_, ", because an earlier command ",
+                     absl::CEscape(present_.restore_note()),
+                     "; to get what is missing, restore a copy with --collection and --into"));
+    result_->incomplete = true;
+  }
+
+  absl::Status Run() {
     const auto make = CopierOf(saved_.collection().type());
     if (make == nullptr) return FillKeys();
     if (!refusal_.ok()) {
@@ -179,7 +190,9 @@ class CollectionFill {
 
   type::v1::CollectionOptions FinalOptions() const {
     type::v1::CollectionOptions options = present_;
-    options.set_restore_note(Note("restored"));
+    options.set_restore_note(absl::StrCat(Note("restored"), " from restore point ", result_->mark,
+                                          options_.with_leased_keys ? " with leased keys" : "",
+                                          rows_.left_out().empty() ? "" : " in part"));
     absl::string_view rest = present_.restore_note();
     if (!absl::ConsumePrefix(&rest, Note("restoring"))) return options;
     int level = 0;
@@ -341,11 +354,13 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
         std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges, result);
     const absl::StatusOr<bool> exists = fill->Check();
     if (!exists.ok()) return exists.status();
-    if (*exists) {
+    if (!*exists) {
+      result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));
+    } else if (fill->WasFilled()) {
+      fill->Skip();
+    } else {
       fills.push_back(std::move(fill));
       result->collections.push_back(name);
-    } else {
-      result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));
     }
   }
   if (options.dry_run) return absl::OkStatus();

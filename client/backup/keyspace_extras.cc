@@ -13,6 +13,7 @@ namespace {
 constexpr int kPausePerListingTime = 10;
 // So many leases come in one page.
 constexpr uint64_t kFewLeasesMax = 1000;
+constexpr std::chrono::seconds kDeniedUsersPause{20};
 
 size_t HashOfLease(const keyspace::v1::Lease& lease) {
   return std::hash<std::string>()(lease.SerializeAsString()) | 1;
@@ -81,7 +82,9 @@ absl::Status KeyspaceExtras::SavePage(const keyspace::v1::DumpResponse& page, co
 absl::Status KeyspaceExtras::SaveUsers(const keyspace::v1::DescribeResponse& state,
                                        const Add& add) {
   const std::pair present(state.users_revision(), state.authenticates());
-  if (present == saved_users_) return absl::OkStatus();
+  const auto now = std::chrono::steady_clock::now();
+  if (present == saved_users_ && (!users_retry_at_.has_value() || now < *users_retry_at_))
+    return absl::OkStatus();
   std::vector<keyspace::v1::Users> parts;
   keyspace::v1::DumpRequest request;
   request.set_users(true);
@@ -90,7 +93,10 @@ absl::Status KeyspaceExtras::SaveUsers(const keyspace::v1::DescribeResponse& sta
     return absl::OkStatus();
   });
   UsersPart kind = UsersPart::kFirst;
-  if (absl::IsPermissionDenied(status)) {
+  const bool is_denied = absl::IsPermissionDenied(status);
+  if (is_denied) {
+    users_retry_at_ = now + kDeniedUsersPause;
+    if (present == saved_users_) return absl::OkStatus();
     note_ = absl::StrCat("the users and roles of the keyspace '", name_,
                          "' are not saved, because that needs the right admin");
     kind = UsersPart::kForbidden;
@@ -103,6 +109,7 @@ absl::Status KeyspaceExtras::SaveUsers(const keyspace::v1::DescribeResponse& sta
                  static_cast<int64_t>(std::exchange(kind, UsersPart::kFurther)));
   }
   if (status.ok()) saved_users_ = present;
+  if (status.ok() && !is_denied) users_retry_at_.reset();
   return status;
 }
 

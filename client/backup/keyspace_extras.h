@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -56,6 +57,8 @@ class KeyspaceExtras {
   std::chrono::steady_clock::time_point next_listing_;
   // This object has saved the users of this revision, with authentication enabled or not.
   std::pair<uint64_t, bool> saved_users_;
+  // It is set if they were denied instead, and says when to ask again.
+  std::optional<std::chrono::steady_clock::time_point> users_retry_at_;
   bool ends_leases_ = false;
   std::string note_;
 };

@@ -94,14 +94,20 @@ absl::Status RestoreRolesAndUsers(Auth* auth, const SavedRights& rights) {
   return absl::OkStatus();
 }
 
-// A token follows the one that it was made with, and stays out if that does.
-absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
+absl::StatusOr<std::set<std::string>> ListTokenIds(Auth* auth) {
   const auto tokens = auth->ListTokens();
   if (!tokens.ok()) return tokens.status();
+  std::set<std::string> ids;
+  for (const type::v1::Token& token : *tokens) ids.insert(token.id());
+  return ids;
+}
+
+// A token follows the one that it was made with, and stays out if that does.
+absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
+  const auto present = ListTokenIds(auth);
+  if (!present.ok()) return present.status();
   const auto keys = auth->ListRefusedCertificates();
   if (!keys.ok()) return keys.status();
-  std::set<std::string> present;
-  for (const type::v1::Token& token : *tokens) present.insert(token.id());
   std::set<std::string> held_back;  // The tokens that were made with these must wait.
   for (const type::v1::RefusedCertificate& key : *keys) held_back.insert(key.key_id());
   for (const SavedToken& saved : rights.tokens()) held_back.insert(saved.token().id());
@@ -112,14 +118,24 @@ absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
     waiting.emplace(saved.parent_id(), &saved);
   }
   auto left_out = static_cast<uint64_t>(rights.tokens_size());
+  std::set<std::string> gone_parents;
   while (!due.empty()) {
     auth::v1::CreateTokenRequest request;
     *request.mutable_saved() = *due.back();
     due.pop_back();
     const std::string& id = request.saved().token().id();
-    if (present.count(id) == 0) {
+    const std::string& parent = request.saved().parent_id();
+    if (gone_parents.contains(parent)) continue;
+    if (!present->contains(id)) {
       const absl::Status status = auth->CreateToken(request).status();
       if (absl::IsAlreadyExists(status)) continue;
+      // The cluster deletes a parent that has long expired in the very change that restores it.
+      if (absl::IsFailedPrecondition(status) && held_back.contains(parent)) {
+        if (const auto ids = ListTokenIds(auth); ids.ok() && !ids->contains(parent)) {
+          gone_parents.insert(parent);
+          continue;
+        }
+      }
       if (!status.ok()) return status;
     }
     --left_out;

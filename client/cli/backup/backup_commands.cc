@@ -282,6 +282,7 @@ class BackupCommand {
     };
     options.on_mark = [&](const Manifest& manifest) {
       if (!options.follow) return;
+      if (manifest.has_rights()) rights_.KeepUpToDate();
       reporter_->SetMarks(manifest);
       progress.End();
       context_.status_line->ExpectSilence();

@@ -47,9 +47,7 @@ absl::Status RightsBackup::Begin() {
   if (HasAdminRight(*me)) {
     const absl::Status status = auth.ReadRightsState().status();
     if (!absl::IsInvalidArgument(status)) {
-      ClientOptions options = context_.options;
-      options.deadline = kFollowedRightsWait;
-      hasty_.emplace(options);
+      Enable();
       return status;
     }
     obstacle = "the nodes need an upgrade for that";
@@ -58,6 +56,21 @@ absl::Status RightsBackup::Begin() {
   if (demanded) return absl::FailedPreconditionError(sentence);
   context_.Note(sentence + "; --without-rights silences this");
   return absl::OkStatus();
+}
+
+void RightsBackup::Enable() {
+  ClientOptions options = context_.options;
+  options.deadline = kFollowedRightsWait;
+  hasty_.emplace(options);
+}
+
+void RightsBackup::KeepUpToDate() {
+  if (hasty_.has_value()) return;
+  if (!context_.line.Has("without-rights")) return Enable();
+  if (std::exchange(has_warned_, true)) return;
+  context_.Note(
+      "the rights in this backup stay as they are, so restoring them would revive tokens that are "
+      "revoked from now on; leave out --without-rights, or begin a new backup");
 }
 
 absl::Status RightsBackup::Save(backup::Archive* archive, uint64_t cluster_id) {
@@ -119,8 +132,8 @@ absl::StatusOr<std::string> RightsRestore::Run(Json* json) {
   const absl::StatusOr<uint64_t> left_out = backup::RestoreRights(&auth, *rights_);
   if (!left_out.ok()) return left_out.status();
   if (*left_out > 0) {
-    context_.Note(
-        absl::StrCat(*left_out, " tokens are left out, because this cluster revoked them"));
+    context_.Note(absl::StrCat(
+        *left_out, " tokens are left out, because they have expired or this cluster revoked them"));
   }
   return CountRights(*rights_, *left_out, json);
 }

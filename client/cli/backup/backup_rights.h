@@ -25,6 +25,9 @@ class RightsBackup {
 
   // Decides whether rights are saved, and says so if the caller may not. Call it first.
   absl::Status Begin();
+  // Call it once the backup is known to have rights. They are then kept up to date whatever Begin
+  // has decided, because old ones would revive revoked tokens. With --without-rights it warns.
+  void KeepUpToDate();
   // Brings the archive up to date. `cluster_id` is that of the manifest.
   absl::Status Save(backup::Archive* archive, uint64_t cluster_id);
   // Does the same before a manifest is written, but waits only briefly, and notes an error.
@@ -35,8 +38,11 @@ class RightsBackup {
   const absl::Status& problem() const { return problem_; }
 
  private:
+  void Enable();
+
   const Context& context_;
   std::optional<Auth> hasty_;  // It is set if rights are saved.
+  bool has_warned_ = false;
   std::chrono::steady_clock::time_point paused_until_;
   std::optional<auth::v1::RightsState> saved_;
   std::chrono::steady_clock::time_point next_check_;

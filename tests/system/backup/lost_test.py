@@ -207,7 +207,11 @@ class LostRangesTest(harness.Test):
         self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
                                                  b"m-kept": b"old", b"m-rewritten": b"since"})
         cluster.call("KvService/Delete", collection="users", key=b"m-kept")
+        fill = [*fill, "--collection=users"]
         cluster.fails(0, "users were filled before", *fill)
+        newer = self.folder / "newer"
+        for other in ([*fill, "--with-leased-keys"], ["restore", newer, *fill[2:]]):
+            cluster.fails(1, "nothing is restored into users", *other)
         self.assertNotIn(b"m-kept", cluster.rows("users"))
         self.assertEqual(cluster.unfinished_restores(), [])
 
@@ -230,6 +234,7 @@ class LostRangesTest(harness.Test):
                  for stream in (b"tail", b"used")}
         nightly = ("backup", self.folder / "nightly", "--keep=1", "--collection=users")
         cluster.run(*nightly)
+        cluster.run("backup", self.folder / "newer", "--collection=users")
         self.lose_store_3(cluster)
 
         cluster.kill([1, 2])
@@ -259,7 +264,7 @@ class LostRangesTest(harness.Test):
         process = cluster.start("--timeout=60s", *fill)
         self.ends(process, 1, "'gap' of events keeps a gap")
         self.ends(process, 1, "'used' of events has new records")
-        cluster.run(*fill)
+        cluster.fails(1, " in part; ", *fill)
         self.assert_keys_are_filled_once(cluster, fill)
         for stream in (b"tail", b"whole"):
             self.assertEqual(cluster.append(stream, b"3"), 3)

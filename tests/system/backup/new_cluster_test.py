@@ -3,6 +3,7 @@
 
 import json
 import time
+import zlib
 
 from tests.harness import network
 from tests.harness.programs import RASPUTIN
@@ -77,6 +78,42 @@ class RightsTest(harness.Test):
         self.assertEqual(new.caller(token=child).get(b"k").code, "UNAUTHENTICATED")
         (self.backup / "RIGHTS").write_bytes(before[:-1])
         self.assertIn("damaged", new.rasputin("verify-backup", self.backup, code=1))
+
+    def test_a_restarted_follower_without_admin_reports_its_old_rights(self):
+        cluster = self.new_cluster()
+        cluster.add_user("saver", secure.grant("read", "*"), secure.grant("admin"))
+        folder = cluster.user_folder("saver")
+        cluster.rasputin("backup", self.backup, folder=folder)
+        cluster.rasputin("role", "update", "saver", "--remove=admin", "--wait")
+        for flags, code, words in ((["--without-rights"], 0, "would revive tokens"),
+                                   ([], 4, "not the present rights")):
+            follower = self.spawn([RASPUTIN, "--endpoints", cluster.endpoints(), "--certs-dir",
+                                   folder, "--output=json", "backup", self.backup, "--follow",
+                                   *flags])
+            harness.await_mark(follower)
+            if not flags:
+                until(lambda: "needs the right admin" in
+                      cluster.rasputin("backups", "ls", "--output=json"))
+            follower.terminate()
+            self.ends(follower, code, words)
+
+    def test_expired_tokens_with_children_do_not_stop_a_restore(self):
+        old, new = self.new_cluster(), self.new_cluster()
+        token = old.add_user("web", secure.grant("read", "default"))
+        child = old.caller(token=token).ok("AuthService/CreateToken").text
+        valid = old.caller().ok("AuthService/CreateToken", user="web").text
+        old.rasputin("backup", self.backup)
+        # The expiries are varints of five bytes, and so are those of 2001.
+        body = (self.backup / "RIGHTS").read_bytes().split(b"\n", 1)[1]
+        for one in old.caller().ok("AuthService/ListTokens").tokens:
+            if one.id in (token.split("_")[1], child.split("_")[1]):
+                before = one.SerializeToString()
+                one.expires_at_seconds = 1_000_000_000
+                body = body.replace(before, one.SerializeToString())
+        (self.backup / "RIGHTS").write_bytes(
+            b"rasputin-rights 1 %d %d\n" % (len(body), zlib.crc32(body)) + body)
+        self.assertIn("have expired", new.rasputin("restore", self.backup, "--only-rights"))
+        until(lambda: new.caller(token=valid).get(b"k").code == "OK")
 
 
 class RetentionTest(harness.Test):
