@@ -115,6 +115,22 @@ absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, Histor
       "right `inspect`");
 }
 
+// Without this, --keep would delete the last copy of a named collection that was just dropped.
+absl::Status CheckNamedAreSaved(const BackupOptions& options, const Manifest& manifest,
+                                std::set<std::string> closed) {
+  std::set<std::string> known = std::move(closed);
+  known.insert(std::string(api::kIdempotencyCollection));
+  for (const SavedCollection& saved : manifest.collections())
+    known.insert(saved.collection().name());
+  for (const std::string& name : options.collections) {
+    if (options.follow || known.contains(name)) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("no backup was made, because the collection '", absl::CEscape(name),
+                     "' was dropped meanwhile; restore it, or leave it out of --collection"));
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, HistoryWitness* witness) {
   const BackupOptions& options = source->options();
   Moment moment;
@@ -143,6 +159,7 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
   manifest.set_next_number(moment.next_number);
   manifest.set_window_ms(options.window_ms);
   closed.insert(copy->closed.begin(), copy->closed.end());
+  if (absl::Status named = CheckNamedAreSaved(options, manifest, closed); !named.ok()) return named;
   NoteClosed(closed, moment.version - 1, &manifest);
   manifest.set_is_followed(options.follow);
   *manifest.add_bases() = copy->base;

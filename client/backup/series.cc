@@ -22,7 +22,9 @@
 #include "client/archive/pruning.h"
 #include "client/archive/publisher.h"
 #include "client/archive/reader_lease.h"
+#include "client/archive/record.h"
 #include "client/backup/history_witness.h"
+#include "client/backup/saved_rights.h"
 #include "client/storage/file_error.h"
 
 namespace rasputin::client::backup {
@@ -135,6 +137,31 @@ absl::Status CheckUnused(Archive* archive, uint64_t now) {
   return absl::OkStatus();
 }
 
+absl::Status VerifyRights(Archive* archive, const Manifest& manifest) {
+  const auto rights = ReadSavedRights(archive);
+  if (!rights.ok() || rights->has_value() || !manifest.has_rights()) return rights.status();
+  return DamageError(archive->PathOf(kRightsName), "is missing");
+}
+
+absl::StatusOr<bool> IsUnfinished(Archive* archive) {
+  const absl::StatusOr<std::vector<std::string>> manifests = archive->List(kManifestName);
+  if (!manifests.ok()) return manifests.status();
+  return *manifests == std::vector<std::string>{kDraftName};
+}
+
+// The caller has awaited its turn.
+absl::Status DeleteFilesOf(Archive* archive) {
+  absl::StatusOr<std::vector<std::string>> names = archive->List();
+  if (!names.ok()) return names.status();
+  absl::Status status =
+      std::erase(*names, kDraftName) > 0 ? absl::OkStatus() : archive->Put(kDraftName, "");
+  std::vector<std::string> index = {kManifestName};
+  for (const uint64_t number : CommitsAmong(*names)) index.push_back(NameOfCommit(number));
+  if (status.ok()) status = archive->Remove(index);
+  if (status.ok()) status = archive->Remove(*names);
+  return status.ok() ? archive->Remove({kDraftName}) : status;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Archive>> Series::Begin() {
@@ -148,11 +175,13 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Begin() {
 
 absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive> archive,
                                                         size_t keep, const OnRecord& on_checked) {
-  const absl::StatusOr<BackupReader> reader = BackupReader::Open(archive.get());
+  absl::StatusOr<BackupReader> reader = BackupReader::Open(archive.get());
   absl::Status status = reader.ok() ? reader->Verify(on_checked).status() : reader.status();
+  if (status.ok()) status = VerifyRights(archive.get(), reader->manifest());
   if (status.ok() && !taker_.user.empty())
     status = archive->Put(kTakerName, (taker_.is_admin ? "a" : "u") + taker_.user);
   if (!status.ok()) {
+    reader = status;  // Its lease uses the archive until it ends.
     archive.reset();
     if (absl::IsDataLoss(status)) Delete(name_).IgnoreError();
     return status;
@@ -299,10 +328,16 @@ absl::Status Series::DeleteUnfinished() const {
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
-    const auto manifests = place_->Child(name)->List(kManifestName);
-    if (!manifests.ok()) return manifests.status();
-    if (*manifests != std::vector<std::string>{kDraftName}) continue;
-    if (absl::Status deleted = Delete(name); !deleted.ok()) return deleted;
+    const std::unique_ptr<Archive> archive = place_->Child(name);
+    absl::StatusOr<bool> is_unfinished = IsUnfinished(archive.get());
+    if (is_unfinished.value_or(false)) {
+      if (absl::Status vacant = AwaitTurn(archive.get()); !vacant.ok()) return vacant;
+      // Its writer may have finished it meanwhile, and deleted the older ones.
+      is_unfinished = IsUnfinished(archive.get());
+    }
+    if (!is_unfinished.ok()) return is_unfinished.status();
+    if (!*is_unfinished) continue;
+    if (absl::Status deleted = DeleteFilesOf(archive.get()); !deleted.ok()) return deleted;
   }
   return absl::OkStatus();
 }
@@ -318,15 +353,7 @@ absl::Status Series::Delete(const std::string& name) const {
   }
   const std::unique_ptr<Archive> archive = place_->Child(name);
   if (absl::Status locked = AwaitTurn(archive.get()); !locked.ok()) return locked;
-  absl::StatusOr<std::vector<std::string>> names = archive->List();
-  if (!names.ok()) return names.status();
-  absl::Status status =
-      std::erase(*names, kDraftName) > 0 ? absl::OkStatus() : archive->Put(kDraftName, "");
-  std::vector<std::string> index = {kManifestName};
-  for (const uint64_t number : CommitsAmong(*names)) index.push_back(NameOfCommit(number));
-  if (status.ok()) status = archive->Remove(index);
-  if (status.ok()) status = archive->Remove(*names);
-  return status.ok() ? archive->Remove({kDraftName}) : status;
+  return DeleteFilesOf(archive.get());
 }
 
 }  // namespace rasputin::client::backup

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 from tests.harness import network, nodes, s3, servers
 from tests.harness.waiting import PATIENCE_SECONDS, until
@@ -61,6 +62,37 @@ class CommandsTest(driven.Test):
         follower.terminate()
         self.assertEqual(follower.wait(PATIENCE_SECONDS), 0)
         self.assert_restores("four", *place)
+
+    def test_a_series_spares_good_backups_from_a_rival_and_a_damaged_one(self):
+        server = self.enterContext(s3.Server(self.folder))
+        self.environment = server.environment()
+        source = self.node()
+        self.call(source, "collection", "create", "other")
+        self.call(source, "kv", "set", "key", "v" * 100_000)
+        backup = ("backup", server.url("shared"), "--keep=1")
+        first = nodes.spawn(
+            source.command_line(*backup, "--collection=default", "--bytes-per-second=50000"),
+            env=self.environment, stdout=subprocess.DEVNULL)
+        self.addCleanup(first.wait)
+        self.addCleanup(first.kill)
+        until(lambda: len(server.sizes("shared/")) > 1)
+        place = os.path.dirname(min(server.sizes("shared/")))
+        # The second one waits for the first, or is refused if that takes long.
+        subprocess.run(source.command_line(*backup, "--collection=other"), env=self.environment,
+                       capture_output=True, check=False, timeout=PATIENCE_SECONDS)
+        self.assertEqual(first.wait(PATIENCE_SECONDS), 0)
+        self.call(source, "verify-backup", server.url(place))
+
+        # Damaged rights fail the check of the next backup, and the old one stays.
+        known = set(map(os.path.dirname, server.sizes("shared/")))
+        with ThreadPoolExecutor() as pool:
+            said = pool.submit(self.call, source, *backup, "--collection=default",
+                               "--bytes-per-second=25000", code=1)
+            until(lambda: set(map(os.path.dirname, server.sizes("shared/"))) - known)
+            (new,) = set(map(os.path.dirname, server.sizes("shared/"))) - known
+            server.request("PUT", new + "/RIGHTS", b"half")
+            self.assertIn("RIGHTS", said.result())
+        self.call(source, "verify-backup", server.url(place))
 
 
 if __name__ == "__main__":
