@@ -132,13 +132,13 @@ class CollectionFill {
     }
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
     copier->SpareLiveWrites([] {});
-    absl::Status status = SetOptions(OptionsWhileFilling());
+    absl::Status status = SetOptions(/*is_final=*/false);
     if (status.ok()) {
       status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
     }
     if (status.ok())
       status = copier->LoadRest([this](absl::string_view key) { return rows_.LacksSamples(key); });
-    if (status.ok()) status = SetOptions(FinalOptions());
+    if (status.ok()) status = SetOptions(/*is_final=*/true);
     result_->left_out.insert(result_->left_out.end(), rows_.left_out().begin(),
                              rows_.left_out().end());
     result_->incomplete |= !rows_.left_out().empty();
@@ -148,7 +148,7 @@ class CollectionFill {
  private:
   absl::Status FillKeys() {
     if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
-    absl::Status noted = SetOptions(OptionsWhileFilling());
+    absl::Status noted = SetOptions(/*is_final=*/false);
     // Version 0.4.0 has no note for kv, and fills keys without the right `manage`.
     if (absl::IsInvalidArgument(noted) || absl::IsFailedPrecondition(noted) ||
         absl::IsPermissionDenied(noted)) {
@@ -165,7 +165,7 @@ class CollectionFill {
           .status();
     };
     const absl::Status status = Load(set, nullptr);
-    return status.ok() && noted.ok() ? SetOptions(FinalOptions()) : status;
+    return status.ok() && noted.ok() ? SetOptions(/*is_final=*/true) : status;
   }
 
   absl::Status Read(const TakeRecord& take) const {
@@ -195,6 +195,10 @@ class CollectionFill {
                                           rows_.left_out().empty() ? "" : " in part"));
     absl::string_view rest = present_.restore_note();
     if (!absl::ConsumePrefix(&rest, Note("restoring"))) return options;
+    // An operator has set these during the fill.
+    for (const type::v1::Level& level : options.levels()) {
+      if (level.keep_ms() != 0) return options;
+    }
     int level = 0;
     for (const absl::string_view word : absl::StrSplit(rest, ' ', absl::SkipEmpty())) {
       if (uint64_t keep_ms = 0; level < options.levels_size() && absl::SimpleAtoi(word, &keep_ms)) {
@@ -204,16 +208,15 @@ class CollectionFill {
     return options;
   }
 
-  // Takes only the note and the levels, because an operator may change the rest during the fill.
-  absl::Status SetOptions(const type::v1::CollectionOptions& options) {
+  // Reads the options again, because an operator may change them during the fill.
+  absl::Status SetOptions(bool is_final) {
     const auto found = admin_.GetCollection(name_);
     if (!found.ok()) return found.status();
     admin::v1::UpdateCollectionRequest request;
     request.set_name(name_);
     request.set_basis(found->basis());
-    *request.mutable_options() = found->collection().options();
-    request.mutable_options()->set_restore_note(options.restore_note());
-    *request.mutable_options()->mutable_levels() = options.levels();
+    present_ = found->collection().options();
+    *request.mutable_options() = is_final ? FinalOptions() : OptionsWhileFilling();
     return admin_.UpdateCollection(request).status();
   }
 

@@ -35,6 +35,19 @@ bool HasSameShape(const type::v1::Collection& a, const type::v1::Collection& b) 
                     b.options().levels().begin(), b.options().levels().end(), same_cells);
 }
 
+// An option that an operator has changed during the restore wins over the saved one.
+void KeepUpdatedOptions(const CollectionOptions& before, CollectionOptions now,
+                        CollectionOptions* wanted) {
+  MessageDifferencer differencer;
+  differencer.set_message_field_comparison(MessageDifferencer::EQUIVALENT);
+  for (int i = 0; i < CollectionOptions::descriptor()->field_count(); ++i) {
+    const std::vector<const google::protobuf::FieldDescriptor*> field = {
+        CollectionOptions::descriptor()->field(i)};
+    if (!differencer.CompareWithFields(before, now, field, field))
+      CollectionOptions::GetReflection()->SwapFields(wanted, &now, field);
+  }
+}
+
 }  // namespace
 
 RestoreTarget::RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
@@ -297,8 +310,18 @@ absl::Status RestoreTarget::SetOptions(const CollectionOptions& options) {
   if (MessageDifferencer::Equivalent(options, collection_.options())) return absl::OkStatus();
   admin::v1::UpdateCollectionRequest request;
   request.set_name(api::ServedName(collection_));
-  *request.mutable_options() = *collection_.mutable_options() = options;
-  return cluster_->admin.UpdateCollection(request).status();
+  *request.mutable_options() = options;
+  const auto found = cluster_->admin.GetCollection(name_);
+  if (!found.ok()) return found.status();
+  if (found->collection().id() == collection_.id()) {
+    request.set_basis(found->basis());
+    KeepUpdatedOptions(collection_.options(), found->collection().options(),
+                       request.mutable_options());
+    request.mutable_options()->set_restore_note(options.restore_note());
+  }
+  const auto updated = cluster_->admin.UpdateCollection(request);
+  if (updated.ok()) *collection_.mutable_options() = updated->collection().options();
+  return updated.status();
 }
 
 absl::Status RestoreTarget::CheckCount(uint64_t least, uint64_t most) {

@@ -3,6 +3,7 @@
 
 import json
 import os
+import signal
 
 from tests.harness import network
 from tests.harness.callers import Caller
@@ -59,6 +60,34 @@ class ClosedTest(Test):
         self.assertNotEqual(self.caller.call("BackupService/OpenCollections", names=[first]).code,
                             "OK")
         self.assertEqual(list(self.cluster.rows("copy")), [b"saved"])
+
+    def fill_orders(self, *flags):
+        self.cluster.run("collection", "create", "orders", *flags)
+        for number in range(40):
+            self.cluster.set(b"%d" % number, os.urandom(500_000), collection="orders")
+
+    def test_an_update_during_a_restore_wins_over_the_saved_option(self):
+        self.fill_orders("--history=1h", f"--quota-bytes={1 << 30}")
+        self.cluster.run("backup", self.backup, "--collection=orders")
+        restore = self.cluster.start("--timeout=60s", "restore", self.backup, "--into=copy")
+        until(lambda: self.caller.call("CollectionService/GetCollection", name="copy").code == "OK")
+        restore.send_signal(signal.SIGSTOP)
+        self.cluster.run("collection", "update", "copy", "--history=2h")
+        restore.send_signal(signal.SIGCONT)
+        self.ends(restore)
+        options = self.caller.ok("CollectionService/GetCollection", name="copy").collection.options
+        self.assertEqual((options.history_retention_ms, options.quota_bytes), (7_200_000, 1 << 30))
+
+    def test_a_backup_fails_if_a_named_collection_is_dropped_meanwhile(self):
+        self.fill_orders()
+        nightly = ("backup", self.backup, "--keep=1", "--collection=default,orders")
+        self.cluster.run(*nightly)
+        (old,) = self.backup.iterdir()
+        backup = self.cluster.start(*nightly, "--bytes-per-second=1000000")
+        until(lambda: len(list(self.backup.glob("*/*-base-*"))) > len(list(old.glob("*-base-*"))))
+        self.cluster.run("collection", "drop", "orders", "--yes")
+        self.ends(backup, 4, "was dropped meanwhile")
+        self.cluster.run("verify-backup", old)
 
     def test_a_seal_on_data_is_named_and_lifted_by_the_repeat(self):
         self.cluster.set(b"k")
