@@ -21,6 +21,12 @@ def until(condition):
         time.sleep(0.01)
 
 
+@pytest.fixture(autouse=True)
+def short_grace(monkeypatch):
+    for folder in ("aio", "blocking"):
+        monkeypatch.setattr(f"rasputin.{folder}._caller._GRACE_SECONDS", 0.1)
+
+
 @pytest.fixture
 def counter(endpoint):
     with rasputin.Client(endpoint, routing=False) as observer:

@@ -5,6 +5,7 @@ import concurrent.futures
 import gzip
 import io
 import os
+import sys
 import threading
 import time
 
@@ -12,6 +13,7 @@ import pytest
 
 import rasputin
 from rasputin import _endpoints
+from rasputin.blocking import _caller, _runtime
 
 MIB = 1 << 20
 
@@ -152,6 +154,78 @@ def test_a_block_that_is_left_by_an_exit_sends_what_it_has_accepted(client, endi
     assert not any(future.exception() for future in futures)
 
 
+def test_closing_a_client_lets_its_pipeline_finish(client):
+    pipeline = client.pipeline()
+    futures = [pipeline.set("k", "v") for _ in range(1000)]
+    client.close()
+    assert not any(future.exception() for future in futures)
+
+
+@pytest.mark.parametrize("closed", ["producer", "pipeline", "recorder", "client"])
+def test_an_exit_while_closing_sends_what_was_accepted(client, monkeypatch, closed):
+    def exit_once(*_):
+        if threading.current_thread() is threading.main_thread():
+            monkeypatch.undo()
+            raise SystemExit
+        return wait_for(*_)
+
+    wait_for = _runtime.Condition.wait_for
+    producer, pipeline = client.logs("l").producer("closing"), client.pipeline()
+    recorder = client.timeseries("t").recorder()
+    futures = [pipeline.set("k", "v") for _ in range(100)]
+    for _ in range(100):
+        producer.send("record")
+    recorder.series("closing").add(1)
+    monkeypatch.setattr(_runtime.Condition, "wait_for", exit_once)
+    with pytest.raises(SystemExit):
+        locals()[closed].close()
+    client.close()
+    assert (producer.appended, recorder.lost) == (100, 0)
+    assert not any(future.exception() for future in futures)
+
+
+def test_blocks_finish_at_the_end_of_a_loop_but_not_after_a_cancellation(endpoint):
+    async def main(end):
+        async with rasputin.aio.Client(endpoint) as client:
+            producer, pipeline = client.logs("l").producer("ending loop"), client.pipeline()
+            async with producer, pipeline:
+                await producer.send("record")
+                made[:] = producer, await pipeline.set("k", "v")
+                asyncio.get_running_loop().call_soon(end or asyncio.current_task().cancel)
+                await asyncio.Event().wait()
+
+    made = []
+    with pytest.raises(SystemExit):
+        asyncio.run(main(sys.exit))
+    assert made[0].appended == 1 and made[1].result()
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main(None))
+    assert made[1].exception()
+
+
+def test_a_signal_at_any_moment_leaves_no_lock_and_no_record_behind(run_program):
+    run_program("""
+        import contextlib, faulthandler, signal, sys, rasputin
+
+        def until_a_signal(step):
+            step()
+            signal.setitimer(signal.ITIMER_REAL, 0.0001 + turn * 0.00001)
+            while signal.getitimer(signal.ITIMER_REAL)[0]:
+                step()
+
+        faulthandler.dump_traceback_later(100, exit=True)
+        signal.signal(signal.SIGALRM, lambda *_: sys.exit())
+        sys.unraisablehook = id  # Python drops an exception that arrives in a finalizer.
+        client = rasputin.Client(ENDPOINT)
+        for turn in range(50):
+            with contextlib.suppress(SystemExit), client.logs("l").producer("s") as producer:
+                until_a_signal(lambda: producer.send("record"))
+            assert not producer.unconfirmed
+            with contextlib.suppress(SystemExit), client.pipeline() as pipeline:
+                until_a_signal(pipeline.set("k", "v").done)
+    """)
+
+
 def test_an_interrupted_pipeline_says_what_it_loses(client, caplog):
     with pytest.raises(KeyboardInterrupt), client.pipeline() as pipeline:
         pipeline.set("hang", "v")
@@ -194,7 +268,8 @@ def test_the_end_of_a_loop_sends_what_waits_and_counts_the_rest(client, endpoint
     assert "given up 1 records" in caplog.text and "with 2 operations" in caplog.text
 
 
-def test_closing_a_client_counts_what_its_pipeline_loses(client, caplog):
+def test_closing_a_client_counts_what_its_pipeline_loses(client, caplog, monkeypatch):
+    monkeypatch.setattr(_caller, "_GRACE_SECONDS", 0.1)
     client.pipeline().set("hang", "")
     client.close()
     assert "with 1 operations" in caplog.text

@@ -88,6 +88,28 @@ module Rasputin
       assert_equal before.map { _1 + 10 }, [count("produced"), count("pipelined")]
     end
 
+    def test_sigterm_within_a_block_sends_what_was_accepted
+      assert_all_sent(<<~RUBY)
+        producer.use do
+          pipeline.use { Process.kill(:TERM, Process.pid).then { sleep } }
+        end
+      RUBY
+    end
+
+    def test_an_exit_while_closing_sends_what_was_accepted
+      %w[producer pipeline client].each do |closed|
+        assert_all_sent(<<~RUBY)
+          TracePoint.new(:call) do |point|
+            point.disable.then { exit } if point.method_id == :await
+          end.enable(target_thread: Thread.main)
+          #{closed}.close
+          abort
+        RUBY
+      end
+    end
+
+    def test_closing_a_client_lets_its_pipeline_finish = assert_all_sent("client.close")
+
     def test_a_block_that_raises_counts_what_its_pipeline_loses
       printed = run_program('client.pipeline { _1.set("hang", "v").then { raise } } rescue nil')
       assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, printed)
@@ -116,6 +138,20 @@ module Rasputin
     end
 
     private
+
+    def assert_all_sent(ending)
+      before = [count("produced"), count("pipelined")]
+      assert_equal "", run_program(<<~RUBY)
+        producer = client.log("l").producer("s")
+        pipeline = client.pipeline
+        10.times { (producer << "record").then { pipeline.set("k", "v") } }
+        begin
+          #{ending}
+        rescue SignalException
+        end
+      RUBY
+      assert_equal before.map { _1 + 10 }, [count("produced"), count("pipelined")]
+    end
 
     def broken_download(sink)
       Internal::Download.stub(:new, BrokenDownload) { @client.objects("o").download("name", sink) }

@@ -34,13 +34,6 @@ def forget(report: Report) -> None:
     _buffers.pop(report, None)
 
 
-def patience(kind: type[BaseException] | None) -> float | None:
-    """The seconds that a block may wait when it ends with this error. None means no limit."""
-    if kind is None or issubclass(kind, Exception):
-        return None
-    return SECONDS if issubclass(kind, SystemExit | GeneratorExit) else 0
-
-
 def warn(count: int, what: str) -> None:
     """Says what an ending leaves behind."""
     logger.warning(

@@ -77,7 +77,7 @@ module Rasputin
 
     # Ends all calls, cursors, pipelines, renewals of leases and connections. Later calls raise
     # {ClosedError}. Like anything that takes a lock, it cannot be called in a handler of +trap+.
-    # Before that, the producers get up to five seconds to append what they have accepted.
+    # Before that, producers and pipelines get up to five seconds to finish.
     # @return [nil]
     def close
       @transport.close

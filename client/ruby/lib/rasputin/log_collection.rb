@@ -46,8 +46,8 @@ module Rasputin
     end
 
     # Makes a producer. With a block, it closes the producer afterwards, which waits for all
-    # records. If the block raises, it cancels the producer instead. After +exit+, it first waits
-    # up to five seconds.
+    # records. If the block raises, it cancels the producer instead. After +exit+ or SIGTERM, it
+    # first waits up to five seconds.
     # @param quorum [Boolean] rules out early answers
     # @param timeout [Numeric, nil] each batch is repeated through outages for so many seconds; the
     #   default is 300, unless the client names a timeout

@@ -68,7 +68,8 @@ module Rasputin
     end
 
     # Takes no more operations, waits for all results, and ends the stream. If the wait is
-    # interrupted, it does what {#cancel} does.
+    # interrupted, it does what {#cancel} does. After +exit+ or SIGTERM, it first waits up to five
+    # more seconds.
     # @return [nil]
     def close
       return if @intake.inherited?
@@ -76,6 +77,10 @@ module Rasputin
       @intake.shut
       @intake.flush
       nil
+    rescue SystemExit, SignalException => e
+      Internal::Ending.finish(self, e)
+      report_cut_off
+      raise
     ensure
       cancel
     end
@@ -96,8 +101,9 @@ module Rasputin
 
     # @api private
     def report_cut_off
-      count = @scope.cancelled? ? 0 : @intake.futures.count { |future| !future.done? }
-      @transport.journal.unconfirmed("pipeline", "#{count} operations") if count.positive?
+      finish_at_exit(Internal::Clock.now)
+      report_at_exit
+      @last_futures = []
     end
 
     # @api private
@@ -128,8 +134,8 @@ module Rasputin
       yield(self).tap { ended = true }
     rescue Exception => e # rubocop:disable Lint/RescueException
       failed = true
-      finish_at_exit(Internal::Clock.now + Internal::Ending::SECONDS) if e.is_a?(SystemExit)
-      report_cut_off unless @intake.inherited?
+      Internal::Ending.finish(self, e)
+      report_cut_off
       raise
     ensure
       close if ended || !(failed || @intake.interrupted? || Thread.current.status == "aborting")

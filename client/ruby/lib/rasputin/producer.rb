@@ -74,11 +74,15 @@ module Rasputin
     end
 
     # Takes no more records, and flushes. If the wait is interrupted, it does what {#cancel} does.
+    # After +exit+ or SIGTERM, it first waits up to five more seconds.
     # @return [nil]
     def close
       @closed = true
       flush if @pid == Process.pid
       nil
+    rescue SystemExit, SignalException => e
+      Internal::Ending.finish(self, e)
+      raise
     ensure
       cancel
     end
@@ -125,7 +129,7 @@ module Rasputin
       yield self
     rescue Exception => e # rubocop:disable Lint/RescueException
       failed = true
-      finish_at_exit(Internal::Clock.now + Internal::Ending::SECONDS) if e.is_a?(SystemExit)
+      Internal::Ending.finish(self, e)
       raise
     ensure
       failed || Thread.current.status == "aborting" ? cancel : close

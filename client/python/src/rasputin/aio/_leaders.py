@@ -87,7 +87,7 @@ class Leaders:
             if self._scope.ended or (self._worker and runtime.is_running(self._worker)):
                 return
             # The node that gets the key's requests must have found the leader.
-            link = leader if leader and self.serves(leader) else self._nodes.established_link()
+            link = leader or self._nodes.established_link()
             if link is None:
                 return
             self._calm, self._calm_until = True, time.monotonic() + _SECONDS_PER_LOOKUP
@@ -100,6 +100,11 @@ class Leaders:
 
     async def _look_up(self, link: Link, request: Message) -> None:
         try:
+            # Only the worker asks, since a signal can leave a user's thread with a lock of gRPC.
+            if link.direct and not self.serves(link):
+                if (endpoint := self._nodes.established_link()) is None:
+                    return
+                link = endpoint
             answer = await self._ask(link, request)
             if link.direct and link.cluster and answer.cluster_id != link.cluster:
                 link.avoid()

@@ -38,6 +38,8 @@ Mutex = asyncio.Lock
 Worker = asyncio.Task[None]
 INTERCEPTOR_KINDS = (grpc.aio.ClientInterceptor,)
 CANCELLATIONS = (asyncio.CancelledError,)
+# The end of a program may interrupt a wait with these.
+ENDINGS = (SystemExit, asyncio.CancelledError)
 
 _FILE_SECONDS = 5.0
 
@@ -192,6 +194,11 @@ async def join(worker: Worker) -> None:
 def is_running(worker: Worker) -> bool:
     """Tells whether a worker has not ended yet."""
     return not worker.done()
+
+
+def is_cancelled(worker: Worker) -> bool:
+    """Tells whether a worker was cancelled, even if it has not run since."""
+    return worker.cancelling() > 0
 
 
 def future_maker() -> Callable[[], asyncio.Future[Any]]:

@@ -7,7 +7,7 @@ themselves. Anybody may end a scope at any time.
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from rasputin import _forks
+from rasputin import _exit, _forks
 from rasputin.aio import _runtime as runtime
 
 
@@ -58,6 +58,16 @@ class Scope:
         if not self.ended:
             with self._changed:
                 await self._changed.wait_for(lambda: self.ended, seconds)
+
+    def patience(self, kind: type[BaseException] | None) -> float | None:
+        """Returns the seconds that a block may wait after this error, or None for no limit [L-28].
+
+        A cancellation that reaches the workers too is the end of the event loop.
+        """
+        if kind is None or issubclass(kind, Exception):
+            return None
+        loop_ends = any(map(runtime.is_cancelled, list(self._workers)))
+        return _exit.SECONDS if loop_ends or issubclass(kind, SystemExit | GeneratorExit) else 0
 
     def end(self) -> None:
         """Ends the scope without waiting."""

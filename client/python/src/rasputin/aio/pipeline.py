@@ -3,7 +3,6 @@
 from typing import Self
 
 from rasputin import _arguments as arguments
-from rasputin import _exit
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
@@ -104,4 +103,4 @@ class Pipeline:
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await self._pump.close(_exit.patience(kind))
+        await self._pump.close(self._pump.scope.patience(kind))

@@ -87,6 +87,10 @@ class Recorder:
         self._tally.closed = True
         try:
             await self.flush(timeout=timeout)
+        except runtime.ENDINGS as error:
+            if self._scope is not None and (seconds := self._scope.patience(type(error))):
+                await self._finish_at_exit(seconds)
+            raise
         finally:
             self._caller.producers.discard(self._finish)
             if self._scope is not None:

@@ -18,6 +18,7 @@ from rasputin._credentials import CredentialFiles
 from rasputin._failure import Closed, Failure
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
+from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._leaders import Leaders
 from rasputin.blocking._lookout import Lookout
 from rasputin.blocking._nearest import Nearest
@@ -59,7 +60,7 @@ class Caller:
         self.endpoints = endpoints
         self.timeout = timeout or _CALL_SECONDS
         self._delivery_timeout = timeout or _DELIVERY_SECONDS
-        # Each of these waits at most so many seconds for what a producer or a recorder holds.
+        # Each of these waits at most so many seconds for a producer, a pipeline or a recorder.
         self.producers: set[Callable[[float], None]] = set()
         self.attempt_timeout = attempt_timeout
         self.silence_timeout = silence_timeout
@@ -98,17 +99,24 @@ class Caller:
             self.scope.end()
 
     def close(self) -> None:
-        """Lets producers and recorders finish, and ends all calls, workers and connections."""
-        now = time.monotonic()
+        """Lets the `producers` finish, and ends all calls, workers and connections."""
+        deadline = time.monotonic() + _GRACE_SECONDS
         try:
-            # All begin to send before the first one is awaited.
-            for deadline in (now, now + _GRACE_SECONDS):
-                for finish in list(self.producers):
-                    finish(max(deadline - time.monotonic(), 0))
+            self._finish_by(deadline)
+        except runtime.ENDINGS as error:
+            if self.scope.patience(type(error)):
+                self._finish_by(deadline)
+            raise
         finally:
             self.scope.end()
             self.nodes.close()
             self.scope.close()
+
+    def _finish_by(self, deadline: float) -> None:
+        # All begin to send before the first one is awaited.
+        for end in (time.monotonic(), deadline):
+            for finish in list(self.producers):
+                finish(max(end - time.monotonic(), 0))
 
     def seconds(self, timeout: Duration | None) -> float:
         """Returns the timeout of a call."""

@@ -90,8 +90,13 @@ class Pump:
                 )
                 if link and (leg := self._to_leaders.get(link) or self._open_leg(leaders, link)):
                     lane, work = leg.lane, leg.work
-            if backlog.add(Operation(rotation, seconds, kind, request, future), lane):
+            try:
+                if backlog.add(Operation(rotation, seconds, kind, request, future), lane):
+                    work.notify_all()
+            except BaseException:
+                # A signal must not leave the operation with a sleeping worker.
                 work.notify_all()
+                raise
             if backlog.next_check < self._clock_wakes:
                 self._timers.notify_all()
         return future
@@ -120,6 +125,10 @@ class Pump:
         try:
             if seconds != 0:
                 self.flush(seconds)
+        except runtime.ENDINGS as error:
+            if seconds is None and (seconds := self.scope.patience(type(error))):
+                self.flush(seconds)
+            raise
         finally:
             if not self.scope.ended:
                 self._report(True)
@@ -132,6 +141,7 @@ class Pump:
             self.scope.at_end(self._wake_all)
             self.scope.start(self._run_streams, "pipeline")
             self.scope.start(self._run_clock, "pipeline-clock")
+            self._caller.producers.add(self._finish)
             runtime.at_exit(self._report, self._finish)
         except BaseException:
             # Without both workers, operations would wait for ever.
@@ -235,6 +245,7 @@ class Pump:
             self._publish()
             if cut_off:
                 self._report(True)
+            self._caller.producers.discard(self._finish)
             _exit.forget(self._report)
 
     def _mind_timers(self) -> None:

@@ -22,9 +22,10 @@ T = TypeVar("T")
 Future = concurrent.futures.Future
 Lock = threading.RLock
 Mutex = threading.Lock
-Condition = threading.Condition
 # Nobody can cancel a thread.
 CANCELLATIONS: tuple[type[BaseException], ...] = ()
+# The end of a program may interrupt a wait with these.
+ENDINGS = (SystemExit,)
 
 INTERCEPTOR_KINDS = (
     grpc.UnaryUnaryClientInterceptor,
@@ -49,6 +50,20 @@ class Sink(Protocol):
 
 
 Source = _Readable | Iterable[bytes]
+
+
+class Condition(threading.Condition):
+    """Lets `with` call the lock itself, and no function that is written in Python.
+
+    A signal's exception may arrive in any such function. The thread would then keep the lock.
+    """
+
+    __slots__ = ("__enter__", "__exit__")
+
+    def __init__(self, lock: Any = None) -> None:
+        lock = lock or Lock()
+        super().__init__(lock)
+        self.__enter__, self.__exit__ = lock.__enter__, lock.__exit__  # type: ignore[method-assign]
 
 
 class Worker(threading.Thread):
@@ -129,9 +144,21 @@ def is_running(worker: Worker) -> bool:
     return worker.is_alive()
 
 
+def is_cancelled(worker: Worker) -> bool:
+    """Tells whether a worker was cancelled."""
+    return False
+
+
 def future_maker() -> Callable[[], concurrent.futures.Future[Any]]:
     """Returns a function that makes futures."""
-    return Future
+    return _new_future
+
+
+def _new_future() -> concurrent.futures.Future[Any]:
+    future: concurrent.futures.Future[Any] = Future()
+    # A user's thread that kept the future's lock would stop the worker that settles it.
+    future._condition = Condition()
+    return future
 
 
 def settle(future: concurrent.futures.Future[Any], outcome: object) -> None:

@@ -91,7 +91,7 @@ class Client(KeyCalls, TransactionCalls):
     def close(self) -> None:
         """Ends all calls, iterators and pipelines, and stops renewing leases.
 
-        Before that, producers and recorders get up to five seconds to send what they have accepted.
+        Before that, producers, pipelines and recorders get up to five seconds to finish.
         """
         self._caller.close()
 

@@ -4,7 +4,6 @@
 from typing import Self
 
 from rasputin import _arguments as arguments
-from rasputin import _exit
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
@@ -103,4 +102,4 @@ class Pipeline:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._pump.close(_exit.patience(kind))
+        self._pump.close(self._pump.scope.patience(kind))

@@ -89,15 +89,12 @@ class Producer:
             if self._error or self._closing or self._scope.ended:
                 raise self._error or Closed().error()
             if not self._started:
-                self._scope.at_end(self._wake)
-                self._scope.start(self._run, "producer")
-                self._started = True
-                self._caller.producers.add(self._finish)
-                runtime.at_exit(self._report, self._finish_at_exit)
-            self._queue.append((message, size))
-            self._bytes += size + _RECORD_BYTES
-            if len(self._queue) == 1:
+                self._start()
+            # The record enters last, so that no signal leaves it with a sleeping worker.
+            if not self._queue:
                 self._changed.notify_all()
+            self._bytes += size + _RECORD_BYTES
+            self._queue.append((message, size))
 
     def flush(self) -> None:
         """Waits until the records that were sent so far are appended."""
@@ -112,6 +109,10 @@ class Producer:
         self._closing = True
         try:
             self.flush()
+        except runtime.ENDINGS as error:
+            if seconds := self._scope.patience(type(error)):
+                self._finish_at_exit(seconds)
+            raise
         finally:
             self._scope.close()
 
@@ -119,7 +120,7 @@ class Producer:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        seconds = _exit.patience(kind)
+        seconds = self._scope.patience(kind)
         try:
             if seconds is None and not (kind and self._error):
                 self.close()
@@ -127,6 +128,18 @@ class Producer:
                 self._finish_at_exit(seconds)
         finally:
             self._scope.close()
+
+    def _start(self) -> None:
+        try:
+            self._scope.at_end(self._wake)
+            self._scope.start(self._run, "producer")
+            self._caller.producers.add(self._finish)
+            runtime.at_exit(self._report, self._finish_at_exit)
+            self._started = True
+        except (KeyboardInterrupt, SystemExit):
+            # The worker may be running, and a second one would append the same records again.
+            self._scope.end()
+            raise
 
     def _finish(self, seconds: float | None) -> None:
         with self._changed:

@@ -146,8 +146,8 @@ module Rasputin
       end
 
       # Opens a pipeline. With a block, it closes the pipeline afterwards, which waits for all
-      # results. If the block raises, it cancels the pipeline instead. After +exit+, it first waits
-      # up to five seconds.
+      # results. If the block raises, it cancels the pipeline instead. After +exit+ or SIGTERM, it
+      # first waits up to five seconds.
       # @example
       #   futures = client.pipeline { |pipeline| keys.map { |key| pipeline.get(key) } }
       #   entries = futures.map(&:value)

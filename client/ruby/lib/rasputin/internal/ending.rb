@@ -17,6 +17,20 @@ module Rasputin
       class << self
         def enlist(buffer) = @buffers[buffer] = buffer
 
+        # Tells whether the error asks the program to end, as +exit+ and SIGTERM do. Ctrl-C asks
+        # for no further wait.
+        def exit?(error)
+          error.is_a?(SystemExit) || (error.is_a?(SignalException) && !error.is_a?(Interrupt))
+        end
+
+        # Gives a buffer its time if the error is an exit, which is about to cancel the buffer.
+        def finish(buffer, error) = (buffer.finish_at_exit(Clock.now + SECONDS) if exit?(error))
+
+        # All note what is open before the first one is awaited.
+        def finish_all(buffers, deadline)
+          [Clock.now, deadline].each { |time| buffers.each { _1.finish_at_exit(time) } }
+        end
+
         # A buffer calls this whenever it takes something. So work in a later handler of the exit,
         # where Minitest and Sinatra run whole programs, is followed by a further run.
         def arm
@@ -34,8 +48,7 @@ module Rasputin
           now = Clock.now
           deadline = now + [@seconds_left + now - (@last_run || now), SECONDS].min
           buffers = @buffers.values
-          # All note what is open before the first one is awaited.
-          [now, deadline].each { |time| buffers.each { |buffer| buffer.finish_at_exit(time) } }
+          finish_all(buffers, deadline)
         ensure
           @last_run = Clock.now
           @seconds_left = [deadline - @last_run, 0].max

@@ -10,7 +10,7 @@ module Rasputin
       CALL_SECONDS = 10.0
       # A range knows a request id for ten minutes, so it recognises each repeat in this time.
       DELIVERY_SECONDS = 300.0
-      # Closing waits so long for the producers.
+      # Closing waits so long for the producers and pipelines.
       GRACE_SECONDS = 5
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
@@ -45,7 +45,7 @@ module Rasputin
       # Lets closing wait for the producer. It is held weakly, and its thread keeps a busy one.
       def enlist(producer) = state.producers[producer] = producer
 
-      # Lets closing say what the pipeline loses.
+      # Lets closing wait for the pipeline, and say what it loses.
       def enlist_pipeline(pipeline) = state.pipelines[pipeline] = pipeline
 
       # An attempt that waits for news takes half of the timeout, so that a second node gets a turn.
@@ -154,11 +154,8 @@ module Rasputin
       def closed? = @closed
 
       def close
-        deadline = Clock.now + GRACE_SECONDS
         producers = state.producers.values
-        producers.each { |producer| producer.finish_by(deadline) }
-        pipelines = state.pipelines.values
-        pipelines.each(&:report_cut_off)
+        finish(producers, state.pipelines.values)
       ensure
         @closed = true
         state.scope.cancel
@@ -171,6 +168,17 @@ module Rasputin
       end
 
       private
+
+      def finish(producers, pipelines)
+        buffers = producers + pipelines
+        deadline = Clock.now + GRACE_SECONDS
+        Ending.finish_all(buffers, deadline)
+      rescue SystemExit, SignalException => e
+        Ending.finish_all(buffers, deadline) if deadline && Ending.exit?(e)
+        raise
+      ensure
+        pipelines.each(&:report_cut_off)
+      end
 
       def attempt(address, identity, attempts, scope, attempt_timeout, waiting)
         return Failure.closed(sent: false) if scope.cancelled?

@@ -40,15 +40,14 @@ final class Buffers {
     }
   }
 
-  /** Gives producers and recorders their time before the client is closed. */
+  /** Gives all their time before the client is closed. */
   void finishAtClose() {
     long deadline = System.nanoTime() + GRACE_NANOS;
+    Map<PipelineQueue, Long> failedBefore = failuresOfPipelines();
     recorders.forEach(Recorder::startSending);
     producers.forEach(producer -> producer.finishBy(deadline));
     recorders.forEach(recorder -> recorder.closeBy(deadline));
-    for (PipelineQueue pipeline : pipelines) {
-      warnOf(pipeline.openCount(), "operations of a pipeline", "its client is closed");
-    }
+    finishPipelines(failedBefore, deadline, "its client is closed");
   }
 
   synchronized void unhook() {
@@ -70,18 +69,27 @@ final class Buffers {
 
   private void finishAtExit() {
     long deadline = System.nanoTime() + GRACE_NANOS;
-    Map<PipelineQueue, Long> failedBefore = new HashMap<>();
-    pipelines.forEach(pipeline -> failedBefore.put(pipeline, pipeline.failures()));
+    Map<PipelineQueue, Long> failedBefore = failuresOfPipelines();
     recorders.forEach(Recorder::startSending);
     String when = "the program ends";
     for (LogProducer producer : producers) {
       warnOf(producer.finishBy(deadline), "records of a producer", when);
     }
-    failedBefore.forEach((pipeline, before) ->
-        warnOf(pipeline.finishBy(deadline) - before, "operations of a pipeline", when));
+    finishPipelines(failedBefore, deadline, when);
     for (Recorder recorder : recorders) {
       warnOf(recorder.finishBy(deadline), "values of a recorder", when);
     }
+  }
+
+  private Map<PipelineQueue, Long> failuresOfPipelines() {
+    Map<PipelineQueue, Long> failures = new HashMap<>();
+    pipelines.forEach(pipeline -> failures.put(pipeline, pipeline.failures()));
+    return failures;
+  }
+
+  private void finishPipelines(Map<PipelineQueue, Long> failedBefore, long deadline, String when) {
+    failedBefore.forEach((pipeline, before) ->
+        warnOf(pipeline.finishBy(deadline) - before, "operations of a pipeline", when));
   }
 
   private void warnOf(long count, String what, String when) {

@@ -99,10 +99,6 @@ final class PipelineQueue implements Cluster.Abortable {
     return futures;
   }
 
-  long openCount() {
-    return counted(open::size);
-  }
-
   long failures() {
     return counted(() -> failures);
   }

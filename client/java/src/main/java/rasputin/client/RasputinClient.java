@@ -72,9 +72,9 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
   }
 
   /**
-   * Ends all calls, cursors, pipelines and threads without waiting for results. Later calls fail at
-   * once. Leases are no longer renewed, but not revoked. Closing again does nothing.
-   * Before that, producers and recorders get up to five seconds to send what they have accepted.
+   * Ends all calls, cursors, pipelines and threads. Later calls fail at once.
+   * Leases are no longer renewed, but not revoked. Closing again does nothing.
+   * Before that, producers, pipelines and recorders get up to five seconds to finish.
    */
   @Override
   public void close() {

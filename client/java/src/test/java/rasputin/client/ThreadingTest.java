@@ -141,6 +141,16 @@ class ThreadingTest {
   }
 
   @Test
+  void closingTheClientLetsItsPipelineFinish() {
+    node.stream("KvService/Pipeline", KvProto.PipelineRequest.parser(),
+        (request, call) -> call.sendMessage(answerAll(request)));
+    Pipeline pipeline = client.pipeline();
+    var futures = Stream.generate(() -> pipeline.get("k")).limit(1000).toList();
+    client.close();
+    futures.forEach(CompletableFuture::join);
+  }
+
+  @Test
   void anotherThreadEndsAnIterationByClosingIt() throws InterruptedException {
     Scan scan = client.scan(KeyRange.all());
     var reader = CompletableFuture.supplyAsync(() -> scan.stream().count());
