@@ -162,19 +162,31 @@ TEST_F(LostRangesTest, AStaleLastRangeHidesNoMissedCollection) {
   EXPECT_EQ(plan_.missed.collections.at(4).name(), "recovered-4");
 }
 
-TEST_F(LostRangesTest, OnlyARangeWithAMajorityProvesAMissedDrop) {
+TEST_F(LostRangesTest, LeavesAMissedDropAndAnotherPortToTheOperator) {
   *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
   directory()->set_next_collection_id(3);
   directory()->set_next_store_id(4);
-  RangeDescriptor dropped = Range(2, "", "", 2);
+  HoldStale(Range(2, "", "m", 1));
+  RangeDescriptor dropped = Range(3, "m", "", 2);
   dropped.set_dropped(true);
-  HoldStale(dropped);
-  Plan();
-  EXPECT_THAT(plan_.missed.amended, IsEmpty());
-  reports_[1].clear_replicas();
   Hold(dropped);
+  type::v1::Collection* seen = reports_[1].add_listed_collections();
+  *seen = directory()->collections(0);
+  seen->mutable_options()->mutable_keyspace()->set_slot_number(2);
   Plan();
-  EXPECT_TRUE(plan_.missed.amended.at(2).dropping());
+  EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("c2"));
+  EXPECT_THAT(plan_.missed.with_disputed_ports, ElementsAre("c2"));
+  EXPECT_TRUE(plan_.missed.empty());
+}
+
+TEST_F(LostRangesTest, AMajorityOfOlderCopiesTakesNoKeysFromANewerReplica) {
+  Hold(Range(2, "", "", 2));
+  RangeDescriptor newer = Range(3, "m", "", 1);
+  newer.set_generation(9);
+  *newer.add_replicas() = Range(0, "", "", 3).replicas(0);
+  Hold(newer);
+  Plan();
+  EXPECT_THAT(plan_.obstacle, HasSubstr("are older copies"));
 }
 
 TEST_F(LostRangesTest, BelievesAReplicaThatTheDirectoryDoesNotKnow) {

@@ -49,6 +49,22 @@ std::map<uint64_t, type::v1::Collection> FindAmended(
   return amended;
 }
 
+std::set<std::string> FindDisputedPorts(const Survivors& survivors) {
+  std::map<uint64_t, uint32_t> slots;
+  for (const type::v1::Collection& row : survivors.directory().collections()) {
+    if (!row.dropping()) slots[row.id()] = row.options().keyspace().slot_number();
+  }
+  std::set<std::string> names;
+  for (const storage::v1::SurvivorReport& report : survivors.reports()) {
+    for (const type::v1::Collection& seen : report.listed_collections()) {
+      const auto slot = slots.find(seen.id());
+      if (slot != slots.end() && slot->second != seen.options().keyspace().slot_number())
+        names.insert(seen.name());
+    }
+  }
+  return names;
+}
+
 }  // namespace
 
 MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdicts) {
@@ -107,13 +123,17 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     return true;
   });
   missed.amended = FindAmended(survivors, missed.collections);
+  std::set<uint64_t> emptied;
+  for (const auto& [start, verdict] : kept) {
+    const RangeDescriptor& range = verdict->outcome.range();
+    if (range.dropped() && !range.vacant()) emptied.insert(range.collection_id());
+  }
   for (const type::v1::Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
-    // A row is ready only after a majority has made its range, so only a drop can have undone that.
-    const RangeVerdict* successor = find_successor(row.id());
-    if (successor == nullptr || successor->fate != RangeVerdict::Fate::kKeepsMajority) continue;
-    (missed.amended[row.id()] = row).set_dropping(true);
+    if (emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
+      missed.seemingly_dropped.insert(row.name());
   }
+  missed.with_disputed_ports = FindDisputedPorts(survivors);
   return missed;
 }
 

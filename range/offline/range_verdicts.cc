@@ -72,6 +72,7 @@ class KeyAllotter {
       verdict.generation_max = std::max(verdict.generation_max, replica.range().generation());
     }
     CheckWasNotOverlooked(range);
+    if (!range.keeps_majority) CheckNoMajorityWentBack(best);
     RangeDescriptor kept = best.range();
     const uint64_t rival = CutAtTaken(&kept);
     if (!range.keeps_majority) {
@@ -148,6 +149,22 @@ class KeyAllotter {
                                 best.store.value(), " already, but store ", store.value(),
                                 " holds more of it: start neither, keep both directories, and call "
                                 "one of the two lost too");
+    }
+  }
+
+  // A quorum knows every split and merge of its keys that any replica has applied, unless its disks
+  // are older copies. It would then take the keys of the newer replica, which would be deleted.
+  void CheckNoMajorityWentBack(const SurvivingReplica& newer) {
+    if (newer.applied == nullptr) return;
+    for (const auto& [id, other] : survivors_.ranges()) {
+      const RangeDescriptor& range = other.best().range();
+      if (!other.keeps_majority || IsFrozen(range) || !Overlaps(range, *newer.applied) ||
+          range.generation() >= newer.applied->generation())
+        continue;
+      *obstacle_ = absl::StrCat("range ", id, " has a majority, but store ", newer.store.value(),
+                                " holds newer keys of it in range ", newer.range().range_id(),
+                                ": the stores of that majority are older copies, so call them lost "
+                                "too");
     }
   }
 

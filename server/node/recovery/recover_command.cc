@@ -442,16 +442,20 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
     *out << lead << "the collection " << collection.name() << ", which is listed again\n";
   }
   for (const auto& [id, collection] : missed.amended) {
-    if (collection.dropping()) {
-      *out << lead << "the drop of the collection " << collection.name() << ", which goes on\n";
-      continue;
-    }
     *out << "the survivors differ on the collection " << collection.name()
          << ", so the longest times of keeping data apply: check its options afterwards\n";
   }
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
          << ", and IT IS GONE: unless it was dropped, restore it from a backup\n";
+  }
+  for (const std::string& name : missed.seemingly_dropped) {
+    *out << "the collection " << name << " seems to have been dropped: if so, run `rasputin "
+         << "collection drop " << name << "` after the start, or backups wait for it\n";
+  }
+  for (const std::string& name : missed.with_disputed_ports) {
+    *out << "the survivors differ on THE PORT OF THE KEYSPACE " << name
+         << ": keep etcd's clients away until you have checked its --slot\n";
   }
   for (const uint64_t id : missed.without_rows) {
     *out << lead << "collection " << id
