@@ -61,6 +61,7 @@
 #include "range/turn/request_intake.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
+#include "range/types/rollback.h"
 
 namespace rasputin::range {
 namespace {
@@ -75,6 +76,21 @@ using storage::v1::StoreManifest;
 // Applying wakes groups again, for example to announce a commit, so a turn has several rounds. Work
 // that remains after this many waits for the next turn, which is due at once.
 constexpr int kRoundsMax = 8;
+
+// No peer has to agree to what such a store serves, so a copy may have run for long [S-10].
+absl::Status WarnIfQuorumAlone(const absl::Status& verdict, const ReplicaTable& replicas,
+                               const Siblings& siblings) {
+  const std::string text(verdict.message());
+  if (!TellsOfRollback(text) || text.ends_with(kMayHaveServed)) return verdict;
+  for (const auto& [range, replica] : replicas.all()) {
+    const auto is_local = [&](uint64_t store) {
+      return StoreId(store) == replicas.store() || siblings.IsLocal(StoreId(store));
+    };
+    if (HasQuorumOn(replica->descriptor(), is_local))
+      return absl::DataLossError(text + "; " + kMayHaveServed);
+  }
+  return verdict;
+}
 
 }  // namespace
 
@@ -353,7 +369,8 @@ absl::Status Store::RunTurn(const ClockReading& now) {
     version = std::max(version, parts.options.cluster_version());
   }
   parts.versions.SetMembers(parts.peers.stores());
-  if (absl::Status status = parts.witness.Run(now.boot, version); !status.ok()) return status;
+  if (absl::Status status = parts.witness.Run(now.boot, version); !status.ok())
+    return WarnIfQuorumAlone(status, parts.replicas, parts.siblings);
   parts.intake.ObserveClock(now);
   parts.watcher.WatchWallClock(now);
   parts.timers.WakeDue(now);

@@ -155,7 +155,7 @@ void Witness::HearStranger(const consensus::lease::LeaseMessage& message) {
     if (lineage.store_id() != self_.value() || standing_ == Standing::kWentBack) continue;
     JudgeSelf(message.from, lineage);
     if (standing_ == Standing::kWentBack)
-      verdict_ = absl::DataLossError(absl::StrCat(verdict_.message(), "; ", kUnknownToItsPeers));
+      verdict_ = absl::DataLossError(absl::StrCat(verdict_.message(), "; ", kMayHaveServed));
   }
 }
 

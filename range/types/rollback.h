@@ -10,8 +10,8 @@
 namespace rasputin::range {
 
 inline constexpr char kWentBack[] = "went back in time";
-// The store's own peers have not stopped it, so it may have served on its old state.
-inline constexpr char kUnknownToItsPeers[] = "it may have writes that no other store has";
+// The store had a quorum without those who know better, so it may have served its old state.
+inline constexpr char kMayHaveServed[] = "it may have writes that no other store has";
 
 inline bool TellsOfRollback(const std::string& text) {
   return text.find(kWentBack) != std::string::npos;

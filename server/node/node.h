@@ -13,6 +13,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -106,9 +107,9 @@ class Node {
   bool StartSlowCall(uint64_t number, const std::string& path, const absl::Cord& request);
   // Tells probes at once that the node stops. It is called inside the event loop.
   void MarkStopping();
-  // Keeps those who watch gRPC's health up to date, until the node stops.
   void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                 const type::v1::RangeDescriptor& meta_range);
+  // Keeps those who watch gRPC's health up to date, until the node stops.
   void PollHealth();
   void SaveChangedCollections();
   // Keeps the allocator's free memory within its share, until the node stops.

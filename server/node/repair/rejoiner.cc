@@ -67,8 +67,8 @@ void Rejoiner::IdentifyStore(const std::optional<storage::v1::StoreManifest>& ma
 
 std::string Rejoiner::Obstacle() const {
   if (!enabled_) return "--quarantine-rejoin is off: start without it to have the store replaced";
-  if (absl::StrContains(damage_, range::kUnknownToItsPeers))
-    return "you must choose a side; see \"A copy from before others joined\" in disasters.md";
+  if (absl::StrContains(damage_, range::kMayHaveServed))
+    return "you must choose a side; see \"A copy with a quorum of its own\" in disasters.md";
   if (contacts_.empty()) return "there is no other node to ask in --seed-peers";
   if (const std::string folder = store_->quarantine().FindMountPoint(); !folder.empty()) {
     return folder + " is a mount point, and cannot be set aside: replace the node as a dead one";

@@ -88,6 +88,7 @@ class GrownClusterTest(unittest.TestCase):
         self.ask(0, "kv", "set", "color", "green")
         self.put_back(1)
         self.expect_rollback(1)
+        self.assertIn("no other store has", (self.cluster.storage(1) / "DAMAGED").read_text())
 
     def test_init_founds_nothing_at_a_founder_without_its_disk(self):
         cluster = self.found(1)
