@@ -81,7 +81,7 @@ class OtlpSendersTest(collections.ClusterCase):
         self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 13)
         self.assertEqual(self.graph("sum(rate(busy_total[2m]))", 840, 840), [2])
 
-    def test_a_short_job_counts_in_full_but_no_first_export_with_an_old_start(self):
+    def test_a_short_job_counts_in_full_but_no_new_metric_with_an_old_start(self):
         for pid, total in ((1, 5), (2, 7)):
             self.send({**NODE, "process.pid": pid}, sum_of("jobs", point(pid, -1, as_int=total)))
         self.assertEqual(self.query("jobs").histogram.sum, 12)
@@ -89,7 +89,7 @@ class OtlpSendersTest(collections.ClusterCase):
             hits = [sum_of("hits", point(60 * minute, -DAY, as_int=9000 + minute))]
             errors = [sum_of("errors", point(60 * minute, -DAY, as_int=1))] if minute else []
             self.send({**NODE, **added}, *hits, *errors)
-        self.assertEqual([self.query(name).histogram.sum for name in ("hits", "errors")], [2, 1])
+        self.assertEqual([self.query(name).histogram.sum for name in ("hits", "errors")], [2, 0])
 
     def test_workers_with_equal_labels_add_up_until_they_are_gone(self):
         for minute in range(7):

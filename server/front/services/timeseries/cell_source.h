@@ -46,8 +46,7 @@ inline constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
 // A cumulative point that names a start.
 struct StartedPoint {
   size_t cell = 0;
-  uint64_t family = 0;  // A hash of what it shares with the streams that are exported with it.
-  uint64_t stream = 0;  // Unlike that of the cell, it differs between metrics.
+  uint64_t family = 0;  // A hash of its resource, its metric and that start.
 };
 
 // A sample that needs no cell, because its series is known.

@@ -374,13 +374,8 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
     const size_t place = portion->cells.size() - 1;
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
     if (status.ok() && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
-      // An SDK sends a metric from its first value on. Other senders may add one with a long past.
-      const uint64_t sender = resource_.is_sdk && !is_scraped_ ? resource_.attributes.hash()
-                                                               : MixIntoHash(list_hash_, list.name);
-      // The instruments of a process start within a moment, and its replicas usually do not.
-      const uint64_t family = MixIntoHash(sender, point_.start_ns / 1'000'000'000);
       portion->started.push_back(
-          {place, family, MixIntoHash(portion->cells[place].stream(), list.name)});
+          {place, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns)});
     }
   }
   return status;

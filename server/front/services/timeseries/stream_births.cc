@@ -11,14 +11,17 @@ namespace rasputin::server {
 namespace {
 
 constexpr Duration kSilentSenderKept = std::chrono::minutes(10);
-// Further families are not remembered. A portion bounds the size of each.
+// The times of the points of one metric in one export differ by less.
+constexpr uint64_t kExportSpreadMs = 1000;
+// Further families are not remembered.
 constexpr size_t kRememberedStreamsMax = 250'000;
 
 }  // namespace
 
-void StreamBirths::Judge(Instant now, CellPortion* portion) {
+void StreamBirths::Judge(Instant now, uint64_t collection_id, CellPortion* portion) {
   if (now >= forgets_at_) ForgetSilent(now);
   std::vector<StartedPoint>& all = portion->started;
+  for (StartedPoint& point : all) point.family += collection_id;
   std::stable_sort(all.begin(), all.end(),
                    [](const auto& a, const auto& b) { return a.family < b.family; });
   for (auto rest = absl::MakeConstSpan(all); !rest.empty();) {
@@ -37,23 +40,32 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
   size_t known = 0;
   for (const StartedPoint& point : points) {
     next.time_ms = std::max(next.time_ms, portion->cells[point.cell].time_ms());
-    if (next.born_ms.emplace(point.stream, 0).second) known += last.born_ms.count(point.stream);
+    const uint64_t stream = portion->cells[point.cell].stream();
+    if (next.born_ms.emplace(stream, 0).second) known += last.born_ms.count(stream);
   }
-  const bool goes_on = known > 0 && known == last.born_ms.size() && next.time_ms > last.time_ms &&
+  const bool is_later = next.time_ms >= last.time_ms + kExportSpreadMs;
+  const bool goes_on = known > 0 && known == last.born_ms.size() && is_later &&
                        next.time_ms <= last.time_ms + kYoungStreamMs;
   for (const StartedPoint& point : points) {
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
-    uint64_t& born_ms = next.born_ms[point.stream];
-    if (const auto old = last.born_ms.find(point.stream); old != last.born_ms.end()) {
+    uint64_t& born_ms = next.born_ms[cell.stream()];
+    if (const auto old = last.born_ms.find(cell.stream()); old != last.born_ms.end()) {
       born_ms = old->second;
     } else if (goes_on) {
       born_ms = next.time_ms;
     }
     if (born_ms != 0 && cell.time_ms() <= born_ms + kYoungStreamMs) cell.set_may_be_counted(false);
   }
-  if (next.time_ms < last.time_ms) return;
-  streams_ += next.born_ms.size() - last.born_ms.size();
-  last = std::move(next);
+  if (next.time_ms + kExportSpreadMs <= last.time_ms) return;
+  streams_ -= last.born_ms.size();
+  if (is_later) {
+    last = std::move(next);
+  } else if (streams_ + last.born_ms.size() < kRememberedStreamsMax) {
+    last.born_ms.merge(next.born_ms);  // It is a further part of the same export.
+  } else {
+    last.born_ms.clear();
+  }
+  streams_ += last.born_ms.size();
 }
 
 void StreamBirths::ForgetSilent(Instant now) {

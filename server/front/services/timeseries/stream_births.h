@@ -2,7 +2,7 @@
 //
 // Many SDKs give each stream the start of the process, so a status code that first occurs after a
 // day looks a day old. Its first total is new all the same if the export has every stream that its
-// *family* had a few minutes earlier. A missing one may be the same stream with other labels. In
+// metric had a few minutes earlier. A missing one may be the same stream with other labels. In
 // doubt nothing is new, since a lost export does less harm than a past that counts twice. The class
 // is deterministic, and not thread-safe.
 
@@ -22,7 +22,7 @@ namespace rasputin::server {
 class StreamBirths {
  public:
   // Clears `may_be_counted` in the cells of streams that have just begun.
-  void Judge(Instant now, CellPortion* portion);
+  void Judge(Instant now, uint64_t collection_id, CellPortion* portion);
 
  private:
   // The newest export of a family.

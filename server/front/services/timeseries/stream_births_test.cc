@@ -21,13 +21,13 @@ class StreamBirthsTest : public testing::Test {
                              uint64_t family = 1) {
     CellPortion portion;
     for (const uint64_t stream : streams) {
-      portion.started.push_back({portion.cells.size(), family, stream});
+      portion.started.push_back({portion.cells.size(), family});
       storage::v1::RecordedCell& cell = portion.cells.emplace_back();
       cell.set_stream(stream);
       cell.set_time_ms(minute * 60'000);
       cell.set_may_be_counted(true);
     }
-    births_.Judge(Instant(), &portion);
+    births_.Judge(Instant(), collection_, &portion);
     std::vector<uint64_t> young;
     for (const auto& cell : portion.cells) {
       if (!cell.may_be_counted()) young.push_back(cell.stream());
@@ -36,6 +36,7 @@ class StreamBirthsTest : public testing::Test {
   }
 
   StreamBirths births_;
+  uint64_t collection_ = 100;
 };
 
 TEST_F(StreamBirthsTest, AStreamBesideKnownOnesIsYoungForAWhileAlsoInARetry) {
@@ -57,8 +58,10 @@ TEST_F(StreamBirthsTest, AStreamInThePlaceOfAnotherIsNot) {
 TEST_F(StreamBirthsTest, NorIsOneAfterAPartOfAnExportOrAfterAPause) {
   Send(10, {1, 2});
   EXPECT_THAT(Send(10, {3, 4}), IsEmpty());
-  EXPECT_THAT(Send(11, {1, 2, 3}), IsEmpty());
-  EXPECT_THAT(Send(17, {1, 2, 3, 5}), IsEmpty());
+  EXPECT_THAT(Send(11, {3, 4, 5, 6}), IsEmpty());
+  EXPECT_THAT(Send(17, {3, 4, 5, 6, 7}), IsEmpty());
+  collection_ = 200;
+  EXPECT_THAT(Send(18, {3, 4, 5, 6, 7, 8}), IsEmpty());
 }
 
 }  // namespace
