@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "api/restores/closed_name.h"
@@ -298,6 +299,18 @@ int CollectionUpdate(const Context& context) {
   if (!flags.ok()) return context.FailUsage(flags);
   const absl::Status fits = CheckFlagsFitType(context.line, now->collection().type());
   if (!fits.ok()) return context.Fail(fits, false);
+  // A restore has cleared these for its duration, and cannot see that they are now meant to be.
+  const type::v1::CollectionOptions& wanted = request.options();
+  if (absl::StartsWith(wanted.restore_note(), "restoring") &&
+      ((context.line.Has("retention") && wanted.retention_ms() == 0) ||
+       (context.line.Has("retention-bytes") && wanted.retention_bytes() == 0) ||
+       (context.line.Has("levels") && !wanted.levels().empty() &&
+        wanted.levels(0).keep_ms() == 0))) {
+    return context.Fail(
+        absl::FailedPreconditionError("the running restore will put the saved limit back at its "
+                                      "end: repeat the restore with --without-retention instead"),
+        false);
+  }
   const auto response = admin.UpdateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   NoteIfNoStoreIsPreferred(context, response->collection());
