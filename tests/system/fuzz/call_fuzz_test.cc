@@ -119,13 +119,15 @@ void MakeLikely(Random* random, peer::v1::JoinRequest* request) {
   request->mutable_store()->clear_store_id();
 }
 void MakeLikely(Random* random, backup::v1::ReadChangesRequest* request) {
+  for (backup::v1::Cursor& cursor : *request->mutable_cursors()) {
+    cursor.set_without_changes(true);  // The fake ranges have none.
+  }
   if ((*random)() % 4 == 0) return;
   request->clear_until();
   request->set_hold_ms(request->hold_ms() % 600'000);
   for (backup::v1::Cursor& cursor : *request->mutable_cursors()) {
     if ((*random)() % 4 != 0) cursor.clear_collection();
     cursor.set_collection_id(2);
-    cursor.set_without_changes(true);  // The fake ranges have none.
   }
 }
 uint64_t samples_id = 0;  // That of the collection "samples".
