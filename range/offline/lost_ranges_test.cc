@@ -139,6 +139,13 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
   seen->set_ready(true);
   Plan();
   EXPECT_EQ(plan_.missed.amended.at(2).closed_by(), 0u);
+  RangeDescriptor half_filled = reports_[1].replicas(0).range();
+  reports_[1].mutable_replicas()->DeleteSubrange(0, 1);
+  half_filled.mutable_replicas(0)->set_store_id(1);
+  half_filled.mutable_replicas(0)->set_replica_id(1);
+  HoldStale(half_filled);
+  Plan();
+  EXPECT_THAT(plan_.missed.amended, IsEmpty());
   EXPECT_THAT(plan_.missed.stores, ElementsAre(testing::Key(5)));
   EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(4), testing::Key(5)));
   EXPECT_THAT(plan_.missed.without_ranges, ElementsAre(testing::Key(6)));

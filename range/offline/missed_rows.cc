@@ -30,7 +30,17 @@ bool Lengthen(const type::v1::CollectionOptions& seen, type::v1::CollectionOptio
 }
 
 std::map<uint64_t, type::v1::Collection> FindAmended(
-    const Survivors& survivors, const std::map<uint64_t, type::v1::Collection>& missed) {
+    const Survivors& survivors, const RangeVerdicts& verdicts,
+    const std::map<uint64_t, type::v1::Collection>& missed) {
+  // The other collections go on from the same moment as the meta range, and so as it lists them.
+  std::set<uint64_t> may_be_newer;
+  for (const auto& [id, verdict] : verdicts) {
+    if (verdict.fate == RangeVerdict::Fate::kKeepsMajority ||
+        (verdict.fate == RangeVerdict::Fate::kRevived &&
+         verdict.survivor != verdicts.at(kMetaRangeId).survivor)) {
+      may_be_newer.insert(verdict.outcome.range().collection_id());
+    }
+  }
   std::map<uint64_t, type::v1::Collection> rows = missed;
   for (const auto& row : survivors.directory().collections()) rows.emplace(row.id(), row);
   std::map<uint64_t, type::v1::Collection> amended;
@@ -42,6 +52,7 @@ std::map<uint64_t, type::v1::Collection> FindAmended(
       type::v1::Collection& row = found->second;
       // No collection closes again. A repeat of its restore would delete what clients have written.
       const bool has_opened = row.closed_by() != 0 || !row.ready();
+      if (has_opened && !may_be_newer.contains(row.id())) continue;
       if (has_opened) row = seen;
       if (has_opened || Lengthen(seen.options(), row.mutable_options())) amended[row.id()] = row;
     }
@@ -122,7 +133,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     missed.without_ranges.insert(one);
     return true;
   });
-  missed.amended = FindAmended(survivors, missed.collections);
+  missed.amended = FindAmended(survivors, verdicts, missed.collections);
   std::set<uint64_t> emptied;
   for (const auto& [start, verdict] : kept) {
     const RangeDescriptor& range = verdict->outcome.range();

@@ -443,7 +443,8 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
   }
   for (const auto& [id, collection] : missed.amended) {
     *out << "the survivors differ on the collection " << collection.name()
-         << ", so the longest times of keeping data apply: check its options afterwards\n";
+         << ", so it is open, and keeps its data for the longest time that one knows: check its "
+            "options afterwards, and its contents if it was being restored\n";
   }
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
