@@ -35,7 +35,7 @@ struct TypedLabel {
 };
 
 // Users of Prometheus write the value in quotes.
-absl::StatusOr<TypedLabel> ParseLabel(const std::string& text) {
+absl::StatusOr<TypedLabel> ParseLabel(const std::string& text, bool deletes = false) {
   const size_t sign = std::min(text.find('='), text.find("!~"));
   absl::string_view name = absl::string_view(text).substr(0, sign);
   const bool has_bang = absl::ConsumeSuffix(&name, "!");
@@ -51,7 +51,9 @@ absl::StatusOr<TypedLabel> ParseLabel(const std::string& text) {
   const bool is_list = quoted ? has("\",") && (has("=\"") || has("~\""))
                               : value.find('=', value.find(',')) != absl::string_view::npos;
   // A list of values would exclude nothing, and nobody would notice.
-  const bool excludes_list = negated && !is_pattern && !quoted && has(",");
+  const bool is_mistyped = has("|") || absl::StartsWith(value, "=") || absl::StartsWith(value, "'");
+  const bool excludes_list =
+      negated && !is_pattern && !quoted && (has(",") || (deletes && is_mistyped));
   if (is_list || excludes_list || absl::StartsWith(value, "~")) {
     return WrongLabel(
         "repeat --label for each label and value, write a pattern as NAME=~PATTERN or "
@@ -81,7 +83,8 @@ absl::StatusOr<Conditions> ConditionsFlag(const CommandLine& line) {
   Conditions conditions;
   std::map<std::pair<std::string, bool>, timeseries::v1::Condition*> lists;
   for (const std::string& text : line.Texts("label")) {
-    const absl::StatusOr<TypedLabel> label = ParseLabel(text);
+    const absl::StatusOr<TypedLabel> label =
+        ParseLabel(text, line.command->name == "metrics delete");
     if (!label.ok()) return label.status();
     timeseries::v1::Condition* alone = nullptr;
     timeseries::v1::Condition*& condition =

@@ -83,6 +83,9 @@ class DeletionTest(SeriesCase):
         answer = self.cluster.callers[0].call(DELETE, collection=self.name, metric="hits",
                                               page_token=b"hits2\0\1")
         self.assertEqual(answer.code, "INVALID_ARGUMENT")
+        answer = self.cluster.callers[0].call(DELETE, collection=self.name, metric="hits",
+                                              conditions=[dict(label="zone", negated=True)])
+        self.assertIn("spares no series", answer.message)
 
     def test_a_snapshot_keeps_deleted_series(self):
         self.record("hits", range(3))

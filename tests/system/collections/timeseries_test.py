@@ -287,6 +287,9 @@ class TimeseriesTest(collections.ClusterCase):
                                   ("--label", "a!=~x.*", "a pattern"),
                                   ("--from", "01/03/2026", "with its zone")):
             self.assertIn(words, self.metrics("query", "rtt", flag, text, code=2))
+        for text in "zone!='a'", "zone!=a|b", "zone!==a":
+            self.assertIn("repeat --label",
+                          self.metrics("delete", "rtt", "--label", text, "--dry-run", code=2))
         self.assertIn("no series", self.metrics("query", "rtt", "--label", "zone!=a", code=1))
         shown = self.metrics("query", "rtt", "--label", "zone=a", "--output", "json")
         self.assertEqual(json.loads(shown)["points"][0]["sum"], 28.5)

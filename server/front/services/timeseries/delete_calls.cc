@@ -139,8 +139,14 @@ class DeleteCalls::Deletion : public FrontContext {
   absl::Status ListDoubtfulLabels() {
     const std::string without_labels = kv::ItemKey(request_.metric()) + kv::ItemKey("");
     for (int place = 0; place < request_.conditions_size(); ++place) {
+      const timeseries::v1::Condition& given = request_.conditions(place);
+      if (given.negated() && given.values().empty() && given.pattern().empty()) {
+        return absl::InvalidArgumentError(
+            "a negated condition without a value or a pattern spares no series: give one, or leave "
+            "the condition out");
+      }
       kv::SeriesFilter::Conditions one;
-      *one.Add() = request_.conditions(place);
+      *one.Add() = given;
       absl::StatusOr<kv::SeriesFilter> filter = kv::SeriesFilter::Make(one);
       if (!filter.ok()) return filter.status();
       std::string unused;
