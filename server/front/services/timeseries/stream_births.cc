@@ -18,10 +18,10 @@ constexpr size_t kRememberedStreamsMax = 250'000;
 
 }  // namespace
 
-void StreamBirths::Judge(Instant now, uint64_t collection_id, CellPortion* portion) {
+void StreamBirths::Judge(Instant now, uint64_t target, CellPortion* portion) {
   if (now >= forgets_at_) ForgetSilent(now);
   std::vector<StartedPoint>& all = portion->started;
-  for (StartedPoint& point : all) point.family += collection_id;
+  for (StartedPoint& point : all) point.family += target;
   std::stable_sort(all.begin(), all.end(),
                    [](const auto& a, const auto& b) { return a.family < b.family; });
   for (auto rest = absl::MakeConstSpan(all); !rest.empty();) {

@@ -21,8 +21,9 @@ namespace rasputin::server {
 
 class StreamBirths {
  public:
-  // Clears `may_be_counted` in the cells of streams that have just begun.
-  void Judge(Instant now, uint64_t collection_id, CellPortion* portion);
+  // Clears `may_be_counted` in the cells of streams that have just begun. Each `target` has
+  // series of its own.
+  void Judge(Instant now, uint64_t target, CellPortion* portion);
 
  private:
   // The newest export of a family.
