@@ -206,6 +206,12 @@ class Timeseries {
       conditions: conditionsOf(conditions),
       dryRun: Boolean(options.dryRun),
     };
+    // Either would be ignored, and so delete what was to be kept.
+    const misplaced = /** @type {{dry_run?: unknown, conditions?: unknown[]}} */ (options);
+    if (misplaced.dry_run && !options.dryRun) throw invalid('write dryRun instead of dry_run');
+    if (misplaced.conditions?.length && request.conditions.length === 0) {
+      throw invalid('give the conditions as the second argument');
+    }
     const deleted = { series: 0, cells: 0 };
     do {
       const portion = await this.#caller.call(timeseries.DeleteSeries, request, plan);

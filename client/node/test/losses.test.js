@@ -39,6 +39,8 @@ test('an option that would be ignored, and so change the result, is refused', as
   const keyed = { idempotencyKey: 'a' };
   for (const call of [
     () => client.timeseries('t').record([{ metric: 'm', values: [1] }], keyed),
+    () => client.timeseries('t').deleteSeries('m', [], { dry_run: true }),
+    () => client.timeseries('t').deleteSeries('m', [], { conditions: [{ label: 'l' }] }),
     () => client.objects('o').put('n', 'data', keyed),
     () => client.objects('o').delete('n', keyed),
     () => client.add('k', 1, { idempotency_key: 'a' }),

@@ -15,8 +15,20 @@ public final class Bytes implements Comparable<Bytes> {
     this.raw = raw;
   }
 
-  /** Returns the UTF-8 encoding of a text. */
+  /**
+   * Returns the UTF-8 encoding of a text.
+   *
+   * @throws RasputinException.InvalidArgument The text has half a surrogate pair.
+   */
   public static Bytes of(String text) {
+    for (int i = 0; i < text.length(); ) {
+      int point = text.codePointAt(i);
+      i += Character.charCount(point);
+      if (point >= Character.MIN_SURROGATE && point <= Character.MAX_SURROGATE) {
+        throw Limits.invalid(
+            "a text has half a surrogate pair; cut it between code points, or pass bytes");
+      }
+    }
     return new Bytes(ByteString.copyFromUtf8(text));
   }
 

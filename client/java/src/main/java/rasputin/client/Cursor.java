@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.NoSuchElementException;
 import java.util.Spliterator;
 import java.util.Spliterators;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 
@@ -39,9 +40,29 @@ public abstract class Cursor<T> implements Iterable<T>, AutoCloseable {
 
   /** Returns the remaining items as a stream. Closing the stream closes the cursor. */
   public final Stream<T> stream() {
+    return StreamSupport.stream(spliterator(), false).onClose(this::close);
+  }
+
+  /** Returns the remaining items. Those of a {@link GroupMember} are never split among threads. */
+  @Override
+  public final Spliterator<T> spliterator() {
     int traits = Spliterator.ORDERED | Spliterator.NONNULL;
-    return StreamSupport.stream(Spliterators.spliteratorUnknownSize(items, traits), false)
-        .onClose(this::close);
+    Spliterator<T> all = Spliterators.spliteratorUnknownSize(items, traits);
+    if (!(this instanceof GroupMember)) {
+      return all;
+    }
+    // A split reads ahead, and each fetch of a member marks the delivery before it as processed.
+    return new Spliterators.AbstractSpliterator<T>(Long.MAX_VALUE, traits) {
+      @Override
+      public boolean tryAdvance(Consumer<? super T> action) {
+        return all.tryAdvance(action);
+      }
+
+      @Override
+      public Spliterator<T> trySplit() {
+        return null;
+      }
+    };
   }
 
   /** Ends the iteration and its call. Closing again does nothing. */

@@ -61,12 +61,19 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
    * Refuses further operations, waits like {@link #flush}, and ends the stream.
    *
    * @throws RasputinException.Cancelled The thread was interrupted, which ends all operations.
+   *     Some may have been executed, and each future has the outcome of its own.
    */
   @Override
   public void close() {
     queue.refuseFurther();
     try {
       flush();
+    } catch (RasputinException.Cancelled e) {
+      // In a pool that is shut down, nobody reads the exception.
+      caller.cluster().buffers.warn("Rasputin has not confirmed " + queue.unfinished().size()
+          + " operations of a pipeline, because an interrupt has ended its closing; check the "
+          + "outcome in their futures");
+      throw e;
     } finally {
       queue.abort(Failure.CANCELLED);
     }

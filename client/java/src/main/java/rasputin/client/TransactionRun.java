@@ -10,6 +10,9 @@ import java.util.NavigableMap;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
@@ -121,12 +124,27 @@ final class TransactionRun {
 
   private <T, E extends Exception> T play(Transaction.Body<T, E> body) throws E {
     try {
-      return body.run(new Transaction(this, caller));
+      T result = body.run(new Transaction(this, caller));
+      if (isUnfinished(result)) {
+        throw Limits.invalid("the function of a transaction returned a future that has not "
+            + "succeeded, so nothing was written; join it within the function, or start it after "
+            + "the commit");
+      }
+      return result;
     } finally {
       lock.lock();
       ended = true;
       lock.unlock();
     }
+  }
+
+  /** The work of such a future may be a part of the transaction, which the commit would lack. */
+  private static boolean isUnfinished(Object result) {
+    if (result instanceof CompletionStage<?> stage) {
+      CompletableFuture<?> future = stage.toCompletableFuture();
+      return !future.isDone() || future.isCompletedExceptionally();
+    }
+    return result instanceof Future<?> future && !future.isDone();
   }
 
   /** Throws another error if the function's own may come from the writes of a twin. */

@@ -19,8 +19,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -52,6 +55,45 @@ class LossesTest {
   void close() {
     client.close();
     node.close();
+  }
+
+  @Test
+  void aTransactionThatReturnsAnUnfinishedFutureIsRefused() {
+    for (Object future : List.of(new CompletableFuture<>(), new FutureTask<>(() -> 1),
+        CompletableFuture.failedStage(new IOException()))) {
+      assertThrows(RasputinException.InvalidArgument.class, () -> client.inTransaction(tx -> {
+        tx.add("a", -30);
+        return future;
+      }));
+    }
+    assertEquals(1, client.inTransaction(tx -> CompletableFuture.completedFuture(1)).join());
+  }
+
+  @Test
+  void anInterruptedPipelineWarnsOfItsOpenOperations() {
+    Logger logger = Logger.getLogger("rasputin.client");
+    List<String> lines = new CopyOnWriteArrayList<>();
+    logger.setFilter(line -> !lines.add(line.getMessage()));
+    node.close();
+    try {
+      Pipeline pipeline = client.pipeline();
+      pipeline.set("k", "v");
+      Thread.currentThread().interrupt();
+      assertThrows(RasputinException.Cancelled.class, pipeline::close);
+    } finally {
+      Thread.interrupted();
+      logger.setFilter(null);
+    }
+    assertTrue(lines.stream().anyMatch(line -> line.contains("not confirmed 1 operations")));
+  }
+
+  @Test
+  void halfASurrogatePairIsRefused() {
+    String pair = Character.toString(0x1F64F);
+    assertEquals(4, Bytes.of(pair).size());
+    for (String half : List.of(pair.substring(0, 1), pair.substring(1) + "a")) {
+      assertThrows(RasputinException.InvalidArgument.class, () -> Bytes.of(half));
+    }
   }
 
   @Test

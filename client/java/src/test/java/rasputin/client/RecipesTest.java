@@ -88,6 +88,25 @@ class RecipesTest {
     }
   }
 
+  @Test
+  void aParallelStreamOfAMemberDoesNotReadAhead() throws IOException {
+    try (FakeNode node = new FakeNode(); RasputinClient client = patient(node)) {
+      serveLeases(node);
+      List<LogProto.PollRequest> polls = new CopyOnWriteArrayList<>();
+      node.unary("LogService/Poll", LogProto.PollRequest.parser(), request -> {
+        polls.add(request);
+        var response = LogProto.PollResponse.newBuilder();
+        response.addDeliveriesBuilder().getProgressBuilder().setClaim(7).setNextOffset(1);
+        return response.build();
+      });
+      var options = MemberOptions.defaults().timeToLive(Duration.ofHours(1));
+      try (Cursor<Delivery> member = client.logs("l").stream("s").member("g", options)) {
+        assertTrue(member.stream().parallel().anyMatch(delivery -> true));
+        assertEquals(1, polls.size());
+      }
+    }
+  }
+
   private static RasputinClient patient(FakeNode node) {
     return RasputinClient.builder().endpoints(node.address()).timeout(Duration.ofMinutes(1))
         .attemptTimeout(Duration.ofMinutes(1)).build();
