@@ -208,9 +208,11 @@ class Timeseries {
     };
     // Either would be ignored, and so delete what was to be kept.
     const misplaced = /** @type {{dry_run?: unknown, conditions?: unknown[]}} */ (options);
-    if (misplaced.dry_run && !options.dryRun) throw invalid('write dryRun instead of dry_run');
+    if (misplaced.dry_run && !options.dryRun) {
+      throw invalid('this call does not take dry_run; write dryRun');
+    }
     if (misplaced.conditions?.length && request.conditions.length === 0) {
-      throw invalid('give the conditions as the second argument');
+      throw invalid('this call does not take conditions there; give them as the second argument');
     }
     const deleted = { series: 0, cells: 0 };
     do {
