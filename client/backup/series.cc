@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <functional>
 #include <map>
+#include <random>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -26,11 +27,14 @@
 #include "client/backup/history_witness.h"
 #include "client/backup/saved_rights.h"
 #include "client/storage/file_error.h"
+#include "client/versions.h"
 
 namespace rasputin::client::backup {
 namespace {
 
 constexpr char kUnfinishedName[] = "unfinished-backup";
+// A folder gets this prefix and a number before its files are removed.
+constexpr char kDeletedPrefix[] = "half-deleted-backup-";
 
 // A colon would confuse `scp` and `kubectl cp`. The names sort by time.
 std::string NameInSeries(uint64_t version) {
@@ -162,6 +166,35 @@ absl::Status DeleteFilesOf(Archive* archive) {
   return status.ok() ? archive->Remove({kDraftName}) : status;
 }
 
+// The rename decides against a command on another machine that is about to name the same folder.
+// It also removes what interrupted deletions have left.
+absl::Status DeleteFolder(Archive* place, const std::string& name) {
+  const std::string from = place->PathOf(name);
+  const std::string to = place->PathOf(absl::StrCat(kDeletedPrefix, std::random_device()()));
+  if (std::rename(from.c_str(), to.c_str()) != 0 && errno != ENOENT)
+    return storage::FileError("remove", from);
+  const absl::StatusOr<std::vector<std::string>> names = place->List(kDeletedPrefix);
+  if (!names.ok()) return names.status();
+  for (const std::string& child : *names) {
+    const absl::string_view bare = absl::StripSuffix(child, "/");
+    if (uint32_t number = 0; !absl::SimpleAtoi(absl::StripPrefix(bare, kDeletedPrefix), &number))
+      continue;
+    const std::string path = place->PathOf(std::string(bare));
+    std::error_code error;
+    std::filesystem::remove_all(path, error);
+    errno = error.value();
+    // With these errors, another command is removing it too.
+    if (error && errno != ENOENT && errno != ESTALE) return storage::FileError("remove", path);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status VanishedError(const Archive& place) {
+  return absl::FailedPreconditionError(
+      absl::StrCat("no backup was made, because it vanished from ", place.storage()->location(),
+                   "; check the disk, and give each job a folder of its own"));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Archive>> Series::Begin() {
@@ -180,6 +213,10 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
   if (status.ok()) status = VerifyRights(archive.get(), reader->manifest());
   if (status.ok() && !taker_.user.empty())
     status = archive->Put(kTakerName, (taker_.is_admin ? "a" : "u") + taker_.user);
+  // A command on another machine may have put its own folder there.
+  if (can_rename()) {
+    if (absl::Status same = archive->Lock(); !same.ok()) status = same;
+  }
   if (!status.ok()) {
     reader = status;  // Its lease uses the archive until it ends.
     archive.reset();
@@ -189,10 +226,14 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
   if (can_rename()) {
     name_ = NameInSeries(reader->manifest().first_mark());
     const std::string path = place_->PathOf(name_);
-    // A command on another machine may have put its own folder there.
-    if (absl::Status same = archive->Lock(); !same.ok()) return same;
     if (std::rename(place_->PathOf(kUnfinishedName).c_str(), path.c_str()) != 0)
-      return storage::FileError("create", path);
+      return errno == ENOENT ? VanishedError(*place_) : storage::FileError("create", path);
+    // It may also have done so just before the rename.
+    const absl::StatusOr<Manifest> named = ReadManifest(place_->Child(name_).get());
+    if (!named.ok() || named->first_mark() != reader->manifest().first_mark()) {
+      Delete(name_).IgnoreError();
+      return VanishedError(*place_);
+    }
     status = storage::SyncFolder(place_->storage()->location());
   }
   if (status.ok()) status = DeleteOlder(reader->manifest(), keep);
@@ -319,12 +360,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
 }
 
 absl::Status Series::DeleteUnfinished() const {
-  if (can_rename()) {
-    std::error_code error;
-    std::filesystem::remove_all(place_->PathOf(kUnfinishedName), error);
-    errno = error.value();
-    return error ? storage::FileError("remove", place_->PathOf(kUnfinishedName)) : absl::OkStatus();
-  }
+  if (can_rename()) return DeleteFolder(place_, kUnfinishedName);
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
@@ -342,15 +378,10 @@ absl::Status Series::DeleteUnfinished() const {
   return absl::OkStatus();
 }
 
-// The backup first becomes an unfinished one, so that no half-deleted backup looks like a whole
-// one.
+// The backup is first renamed or marked as unfinished, so that no half-deleted backup looks like a
+// whole one.
 absl::Status Series::Delete(const std::string& name) const {
-  if (can_rename()) {
-    const std::string path = place_->PathOf(name);
-    if (std::rename(path.c_str(), place_->PathOf(kUnfinishedName).c_str()) != 0)
-      return storage::FileError("remove", path);
-    return DeleteUnfinished();
-  }
+  if (can_rename()) return DeleteFolder(place_, name);
   const std::unique_ptr<Archive> archive = place_->Child(name);
   if (absl::Status locked = AwaitTurn(archive.get()); !locked.ok()) return locked;
   return DeleteFilesOf(archive.get());
