@@ -276,9 +276,7 @@ class BackupCommand {
       return rights_.Follow(archive(), cluster_id);
     };
     options.on_problem = [&](const absl::Status& problem) {
-      reporter_->SetProblem(problem.ok() && !backup::MayPassWithTime(rights_.problem())
-                                ? rights_.problem()
-                                : problem);
+      reporter_->SetProblem(problem.ok() ? rights_.problem() : problem);
     };
     options.on_mark = [&](const Manifest& manifest) {
       if (!options.follow) return;
@@ -291,6 +289,7 @@ class BackupCommand {
       *context_.streams.out << (context_.json ? json.dump()
                                               : "mark " + MarkText(manifest.last_mark()))
                             << std::endl;
+      rights_.WatchKeyspaces(manifest);
     };
     absl::StatusOr<backup::BackedUp> done = backup::BackUp(context_.options, options, archive());
     progress.End();

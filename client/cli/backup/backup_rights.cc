@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/archive/record.h"
+#include "client/backup/cluster.h"
+#include "client/backup/keyspace_client.h"
 #include "client/backup/saved_rights.h"
 #include "client/cli/context/admin_right.h"
 
@@ -17,6 +19,7 @@ constexpr std::chrono::seconds kFollowedRightsWait{2};
 constexpr std::chrono::seconds kFollowedRightsPause{20};
 // The file is read again this often, which finds out if it is missing or cannot be read.
 constexpr std::chrono::seconds kRightsCheckPause{60};
+constexpr std::chrono::seconds kKeyspaceWatchPause{10};
 
 std::string CountRights(const auth::v1::SavedRights& rights, uint64_t tokens_left_out, Json* json) {
   const uint64_t tokens = static_cast<uint64_t>(rights.tokens_size()) - tokens_left_out;
@@ -26,6 +29,27 @@ std::string CountRights(const auth::v1::SavedRights& rights, uint64_t tokens_lef
                        {"refused_keys", rights.refused_size()}};
   return absl::StrCat("rights: ", rights.users_size(), " users, ", rights.roles_size(), " roles, ",
                       tokens, " tokens, ", rights.refused_size(), " refused keys\n");
+}
+
+// Returns a keyspace that has authentication enabled if the caller is no admin, or else "".
+absl::StatusOr<std::string> FindKeyspaceWithDeniedUsers(const ClientOptions& options,
+                                                        const backup::Manifest& manifest) {
+  std::optional<backup::KeyspaceClient> keyspace;
+  for (const backup::SavedCollection& saved : manifest.collections()) {
+    if (saved.collection().type() != type::v1::COLLECTION_TYPE_ETCD || backup::HasEnded(saved))
+      continue;
+    if (!keyspace.has_value()) {
+      const auto me = Auth(options).WhoAmI();
+      if (!me.ok()) return me.status();
+      if (HasAdminRight(*me)) break;
+      keyspace.emplace(options, "");
+    }
+    keyspace->Rename(saved.collection().name());
+    const auto state = keyspace->Describe();
+    if (backup::MayPassWithTime(state.status())) return state.status();
+    if (state.ok() && state->authenticates()) return keyspace->name();
+  }
+  return std::string();
 }
 
 }  // namespace
@@ -94,6 +118,28 @@ bool RightsBackup::Follow(backup::Archive* archive, uint64_t cluster_id) {
                     ? "changes of the rights are saved again"
                     : absl::StrCat("changes of the rights are not saved: ", status.message()));
   return status.ok();
+}
+
+void RightsBackup::WatchKeyspaces(const backup::Manifest& manifest) {
+  if (context_.options.certs_dir.empty() || context_.line.Has("without-rights") ||
+      std::chrono::steady_clock::now() < next_watch_)
+    return;
+  ClientOptions options = context_.options;
+  options.deadline = kFollowedRightsWait;
+  const absl::StatusOr<std::string> name = FindKeyspaceWithDeniedUsers(options, manifest);
+  next_watch_ =
+      std::chrono::steady_clock::now() + (name.ok() ? kKeyspaceWatchPause : kFollowedRightsPause);
+  if (!name.ok()) return;
+  keyspace_problem_ = absl::OkStatus();
+  if (name->empty()) return;
+  keyspace_problem_ = absl::PermissionDeniedError(
+      absl::StrCat("the users and roles of the keyspace '", *name,
+                   "' are not saved; give the user of the backup the right admin, or give them up "
+                   "with --without-rights"));
+}
+
+absl::Status RightsBackup::problem() const {
+  return problem_.ok() || backup::MayPassWithTime(problem_) ? keyspace_problem_ : problem_;
 }
 
 absl::StatusOr<std::string> DescribeSavedRights(backup::Archive* archive,

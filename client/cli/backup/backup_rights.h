@@ -34,8 +34,11 @@ class RightsBackup {
   // Returns whether the rights are saved.
   bool Follow(backup::Archive* archive, uint64_t cluster_id);
 
-  // Says why the last Follow has not saved them.
-  const absl::Status& problem() const { return problem_; }
+  // Looks now and then whether the caller may save the users that the keyspaces need.
+  void WatchKeyspaces(const backup::Manifest& manifest);
+
+  // Says why rights, or the users of a keyspace, are not saved until somebody acts.
+  absl::Status problem() const;
 
  private:
   void Enable();
@@ -47,6 +50,8 @@ class RightsBackup {
   std::optional<auth::v1::RightsState> saved_;
   std::chrono::steady_clock::time_point next_check_;
   absl::Status problem_;
+  std::chrono::steady_clock::time_point next_watch_;
+  absl::Status keyspace_problem_;
 };
 
 // Returns a line about the rights of a backup, and adds them to `json`. Without any it returns "".

@@ -195,6 +195,37 @@ class WindowTest(Test):
         cluster.rasputin("restore", self.backup, "--collection=tenant", "--into=copy")
         self.assertTrue(root.ok("KvService/Get", collection="copy", key=b"k").found)
 
+    def test_keep_renames_a_folder_before_it_removes_files_so_that_no_rival_can_name_it(self):
+        for name in ("unfinished-backup", "half-deleted-backup-7", "half-deleted-backup-mine"):
+            (self.backup / name).mkdir(parents=True)
+            (self.backup / name / "file").touch()
+        unfinished = os.open(self.backup / "unfinished-backup", os.O_RDONLY)
+        self.addCleanup(os.close, unfinished)
+        Cluster(self).run("backup", self.backup, "--keep=1")
+        self.assertRegex(os.readlink(f"/proc/self/fd/{unfinished}"), r"half-deleted-backup-\d+")
+        self.assertEqual(sorted(os.listdir(self.backup))[1:], ["half-deleted-backup-mine"])
+
+    def test_a_follower_reports_that_it_may_not_save_the_users_of_a_keyspace(self):
+        cluster = secure.Cluster(1)
+        self.addCleanup(cluster.close)
+        cluster.found()
+        root = cluster.caller()
+        cluster.rasputin("collection", "create", "space", "--type=etcd")
+        users = dict(enabled=True, users=[b"\x0a\x04root\x1a\x04root"])  # Its name and its role.
+        for step in (dict(begin=True), dict(users=users), dict(end_revision=5)):
+            root.ok("KeyspaceService/Load", collection="space", **step)
+        cluster.add_user("saver", secure.grant("read", "space"))
+        folder = cluster.user_folder("saver")
+        for flags, expected in (([], True), (["--without-rights"], False)):
+            follower = self.spawn([
+                RASPUTIN, "backup", self.backup, "--collection=space", "--window=1h",
+                "--mark-interval=50ms", "--overdue-after=1s", "--output=json", *flags,
+                "--endpoints", cluster.endpoints(), "--certs-dir", folder])
+            await_mark(follower, await_mark(follower) + (500 << 16))
+            until(lambda: expected == ("keyspace 'space'" in root.ok(
+                "BackupService/ListBackups").backups[0].problem))
+            self.stop(follower)
+
     def test_a_run_by_hand_keeps_the_time_after_which_a_series_is_overdue(self):
         cluster = Cluster(self)
         for flags, ms in ((["--overdue-after=1m"], 60000), ([], 60000), (["--overdue-after=0"], 0)):
