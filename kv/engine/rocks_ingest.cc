@@ -71,8 +71,7 @@ rocksdb::Status MoveIntoDatabase(const std::vector<rocksdb::ExternalSstFileInfo>
   // A table that overlaps no other gets a sequence number only while a snapshot exists. Other
   // ingests hold none, since it would keep the next compaction from dropping replaced rows.
   const uint64_t sequence = db->GetLatestSequenceNumber();
-  const bool needs_snapshot =
-      sequence == 0 || (!kIsRocksDb7 && tables.size() == 1 && !LiesOverARow(tables[0], db));
+  const bool needs_snapshot = sequence == 0 || (tables.size() == 1 && !LiesOverARow(tables[0], db));
   const ReadWatch watch;
   std::list<LastBlock> last_blocks;
   std::vector<std::string> paths;
@@ -88,9 +87,8 @@ rocksdb::Status MoveIntoDatabase(const std::vector<rocksdb::ExternalSstFileInfo>
   std::optional<rocksdb::ManagedSnapshot> snapshot;
   if (needs_snapshot) snapshot.emplace(db);
   const rocksdb::Status status = db->IngestExternalFile(paths, options);
-  CHECK(!status.ok() || db->GetLatestSequenceNumber() > 0) << "[C-30]";
-  CHECK(!status.ok() || kIsRocksDb7 || db->GetLatestSequenceNumber() >= sequence + tables.size())
-      << "[C-36]";
+  CHECK(!status.ok() || db->GetLatestSequenceNumber() >= sequence + tables.size())
+      << "[C-30] [C-36]";
   // RocksDB forgets a link that it could not sync. Allowing deletions makes it look for such files.
   if ((LacksSpace(status) || LacksDescriptors(status)) && db->DisableFileDeletions().ok()) {
     EnableFileDeletions(db).PermitUncheckedError();
@@ -265,7 +263,7 @@ absl::Status RocksIngest::Finish() {
     status = OpenSpan();
     if (status.ok()) status = CloseSpan();
   }
-  if (!kIsRocksDb7 && status.ok() && tables_.size() > 1 && !has_overlap_) return AddOverlap();
+  if (status.ok() && tables_.size() > 1 && !has_overlap_) return AddOverlap();
   return status;
 }
 

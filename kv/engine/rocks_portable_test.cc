@@ -191,7 +191,7 @@ TEST_F(RocksPortableTest, TablesOfFlushesAndCopiesHaveTheOldFormatAndASequenceNu
   ASSERT_TRUE(OpenDatabase({}, options_.path, &db, /*read_only=*/true).ok());
   ASSERT_TRUE(db->GetPropertiesOfAllTables(&tables).ok());
   const uint64_t ingested = kRocksDbIngestsSeveralTables ? 5 : 3;
-  EXPECT_GE(db->GetLatestSequenceNumber(), kIsRocksDb7 ? 1u : ingested);
+  EXPECT_GE(db->GetLatestSequenceNumber(), ingested);
   ASSERT_FALSE(tables.empty());
   for (const auto& [path, properties] : tables) {
     EXPECT_EQ(properties->compression_name, "Snappy");
