@@ -239,16 +239,17 @@ absl::StatusOr<kv::Outcome> ReplaceCollection(Collection old, Collection wanted,
 }
 
 absl::Status EnterMissedCollection(const Collection& collection, kv::IndexedBatch* batch) {
-  std::vector<Collection> older;
+  std::vector<Collection> others;
   absl::Status status;
-  status.Update(batch->ForEach(Row("c"), CollectionRow(collection.id()),
-                               [&](absl::string_view, absl::string_view value) {
-                                 status.Update(Parse(value, &older.emplace_back()));
-                               }));
+  status.Update(
+      batch->ForEach(Row("c"), EndOfKind('c'), [&](absl::string_view, absl::string_view value) {
+        status.Update(Parse(value, &others.emplace_back()));
+      }));
   status.Update(PutCollection(collection, batch));
   const uint32_t slot = collection.options().keyspace().slot_number();
-  for (Collection& old : older) {
-    const bool has_name = old.name() == collection.name();
+  for (Collection& old : others) {
+    if (old.id() == collection.id()) continue;
+    const bool has_name = old.id() < collection.id() && old.name() == collection.name();
     const bool has_slot = slot != 0 && old.options().keyspace().slot_number() == slot;
     if (has_slot) old.mutable_options()->mutable_keyspace()->clear_slot_number();
     if (has_name) {

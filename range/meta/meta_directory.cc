@@ -242,6 +242,12 @@ absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch) {
   return NoteChange(kStore, store_id, /*gone=*/false, batch);
 }
 
+absl::StatusOr<uint64_t> LoadLastChange(const kv::IndexedBatch& batch) {
+  const absl::StatusOr<Feed> feed = LoadFeed(batch);
+  if (!feed.ok()) return feed.status();
+  return feed->last;
+}
+
 absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* batch) {
   absl::StatusOr<Feed> feed = LoadFeed(*batch);
   if (!feed.ok()) return feed.status();

@@ -3,6 +3,7 @@
 #include "range/meta/meta_listing.h"
 
 #include "absl/strings/string_view.h"
+#include "range/meta/meta_directory.h"
 #include "range/meta/meta_rows.h"
 
 namespace rasputin::range::meta {
@@ -26,6 +27,9 @@ absl::Status ListDirectory(const kv::IndexedBatch& rows, storage::v1::DirectoryR
     report->set_next_collection_id(DecodeNumber(value.substr(8, 8)));
     report->set_next_store_id(DecodeNumber(value.substr(16, 8)));
   });
+  const absl::StatusOr<uint64_t> last_change = LoadLastChange(rows);
+  if (!last_change.ok()) return last_change.status();
+  report->set_last_change(*last_change);
   return status;
 }
 

@@ -12,13 +12,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kv/client_leases/lease_keys.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "kv/types/table.h"
+#include "range/offline/lease_repairs.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
-#include "rasputin/storage/v1/client_lease.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -242,13 +241,10 @@ class LossPlanner {
 
   // Without its row a lease never ends, and a lock that is attached to it would stay for ever.
   void EndLeases(NewRange* made) const {
-    storage::v1::ClientLease ended;
-    ended.set_ended(true);
     for (const SurvivorReport& report : reports_) {
       made->lacks_leased_keys |= !report.lists_leased_keys();
       for (const storage::v1::LeasedKey& leased : report.leased_keys()) {
-        PutRow(kv::ClientLeaseKey(leased.lease_id()), ended.SerializeAsString(), made);
-        PutRow(kv::AttachmentKey(leased.lease_id(), leased.key()), "", made);
+        for (const auto& [key, payload] : ListRowsThatEnd(leased)) PutRow(key, payload, made);
       }
     }
   }

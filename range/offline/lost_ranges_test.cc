@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kv/client_leases/lease_keys.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "range/offline/recovery_plan.h"
@@ -127,16 +128,19 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
     Hold(range);
   }
   directory()->mutable_collections(0)->mutable_options()->set_retention_ms(10);
-  directory()->mutable_collections(0)->mutable_options()->set_history_retention_ms(9);
   type::v1::Collection* seen = reports_[1].add_listed_collections();
   seen->set_id(2);
+  seen->set_ready(true);
   seen->mutable_options()->set_retention_ms(3000);
+  directory()->set_last_change(20);
+  reports_[1].set_listed_change(20);
   EXPECT_THAT(Plan(), ElementsAre("2 c4:"));
+  EXPECT_THAT(plan_.missed.amended, IsEmpty()) << "the list is no newer than the directory";
+  reports_[1].set_listed_change(21);
+  Plan();
   ASSERT_THAT(plan_.missed.amended, ElementsAre(testing::Key(2)));
   EXPECT_EQ(plan_.missed.amended[2].options().retention_ms(), 3000u);
-  EXPECT_EQ(plan_.missed.amended[2].options().history_retention_ms(), 9u);
   directory()->mutable_collections(0)->set_closed_by(77);
-  seen->set_ready(true);
   Plan();
   EXPECT_EQ(plan_.missed.amended.at(2).closed_by(), 0u);
   RangeDescriptor half_filled = reports_[1].replicas(0).range();
@@ -169,7 +173,7 @@ TEST_F(LostRangesTest, AStaleLastRangeHidesNoMissedCollection) {
   EXPECT_EQ(plan_.missed.collections.at(4).name(), "recovered-4");
 }
 
-TEST_F(LostRangesTest, LeavesAMissedDropAndAnotherPortToTheOperator) {
+TEST_F(LostRangesTest, LeavesAMissedDropToTheOperator) {
   *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
   directory()->set_next_collection_id(3);
   directory()->set_next_store_id(4);
@@ -177,13 +181,88 @@ TEST_F(LostRangesTest, LeavesAMissedDropAndAnotherPortToTheOperator) {
   RangeDescriptor dropped = Range(3, "m", "", 2);
   dropped.set_dropped(true);
   Hold(dropped);
-  type::v1::Collection* seen = reports_[1].add_listed_collections();
-  *seen = directory()->collections(0);
-  seen->mutable_options()->mutable_keyspace()->set_slot_number(2);
   Plan();
   EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("c2"));
-  EXPECT_THAT(plan_.missed.with_disputed_ports, ElementsAre("c2"));
   EXPECT_TRUE(plan_.missed.empty());
+}
+
+TEST_F(LostRangesTest, TakesThePortsFromTheNewestList) {
+  *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
+  directory()->set_next_collection_id(3);
+  directory()->set_next_store_id(4);
+  directory()->set_last_change(20);
+  HoldStale(Range(2, "", "", 1));
+  for (const uint32_t i : {0, 1}) {
+    reports_[i].set_listed_change(29 - i);
+    type::v1::Collection* seen = reports_[i].add_listed_collections();
+    *seen = directory()->collections(0);
+    seen->mutable_options()->mutable_keyspace()->set_slot_number(2 + i);
+  }
+  Plan();
+  EXPECT_EQ(plan_.missed.amended.at(2).options().keyspace().slot_number(), 2u);
+  EXPECT_THAT(plan_.missed.seemingly_dropped, IsEmpty());
+  reports_[0].clear_listed_collections();
+  Plan();
+  EXPECT_TRUE(plan_.missed.empty());
+  EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("c2"));
+}
+
+// Store 1 has the keys in range 2, and store 2 has the leases in range 3.
+class LeaseRepairsTest : public LostRangesTest {
+ protected:
+  LeaseRepairsTest() {
+    AddCollection(3);
+    directory()->mutable_collections(1)->set_type(type::v1::COLLECTION_TYPE_CLIENT_LEASES);
+    keys_.set_end_key(CollectionPrefix(3));
+    leases_.set_collection_id(3);
+    leases_.set_start_key(CollectionPrefix(3));
+    for (SurvivorReport& report : reports_) report.set_lists_leased_keys(true);
+    for (const uint64_t lease : {7, 8, 9}) {
+      storage::v1::LeasedKey* leased = reports_[0].add_leased_keys();
+      leased->set_key(kv::FullKey(2, absl::StrCat("lock", lease)));
+      leased->set_lease_id(lease);
+    }
+    // Lease 7 has its key, 8 has given it up, and 9 is unknown.
+    storage::v1::LeaseRows* rows = reports_[1].add_lease_rows();
+    rows->set_range_id(3);
+    rows->add_keys(kv::ClientLeaseKey(7));
+    rows->add_keys(kv::AttachmentKey(7, kv::FullKey(2, "lock7")));
+    rows->add_keys(kv::ClientLeaseKey(8));
+  }
+
+  RangeDescriptor keys_ = Range(2, "", "", 1);
+  RangeDescriptor leases_ = Range(3, "", "", 2);
+};
+
+TEST_F(LeaseRepairsTest, ARevivedRangeLosesTheKeysThatHaveLeftTheirLease) {
+  HoldStale(keys_);
+  Hold(leases_);
+  Plan();
+  const auto lease = [](uint64_t id) {
+    return testing::Property(&storage::v1::LeasedKey::lease_id, id);
+  };
+  EXPECT_THAT(plan_.leases.ended_keys.at(2), ElementsAre(lease(8), lease(9)));
+  EXPECT_FALSE(plan_.leases.is_partial);
+  reports_[1].clear_lease_rows();
+  Plan();
+  EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
+  EXPECT_TRUE(plan_.leases.is_partial);
+}
+
+TEST_F(LeaseRepairsTest, RevivedLeasesProveNothingAndLearnOfAllKeys) {
+  HoldStale(keys_);
+  HoldStale(leases_);
+  Plan();
+  EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
+  EXPECT_EQ(plan_.leases.needed_rows.at(3).size(), 6u);
+}
+
+TEST_F(LeaseRepairsTest, ARangeWithItsMajorityLosesNoKey) {
+  Hold(keys_);
+  Hold(leases_);
+  Plan();
+  EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
+  EXPECT_THAT(plan_.leases.needed_rows, IsEmpty());
 }
 
 TEST_F(LostRangesTest, AMajorityOfOlderCopiesTakesNoKeysFromANewerReplica) {

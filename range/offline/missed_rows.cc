@@ -7,32 +7,39 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "google/protobuf/util/message_differencer.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {
 
-// With 0 there is no limit.
-uint64_t WiderLimit(uint64_t a, uint64_t b) { return a == 0 || b == 0 ? 0 : std::max(a, b); }
+using storage::v1::SurvivorReport;
+using type::v1::Collection;
 
-// Raises the options that delete data. Returns whether any has changed.
-bool Lengthen(const type::v1::CollectionOptions& seen, type::v1::CollectionOptions* own) {
-  const std::string before = own->ShortDebugString();
-  own->set_retention_ms(WiderLimit(own->retention_ms(), seen.retention_ms()));
-  own->set_retention_bytes(WiderLimit(own->retention_bytes(), seen.retention_bytes()));
-  own->set_history_retention_ms(std::max(own->history_retention_ms(), seen.history_retention_ms()));
-  own->set_keep_ms(std::max(own->keep_ms(), seen.keep_ms()));
-  for (int i = 0; i < std::min(own->levels_size(), seen.levels_size()); ++i) {
-    type::v1::Level* level = own->mutable_levels(i);
-    level->set_keep_ms(WiderLimit(level->keep_ms(), seen.levels(i).keep_ms()));
+std::map<uint64_t, type::v1::StoreDescriptor> FindMissedStores(const Survivors& survivors) {
+  std::map<uint64_t, type::v1::StoreDescriptor> stores;
+  for (const SurvivorReport& report : survivors.reports()) {
+    for (const type::v1::StoreDescriptor& store : report.listed_stores()) {
+      if (store.store_id() < survivors.directory().next_store_id()) continue;
+      if (store.store_id() == report.store_id() || !stores.contains(store.store_id()))
+        stores[store.store_id()] = store;
+    }
   }
-  return own->ShortDebugString() != before;
+  return stores;
 }
 
-std::map<uint64_t, type::v1::Collection> FindAmended(
-    const Survivors& survivors, const RangeVerdicts& verdicts,
-    const std::map<uint64_t, type::v1::Collection>& missed) {
-  // The other collections go on from the same moment as the meta range, and so as it lists them.
+// Returns the report with the newest list of collections, or null if the directory is as new.
+const SurvivorReport* FindNewestList(const Survivors& survivors) {
+  const SurvivorReport& newest =
+      *std::ranges::max_element(survivors.reports(), {}, &SurvivorReport::listed_change);
+  const uint64_t own = survivors.directory().last_change();
+  return own != 0 && newest.listed_change() > own ? &newest : nullptr;
+}
+
+std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& directory,
+                                           const std::map<uint64_t, Collection>& newest,
+                                           const RangeVerdicts& verdicts) {
+  // The other collections go on from the same moment as the meta range, and may be half filled.
   std::set<uint64_t> may_be_newer;
   for (const auto& [id, verdict] : verdicts) {
     if (verdict.fate == RangeVerdict::Fate::kKeepsMajority ||
@@ -41,39 +48,25 @@ std::map<uint64_t, type::v1::Collection> FindAmended(
       may_be_newer.insert(verdict.outcome.range().collection_id());
     }
   }
-  std::map<uint64_t, type::v1::Collection> rows = missed;
-  for (const auto& row : survivors.directory().collections()) rows.emplace(row.id(), row);
-  std::map<uint64_t, type::v1::Collection> amended;
-  for (const storage::v1::SurvivorReport& report : survivors.reports()) {
-    for (const type::v1::Collection& seen : report.listed_collections()) {
-      const auto found = rows.find(seen.id());
-      // A restore lifts the limits of its collection while that is closed.
-      if (found == rows.end() || found->second.dropping() || seen.closed_by() != 0) continue;
-      type::v1::Collection& row = found->second;
-      // No collection closes again. A repeat of its restore would delete what clients have written.
-      const bool has_opened = row.closed_by() != 0 || !row.ready();
-      if (has_opened && !may_be_newer.contains(row.id())) continue;
-      if (has_opened) row = seen;
-      if (has_opened || Lengthen(seen.options(), row.mutable_options())) amended[row.id()] = row;
+  std::map<uint64_t, Collection> amended;
+  for (const Collection& row : directory.collections()) {
+    const auto found = newest.find(row.id());
+    if (found == newest.end() || row.dropping()) continue;
+    const Collection& seen = found->second;
+    Collection changed = row;
+    if (!row.ready() || row.closed_by() != seen.closed_by()) {
+      // If it stayed closed, a repeat of its restore would delete what clients have written.
+      if (may_be_newer.contains(row.id())) changed = seen;
+    } else {
+      *changed.mutable_options() = seen.options();
     }
+    // Whatever else it keeps, it must not take the clients of another keyspace.
+    if (const uint32_t slot = seen.options().keyspace().slot_number(); slot != 0)
+      changed.mutable_options()->mutable_keyspace()->set_slot_number(slot);
+    if (!google::protobuf::util::MessageDifferencer::Equivalent(changed, row))
+      amended[row.id()] = changed;
   }
   return amended;
-}
-
-std::set<std::string> FindDisputedPorts(const Survivors& survivors) {
-  std::map<uint64_t, uint32_t> slots;
-  for (const type::v1::Collection& row : survivors.directory().collections()) {
-    if (!row.dropping()) slots[row.id()] = row.options().keyspace().slot_number();
-  }
-  std::set<std::string> names;
-  for (const storage::v1::SurvivorReport& report : survivors.reports()) {
-    for (const type::v1::Collection& seen : report.listed_collections()) {
-      const auto slot = slots.find(seen.id());
-      if (slot != slots.end() && slot->second != seen.options().keyspace().slot_number())
-        names.insert(seen.name());
-    }
-  }
-  return names;
 }
 
 }  // namespace
@@ -86,18 +79,17 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
       directory.next_store_id() == 0) {
     return missed;
   }
+  const SurvivorReport* const newest = FindNewestList(survivors);
+  std::map<uint64_t, Collection> newest_rows;
   // A lower id that the directory lacks was removed.
-  for (const storage::v1::SurvivorReport& report : survivors.reports()) {
-    for (const type::v1::StoreDescriptor& store : report.listed_stores()) {
-      if (store.store_id() < directory.next_store_id()) continue;
-      if (store.store_id() == report.store_id() || !missed.stores.contains(store.store_id()))
-        missed.stores[store.store_id()] = store;
-    }
-    for (const type::v1::Collection& collection : report.listed_collections()) {
+  missed.stores = FindMissedStores(survivors);
+  for (const SurvivorReport& report : survivors.reports()) {
+    if (newest != nullptr && &report != newest && report.listed_change() != 0) continue;
+    for (const Collection& collection : report.listed_collections()) {
+      if (&report == newest) newest_rows[collection.id()] = collection;
       if (collection.id() < directory.next_collection_id()) continue;
-      // Of two rows, the one whose restore has ended is newer.
-      const auto [entry, is_new] = missed.collections.emplace(collection.id(), collection);
-      if (!is_new && entry->second.closed_by() != 0) entry->second = collection;
+      if (&report == newest || !missed.collections.contains(collection.id()))
+        missed.collections[collection.id()] = collection;
     }
   }
   std::map<std::string, const RangeVerdict*> kept;  // By start key.
@@ -114,7 +106,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
       missed.without_rows.insert(range.collection_id());
       continue;
     }
-    type::v1::Collection& nameless = missed.collections[range.collection_id()];
+    Collection& nameless = missed.collections[range.collection_id()];
     nameless.set_id(range.collection_id());
     nameless.set_name(absl::StrCat("recovered-", range.collection_id()));
     nameless.set_type(type::v1::COLLECTION_TYPE_KV);
@@ -133,18 +125,18 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     missed.without_ranges.insert(one);
     return true;
   });
-  missed.amended = FindAmended(survivors, verdicts, missed.collections);
+  missed.amended = FindAmended(directory, newest_rows, verdicts);
   std::set<uint64_t> emptied;
   for (const auto& [start, verdict] : kept) {
     const RangeDescriptor& range = verdict->outcome.range();
     if (range.dropped() && !range.vacant()) emptied.insert(range.collection_id());
   }
-  for (const type::v1::Collection& row : directory.collections()) {
+  for (const Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
-    if (emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
+    const bool is_unlisted = newest != nullptr && !newest_rows.contains(row.id());
+    if (is_unlisted || emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
       missed.seemingly_dropped.insert(row.name());
   }
-  missed.with_disputed_ports = FindDisputedPorts(survivors);
   return missed;
 }
 

@@ -26,8 +26,7 @@ struct MissedRows {
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
   // A collection of keys whose row no node has saved is called `recovered-ID`.
   std::map<uint64_t, type::v1::Collection> collections;
-  // A survivor has seen these open, or keeping their data for longer. Rows have no
-  // version, so nobody can tell which options are newer.
+  // These have since been opened, or have got other options.
   std::map<uint64_t, type::v1::Collection> amended;
   // These cannot be entered. An older or a dropped range has the keys of the first kind, and no
   // node has saved the row of the second.
@@ -35,7 +34,6 @@ struct MissedRows {
   std::set<uint64_t> without_rows;
   // Only the operator can decide on the collections with these names.
   std::set<std::string> seemingly_dropped;
-  std::set<std::string> with_disputed_ports;
 };
 
 MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdicts);

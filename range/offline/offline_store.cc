@@ -22,6 +22,7 @@
 #include "range/meta/meta_state.h"
 #include "range/offline/log_outcome.h"
 #include "range/offline/rehearsal.h"
+#include "range/offline/revived_rows.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
@@ -202,7 +203,8 @@ absl::StatusOr<std::vector<kv::Lock>> OfflineStore::ListLocks(
   return rehearsal.Locks();
 }
 
-absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const {
+absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys,
+                                                    uint64_t lease_collection) const {
   const absl::StatusOr<StoreReport> plain = Inspect();
   if (!plain.ok()) return plain.status();
   SurvivorReport report;
@@ -228,6 +230,8 @@ absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys) const
     Rehearsal rehearsal(&replica.range(), engine_);
     absl::Status status = rehearsal.Run(*log_);
     if (status.ok()) status = rehearsal.AddTo(&report);
+    if (status.ok() && replica.range().collection_id() == lease_collection)
+      status = rehearsal.AddLeaseRows(&report);
     if (!status.ok()) return status;
   }
   const auto tombstones = kv::ListTombstones(*engine_);
@@ -358,9 +362,18 @@ absl::Status OfflineStore::Enter(const ReplicaReport& replica, const MissedRows&
   return status.ok() ? FlushNow(engine_) : status;
 }
 
+absl::Status OfflineStore::Repair(const ReplicaReport& replica, const LeaseRepairs& leases) {
+  CHECK_EQ(replica.applied_index(), replica.last_index()) << "an entry could undo the repair";
+  const absl::Status status = RepairRows(replica.range(), leases, NowMs(), engine_);
+  return status.ok() ? FlushNow(engine_) : status;
+}
+
+uint64_t OfflineStore::NowMs() const {
+  return static_cast<uint64_t>(std::max<int64_t>(now_.wall_us / 1000, 0));
+}
+
 absl::Status OfflineStore::MakeLone(const ReplicaReport& replica) {
   const RangeId range(replica.range().range_id());
-  const auto now_ms = static_cast<uint64_t>(std::max<int64_t>(now_.wall_us / 1000, 0));
   Configuration lone;
   lone.voters = {{ReplicaId(replica.replica_id()), StoreId(manifest_.store_id())}};
   RangeAppend append;
@@ -372,7 +385,7 @@ absl::Status OfflineStore::MakeLone(const ReplicaReport& replica) {
   const bool is_dated = manifest_.cluster_version() >= kKeyspaceUsersClusterVersion;
   append.entries.push_back(
       {hard_state.term, Index(replica.last_index()).Next(), consensus::EntryType::kConfig,
-       consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? now_ms : 0)});
+       consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? NowMs() : 0)});
   recovered_.ranges.at(range).hard_state = hard_state;
   log_->Append({std::move(append)});
   return WriteNow(log_.get());

@@ -21,6 +21,7 @@
 #include "consensus/log/shared_log.h"
 #include "kv/engine/engine.h"
 #include "kv/locks/lock_table.h"
+#include "range/offline/lease_repairs.h"
 #include "range/offline/lost_ranges.h"
 #include "range/store.h"
 #include "rasputin/storage/v1/recovery.pb.h"
@@ -43,8 +44,10 @@ class OfflineStore {
   // not look beyond a step of a split or merge in that log.
   absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
   // Returns what PlanRecovery needs, apart from the time and the node's list of stores. The
-  // leased keys take a pass over all rows, which also checks all large values.
-  absl::StatusOr<storage::v1::SurvivorReport> Survey(bool with_leased_keys) const;
+  // leased keys take a pass over all rows, which also checks all large values. The second argument
+  // is the id of the collection of client leases, if it is known.
+  absl::StatusOr<storage::v1::SurvivorReport> Survey(bool with_leased_keys,
+                                                     uint64_t lease_collection = 0) const;
 
   // Returns nullopt if this store has no replica of the range.
   absl::StatusOr<std::optional<storage::v1::ReplicaReport>> Find(RangeId range) const;
@@ -58,6 +61,8 @@ class OfflineStore {
   absl::Status Confine(const storage::v1::ReplicaReport& replica, const std::string& end_key);
   // Writes the rows into a replica of the meta range that has applied its whole log.
   absl::Status Enter(const storage::v1::ReplicaReport& replica, const MissedRows& missed);
+  // Runs RepairRows on a replica that has applied its whole log.
+  absl::Status Repair(const storage::v1::ReplicaReport& replica, const LeaseRepairs& leases);
   // Appends a configuration whose only member is the local replica, in a term above any that it
   // knows, and ends its binding.
   absl::Status MakeLone(const storage::v1::ReplicaReport& replica);
@@ -74,6 +79,7 @@ class OfflineStore {
                kv::Engine* engine, const ClockReading& now)
       : options_(options), directory_(directory), engine_(engine), now_(now) {}
 
+  uint64_t NowMs() const;
   absl::Status Settle(const std::map<RangeId, consensus::LogPosition>& committed);
   absl::StatusOr<storage::v1::ReplicaReport> Report(const RangeDescriptor& descriptor) const;
   absl::StatusOr<bool> HasHad(const RangeDescriptor& range) const;

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "glog/logging.h"
+#include "range/offline/revived_rows.h"
 #include "range/types/merge.h"
 
 namespace rasputin::range {
@@ -57,6 +58,11 @@ class PlanExecution {
     return verdict.id() == kMetaRangeId && !plan_->missed.empty();
   }
 
+  bool MustRepair(const RangeVerdict& verdict) const {
+    return verdict.fate == RangeVerdict::Fate::kRevived &&
+           NeedsRepair(verdict.outcome.range(), plan_->leases);
+  }
+
   absl::Status ForEachReplica(Step step) {
     for (const auto& [id, verdict] : plan_->verdicts) {
       if (verdict.fate == RangeVerdict::Fate::kKeepsMajority || verdict.spared.contains(self_))
@@ -71,8 +77,8 @@ class PlanExecution {
 
   absl::Status PrepareCommit(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (verdict.survivor != self_) return absl::OkStatus();
-    if (MustConfine(verdict) || HasMissedRows(verdict) || !verdict.outcome.children().empty() ||
-        !verdict.outcome.merges().empty()) {
+    if (MustConfine(verdict) || HasMissedRows(verdict) || MustRepair(verdict) ||
+        !verdict.outcome.children().empty() || !verdict.outcome.merges().empty()) {
       commits_[RangeId(verdict.id())] = {consensus::Term(replica.last_term()),
                                          consensus::Index(replica.last_index())};
     }
@@ -106,6 +112,7 @@ class PlanExecution {
     absl::Status status;
     if (MustConfine(verdict)) status = store_->Confine(replica, verdict.end_key);
     if (status.ok() && HasMissedRows(verdict)) status = store_->Enter(replica, plan_->missed);
+    if (status.ok() && MustRepair(verdict)) status = store_->Repair(replica, plan_->leases);
     if (status.ok()) status = store_->MakeLone(replica);
     if (!status.ok()) return status;
     return note_(absl::StrCat("range ", verdict.id(),

@@ -34,6 +34,13 @@ void CheckEachKeyHasOneRange(const RecoveryPlan& plan) {
   CHECK(covered.empty()) << "[R-30] the plan ends before the key space";
 }
 
+uint64_t LeaseCollectionOf(const Survivors& survivors, const MissedRows& missed) {
+  for (const auto& [id, collection] : missed.collections) {
+    if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return id;
+  }
+  return FindLeaseCollection(survivors.directory().collections());
+}
+
 }  // namespace
 
 bool RecoveryPlan::HasWork() const {
@@ -51,6 +58,8 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
   RecoveryPlan plan;
   plan.verdicts = JudgeRanges(*survivors, &plan.obstacle);
   plan.missed = FindMissedRows(*survivors, plan.verdicts);
+  plan.leases =
+      PlanLeaseRepairs(*survivors, plan.verdicts, LeaseCollectionOf(*survivors, plan.missed));
   plan.new_ranges =
       PlanLostRanges(*survivors, plan.verdicts, plan.missed, cluster_version, &plan.obstacle);
   // Even a store that no surviving descriptor names may have got a part of a range since.

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "range/offline/lease_repairs.h"
 #include "range/offline/lost_ranges.h"
 #include "range/offline/missed_rows.h"
 #include "range/offline/range_verdicts.h"
@@ -23,6 +24,7 @@ struct RecoveryPlan {
 
   RangeVerdicts verdicts;
   MissedRows missed;
+  LeaseRepairs leases;
   std::vector<NewRange> new_ranges;  // They are in key order.
   // If this is not empty, it says why the plan must not be carried out, and what to do. The rest is
   // then only what the reports suggest.

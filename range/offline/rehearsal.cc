@@ -9,6 +9,7 @@
 #include "consensus/core/configuration_codec.h"
 #include "kv/format/command.h"
 #include "kv/format/key.h"
+#include "kv/locks/lock_rows.h"
 #include "kv/log/log_keys.h"
 #include "kv/log/log_rows.h"
 #include "kv/range_state/range_rows.h"
@@ -16,6 +17,7 @@
 #include "range/meta/meta_listing.h"
 #include "range/meta/meta_state.h"
 #include "range/types/merge.h"
+#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -96,6 +98,20 @@ absl::Status Rehearsal::AddTo(storage::v1::SurvivorReport* report) const {
   return status;
 }
 
+absl::Status Rehearsal::AddLeaseRows(storage::v1::SurvivorReport* report) const {
+  if (stopped_) return absl::OkStatus();
+  storage::v1::LeaseRows* listed = report->add_lease_rows();
+  listed->set_range_id(descriptor_->range_id());
+  for (const kv::Lock& lock : Locks()) {
+    if (lock.kind == kv::LockKind::kWrite) listed->add_keys(lock.key);
+  }
+  const kv::KeySpan data =
+      kv::SpansOf({descriptor_->range_id(), descriptor_->start_key(), descriptor_->end_key()})[0];
+  return rows_.ForEach(data.begin, data.end, [listed](absl::string_view key, absl::string_view) {
+    listed->add_keys(std::string(kv::UserKeyOf(key)));
+  });
+}
+
 absl::Status Rehearsal::AddLogEdge(storage::v1::SurvivorReport* report) const {
   const kv::RangeScope& scope = data_->scope();
   const std::optional<kv::LogKeyParts> end = kv::ParseLogKey(scope.end);
@@ -129,15 +145,22 @@ absl::Status Rehearsal::AddLeasedKeys(storage::v1::SurvivorReport* report) const
   const kv::KeySpan data =
       kv::SpansOf({descriptor_->range_id(), descriptor_->start_key(), descriptor_->end_key()})[0];
   absl::Status status;
+  const auto add = [&](absl::string_view key, uint64_t lease_id) {
+    if (!status.ok() || lease_id == 0) return;
+    storage::v1::LeasedKey* leased = report->add_leased_keys();
+    leased->set_key(kv::FullKey(descriptor_->collection_id(), key));
+    leased->set_lease_id(lease_id);
+  };
+  for (const kv::Lock& lock : Locks()) {
+    storage::v1::TxnLock row;
+    status.Update(kv::ReadListedLock(lock, rows_, &row));
+    add(lock.key, row.write().lease_id());
+  }
   status.Update(rows_.ForEachHeadWhile(
       data.begin, data.end, [&](absl::string_view key, absl::string_view head, uint64_t) {
         kv::RowView row;
         status.Update(kv::DecodeRow(head, &row));
-        if (status.ok() && row.lease_id != 0) {
-          storage::v1::LeasedKey* leased = report->add_leased_keys();
-          leased->set_key(kv::FullKey(descriptor_->collection_id(), kv::UserKeyOf(key)));
-          leased->set_lease_id(row.lease_id);
-        }
+        add(kv::UserKeyOf(key), row.lease_id);
         return status.ok();
       }));
   return status;

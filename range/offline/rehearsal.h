@@ -36,6 +36,8 @@ class Rehearsal {
   // Adds the directory, the edge of a log and the children of logged splits. If the report lists
   // leased keys, it adds those too, for which it reads all rows.
   absl::Status AddTo(storage::v1::SurvivorReport* report) const;
+  // Adds the keys of a range of client leases, if it has seen the whole log.
+  absl::Status AddLeaseRows(storage::v1::SurvivorReport* report) const;
 
  private:
   absl::Status Apply(const consensus::Entry& entry);

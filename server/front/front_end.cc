@@ -370,6 +370,7 @@ const FrontOptions& FrontEnd::options() const { return impl_->options; }
 const SettingsFollower& FrontEnd::settings() const { return impl_->settings; }
 
 bool FrontEnd::HasReadDirectory() const { return impl_->follower.copy()->loaded(); }
+const DirectoryFollower& FrontEnd::directory() const { return impl_->follower; }
 void FrontEnd::ReadDirectorySoon() { impl_->follower.ReadSoon(); }
 
 std::vector<range::RangeDescriptor> FrontEnd::ListRanges() const {

@@ -33,6 +33,7 @@ class StoreHealth;
 namespace rasputin::server {
 
 class HeatRecorder;
+class DirectoryFollower;
 class SettingsFollower;
 struct KeyspaceReport;
 class WaitTally;
@@ -101,6 +102,7 @@ class FrontEnd {
   // Returns whether this process has read the whole directory.
   bool HasReadDirectory() const;
   void ReadDirectorySoon();
+  const DirectoryFollower& directory() const;
   // Returns all known ranges, also those that the router has forgotten for lack of a leader.
   std::vector<range::RangeDescriptor> ListRanges() const;
   // Unlike the router, this also lists the collections that are being created.

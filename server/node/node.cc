@@ -26,6 +26,7 @@
 #include "range/store.h"
 #include "range/types/descriptor.h"
 #include "range/types/formats.h"
+#include "server/front/directory/directory_follower.h"
 #include "server/front/directory/settings_follower.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_options.h"
@@ -274,9 +275,11 @@ void Node::OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
   reporter_.OnStores(stores);
   save_book_ = [this, stores, meta_range] {
     const FrontEnd& known = *runtime_.loop()->front();
-    saved_collection_changes_ = known.router().collections_changed();
-    store_list_.Save(stores, meta_range, known.router().Collections(), known.settings().stored(),
-                     /*serves_keyspaces=*/flags_.etcd_port_first != 0);
+    saved_collections_change_ = known.directory().collections_change();
+    std::vector<type::v1::Collection> served;
+    if (flags_.etcd_port_first != 0) served = known.router().Collections();
+    store_list_.Save(stores, meta_range, served, known.settings().stored(),
+                     known.directory().ListCollections());
   };
   save_book_();
 }
@@ -458,8 +461,11 @@ void Node::PollHealth() {
 void Node::SaveChangedCollections() {
   if (slow_work_.shutting_down()) return;
   runtime_.access()->RunWithin(kHealthPollPeriod, [this] {
+    FrontEnd& front = *runtime_.loop()->front();
+    const uint64_t changes = front.router().collections_changed();
+    if (std::exchange(router_changes_seen_, changes) != changes) front.ReadDirectorySoon();
     if (save_book_ != nullptr &&
-        runtime_.loop()->front()->router().collections_changed() != saved_collection_changes_)
+        front.directory().collections_change() != saved_collections_change_)
       save_book_();
   });
   slow_work_.AddAfter(std::chrono::seconds(1), [this] { SaveChangedCollections(); });

@@ -147,7 +147,8 @@ class Node {
   StoreList store_list_;
   // These two are used inside the event loop. The first is null until a list of stores was read.
   std::function<void()> save_book_;
-  uint64_t saved_collection_changes_ = 0;
+  uint64_t saved_collections_change_ = 0;
+  uint64_t router_changes_seen_ = 0;
   MembershipWatch membership_;
   Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};

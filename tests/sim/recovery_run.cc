@@ -20,6 +20,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/lease/v1/lease.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/front_stage.h"
 
@@ -29,6 +30,7 @@ namespace {
 using CopiedRows = std::map<std::string, std::string>;
 
 constexpr int kRecoveryKeys = 12;
+constexpr char kLockPrefix[] = "z";
 
 std::string LetterKey(int64_t number) { return {static_cast<char>('a' + number)}; }
 
@@ -169,7 +171,7 @@ class RecoveryRun {
     }
     for (int i = 0; i < 6; ++i) copiers_.emplace_back(&stage_).Load();
     KeepWriting();
-    if (keyspace) UseKeyspace();
+    keyspace ? UseKeyspace() : KeepLocking();
     RunFor(2000, 3000);
     LoseMajority();
     RunFor(0, 2000);
@@ -214,6 +216,21 @@ class RecoveryRun {
     // Few writes follow the recovery, or they would replace what a client has got wrong.
     const RealTime mean = (recovered_ ? 700 : 60) * kMillisecond;
     stage_.After(random_.ExponentialNs(mean), [this] { KeepWriting(); });
+  }
+
+  // Nobody renews these leases, so their keys must go, whatever each range has missed.
+  void KeepLocking() {
+    if (!lost_.empty()) return;
+    lease::v1::GrantRequest grant;
+    grant.set_ttl_ms(1000);
+    stage_.Call(Rpc::kLeaseGrant, grant, [this](const Reply& reply) {
+      if (!reply.ok()) return;
+      kv::v1::SetRequest set;
+      set.set_lease_id(Parse<lease::v1::GrantResponse>(reply.body).lease_id());
+      set.set_key(absl::StrCat(kLockPrefix, set.lease_id()));
+      stage_.Call(Rpc::kKvSet, set, [](const Reply&) {});
+    });
+    stage_.After(random_.ExponentialNs(100 * kMillisecond), [this] { KeepLocking(); });
   }
 
   void UseKeyspace() {
@@ -265,7 +282,15 @@ class RecoveryRun {
 
   // The survivor may miss the last writes, because it is down or cut off.
   void LoseMajority() {
-    const uint64_t fault = random_.Below(4);
+    const uint64_t fault = random_.Below(5);
+    // While it catches up, its ranges are from different moments.
+    if (fault == 4) {
+      Kill(survivor_);
+      RunFor(500, 3000);
+      cluster_.node(survivor_).Start();
+      RunFor(0, 400);
+      Kill(survivor_);
+    }
     if (fault < 2) Kill(survivor_);
     for (int node = 0; node < cluster_.stores(); ++node) {
       if (fault == 2 && node != survivor_) cluster_.network().CutBoth(node, survivor_);
@@ -302,7 +327,7 @@ class RecoveryRun {
                                            node.mutable_engine(), node.clock()->At(stage_.now()))
                      .value();
     const range::RecoveryPlan plan =
-        range::PlanRecovery({store->Survey(/*with_leased_keys=*/false).value()}, lost_,
+        range::PlanRecovery({store->Survey(/*with_leased_keys=*/true).value()}, lost_,
                             store->manifest().cluster_version())
             .value();
     CHECK(range::Store::ForgetStores(node.directory(), lost_).ok());
@@ -339,12 +364,12 @@ class RecoveryRun {
     if (stage_.keyspace != 0)
       stage_.Insist("the last put", [this](const FrontStage::Tried& tried) { Put(tried); });
     CopiedRows rows;
-    stage_.Insist("the last scan", [&](const FrontStage::Tried& tried) {
+    stage_.Insist("a scan without keys of ended leases", [&](const FrontStage::Tried& tried) {
       kv::v1::ScanRequest request;
       request.set_snapshot(true);
       stage_.Call(Rpc::kKvScan, request, [&rows, tried](const Reply& reply) {
         TakeRows(reply, &rows);
-        tried(reply.ok());
+        tried(reply.ok() && rows.lower_bound(kLockPrefix) == rows.end());
       });
     });
     for (const Copier& copier : copiers_) stage_.Await([&] { return copier.Difference(rows); });

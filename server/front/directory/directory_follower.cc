@@ -64,14 +64,31 @@ Task<bool> DirectoryFollower::CatchUp() {
       const bool reloaded = co_await Reload(std::move(*result));
       // After a partial reload, the next read starts from the beginning.
       feed_position_ = reloaded ? last_change : 0;
+      if (reloaded) collections_change_ = last_change;
       co_return reloaded;
     }
     const bool changed = last_change != feed_position_;
     feed_position_ = last_change;
     for (const uint64_t id : result->gone_range_ids()) router_->Forget(id);
     copy_.Apply(*result);
-    if (!result->more()) co_return changed;
+    for (const type::v1::Collection& collection : result->collections()) {
+      collections_[collection.id()] = collection;
+      if (collection.dropping()) collections_.erase(collection.id());
+      has_newer_collections_ = true;
+    }
+    if (result->more()) continue;
+    if (std::exchange(has_newer_collections_, false)) collections_change_ = last_change;
+    co_return changed;
   }
+}
+
+storage::v1::KnownCollections DirectoryFollower::ListCollections() const {
+  storage::v1::KnownCollections known;
+  known.set_change(collections_change_);
+  for (const auto& [id, collection] : collections_) {
+    if (collection.ready() && !collection.dropping()) *known.add_collections() = collection;
+  }
+  return known;
 }
 
 Task<bool> DirectoryFollower::Reload(storage::v1::MetaQueryResult page) {
@@ -96,6 +113,8 @@ Task<bool> DirectoryFollower::Reload(storage::v1::MetaQueryResult page) {
   const auto collections = co_await meta_->ReadCollections(now().boot + kReadDuration);
   if (!collections.ok()) co_return false;
   router_->ForgetCollections();
+  collections_.clear();
+  for (const type::v1::Collection& one : *collections) collections_[one.id()] = one;
   storage::v1::MetaQueryResult all;
   all.mutable_collections()->Add(collections->begin(), collections->end());
   meta_->Learn(all);

@@ -11,6 +11,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 
 #include "server/front/directory/directory_copy.h"
 #include "server/front/routing/front_part.h"
@@ -29,6 +30,9 @@ class DirectoryFollower : public FrontPart {
   DirectoryCopy* copy() { return &copy_; }
   // Returns whether the first attempt to read the whole directory has ended, well or not.
   bool has_tried() const { return has_tried_; }
+  // Unlike the router's, these stem from the feed alone, so a recovery can tell the newest.
+  storage::v1::KnownCollections ListCollections() const;
+  uint64_t collections_change() const { return collections_change_; }
 
  private:
   Task<> Follow();
@@ -38,6 +42,9 @@ class DirectoryFollower : public FrontPart {
   Task<bool> Reload(storage::v1::MetaQueryResult page);
 
   DirectoryCopy copy_;
+  std::map<uint64_t, type::v1::Collection> collections_;
+  uint64_t collections_change_ = 0;  // No row of `collections_` is older than this position.
+  bool has_newer_collections_ = false;
   Wakeup due_{scheduler_};
   size_t subscribers_ = 0;
   uint64_t feed_position_ = 0;  // The position in the feed. It is 0 before the first read.

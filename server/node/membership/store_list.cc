@@ -47,6 +47,7 @@ storage::v1::StoreBook StoreList::Load(const std::vector<std::string>& seeds,
                                        const Probes& probes) {
   const storage::v1::StoreManifest manifest = *store_->manifest();
   storage::v1::StoreBook book = store_->ReadBook(manifest);
+  known_ = book.known_collections();
   std::map<uint64_t, std::string> listed;
   for (const auto& store : book.stores()) listed[store.store_id()] = store.peer_address();
   AddSeedsThatAnswer(seeds, probes, manifest.store_id(), &book);
@@ -87,17 +88,18 @@ void StoreList::Update(const std::vector<type::v1::StoreDescriptor>& stores) {
 
 void StoreList::Save(const std::vector<type::v1::StoreDescriptor>& stores,
                      const type::v1::RangeDescriptor& meta_range,
-                     const std::vector<type::v1::Collection>& collections,
+                     const std::vector<type::v1::Collection>& served,
                      const std::map<std::string, type::v1::Setting>& settings,
-                     bool serves_keyspaces) {
+                     const storage::v1::KnownCollections& known) {
   storage::v1::StoreBook book;
   book.set_cluster_id(store_->manifest()->cluster_id());
   *book.mutable_stores() = {stores.begin(), stores.end()};
   *book.mutable_meta_range() = meta_range;
-  for (const type::v1::Collection& one : collections) {
-    const bool is_served = serves_keyspaces && one.type() == type::v1::COLLECTION_TYPE_ETCD;
-    *(is_served ? book.add_keyspaces() : book.add_collections()) = one;
+  for (const type::v1::Collection& one : served) {
+    if (one.type() == type::v1::COLLECTION_TYPE_ETCD) *book.add_keyspaces() = one;
   }
+  if (known.change() != 0) known_ = known;
+  *book.mutable_known_collections() = known_;
   for (const auto& [name, setting] : settings) *book.add_settings() = setting;
   std::string encoded = EncodeBook(book);
   if (encoded == saved_book_) return;

@@ -46,9 +46,9 @@ class StoreList {
   // serves the saved keyspaces after a restart without the meta range.
   void Save(const std::vector<type::v1::StoreDescriptor>& stores,
             const type::v1::RangeDescriptor& meta_range,
-            const std::vector<type::v1::Collection>& collections = {},
+            const std::vector<type::v1::Collection>& served = {},
             const std::map<std::string, type::v1::Setting>& settings = {},
-            bool serves_keyspaces = true);
+            const storage::v1::KnownCollections& known = {});
   // Applies the address that a store has given for itself.
   void OnAnnounced(consensus::StoreId store, const std::string& address);
 
@@ -68,6 +68,7 @@ class StoreList {
   WorkScheduler* const scheduler_;
   const Ports ports_;
   std::map<consensus::StoreId, Entry> entries_;
+  storage::v1::KnownCollections known_;
   std::string saved_book_;
   uint64_t last_queued_ = 0;  // Numbers the books, because their tasks may run in any order.
   std::mutex write_mutex_;    // Protects the file, and `last_written_`.

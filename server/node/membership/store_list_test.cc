@@ -131,5 +131,14 @@ TEST_F(StoreListTest, TheKeyspacesOutliveARestart) {
   EXPECT_EQ(book.keyspaces(0).name(), "k8s");
 }
 
+TEST_F(StoreListTest, TheKnownCollectionsStayUntilTheDirectoryIsReadAgain) {
+  storage::v1::KnownCollections known;
+  known.set_change(9);
+  list_.Save(Stores({{4, "n4:1"}}), {}, {}, {}, known);
+  list_.Save(Stores({{4, "n4:2"}}), {});
+  scheduler_.Advance();
+  EXPECT_EQ(list_.Load({}, {}).known_collections().change(), 9u);
+}
+
 }  // namespace
 }  // namespace rasputin::server

@@ -305,7 +305,9 @@ absl::StatusOr<std::vector<Opened>> OpenNode(const std::string& storage_dir, std
 // Rows that cannot be read must not keep the operator from reviving ranges. Without its time, the
 // report then does not suffice to make any anew.
 SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ostream* out) {
-  absl::StatusOr<SurvivorReport> report = opened.store->Survey(with_leased_keys);
+  const storage::v1::KnownCollections& known = opened.book.known_collections();
+  absl::StatusOr<SurvivorReport> report =
+      opened.store->Survey(with_leased_keys, range::FindLeaseCollection(known.collections()));
   if (!report.ok()) {
     *out << "lost ranges cannot be looked for: " << report.status().message() << "\n";
     SurvivorReport plain;
@@ -318,8 +320,9 @@ SurvivorReport SurveyStore(const Opened& opened, bool with_leased_keys, std::ost
                                                     : opened.book.stores();
   for (const auto& store : listed) report->add_listed_store_ids(store.store_id());
   *report->mutable_listed_stores() = listed;
-  *report->mutable_listed_collections() = opened.book.collections();
-  report->mutable_listed_collections()->MergeFrom(opened.book.keyspaces());
+  report->set_listed_change(known.change());
+  *report->mutable_listed_collections() =
+      known.change() != 0 ? known.collections() : opened.book.keyspaces();
   return *std::move(report);
 }
 
@@ -374,10 +377,12 @@ absl::StatusOr<NodePlan> Plan(const Options& options, const std::vector<Opened>&
     return known;
   const uint32_t version = stores[0].store->manifest().cluster_version();
   absl::StatusOr<RecoveryPlan> plan = range::PlanRecovery(reports, options.lost, version);
-  if (plan.ok() && chosen->is_alone && LacksLeasedKeys(*plan)) {
-    reports.clear();
-    for (const Opened& one : stores)
-      reports.push_back(SurveyStore(one, /*with_leased_keys=*/true, out));
+  if (plan.ok() && (chosen->is_alone || chosen->lacks_own) &&
+      (LacksLeasedKeys(*plan) || (plan->leases.is_partial && !options.quick))) {
+    for (const Opened& one : stores) {
+      *std::ranges::find(reports, one.report.store_id(), &SurvivorReport::store_id) =
+          SurveyStore(one, /*with_leased_keys=*/true, out);
+    }
     plan = range::PlanRecovery(reports, options.lost, version);
   }
   if (!plan.ok()) return plan.status();
@@ -442,9 +447,8 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
     *out << lead << "the collection " << collection.name() << ", which is listed again\n";
   }
   for (const auto& [id, collection] : missed.amended) {
-    *out << "the survivors differ on the collection " << collection.name()
-         << ", so it is open, and keeps its data for the longest time that one knows: check its "
-            "options afterwards, and its contents if it was being restored\n";
+    *out << lead << "a change of the collection " << collection.name()
+         << ", which is made again: check its contents if it was being restored\n";
   }
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
@@ -454,14 +458,22 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
     *out << "the collection " << name << " seems to have been dropped: if so, run `rasputin "
          << "collection drop " << name << "` after the start, or backups wait for it\n";
   }
-  for (const std::string& name : missed.with_disputed_ports) {
-    *out << "the survivors differ on THE PORT OF THE KEYSPACE " << name
-         << ": keep etcd's clients away until you have checked its --slot\n";
-  }
   for (const uint64_t id : missed.without_rows) {
     *out << lead << "collection " << id
          << ", whose name no survivor knows, so IT IS GONE: restore it from a backup\n";
   }
+}
+
+void ShowLeaseRepairs(const range::LeaseRepairs& repairs, std::ostream* out) {
+  for (const auto& [range, keys] : repairs.ended_keys) {
+    for (const storage::v1::LeasedKey& leased : keys) {
+      *out << "range " << range << " has missed that " << KeyText(leased.key())
+           << " has left its client lease, so that key is deleted\n";
+    }
+  }
+  if (!repairs.is_partial) return;
+  *out << "some reports do not list the keys with client leases, so a lock may stay taken: inspect "
+          "all survivors with this program and without --quick, or delete such keys later\n";
 }
 
 // A lock that cannot be read must not keep the operator from reviving the other ranges.
@@ -598,7 +610,10 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
       options->lost.empty() ? NodePlan() : Plan(*options, *stores, own, out);
   if (!plan.ok()) return Fail(plan.status(), err);
   for (const Opened& opened : *stores) Show(opened.report, plan->verdicts, out);
-  if (plan->obstacle.empty()) ShowMissedRows(plan->missed, out);
+  if (plan->obstacle.empty()) {
+    ShowMissedRows(plan->missed, out);
+    ShowLeaseRepairs(plan->leases, out);
+  }
   ShowLostRanges(plan->new_ranges, /*are_made=*/plan->obstacle.empty(), out);
   for (const Opened& opened : *stores) ShowLocks(opened, out);
   if (options->command == "lost-majority") {

@@ -128,14 +128,60 @@ class GrownClusterTest(unittest.TestCase):
         self.start(3, 4)
         self.ask(1, "collection", "drop", "orders", "--yes")
         self.ask(1, "collection", "create", "orders", "--history=3h")
-        orders = self.ranges("--collection=orders")[0]
-        stores = {one["store_id"] for one in orders["replicas"]}
-        for old, new in zip(sorted(stores - {4, 5}, reverse=True), sorted({4, 5} - stores)):
-            self.ask(1, "range", "replicas", orders["range_id"], "replace", old, new)
+        self.move_to_newcomers("orders")
         self.ask(1, "kv", "set", "--collection=orders", "key", "value")
         self.ask(1, "collection", "update", "events", "--retention=9h")
+        self.lose_two_founders()
+        self.assertIn("value", self.ask(0, "kv", "get", "--collection=orders", "key"))
+        self.assertRegex(self.ask(0, "collection", "describe", "orders"), r"history +3h")
+        self.assertRegex(self.ask(0, "collection", "describe", "events"), r"retention +9h")
+        listed = json.loads(self.ask(0, "store", "ls", "--output=json"))
+        self.assertEqual([one["store_id"] for one in listed], [1, 2, 3, 4, 5])
+
+    def test_a_recovery_frees_a_lock_whose_lease_it_has_missed_and_keeps_ports_apart(self):
+        self.found(3, "--placement=false")
+        self.grant()
+        self.ask(0, "collection", "create", "locks")
+        for slot, name in enumerate(("old", "new")):
+            self.ask(0, "collection", "create", name, "--type=etcd", f"--slot={slot}")
+        self.start(3, 4)
+        self.move_to_newcomers("locks")
+        self.cluster.stop(0)
+        self.ask(1, "kv", "set", "--collection=locks", "job", "me", "--lease", self.grant())
+        self.ask(1, "collection", "update", "old", "--slot=2")
+        self.ask(1, "collection", "update", "new", "--slot=0")
+        self.lose_two_founders()
+        until(lambda: "job" not in self.ask(3, "kv", "scan", "--collection=locks"))
+        self.assertRegex(self.ask(3, "collection", "describe", "new"), r"slot +0")
+        self.assertRegex(self.ask(3, "collection", "describe", "old"), r"slot +2")
+
+    def test_a_recovery_does_not_bring_a_released_lock_back(self):
+        self.found(3, "--placement=false")
+        ended, living = self.grant(), self.grant()
+        self.ask(0, "kv", "set", "released", "me", "--lease", ended)
+        self.ask(0, "kv", "set", "held", "me", "--lease", living)
+        self.start(3, 4)
+        self.move_to_newcomers("@client-leases")
+        self.cluster.stop(0)
+        self.ask(1, "client-lease", "revoke", ended)
+        self.lose_two_founders()
+        self.assertNotIn("released", self.ask(3, "kv", "scan"))
+        self.assertIn("held", self.ask(3, "kv", "scan"))
+
+    def grant(self):
+        return self.ask(1, "client-lease", "grant", "1h").strip()
+
+    def move_to_newcomers(self, collection):
+        moved = next(one for one in self.ranges() if one["collection"] == collection)
+        stores = {one["store_id"] for one in moved["replicas"]}
+        for old, new in zip(sorted(stores - {4, 5}, reverse=True), sorted({4, 5} - stores)):
+            self.ask(1, "range", "replicas", moved["range_id"], "replace", old, new)
+
+    def lose_two_founders(self):
+        cluster = self.cluster
         self.ask(1, "collection", "create", "last")
-        until(lambda: b"last" in (cluster.storage(3) / "STORES").read_bytes())
+        for node in 3, 4:
+            until(lambda n=node: b"last" in (cluster.storage(n) / "STORES").read_bytes())
         for node in 1, 2, 3, 4:
             cluster.kill(node)
         survivors = 0, 3, 4
@@ -147,11 +193,6 @@ class GrownClusterTest(unittest.TestCase):
                          "--reports=" + ",".join(f"{self.folder}/report{n}" for n in survivors))
         for node in survivors:
             cluster.start(node)
-        self.assertIn("value", self.ask(0, "kv", "get", "--collection=orders", "key"))
-        self.assertRegex(self.ask(0, "collection", "describe", "orders"), r"history +3h")
-        self.assertRegex(self.ask(0, "collection", "describe", "events"), r"retention +9h")
-        listed = json.loads(self.ask(0, "store", "ls", "--output=json"))
-        self.assertEqual([one["store_id"] for one in listed], [1, 2, 3, 4, 5])
 
     def recover(self, node, *words):
         subprocess.run([self.cluster.programs.rasputind, "recover", *words,

@@ -1,0 +1,104 @@
+// See lease_repairs.h.
+
+#include "range/offline/lease_repairs.h"
+
+#include <iterator>
+#include <set>
+
+#include "absl/strings/string_view.h"
+#include "kv/client_leases/lease_keys.h"
+#include "kv/format/key.h"
+#include "range/types/descriptor.h"
+#include "rasputin/storage/v1/client_lease.pb.h"
+
+namespace rasputin::range {
+namespace {
+
+using storage::v1::LeasedKey;
+using storage::v1::SurvivorReport;
+using Fate = RangeVerdict::Fate;
+
+class RepairPlanner {
+ public:
+  RepairPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, uint64_t collection)
+      : survivors_(survivors), collection_(collection) {
+    for (const auto& [id, verdict] : verdicts) {
+      if (verdict.fate == Fate::kSuperseded) continue;
+      const RangeDescriptor& range = verdict.outcome.range();
+      kept_[range.start_key()] = &verdict;
+      const SurvivorReport& best = *survivors.ranges().at(id).best().report;
+      for (const storage::v1::LeaseRows& rows : best.lease_rows()) {
+        if (rows.range_id() == id) rows_[id] = {rows.keys().begin(), rows.keys().end()};
+      }
+      if (verdict.fate != Fate::kRevived || collection == 0 || id == kMetaRangeId) continue;
+      revives_leases_ |= range.collection_id() == collection;
+      repairs_.is_partial |= !best.lists_leased_keys();
+    }
+  }
+
+  LeaseRepairs Plan() {
+    for (const SurvivorReport& report : survivors_.reports()) {
+      repairs_.is_partial |= revives_leases_ && !report.lists_leased_keys();
+      for (const LeasedKey& leased : report.leased_keys()) Judge(leased, report.store_id());
+    }
+    return std::move(repairs_);
+  }
+
+ private:
+  const RangeVerdict* FindKeeper(const std::string& full_key) const {
+    const auto next = kept_.upper_bound(full_key);
+    if (next == kept_.begin()) return nullptr;
+    const RangeVerdict* verdict = std::prev(next)->second;
+    return verdict->end_key.empty() || full_key < verdict->end_key ? verdict : nullptr;
+  }
+
+  void Judge(const LeasedKey& leased, uint64_t store) {
+    const RangeVerdict* own = FindKeeper(leased.key());
+    const bool may_be_stale =
+        own != nullptr && own->fate == Fate::kRevived && own->survivor.value() == store;
+    bool has_ended = false;
+    for (const auto& [key, payload] : ListRowsThatEnd(leased)) {
+      const RangeVerdict* keeper = FindKeeper(kv::FullKey(collection_, key));
+      // A range that is made anew begins with these rows.
+      if (keeper == nullptr || keeper->outcome.range().collection_id() != collection_) continue;
+      if (keeper->fate == Fate::kRevived) {
+        repairs_.needed_rows[keeper->id()][key] = payload;
+      } else if (const auto rows = rows_.find(keeper->id()); rows != rows_.end()) {
+        has_ended |= !rows->second.contains(key);
+      } else {
+        repairs_.is_partial |= may_be_stale;
+      }
+    }
+    if (has_ended && may_be_stale) repairs_.ended_keys[own->id()].push_back(leased);
+  }
+
+  const Survivors& survivors_;
+  const uint64_t collection_;
+  std::map<std::string, const RangeVerdict*> kept_;       // By start key.
+  std::map<uint64_t, std::set<absl::string_view>> rows_;  // Those of each best replica of leases.
+  bool revives_leases_ = false;
+  LeaseRepairs repairs_;
+};
+
+}  // namespace
+
+uint64_t FindLeaseCollection(const google::protobuf::RepeatedPtrField<type::v1::Collection>& all) {
+  for (const type::v1::Collection& collection : all) {
+    if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return collection.id();
+  }
+  return 0;
+}
+
+std::map<std::string, std::string> ListRowsThatEnd(const LeasedKey& leased) {
+  storage::v1::ClientLease ended;
+  ended.set_ended(true);
+  return {{kv::ClientLeaseKey(leased.lease_id()), ended.SerializeAsString()},
+          {kv::AttachmentKey(leased.lease_id(), leased.key()), ""}};
+}
+
+LeaseRepairs PlanLeaseRepairs(const Survivors& survivors, const RangeVerdicts& verdicts,
+                              uint64_t lease_collection) {
+  return RepairPlanner(survivors, verdicts, lease_collection).Plan();
+}
+
+}  // namespace rasputin::range

@@ -1,0 +1,85 @@
+// See revived_rows.h.
+
+#include "range/offline/revived_rows.h"
+
+#include <string>
+
+#include "api/restores/revision_rule.h"
+#include "glog/logging.h"
+#include "kv/client_leases/lease_rows.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/etcd/keyspace_type.h"
+#include "kv/history/row_reader.h"
+#include "kv/history/row_writer.h"
+#include "kv/range_state/range_rows.h"
+#include "range/replica/range_data.h"
+
+namespace rasputin::range {
+namespace {
+
+bool IsKeyspace(const RangeDescriptor& range) {
+  return range.collection_type() == type::v1::COLLECTION_TYPE_ETCD && !range.dropped();
+}
+
+// [E-16] The lost writes may include a restore, which has raised the revision by the clock. The
+// term is at most the time of the last such jump that this replica knows [E-20].
+absl::Status OutrunLostRestores(const kv::RangeScope& scope, uint64_t now_ms,
+                                const kv::Engine& engine, kv::IndexedBatch* batch) {
+  const absl::StatusOr<storage::v1::KeyspaceState> state = kv::ReadKeyspaceState(scope, engine);
+  if (!state.ok() || state->loading()) return state.status();
+  const uint64_t wanted = api::RevisionAfter(state->revision(), state->term(), now_ms);
+  return kv::SkipKeyspaceRevisions(scope, wanted - state->revision(), /*unix_ms=*/0, batch);
+}
+
+absl::Status RepairLeases(const kv::RangeScope& scope, const LeaseRepairs& leases, uint64_t version,
+                          kv::IndexedBatch* batch) {
+  if (const auto needed = leases.needed_rows.find(scope.range_id);
+      needed != leases.needed_rows.end()) {
+    kv::RowWriter writer(scope, version, batch);
+    for (const auto& [key, payload] : needed->second) {
+      const auto row = kv::ReadRow(scope, key, version, *batch);
+      if (!row.ok()) return row.status();
+      if (row->has_value()) continue;
+      if (absl::Status status = writer.Put(key, {version}, payload); !status.ok()) return status;
+    }
+  }
+  const auto ended = leases.ended_keys.find(scope.range_id);
+  if (ended == leases.ended_keys.end()) return absl::OkStatus();
+  for (const storage::v1::LeasedKey& leased : ended->second) {
+    storage::v1::ClientLeaseEnd end;
+    end.set_step(storage::v1::ClientLeaseEnd::STEP_DELETE_KEYS);
+    end.add_rows()->set_key(std::string(UserKey(leased.key())));
+    end.mutable_rows(0)->set_lease_id(leased.lease_id());
+    storage::v1::ClientLeaseResult result;
+    if (absl::Status status = kv::EndClientLeases(scope, version, end, batch, &result);
+        !status.ok()) {
+      return status;
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+bool NeedsRepair(const RangeDescriptor& range, const LeaseRepairs& leases) {
+  return IsKeyspace(range) || leases.needed_rows.contains(range.range_id()) ||
+         leases.ended_keys.contains(range.range_id());
+}
+
+absl::Status RepairRows(const RangeDescriptor& range, const LeaseRepairs& leases, uint64_t now_ms,
+                        kv::Engine* engine) {
+  auto applied = kv::ReadAppliedState(range.range_id(), *engine);
+  if (!applied.ok()) return applied.status();
+  CHECK(applied->has_value()) << "the store has a replica of range " << range.range_id();
+  RangeData data(&range, (*applied)->version_floor);
+  if (absl::Status status = data.Load(engine); !status.ok()) return status;
+  kv::IndexedBatch batch(engine);
+  const absl::Status status =
+      IsKeyspace(range) ? OutrunLostRestores(data.scope(), now_ms, *engine, &batch)
+                        : RepairLeases(data.scope(), leases, ++(*applied)->version_floor, &batch);
+  if (!status.ok()) return status;
+  kv::WriteAppliedState(range.range_id(), **applied, &batch);
+  return batch.Commit();
+}
+
+}  // namespace rasputin::range
