@@ -65,10 +65,9 @@ absl::Status SnapshotWriter::status() const {
   return keys_.status().ok() ? leases_.status() : keys_.status();
 }
 
-void SnapshotWriter::Seal(uint64_t revision, std::function<bool(int64_t)> leaves_out) {
+void SnapshotWriter::Seal(uint64_t revision) {
   CHECK(stage_ == Stage::kAdding);
   revision_ = revision;
-  leaves_out_ = std::move(leaves_out);
   // bbolt has no empty keys, and etcd no user or role without a name.
   users_.erase("");
   roles_.erase("");
@@ -93,10 +92,6 @@ void SnapshotWriter::BeginPass() {
   stage_ = Stage::kKeys;
 }
 
-bool SnapshotWriter::LeavesOut(uint64_t lease) const {
-  return lease != 0 && leaves_out_ != nullptr && leaves_out_(static_cast<int64_t>(lease));
-}
-
 void SnapshotWriter::EncodeKey() {
   if (!keys_.Next()) {
     file_->BeginBucket("lease");
@@ -104,9 +99,7 @@ void SnapshotWriter::EncodeKey() {
     return;
   }
   const absl::string_view key = keys_.value();
-  if (LeavesOut(FindNumber(key, mvccpb::KeyValue::kLeaseFieldNumber))) return;
   const bool lives = FindNumber(key, mvccpb::KeyValue::kVersionFieldNumber) != 0;
-  if (lives && measures_) ++keys_written_;
   file_->Put(RevisionKey(keys_.number(), place_++) + (lives ? "" : "t"), std::string(key));
 }
 
@@ -114,9 +107,7 @@ void SnapshotWriter::EncodeLease() {
   const bool more = leases_.Next();
   const uint64_t next = more ? leases_.number() : 0;
   if (next != lease_) {
-    if (lease_ != 0 && !LeavesOut(lease_)) {
-      file_->Put(BigEndian(lease_, 8), EncodedLease(lease_, lease_ttl_seconds_));
-    }
+    if (lease_ != 0) file_->Put(BigEndian(lease_, 8), EncodedLease(lease_, lease_ttl_seconds_));
     lease_ = next;
     lease_ttl_seconds_ = 1;
   }

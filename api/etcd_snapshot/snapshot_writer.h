@@ -10,7 +10,6 @@
 #define RASPUTIN_API_ETCD_SNAPSHOT_SNAPSHOT_WRITER_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -46,16 +45,14 @@ class SnapshotWriter {
   // Returns the first error so far.
   absl::Status status() const;
 
-  // Ends the adding. etcd will start at `revision`. The leases for which `leaves_out` returns true
-  // are left out, with their keys.
-  void Seal(uint64_t revision, std::function<bool(int64_t lease)> leaves_out = nullptr);
+  // Ends the adding. etcd will start at `revision`.
+  void Seal(uint64_t revision);
   // Does a bounded piece of work, and returns the next bytes of the file. There are none while the
   // file is measured. The last piece is the checksum alone.
   absl::StatusOr<std::string> NextPiece();
   bool done() const { return stage_ == Stage::kDone; }
-  // These are valid from the first piece that has bytes. The first counts the checksum too.
+  // This is valid from the first piece that has bytes, and counts the checksum too.
   uint64_t remaining_bytes() const { return remaining_bytes_; }
-  uint64_t keys() const { return keys_written_; }
 
  private:
   enum class Stage : uint8_t { kAdding, kKeys, kLeases, kRest, kDone };
@@ -65,7 +62,6 @@ class SnapshotWriter {
   void EncodeKey();
   void EncodeLease();
   void EndPass();
-  bool LeavesOut(uint64_t lease) const;
 
   ExternalSorter keys_;    // The number is the revision.
   ExternalSorter leases_;  // The number is the id. A key adds its lease without a time to live.
@@ -73,7 +69,6 @@ class SnapshotWriter {
   std::map<std::string, std::string> roles_;
   bool authenticates_ = false;
   uint64_t revision_ = 0;
-  std::function<bool(int64_t)> leaves_out_;
 
   Stage stage_ = Stage::kAdding;
   bool measures_ = true;
@@ -83,7 +78,6 @@ class SnapshotWriter {
   uint64_t place_ = 0;  // It tells the keys of one revision apart.
   uint64_t lease_ = 0;  // Its entries are being read, and have shown `lease_ttl_seconds_` so far.
   uint64_t lease_ttl_seconds_ = 0;
-  uint64_t keys_written_ = 0;
   uint64_t remaining_bytes_ = 0;
   Sha256 checksum_;
 };

@@ -74,7 +74,6 @@ TEST_F(WrittenSnapshot, HasMoreKeysThanFitIntoMemory) {
   }
   writer_.Seal(5000);
   ASSERT_NO_FATAL_FAILURE(WriteAndOpen());
-  EXPECT_EQ(writer_.keys(), kKeys);
   EXPECT_EQ(reader_->contents().keys, kKeys);
   EXPECT_EQ(reader_->contents().bytes, bytes);
   EXPECT_EQ(reader_->contents().revision, 5000u);
@@ -92,16 +91,6 @@ TEST_F(WrittenSnapshot, GivesAKeyWhoseLeaseHasEndedTheShortestOne) {
   EXPECT_THAT(TtlsMs(), ElementsAre(Pair(-5, 60'000), Pair(7, 1000), Pair(9, 30'000)));
   EXPECT_EQ(reader_->contents().keys, 2u);
   EXPECT_EQ(scratch_.size(), 0u);
-}
-
-TEST_F(WrittenSnapshot, CanLeaveALeaseOutWithItsKeys) {
-  AddKey("a", 2, 0);
-  AddKey("b", 3, 7);
-  writer_.Seal(3, [](int64_t) { return true; });
-  ASSERT_NO_FATAL_FAILURE(WriteAndOpen());
-  EXPECT_TRUE(TtlsMs().empty());
-  EXPECT_EQ(writer_.keys(), 1u);
-  EXPECT_EQ(reader_->contents().keys, 1u);
 }
 
 TEST_F(WrittenSnapshot, HasUsersAndRolesWhichComeBackInParts) {

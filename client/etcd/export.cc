@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <utility>
@@ -57,17 +56,14 @@ class Exporter {
     keyspace::v1::DumpRequest request;
     if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
     result_.revision = request.revision();
-    // The leases come later, so one that is missing has ended.
+    // The leases come later, so one that is missing has ended. The writer gives it a second.
     request.set_leases(true);
     if (absl::Status status = source.Dump(&request, take); !status.ok()) return status;
     return ReadUsers(source);
   }
 
   absl::StatusOr<Exported> Write(LocalFile* draft) {
-    std::sort(leases_.begin(), leases_.end());
-    writer_.Seal(result_.revision + api::kRevisionsSkipped, [this](int64_t lease) {
-      return !std::binary_search(leases_.begin(), leases_.end(), lease);
-    });
+    writer_.Seal(result_.revision + api::kRevisionsSkipped);
     while (!writer_.done()) {
       const absl::StatusOr<std::string> piece = writer_.NextPiece();
       absl::Status status = piece.ok() ? draft->Write(*piece) : piece.status();
@@ -75,8 +71,6 @@ class Exporter {
       if (!status.ok()) return status;
     }
     if (absl::Status status = draft->SyncAndClose(); !status.ok()) return status;
-    result_.keys = writer_.keys();
-    result_.leases = leases_.size();
     return result_;
   }
 
@@ -106,10 +100,8 @@ class Exporter {
 
   absl::Status Take(const keyspace::v1::DumpResponse& page) {
     for (const keyspace::v1::Key& key : page.keys()) writer_.AddKey(key.SerializeAsString());
-    for (const keyspace::v1::Lease& lease : page.leases()) {
+    for (const keyspace::v1::Lease& lease : page.leases())
       writer_.AddLease(lease.id(), (lease.ttl_ms() + 999) / 1000);
-      leases_.push_back(lease.id());
-    }
     for (const std::string& user : page.users().users()) writer_.AddUser(user);
     for (const std::string& role : page.users().roles()) writer_.AddRole(role);
     if (page.users().enabled()) {
@@ -117,6 +109,7 @@ class Exporter {
       result_.authenticates = true;
     }
     result_.keys += page.keys_size();
+    result_.leases += page.leases_size();
     result_.users += page.users().users_size();
     result_.roles += page.users().roles_size();
     return writer_.status().ok() ? on_keys_(result_.keys) : writer_.status();
@@ -125,7 +118,6 @@ class Exporter {
   const std::function<absl::Status(uint64_t)>& on_keys_;
   api::etcd::UnlinkedFile scratch_;
   api::etcd::SnapshotWriter writer_{&scratch_};
-  std::vector<int64_t> leases_;
   Exported result_;
 };
 
