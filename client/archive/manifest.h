@@ -26,7 +26,10 @@ using archive::v1::SavedCollection;
 inline constexpr uint64_t kBackupFormat = 6;
 inline constexpr char kManifestName[] = "MANIFEST";
 // Without a manifest, this file shows a backup that was interrupted.
-inline constexpr char kDraftName[] = "MANIFEST.new";
+inline constexpr char kDraftName[] = "MANIFEST.unfinished";
+// Version 0.4.0 and earlier ones use this name instead, and delete such a backup even while it is
+// written. In a folder, each of their manifests has this name before it is renamed.
+inline constexpr char kReleasedDraftName[] = "MANIFEST.new";
 
 // Returns the *content* of a manifest, unless that is too large for a file.
 absl::StatusOr<std::string> SerializeManifest(const Manifest& manifest);

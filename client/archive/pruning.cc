@@ -3,6 +3,7 @@
 #include "client/archive/pruning.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -64,6 +65,30 @@ const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest) {
   return nullptr;
 }
 
+bool ListedIds::HasGapAbove(uint64_t known) const {
+  return known != 0 && known + std::distance(living.upper_bound(known), living.end()) < highest;
+}
+
+void NotePause(uint64_t after, uint64_t until, Manifest* manifest) {
+  auto& all = *manifest->mutable_pauses();
+  const bool goes_on =
+      !all.empty() && (after == all.rbegin()->after() ||
+                       (after <= all.rbegin()->until() + 1 && !all.rbegin()->lacks_collection()));
+  archive::v1::Pause& pause = goes_on ? *all.rbegin() : *all.Add();
+  pause.set_after(goes_on ? std::min(after, pause.after()) : after);
+  pause.set_until(std::max(until, pause.until()));
+}
+
+void NoteHighestId(uint64_t id, uint64_t after, bool has_gap, Manifest* manifest) {
+  manifest->set_highest_id(id);
+  for (archive::v1::Pause& pause : *manifest->mutable_pauses()) {
+    if (has_gap) pause.set_lacks_collection(true);
+  }
+  EraseIf(manifest->mutable_pauses(), [after](const archive::v1::Pause& pause) {
+    return !pause.lacks_collection() && pause.until() <= after;
+  });
+}
+
 void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* manifest) {
   const bool is_shorter =
       window_ms != 0 && (manifest->window_ms() == 0 || window_ms < manifest->window_ms());
@@ -112,6 +137,8 @@ bool ForgetBeforeWindow(uint64_t now, Manifest* manifest) {
   EraseIf(manifest->mutable_closures(), [&](const archive::v1::Closure& closure) {
     return closure.until() != 0 && closure.until() < oldest.usable_from();
   });
+  EraseIf(manifest->mutable_pauses(),
+          [&](const archive::v1::Pause& pause) { return pause.until() < oldest.usable_from(); });
   const auto is_old = [&](const archive::v1::Run& run) {
     return EpochOfRun(run.name()) < oldest.version();
   };
@@ -154,7 +181,8 @@ std::vector<std::string> FindOrphans(const std::vector<std::string>& names,
   for (const SavedCollection& saved : manifest.collections())
     complete_to[saved.number()] = saved.complete_to();
   const auto is_orphan = [&](const std::string& name) {
-    if (name.starts_with(kManifestName) && name.ends_with(".new")) return true;
+    if (name == kDraftName || (name.starts_with(kManifestName) && name.ends_with(".new")))
+      return true;
     const std::optional<FileName> file = FileName::Parse(name);
     if (!file.has_value() || file->epoch < *bases.begin() || file->kind == FileName::Kind::kReader)
       return false;

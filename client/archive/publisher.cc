@@ -2,7 +2,11 @@
 
 #include "client/archive/publisher.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
@@ -15,6 +19,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
+#include "client/storage/file_error.h"
 #include "client/storage/vacancy.h"
 #include "glog/logging.h"
 
@@ -69,6 +74,18 @@ absl::Status AwaitTurn(Archive* archive) {
       place, [archive] { return LookForCommits(archive); }, archive->should_stop());
 }
 
+// A folder in the place of their draft can neither be written nor renamed over MANIFEST.
+absl::Status ShutOutReleasedWriters(Archive* archive) {
+  if (!archive->storage()->is_folder()) return absl::OkStatus();
+  const std::string path = archive->PathOf(kReleasedDraftName);
+  while (mkdir(path.c_str(), 0700) != 0) {
+    if (errno != EEXIST) return storage::FileError("create", path);
+    if (struct stat found = {}; lstat(path.c_str(), &found) == 0 && S_ISDIR(found.st_mode)) break;
+    if (unlink(path.c_str()) != 0 && errno != ENOENT) return storage::FileError("remove", path);
+  }
+  return absl::OkStatus();
+}
+
 Publisher::Publisher(Archive* archive, const Index& found)
     : archive_(archive),
       released_(HasReleasedFormat(found.file.value_or("")) ? found.file : std::nullopt),
@@ -108,6 +125,16 @@ absl::Status Publisher::Claim() {
   return absl::OkStatus();
 }
 
+// A released command knows no commits, so the swap decides between the two. One that has just shown
+// that it lives is left alone.
+absl::Status Publisher::Convert(const std::string& content) {
+  const absl::StatusOr<std::optional<std::string>> found = archive_->ReadIfThere(kManifestName);
+  if (!found.ok()) return found.status();
+  if (*found != released_) return TakenOverError(*archive_);
+  if (absl::Status shut = ShutOutReleasedWriters(archive_); !shut.ok()) return shut;
+  return archive_->Swap(kManifestName, released_, EncodeManifest(content, archive_->codec()));
+}
+
 bool Publisher::IsWholeDue() const { return patches_left_ == 0 || Clock::now() >= next_copy_; }
 
 absl::Status Publisher::Publish(const Manifest& manifest) {
@@ -118,10 +145,8 @@ absl::Status Publisher::Publish(const Manifest& manifest) {
   const auto send = [this] { return SendPrepared(); };
   absl::Status status = Claim();
   if (status.ok()) status = archive_->Insist(send);
-  // A released command knows no commits, so this swap decides between the two.
   const bool converts = released_.has_value();
-  if (status.ok() && converts)
-    status = archive_->Swap(kManifestName, released_, EncodeManifest(*content, archive_->codec()));
+  if (status.ok() && converts) status = Convert(*content);
   if (!status.ok()) return status;
   released_.reset();
 

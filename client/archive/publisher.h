@@ -23,6 +23,9 @@ namespace rasputin::client::backup {
 
 // Locks the place, and refuses if another command is seen to write there.
 absl::Status AwaitTurn(Archive* archive);
+// Makes every later manifest of version 0.4.0 or an earlier one fail in a folder. Such a writer may
+// only be silent, and would otherwise go on to list or prune files behind the caller's back.
+absl::Status ShutOutReleasedWriters(Archive* archive);
 
 class Publisher {
  public:
@@ -43,8 +46,9 @@ class Publisher {
   using Clock = std::chrono::steady_clock;
   enum class Stage : uint8_t { kNew, kClaimed, kCommitting, kEnded };
 
-  // These need `mutex_`. Only the first waits for the end of an outage.
+  // These need `mutex_`. Only the first two wait for the end of an outage.
   absl::Status Claim();
+  absl::Status Convert(const std::string& content);
   Commit NewCommit() const;
   void Prepare(std::string content, bool whole, bool ends);
   absl::Status SendPrepared();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <cstdio>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -114,6 +115,24 @@ TEST_F(PublisherTest, OfWritersThatClaimTogetherTheLastInTheListGoesOn) {
     ASSERT_TRUE(archive_.Put(NameOfClaim(next, std::string(8, rival)), "").ok());
     EXPECT_EQ(writer->Publish(ManifestAt(1)).ok(), rival == 0);
   }
+}
+
+TEST_F(PublisherTest, AReleasedWriterIsLeftAloneIfItHasGoneOnAndIsShutOutOtherwise) {
+  storage::Storage* const place = archive_.storage();
+  Index found;
+  found.file = "rasputin-backup 5\n";
+  ASSERT_TRUE(place->Write(kManifestName, *found.file + "later").ok());
+  EXPECT_FALSE(Publisher(&archive_, found).Publish(ManifestAt(1)).ok());
+  EXPECT_TRUE(place->Write(kReleasedDraftName, "draft").ok());
+
+  found.last_number = 1;
+  ASSERT_TRUE(place->Write(kManifestName, *found.file).ok());
+  ASSERT_TRUE(Publisher(&archive_, found).Publish(ManifestAt(2)).ok());
+  EXPECT_NE(std::rename(archive_.PathOf(kReleasedDraftName).c_str(),
+                        archive_.PathOf(kManifestName).c_str()),
+            0);
+  EXPECT_FALSE(place->Write(kReleasedDraftName, "draft").ok());
+  EXPECT_EQ(LastMark(), 2u);
 }
 
 TEST_F(PublisherTest, CommitsStayFewAndSmall) {

@@ -40,7 +40,8 @@ absl::Status Unusable(const Archive& archive, absl::string_view reason) {
 }
 
 bool IsDraft(const std::string& name) {
-  return absl::StartsWith(name, kDraftName) || absl::StartsWith(name, kCommitPrefix);
+  return name == kDraftName || absl::StartsWith(name, kReleasedDraftName) ||
+         absl::StartsWith(name, kCommitPrefix);
 }
 
 // Returns whether a backup writes such a file before its first manifest.
@@ -60,8 +61,10 @@ absl::Status Clear(Archive* archive, Publisher* publisher) {
   if (!names->empty() && !interrupted) {
     return Unusable(*archive, "is not empty; name a new or an empty folder");
   }
+  const bool is_released = std::count(names->begin(), names->end(), kReleasedDraftName) > 0;
   std::erase_if(*names, IsDraft);
   absl::Status status = archive->Put(kDraftName, "");
+  if (status.ok() && is_released) status = ShutOutReleasedWriters(archive);
   // This proves that the listed files are no successor's.
   if (status.ok()) status = publisher->Begin();
   return status.ok() ? archive->Remove(*names) : status;
@@ -157,6 +160,7 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
   manifest.mutable_names()->Add(options.collections.begin(), options.collections.end());
   manifest.set_first_mark(moment.version);
   manifest.set_next_number(moment.next_number);
+  manifest.set_highest_id(source->listed_ids().highest);
   manifest.set_window_ms(options.window_ms);
   closed.insert(copy->closed.begin(), copy->closed.end());
   if (absl::Status named = CheckNamedAreSaved(options, manifest, closed); !named.ok()) return named;
@@ -182,10 +186,11 @@ absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publ
     return begun;
   }
   begun->manifest.set_cluster_id(cluster_id);
-  begun->manifest.set_has_rights(source->options().save_rights(cluster_id));
+  source->options().save_rights(&begun->manifest);
   status = publisher->Publish(begun->manifest);
   if (!status.ok()) return status;
-  archive->Remove({kDraftName}).IgnoreError();
+  // The second one stays if ShutOutReleasedWriters has made it a folder.
+  archive->Remove({kDraftName, kReleasedDraftName}).IgnoreError();
   source->options().on_mark(begun->manifest);
   return begun;
 }

@@ -34,8 +34,8 @@ struct BackupOptions {
   std::function<void(const std::string&)> on_note;
   // The archive is accepted and locked, and nothing has been copied yet.
   std::function<void(uint64_t cluster_id)> on_begin;
-  // Comes before a manifest is written. Returns whether the archive has rights.
-  std::function<bool(uint64_t cluster_id)> save_rights;
+  // Comes before a manifest is written. It notes there which rights the archive has.
+  std::function<void(Manifest*)> save_rights;
   std::function<void(const Manifest&)> on_mark;  // A new last mark is durable.
   // Says why the window is not kept although marks go on, or gives OK when it is kept again.
   std::function<void(const absl::Status&)> on_problem;

@@ -63,6 +63,7 @@ class CollectionFill {
         options_(options),
         saved_(saved),
         name_(saved.collection().name()),
+        ranges_(ranges),
         lost_(ranges.front()),
         result_(result),
         rows_(cluster->client.options(), saved.collection(), ranges),
@@ -75,6 +76,9 @@ class CollectionFill {
     if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
     if (!found.ok() || found->collection().id() != saved_.collection().id()) return false;
     present_ = found->collection().options();
+    if (saved_.collection().type() == type::v1::COLLECTION_TYPE_KV) {
+      if (absl::Status recalled = RecallFillOfKeys(); !recalled.ok()) return recalled;
+    }
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
@@ -123,13 +127,13 @@ class CollectionFill {
 
   absl::Status Run() {
     const auto make = CopierOf(saved_.collection().type());
-    if (make == nullptr) return FillKeys();
     if (!refusal_.ok()) {
       result_->left_out.emplace_back(refusal_.message());
       result_->incomplete = true;
       std::erase(result_->collections, name_);
       return absl::OkStatus();
     }
+    if (make == nullptr) return FillKeys();
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
     copier->SpareLiveWrites([] {});
     absl::Status status = SetOptions(/*is_final=*/false);
@@ -146,26 +150,66 @@ class CollectionFill {
   }
 
  private:
+  // Where the note cannot stand in the options, it stands in the list of backups behind this text.
+  std::string ListedPrefix() const { return name_ + ": "; }
+
+  absl::Status RecallFillOfKeys() {
+    const auto listed = cluster_->backups.List();
+    has_list_ =
+        !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
+    if (!has_list_) return options_.senders_are_stopped ? absl::OkStatus() : RefuseIfUsed();
+    if (!listed.ok()) return listed.status();
+    for (const service::Backup& one : *listed) {
+      if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
+        present_.set_restore_note(one.name().substr(ListedPrefix().size()));
+    }
+    return absl::OkStatus();
+  }
+
+  // Without any memory, a key in the lost ranges is the only sign of an earlier fill.
+  absl::Status RefuseIfUsed() {
+    for (const LostRange& lost : ranges_) {
+      kv::v1::ScanRequest scan;
+      scan.set_collection(name_);
+      scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
+      if (lost.range().end_key().size() > kKeyPrefixBytes)
+        scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
+      scan.set_limit(1);
+      const absl::StatusOr<uint64_t> keys = client_.Count(scan);
+      if (!keys.ok()) return keys.status();
+      if (*keys == 0) continue;
+      refusal_ = absl::FailedPreconditionError(absl::StrCat(
+          "nothing is restored into ", name_,
+          ", because its lost ranges have keys again, and this cluster cannot tell whether they "
+          "were filled before; if no client has deleted a key since, give --senders-stopped"));
+      break;
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status FillKeys() {
     if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
     absl::Status noted = SetOptions(/*is_final=*/false);
     // Version 0.4.0 has no note for kv, and fills keys without the right `manage`.
-    if (absl::IsInvalidArgument(noted) || absl::IsFailedPrecondition(noted) ||
-        absl::IsPermissionDenied(noted)) {
+    if (!noted.ok() && !absl::IsInvalidArgument(noted) && !absl::IsFailedPrecondition(noted) &&
+        !absl::IsPermissionDenied(noted))
+      return noted;
+    if (!has_list_) {
       options_.on_note(absl::StrCat(
           "DO NOT REPEAT THIS once clients use ", name_,
           ", because keys that they have deleted would come back; the cluster remembers that it is "
-          "filled only from cluster version 15 on, and if the user has the right `manage`"));
-    } else if (!noted.ok()) {
-      return noted;
+          "filled only from cluster version 10 on"));
     }
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
                  &client_, name_, [this] { return ClusterMs(); }, next)
           .status();
     };
-    const absl::Status status = Load(set, nullptr);
-    return status.ok() && noted.ok() ? SetOptions(/*is_final=*/true) : status;
+    if (absl::Status status = Load(set, nullptr); !status.ok()) return status;
+    if (noted.ok()) return SetOptions(/*is_final=*/true);
+    service::Backup entry;
+    entry.set_name(ListedPrefix() + FinalOptions().restore_note());
+    return has_list_ ? cluster_->backups.Report(entry) : absl::OkStatus();
   }
 
   absl::Status Read(const TakeRecord& take) const {
@@ -265,13 +309,15 @@ class CollectionFill {
   const RestoreOptions& options_;
   const SavedCollection& saved_;
   const std::string name_;
+  const std::vector<LostRange> ranges_;
   const LostRange lost_;  // The first of the lost ranges.
   Restored* const result_;
   LostRows rows_;
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  absl::Status refusal_;  // It leaves out only this collection.
+  bool has_list_ = false;  // The cluster has a list of backups.
+  absl::Status refusal_;   // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;

@@ -179,7 +179,7 @@ absl::Status Follower::Commit() {
   if (!MoveMarks()) return absl::OkStatus();
   absl::Status status = witness_->Vouch(&manifest_);
   if (!status.ok()) return status;
-  if (options_.save_rights(manifest_.cluster_id())) manifest_.set_has_rights(true);
+  options_.save_rights(&manifest_);
   status = window_.BeforeCommit(tracks_.closed_at());
   if (status.ok()) status = journal_.Commit();
   if (!status.ok()) return status;

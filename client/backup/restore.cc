@@ -91,8 +91,7 @@ class Restorer {
     replay_.at = result->mark;
     replay_.base = &reader.BaseFor(result->mark);
     for (const SavedCollection& saved : reader.manifest().collections()) {
-      if (saved.absent_at() < result->mark &&
-          (!saved.dropped() || result->mark <= LastMention(saved)))
+      if (saved.collection().name() != options.into)
         saved_slots_.insert(SlotOf(saved.collection()));
     }
     for (const auto& [name, saved] : chosen) {
@@ -120,7 +119,8 @@ class Restorer {
       if (!status.ok()) break;
       status = ForEach([this, of_keys](size_t i) {
         const bool is_due = (targets_[i]->name() == kIdempotencyCollection) == of_keys;
-        return is_due ? targets_[i]->Begin(can_close_, saved_slots_) : absl::OkStatus();
+        return is_due ? targets_[i]->Begin(can_close_, saved_slots_, together_.cluster_id)
+                      : absl::OkStatus();
       });
     }
     result_->in_place = !can_close_;
@@ -421,7 +421,7 @@ class Restorer {
   std::map<const RestoreTarget*, InPlace> in_place_;
   Replay replay_;  // Its collections are those of the targets.
   RestoredTogether together_;
-  std::set<uint32_t> saved_slots_;  // Keyspaces had these at the restore point.
+  std::set<uint32_t> saved_slots_;  // Keyspaces have had these, at any time of the backup.
   bool can_close_ = false;
   uint64_t records_ = 0;
   std::mutex mutex_;  // It guards the next one and the result.

@@ -11,6 +11,22 @@
 #include "client/versions.h"
 
 namespace rasputin::client::backup {
+namespace {
+
+void NoteIfInPause(const Manifest& manifest, Restored* result) {
+  for (const archive::v1::Pause& pause : manifest.pauses()) {
+    if (!pause.lacks_collection() || result->mark <= pause.after() || result->mark > pause.until())
+      continue;
+    result->left_out.push_back(absl::StrCat(
+        "a collection may be missing that was created and dropped while the backup had paused; "
+        "choose a restore point up to ",
+        MarkText(pause.after()), " or from ", MarkText(pause.until() + 1),
+        ", or name the collections with --collection"));
+    result->incomplete = true;
+  }
+}
+
+}  // namespace
 
 absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOptions& options) {
   const Manifest& manifest = reader.manifest();
@@ -96,6 +112,7 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     result->left_out.push_back(WasClosedText(name));
     result->incomplete = true;
   }
+  if (names.empty() && options.into.empty()) NoteIfInPause(manifest, result);
   if (options.into.empty()) return chosen;
   if (chosen.size() == 1 && result->dropped.empty() && result->behind.empty()) {
     return decltype(chosen){{options.into, chosen.begin()->second}};

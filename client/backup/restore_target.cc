@@ -206,11 +206,12 @@ CollectionOptions RestoreTarget::OptionsWhileLoading() const {
   return options;
 }
 
-absl::Status RestoreTarget::Begin(bool can_close, const std::set<uint32_t>& reserved_slots) {
+absl::Status RestoreTarget::Begin(bool can_close, const std::set<uint32_t>& reserved_slots,
+                                  uint64_t saved_cluster) {
   const bool closes = can_close && !KeepsUsers();
   absl::Status status = is_discarded_ && !closes ? DiscardInPlace() : absl::OkStatus();
   if (status.ok() && (closes || !collection_.ready()))
-    status = CreateInFreeSlot(closes, reserved_slots);
+    status = CreateInFreeSlot(closes, reserved_slots, saved_cluster);
   if (!status.ok()) return status;
   is_begun_ = true;
   was_async_ = collection_.options().durability() == type::v1::DURABILITY_ASYNC;
@@ -250,8 +251,8 @@ absl::Status RestoreTarget::Create(bool closed) {
 
 // Clients know a keyspace only by its port. So it gets the saved one even without options, and
 // never one at which the clients of another saved keyspace may be waiting.
-absl::Status RestoreTarget::CreateInFreeSlot(bool closed,
-                                             const std::set<uint32_t>& reserved_slots) {
+absl::Status RestoreTarget::CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots,
+                                             uint64_t saved_cluster) {
   const uint32_t own = saved_->collection().options().keyspace().slot_number();
   if (own == 0 || collection_.ready()) return Create(closed);
   // The user may not see all keyspaces, so only an attempt tells whether a slot is free.
@@ -263,7 +264,13 @@ absl::Status RestoreTarget::CreateInFreeSlot(bool closed,
   };
   const bool needs_own = options_.with_options && options_.into.empty();
   if (name_ == saved_->collection().name() && (!is_taken(own) || needs_own)) return status;
-  uint32_t slot = 1;
+  // In the saved cluster, a free slot up to its own is that of a dropped keyspace, which the backup
+  // may not know. Another cluster may have only one port.
+  const auto cluster = cluster_->admin.GetStatus();
+  if (!cluster.ok() && !absl::IsPermissionDenied(cluster.status())) return cluster.status();
+  const bool is_elsewhere =
+      cluster.ok() && saved_cluster != 0 && cluster->cluster_id() != saved_cluster;
+  uint32_t slot = is_elsewhere ? 1 : own + 1;
   while ((slot != own && reserved_slots.contains(slot)) || is_taken(slot)) ++slot;
   return status;
 }

@@ -30,7 +30,9 @@ class RestoreTarget {
   // Stops the writes to a collection that is to be replaced, and inspects it again.
   absl::Status Seal();
   // A new keyspace takes none of the `reserved_slots`, except the one that it had itself.
-  absl::Status Begin(bool can_close, const std::set<uint32_t>& reserved_slots);
+  // `saved_cluster` is the id of the backup's cluster, or 0.
+  absl::Status Begin(bool can_close, const std::set<uint32_t>& reserved_slots,
+                     uint64_t saved_cluster);
   // Fails unless the collection has from `least` to `most` keys or objects.
   absl::Status CheckCount(uint64_t least, uint64_t most);
   // Returns the revision of a keyspace, or 0. A closed collection is then ready to be opened.
@@ -55,7 +57,8 @@ class RestoreTarget {
   absl::StatusOr<std::string> ReadUnfinishedKey() const;
   type::v1::CollectionOptions OptionsWhileLoading() const;
   absl::Status Create(bool closed);
-  absl::Status CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots);
+  absl::Status CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots,
+                                uint64_t saved_cluster);
   absl::Status DiscardInPlace();
   absl::Status BeginInPlace();
   absl::Status SetOptions(const type::v1::CollectionOptions& options);

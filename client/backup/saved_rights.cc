@@ -169,6 +169,23 @@ absl::StatusOr<std::optional<SavedRights>> ReadSavedRights(Archive* archive) {
   return DamageError(archive->PathOf(kRightsName), "does not fit its checksum");
 }
 
+absl::StatusOr<std::optional<SavedRights>> ReadRightsOf(Archive* archive,
+                                                        const Manifest& manifest) {
+  absl::StatusOr<std::optional<SavedRights>> rights = ReadSavedRights(archive);
+  if (!rights.ok()) return rights;
+  const std::optional<SavedRights>& found = *rights;
+  if (!found.has_value()) {
+    if (!manifest.has_rights()) return rights;
+    return DamageError(archive->PathOf(kRightsName), "is missing");
+  }
+  auth::v1::RightsState listed;
+  listed.set_history(manifest.rights_history());
+  if (CheckSameRights(listed, manifest.cluster_id(), found->state()).ok() &&
+      found->state().revision() >= manifest.rights_revision())
+    return rights;
+  return DamageError(archive->PathOf(kRightsName), "is an older one, or that of another backup");
+}
+
 absl::Status SaveRights(Auth* auth, Archive* archive, uint64_t cluster_id,
                         std::optional<auth::v1::RightsState>* saved) {
   const absl::StatusOr<auth::v1::RightsState> state = auth->ReadRightsState();

@@ -22,6 +22,10 @@ inline constexpr char kRightsName[] = "RIGHTS";
 
 // Returns nullopt if the backup has no rights, and DATA_LOSS if their file is damaged.
 absl::StatusOr<std::optional<auth::v1::SavedRights>> ReadSavedRights(Archive* archive);
+// Also gives DATA_LOSS if the file is missing, or is older than the manifest. That must have been
+// read before, because a running backup replaces the file first.
+absl::StatusOr<std::optional<auth::v1::SavedRights>> ReadRightsOf(Archive* archive,
+                                                                  const Manifest& manifest);
 
 // Writes the file unless it is up to date. `cluster_id` is that of the backup, or 0. Returns
 // FAILED_PRECONDITION, and keeps the file, if the rights are of another cluster or history.

@@ -32,7 +32,9 @@
 namespace rasputin::client::backup {
 namespace {
 
-constexpr char kUnfinishedName[] = "unfinished-backup";
+constexpr char kUnfinishedName[] = "unfinished-backup-2";
+// Version 0.4.0 removes the files of this folder even while it is written, and after its rename.
+constexpr char kReleasedUnfinishedName[] = "unfinished-backup";
 // A folder gets this prefix and a number before its files are removed.
 constexpr char kDeletedPrefix[] = "half-deleted-backup-";
 
@@ -141,16 +143,13 @@ absl::Status CheckUnused(Archive* archive, uint64_t now) {
   return absl::OkStatus();
 }
 
-absl::Status VerifyRights(Archive* archive, const Manifest& manifest) {
-  const auto rights = ReadSavedRights(archive);
-  if (!rights.ok() || rights->has_value() || !manifest.has_rights()) return rights.status();
-  return DamageError(archive->PathOf(kRightsName), "is missing");
-}
-
 absl::StatusOr<bool> IsUnfinished(Archive* archive) {
   const absl::StatusOr<std::vector<std::string>> manifests = archive->List(kManifestName);
   if (!manifests.ok()) return manifests.status();
-  return *manifests == std::vector<std::string>{kDraftName};
+  return !manifests->empty() &&
+         std::all_of(manifests->begin(), manifests->end(), [](const std::string& name) {
+           return name == kDraftName || name == kReleasedDraftName;
+         });
 }
 
 // The caller has awaited its turn.
@@ -210,7 +209,7 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
                                                         size_t keep, const OnRecord& on_checked) {
   absl::StatusOr<BackupReader> reader = BackupReader::Open(archive.get());
   absl::Status status = reader.ok() ? reader->Verify(on_checked).status() : reader.status();
-  if (status.ok()) status = VerifyRights(archive.get(), reader->manifest());
+  if (status.ok()) status = ReadRightsOf(archive.get(), reader->manifest()).status();
   if (status.ok() && !taker_.user.empty())
     status = archive->Put(kTakerName, (taker_.is_admin ? "a" : "u") + taker_.user);
   // A command on another machine may have put its own folder there.
@@ -360,7 +359,10 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
 }
 
 absl::Status Series::DeleteUnfinished() const {
-  if (can_rename()) return DeleteFolder(place_, kUnfinishedName);
+  if (can_rename()) {
+    const absl::Status status = DeleteFolder(place_, kReleasedUnfinishedName);
+    return status.ok() ? DeleteFolder(place_, kUnfinishedName) : status;
+  }
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {

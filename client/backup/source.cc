@@ -9,6 +9,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "client/auth.h"
 #include "client/backup/disowned_writes.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/sample_journal.h"
@@ -104,8 +105,24 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
         "these nodes list only 1,000 collections; upgrade them, or divide the collections among "
         "several backups with --collection");
   }
-  for (const type::v1::Collection& one : all->collections()) add(one);
+  ListedIds ids;
+  for (const type::v1::Collection& one : all->collections()) {
+    add(one);
+    ids.highest = std::max(ids.highest, one.id());
+    if (!one.dropping()) ids.living.insert(one.id());
+  }
+  const std::lock_guard<std::mutex> lock(mutex_);
+  listed_ids_ = std::move(ids);
   return found;
+}
+
+absl::StatusOr<bool> Source::SeesAll() const {
+  if (cluster_.client.options().certs_dir.empty()) return true;
+  const auto me = Auth(cluster_.client.options()).WhoAmI();
+  if (!me.ok()) return me.status();
+  return std::any_of(me->grants().begin(), me->grants().end(), [](const auto& grant) {
+    return grant.collection() == "*" && grant.start().empty() && grant.end().empty();
+  });
 }
 
 // It asks before it lists, so that a collection which is created meanwhile does not look omitted.

@@ -17,6 +17,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/archive/piece_writer.h"
+#include "client/archive/pruning.h"
 #include "client/backup/backup_client.h"
 #include "client/backup/backup_options.h"
 #include "client/backup/cluster.h"
@@ -79,6 +80,13 @@ class Source {
   Cluster* cluster() { return &cluster_; }
   const BackupClient* backups() const { return &cluster_.backups; }
   const BackupOptions& options() const { return *options_; }
+  // Returns those of the last list without names.
+  ListedIds listed_ids() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return listed_ids_;
+  }
+  // Returns whether that list has the collections of all users.
+  absl::StatusOr<bool> SeesAll() const;
   // Counts the records of all pieces, also of unfinished ones.
   uint64_t records() const { return records_; }
   // Returns how long a Poll with a `hold` of 0 keeps the history.
@@ -101,7 +109,8 @@ class Source {
   std::atomic<uint64_t> records_ = 0;
   std::atomic<bool> asks_for_keys_ = true;
   std::atomic<uint64_t> default_hold_ms_ = 600'000;
-  std::mutex mutex_;  // It guards the next two.
+  std::mutex mutex_;  // It guards the next three.
+  ListedIds listed_ids_;
   std::set<std::string> noted_closed_;
   std::chrono::steady_clock::time_point paced_until_;
 };

@@ -24,6 +24,8 @@ constexpr size_t kSubscriptionsMax = 1000;
 constexpr size_t kBusySubscriptionsMax = 8;
 // A poll brings no changes of a collection with more ranges.
 constexpr uint32_t kPolledRangesMax = 8;
+// Lists that are further apart have a pause between them.
+constexpr uint64_t kListGapMsMax = 5000;
 
 bool IsKeyspace(const SavedCollection& saved) {
   return saved.collection().type() == type::v1::COLLECTION_TYPE_ETCD;
@@ -48,6 +50,7 @@ Tracks::Tracks(Source* source, Archive* archive, Manifest* manifest, JournalWrit
       journal_(journal),
       closed_at_(std::max(manifest->last_mark(), manifest->partial_mark())),
       listed_at_(closed_at_),
+      resumed_at_(manifest->partial_mark()),
       slow_workers_(kWorkers),
       workers_(kWorkers) {
   for (SavedCollection& saved : *manifest->mutable_collections()) {
@@ -230,6 +233,7 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
   // has accepted `until`, it may come from a wrong clock.
   const uint64_t gone_after =
       std::max({listed_at_ + 1, closed_at_, std::min(until, LocalVersion())}) - 1;
+  if (absl::Status noted = NoteUnseen(gone_after); !noted.ok()) return noted;
   for (auto next = tracks_.begin(); next != tracks_.end();) {
     const auto track = next++;
     // Any grant puts a collection on the list, also one that does not let the user read it.
@@ -267,6 +271,18 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
     if (*anew) added.push_back(&found->second);
   }
   return added;
+}
+
+absl::Status Tracks::NoteUnseen(uint64_t until) {
+  const ListedIds ids = source_->listed_ids();
+  if (ids.highest == 0) return absl::OkStatus();
+  if (listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
+    NotePause(listed_at_, until, manifest_);
+  if (ids.highest <= manifest_->highest_id()) return absl::OkStatus();
+  const absl::StatusOr<bool> has_gap =
+      ids.HasGapAbove(manifest_->highest_id()) ? source_->SeesAll() : false;
+  if (has_gap.ok()) NoteHighestId(ids.highest, listed_at_, *has_gap, manifest_);
+  return has_gap.status();
 }
 
 // Nodes of version 0.2.0 do not refuse a call that is meant for another cluster.

@@ -79,6 +79,9 @@ class Tracks {
   // Compares the tracks with the cluster's list. Returns the new ones. `until` is the version of
   // the round's poll. If that `was_denied`, it finds out for which collections.
   absl::StatusOr<std::vector<Track*>> Reconcile(uint64_t until, bool was_denied);
+  // Looks for collections that were created and dropped in a pause. The last list has ended one at
+  // `until`, if it came late.
+  absl::Status NoteUnseen(uint64_t until);
   absl::Status CheckListed(const Source::Collections& listed) const;
   // A backup with a window goes on without a tenant whose rights were taken back.
   bool MayHaveLostSight(const absl::Status& status) const;
@@ -97,6 +100,8 @@ class Tracks {
   uint64_t round_ = 0;
   uint64_t closed_at_;
   uint64_t listed_at_;
+  const uint64_t
+      resumed_at_;  // The command before has listed up to this version, if there was one.
   size_t subscriptions_ = 0;
   Cancellation ended_;
   std::map<uint64_t, Track> tracks_;  // The key is the collection's id.

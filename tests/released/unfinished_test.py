@@ -8,6 +8,8 @@ import shutil
 import signal
 import tempfile
 
+from google.protobuf import json_format
+
 from tests.harness import network, nodes
 from tests.harness.callers import Caller, insist
 from tests.harness.waiting import until
@@ -258,6 +260,39 @@ class UnfinishedUpgradeTest(Test):
             self.run_cli(*restore, "--dry-run", message="--senders-stopped")
             self.run_cli(*restore, code=4, message="--senders-stopped")
             self.run_cli(*restore, "--senders-stopped")
+
+
+class WithoutListOfBackupsTest(Test):
+    def test_a_fill_of_ranges_that_have_keys_waits_for_the_word_that_clients_are_stopped(self):
+        cluster = self.enterContext(nodes.Nodes(
+            self.folder, 27200, flags=[*nodes.FLAGS, "--finish-upgrade-after-seconds=0"]))
+        for node in range(3):
+            nodes.unpack(RECORDING.parents[1] / f"8a8308a/types/node{node}.tar.xz", self.folder)
+            cluster.start(node)
+        for node in range(3):
+            cluster.await_page(node, "readyz")
+        caller = Caller(cluster.endpoint(0))
+        self.addCleanup(caller.close)
+
+        def call(rpc, **fields):
+            return insist([caller], rpc, 20, **fields)[0]
+
+        cluster.check("collection", "create", "jobs")
+        job = dict(collection="jobs", key=b"job")
+        call("KvService/Set", **job)
+        cluster.check("backup", self.backup, "--collection=jobs")
+        call("KvService/Delete", **job)
+        (route,) = call("DirectoryService/ListRanges", collection="jobs").routes
+        lost = self.folder / "LOST.json"
+        lost.write_text(json.dumps(dict(
+            cluster_id=str(call("ClusterService/GetStatus").cluster_id),
+            ranges=[dict(range=json_format.MessageToDict(route.range), collection="jobs",
+                         version=str(1 << 62))])))
+        fill = ("restore", self.backup, "--lost", lost)
+        cluster.check(*fill)
+        self.assertTrue(call("KvService/Get", **job).found)
+        self.assertIn(b"give --senders-stopped", cluster.check(*fill, code=1).stderr)
+        cluster.check(*fill, "--senders-stopped")
 
 
 if __name__ == "__main__":

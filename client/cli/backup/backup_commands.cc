@@ -272,9 +272,7 @@ class BackupCommand {
       bound.cluster_id = cluster_id;
       reporter_.emplace(bound, report_, options.on_note);
     };
-    options.save_rights = [&](uint64_t cluster_id) {
-      return rights_.Follow(archive(), cluster_id);
-    };
+    options.save_rights = [&](Manifest* manifest) { rights_.Follow(archive(), manifest); };
     options.on_problem = [&](const absl::Status& problem) {
       reporter_->SetProblem(problem.ok() ? rights_.problem() : problem);
     };

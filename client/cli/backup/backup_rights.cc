@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/archive/record.h"
+#include "client/archive/index.h"
 #include "client/backup/cluster.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/saved_rights.h"
@@ -105,19 +105,24 @@ absl::Status RightsBackup::Save(backup::Archive* archive, uint64_t cluster_id) {
   return status;
 }
 
-bool RightsBackup::Follow(backup::Archive* archive, uint64_t cluster_id) {
-  if (!hasty_.has_value() || std::chrono::steady_clock::now() < paused_until_) return false;
+void RightsBackup::Follow(backup::Archive* archive, backup::Manifest* manifest) {
+  if (!hasty_.has_value() || std::chrono::steady_clock::now() < paused_until_) return;
   if (const auto now = std::chrono::steady_clock::now(); now >= next_check_) {
     saved_.reset();
     next_check_ = now + kRightsCheckPause;
   }
-  const absl::Status status = backup::SaveRights(&*hasty_, archive, cluster_id, &saved_);
+  const absl::Status status =
+      backup::SaveRights(&*hasty_, archive, manifest->cluster_id(), &saved_);
+  if (status.ok() && saved_.has_value()) {
+    manifest->set_has_rights(true);
+    manifest->set_rights_history(saved_->history());
+    manifest->set_rights_revision(saved_->revision());
+  }
   if (!status.ok()) paused_until_ = std::chrono::steady_clock::now() + kFollowedRightsPause;
-  if (std::exchange(problem_, status).ok() == status.ok()) return status.ok();
+  if (std::exchange(problem_, status).ok() == status.ok()) return;
   context_.Note(status.ok()
                     ? "changes of the rights are saved again"
                     : absl::StrCat("changes of the rights are not saved: ", status.message()));
-  return status.ok();
 }
 
 void RightsBackup::WatchKeyspaces(const backup::Manifest& manifest) {
@@ -144,20 +149,23 @@ absl::Status RightsBackup::problem() const {
 
 absl::StatusOr<std::string> DescribeSavedRights(backup::Archive* archive,
                                                 const backup::Manifest& manifest, Json* json) {
-  const auto rights = backup::ReadSavedRights(archive);
+  const auto rights = backup::ReadRightsOf(archive, manifest);
   if (!rights.ok()) return rights.status();
-  if (rights->has_value()) return CountRights(**rights, 0, json);
-  if (!manifest.has_rights()) return "";
-  return backup::DamageError(archive->PathOf(backup::kRightsName), "is missing");
+  return rights->has_value() ? CountRights(**rights, 0, json) : "";
 }
 
 absl::Status RightsRestore::Check(backup::Archive* archive) {
-  auto rights = backup::ReadSavedRights(archive);
   if (!context_.line.Has("with-rights") && !context_.line.Has("only-rights")) {
+    const auto rights = backup::ReadSavedRights(archive);
     has_unwanted_ = rights.ok() && rights->has_value() && !(*rights)->users().empty() &&
                     !context_.line.Has("collection") && !context_.line.Has("lost");
     return absl::OkStatus();
   }
+  // Without a key, nothing is gained by refusing the rights of a backup that has lost its manifest.
+  const absl::StatusOr<backup::Manifest> manifest = backup::ReadManifest(archive);
+  if (!manifest.ok() && (archive->codec().encrypts() || !absl::IsDataLoss(manifest.status())))
+    return manifest.status();
+  auto rights = backup::ReadRightsOf(archive, manifest.value_or(backup::Manifest()));
   if (!rights.ok()) return rights.status();
   if (!rights->has_value()) {
     return absl::FailedPreconditionError(

@@ -31,8 +31,8 @@ class RightsBackup {
   // Brings the archive up to date. `cluster_id` is that of the manifest.
   absl::Status Save(backup::Archive* archive, uint64_t cluster_id);
   // Does the same before a manifest is written, but waits only briefly, and notes an error.
-  // Returns whether the rights are saved.
-  bool Follow(backup::Archive* archive, uint64_t cluster_id);
+  // The manifest learns which rights are saved.
+  void Follow(backup::Archive* archive, backup::Manifest* manifest);
 
   // Looks now and then whether the caller may save the users that the keyspaces need.
   void WatchKeyspaces(const backup::Manifest& manifest);

@@ -78,6 +78,17 @@ class ClosedTest(Test):
         options = self.caller.ok("CollectionService/GetCollection", name="copy").collection.options
         self.assertEqual((options.history_retention_ms, options.quota_bytes), (7_200_000, 1 << 30))
 
+    def test_an_update_that_the_running_restore_would_undo_is_refused(self):
+        running = dict(restore_note="restoring l of backup 1 at 2")
+        self.close("l", "LOG", options=running)
+        self.close("t", "TIMESERIES", options=running)
+        for words in (["l", "--retention=0"], ["l", "--retention-bytes=0"],
+                      ["t", "--levels=10s:0:1,5m:0:2,1h:0:4"]):
+            self.cluster.fails(4, "--without-retention", "collection", "update", *words)
+        self.cluster.run("collection", "update", "l", "--retention=1h")
+        self.cluster.run("collection", "open", "l", "--yes")
+        self.cluster.run("collection", "update", "l", "--retention=0")
+
     def test_a_backup_fails_if_a_named_collection_is_dropped_meanwhile(self):
         self.fill_orders()
         nightly = ("backup", self.backup, "--keep=1", "--collection=default,orders")

@@ -136,7 +136,7 @@ class FaultsTest(Test):
         self.assertEqual(list(self.backup.iterdir()), [])
         for stop, code in (("terminate", 4), ("kill", -9)):
             slow = self.cluster.start("backup", self.backup, "--bytes-per-second=1")
-            until((self.backup / "MANIFEST.new").exists)
+            until((self.backup / "MANIFEST.unfinished").exists)
             getattr(slow, stop)()
             self.ends(slow, code)
             self.cluster.fails(1, "not finished", "verify-backup", self.backup)
@@ -205,6 +205,36 @@ class FaultsTest(Test):
         self.assertEqual(empty.run("restore", self.backup, "--dry-run")["dropped"], ["orders"])
         self.assertEqual(empty.run("restore", self.backup, *advice.split())["collections"],
                          ["orders"])
+
+    def test_a_pause_in_which_a_collection_came_and_went_is_restored_as_incomplete(self):
+        def catch_up():
+            follower = self.follow()
+            await_mark(follower, self.cluster.set(b"k"))
+            await_mark(follower, self.cluster.set(b"k"))  # A whole round parts two pauses.
+            follower.kill()
+            follower.wait()
+
+        catch_up()
+        whole = self.cluster.set(b"k")
+        catch_up()
+        self.cluster.run("collection", "create", "seen")
+        catch_up()
+        self.cluster.run("collection", "create", "unseen")
+        lacking = self.cluster.set(b"k", collection="unseen")
+        self.cluster.run("collection", "drop", "unseen", "--yes")
+        self.cluster.run("collection", "create", "later")
+        catch_up()
+        empty, restore = Cluster(self), ("restore", self.backup, "--dry-run")
+        empty.fails(1, "a collection may be missing", *restore, "--at", lacking)
+        for flags in (["--at", lacking, "--collection=default"], ["--at", whole], []):
+            empty.run(*restore, *flags)
+
+    def test_an_unfinished_backup_of_a_released_program_is_replaced_and_its_writer_shut_out(self):
+        self.backup.mkdir()
+        (self.backup / "MANIFEST.new").touch()
+        self.cluster.run("backup", self.backup)
+        self.assertRaises(IsADirectoryError, (self.backup / "MANIFEST.new").write_text, "")
+        self.cluster.run("verify-backup", self.backup)
 
     def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):
         hour = (int(time.time()) // 3600 - 240) * 3_600_000

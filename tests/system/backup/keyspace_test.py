@@ -2,6 +2,7 @@
 """Backups, restores, imports and exports of keyspaces, as clients of etcd see them."""
 
 import hashlib
+import itertools
 import json
 import pathlib
 import signal
@@ -240,6 +241,39 @@ class KeyspaceTest(harness.Test):
         self.assertEqual(slots(), [1, 3])
         drop_both()
         self.cluster.fails(0, "'copy' has slot 2", *restore, "--collection=early", "--into=copy")
+
+    def test_a_copy_takes_no_port_of_a_dropped_keyspace_unless_the_cluster_is_another(self):
+        for port, name in enumerate(("saved", "dropped"), 2380):
+            self.create(name, port)
+        follower = self.cluster.start("backup", self.backup, "--follow",
+                                      "--collection=dropped,saved")
+        harness.await_mark(follower)
+        for name in ("first", "dropped"):
+            self.cluster.run("collection", "drop", name, "--yes")
+        harness.await_mark(follower, self.cluster.set(b"k"))
+        follower.terminate()
+        self.ends(follower)
+        self.cluster.run("collection", "drop", "saved", "--yes")
+        restore = ("restore", self.backup, "--collection=saved", "--into=copy")
+        self.cluster.fails(0, "'copy' has slot 3", *restore)
+        harness.Cluster(self).fails(0, "'copy' has slot 0", *restore)
+
+    def test_an_export_keeps_a_key_that_moves_from_lease_to_lease(self):
+        def move(lease):
+            self.first.call("Lease", "LeaseGrant", ID=lease, TTL=3600)
+            self.first.put(b"leased", lease=lease)
+            self.first.call("Lease", "LeaseRevoke", ID=lease - 1)
+
+        for number in range(20):
+            self.first.put(b"large%d" % number, bytes(1 << 20))
+        keys, leases = len(self.first.keys()), itertools.count(8)
+        export = self.cluster.start("etcd", "export", "first", self.folder / "busy.db")
+        while export.poll() is None:
+            move(next(leases))
+        self.ends(export)
+        self.create("second", 2380)
+        imported = self.cluster.run("etcd", "import", "second", self.folder / "busy.db")
+        self.assertEqual(imported["keys"], keys)
 
     def test_an_import_brings_users_on_request_and_warns_otherwise(self):
         self.first.enable_authentication()

@@ -205,6 +205,18 @@ class WindowTest(Test):
         self.assertRegex(os.readlink(f"/proc/self/fd/{unfinished}"), r"half-deleted-backup-\d+")
         self.assertEqual(sorted(os.listdir(self.backup))[1:], ["half-deleted-backup-mine"])
 
+    def test_keep_does_not_write_where_a_released_program_removes_files(self):
+        cluster = Cluster(self)
+        cluster.set(b"k", bytes(1000))
+        slow = cluster.start("backup", self.backup, "--keep=1", "--bytes-per-second=1")
+        until(lambda: any(self.backup.glob("*/0-commit-*")))
+        self.assertFalse((self.backup / "unfinished-backup").exists())
+        self.assertFalse(any(self.backup.glob("*/MANIFEST.new")))
+        slow.kill()
+        slow.wait()
+        cluster.run("backup", self.backup, "--keep=1")
+        self.assertEqual(len(os.listdir(self.backup)), 1)
+
     def test_a_follower_reports_that_it_may_not_save_the_users_of_a_keyspace(self):
         cluster = secure.Cluster(1)
         self.addCleanup(cluster.close)
