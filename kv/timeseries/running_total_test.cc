@@ -135,7 +135,10 @@ class CumulativeTest : public testing::TestWithParam<bool> {
     cell.set_total(total.SerializeAsString());
     cell.set_may_be_counted(may_be_counted);
     CellFate fate = CellFate::kUnseen;
-    WithEditor([&](SeriesEditor* editor) { fate = editor->Record(command_, cell); });
+    WithEditor([&](SeriesEditor* editor) {
+      fate = editor->Record(command_, cell);
+      baselines_ += editor->baselines().size();
+    });
     return fate;
   }
 
@@ -223,6 +226,7 @@ class CumulativeTest : public testing::TestWithParam<bool> {
   storage::v1::RecordCommand command_;
   uint64_t now_ms_ = kStartMs;
   uint32_t lineage_ = 0;
+  size_t baselines_ = 0;
   uint64_t newest_second_ = 0;
   bool keeps_points_ = GetParam();
 };
@@ -307,6 +311,18 @@ TEST_P(CumulativeTest, AMarkOutlastsRollUpsAndGoesWithItsLastCell) {
   EXPECT_EQ(StreamRows(), 1u);
   RollUpAt(200);
   EXPECT_TRUE(Rows(series_, SeriesEnd(series_)).empty());
+}
+
+TEST_P(CumulativeTest, OnlyAFirstTotalWhoseValuesAreNotCountedIsReported) {
+  Send(1, 1, 5);
+  Send(2, 1, 0, /*may_be_counted=*/true);
+  Send(2, 2, 3, /*may_be_counted=*/true);
+  EXPECT_EQ(baselines_, 0u);
+  lineage_ = 5;
+  for (const uint64_t second : {3, 3, 4}) Send(3, second, second, /*may_be_counted=*/true);
+  Send(4, 5, 5, /*may_be_counted=*/true);  // It continues its relative.
+  EXPECT_EQ(baselines_, 1u);
+  EXPECT_EQ(Sum(), 10);
 }
 
 TEST_P(CumulativeTest, RestoredCellsBringTheirMarksInAnyOrder) {

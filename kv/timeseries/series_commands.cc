@@ -143,6 +143,7 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
 
   result.set_version(command.version);
   result.set_receipt(std::move(receipt));
+  result.mutable_baselines()->Add(editor.baselines().begin(), editor.baselines().end());
   return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
 }
 

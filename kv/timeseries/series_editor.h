@@ -48,6 +48,8 @@ class SeriesEditor {
   void UsePoints() { new_format_ = packs_ = keeps_points_ = true; }
   SeriesCounts& counts() { return counts_; }
   uint32_t removed() const { return removed_; }
+  // Returns the places of the first totals of OTLP that have values and are only baselines [C-21].
+  const std::vector<uint32_t>& baselines() const { return baselines_; }
 
   // The bytes of `series` must outlive the editor.
   void Select(absl::string_view series);
@@ -144,6 +146,7 @@ class SeriesEditor {
   bool packs_ = false;
   bool keeps_points_ = false;
   uint32_t removed_ = 0;
+  std::vector<uint32_t> baselines_;
   api::Histogram scratch_;
   storage::v1::RunningTotal total_;
   storage::v1::RunningTotal total_before_;

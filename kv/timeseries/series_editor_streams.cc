@@ -50,6 +50,12 @@ bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
          (!is_other(around.after) || CanFollow(around.after->total, point.total));
 }
 
+bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
+                        const storage::v1::RunningTotal& total) {
+  return cell.may_be_counted() && total.native().empty() &&
+         HasGrown(total, storage::v1::RunningTotal::default_instance());
+}
+
 }  // namespace
 
 PointPlacer& SeriesEditor::Placer() {
@@ -119,8 +125,10 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   if (cell.is_gauge()) point.role = PointRole::kUncounted;
   const uint64_t time_ns = point.time_ns;
   const std::string total = chain == cell.stream() ? cell.total() : point.total.SerializeAsString();
+  const bool may_lose_values = LosesValuesIfFirst(cell, point.total);
   const bool is_kept = Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
   const StreamMark* const mark = FindMark(chain);
+  if (mark == nullptr && is_kept && may_lose_values) baselines_.push_back(cell.place());
   if (mark != nullptr && mark->time_ns >= time_ns) return is_kept;
   if (is_kept) SetMark(mark, chain, time_ns, total);
   if (is_kept || is_native) return is_kept;
@@ -160,6 +168,7 @@ bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
   const std::string key = CellKey(series_, place.start_ms, place.level);
   Load(key, place);
   scratch_.Describe(KindOf(total_), point.unit());
+  if (mark == nullptr && LosesValuesIfFirst(point, total_)) baselines_.push_back(point.place());
   if (goes_on || (mark == nullptr && !point.may_be_counted()))
     AddGrowth(total_, goes_on ? &total_before_ : nullptr, point.time_ms(), &scratch_);
   Expect(scratch_.AddMark({point.stream(), time_ns, point.total()}));

@@ -14,6 +14,7 @@ from tests.system.collections import cluster as collections
 EXPORT = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
 CUMULATIVE = 2
 HOUR = 3600
+ALL_NEW = {"rasputin.count_first_totals": "true"}
 BOUNDS = [0.005, 0.01, 0.1, 1]
 
 
@@ -155,11 +156,12 @@ class CumulativeTest(collections.ClusterCase):
                           replace=True, keep_samples=True, request_id=self.cluster.request_id())
         self.assert_counted(process)
 
-    def counter(self, start, times, **labels):
+    def counter(self, start, times, described=(), **labels):
         """Returns an export of a counter that has risen by one a second since its start."""
         points = [dict(start_time_unix_nano=start * 10 ** 9, time_unix_nano=at * 10 ** 9,
                        as_int=at - start, attributes=attributes(labels)) for at in times]
-        resource = attributes({"service.name": self.name, "telemetry.sdk.name": "opentelemetry"})
+        resource = attributes({"service.name": self.name, "telemetry.sdk.name": "opentelemetry",
+                               **dict(described)})
         return dict(resource=dict(attributes=resource), scope_metrics=[dict(metrics=[dict(
             name="orders", sum=dict(data_points=points, aggregation_temporality=CUMULATIVE,
                                     is_monotonic=True))])])
@@ -171,6 +173,29 @@ class CumulativeTest(collections.ClusterCase):
             self.send(self.counter(begin - 720 * HOUR, [begin + 60 * minute],
                                    **(dict(team="sales") if minute > 30 else {})))
         self.assertEqual(self.points("orders")[0].histogram.sum, HOUR - 60)
+
+    def test_doctor_names_a_baseline_and_a_sender_can_have_its_first_totals_counted(self):
+        self.create("--resource-attributes", "*")
+        now = int(time.time())
+        self.send(self.counter(now - HOUR, [now - 60]))
+        (line,) = until(lambda: self.refusals(node=1), "the baseline")
+        self.assertRegex(line, "1 point of orders.*rasputin.count_first_totals=true")
+        for node in (1, 2):
+            self.send(self.counter(now - HOUR, [now], ALL_NEW), node=node)
+            self.assertEqual(self.points("orders")[0].histogram.sum, 60)
+        for node in (1, 2):
+            self.send(self.counter(now - 600, [now], ALL_NEW, job="long"), node=node)
+            self.assertEqual(self.points("orders")[0].histogram.sum, 660)
+
+    def test_a_receiver_that_finds_a_further_counter_does_not_count_its_past(self):
+        self.create()
+        now = int(time.time())
+        for at, disks in ((now - 60, "a"), (now, "ab")):
+            parts = [self.counter(now - HOUR, [at], ALL_NEW, disk=disk) for disk in disks]
+            for part in parts:
+                part["scope_metrics"][0]["scope"] = dict(name="otelcol/hostmetricsreceiver/disk")
+            self.send(*parts)
+        self.assertEqual(self.points("orders")[0].histogram.sum, 60)
 
     def test_a_collector_that_begins_to_name_the_container_counts_nothing_twice(self):
         self.create()

@@ -43,7 +43,7 @@ struct StartlessPoint {
 // A stream that is older at its first point may have been counted under other labels.
 inline constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
 
-// A cumulative point that names a start.
+// A cumulative point that names a start, and that no receiver of the Collector has scraped.
 struct StartedPoint {
   size_t cell = 0;
   uint64_t family = 0;  // A hash of its resource, its metric and that start.

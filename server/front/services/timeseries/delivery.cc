@@ -3,6 +3,7 @@
 #include "server/front/services/timeseries/delivery.h"
 
 #include <algorithm>
+#include <bitset>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -90,7 +91,7 @@ class Delivery : public FrontContext {
   Task<Delivered> Run() {
     Divide(0, sorted_.size());
     co_await parts_.Join();
-    Delivered delivered{Conclude(), {}};
+    Delivered delivered{Conclude(), {}, baselines_};
     delivered.cells = std::move(cells_);
     co_return std::move(delivered);
   }
@@ -152,6 +153,9 @@ class Delivery : public FrontContext {
       for (const uint32_t place : result->left_out()) {
         if (place < fates_.size()) fates_[place] = kv::CellFate::kLeftOut;
       }
+      for (const uint32_t place : result->baselines()) {
+        if (place < fates_.size()) baselines_[place] = true;
+      }
     } else if (!failure_.has_value()) {
       failure_ = result;
     }
@@ -197,6 +201,7 @@ class Delivery : public FrontContext {
   std::vector<kv::CellFate> fates_;          // They are in the order of `cells_`.
   std::vector<const RecordedCell*> sorted_;  // A part is an interval of these.
   RecordCommand command_;                    // It has what all parts share.
+  std::bitset<api::kRecordCellsMax> baselines_;
   bool maybe_executed_ = false;
   std::optional<RangeAnswer> failure_;
   RecordResponse response_;

@@ -6,9 +6,11 @@
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
 
+#include <bitset>
 #include <optional>
 #include <vector>
 
+#include "api/timeseries/series.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
@@ -37,6 +39,7 @@ struct Shipment {
 struct Delivered {
   AnswerOr<timeseries::v1::RecordResponse> response;
   std::vector<storage::v1::RecordedCell> cells;  // These are the shipment's.
+  std::bitset<api::kRecordCellsMax> baselines;   // See storage::v1::RecordResult.
 };
 
 // Run it in the group of a part, so that all ranges get their cells even if the client goes.

@@ -28,6 +28,7 @@
 #include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/timeseries/delivery.h"
+#include "server/front/services/timeseries/otlp_labels.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -236,6 +237,7 @@ class Ingestion::Job : public FrontContext {
   Task<> Deliver(Shipment shipment, CellPortion portion) {
     const Delivered delivered =
         co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);
+    if (delivered.baselines.any()) NoteBaselines(delivered, portion);
     if (!delivered.response.ok()) co_return Fail(delivered.response);
     const size_t sent = delivered.cells.size() - portion.implied;
     result_.recorded += sent;
@@ -246,6 +248,22 @@ class Ingestion::Job : public FrontContext {
     if (!delivered.response->refusals().empty()) NoteRefusedCells(delivered, reasons, &portion);
     for (const auto& [place, hash] : portion.unknown) {
       if (reasons[place] == nullptr) owner_->journal_.Learn(hash);
+    }
+  }
+
+  // The answer has no partial success for these, since Go's SDK would make that an error of the
+  // program's ForceFlush or Shutdown.
+  void NoteBaselines(const Delivered& delivered, const CellPortion& portion) {
+    const std::string reason = absl::StrCat(
+        "a first total is only a baseline, because its values may have been counted under other "
+        "labels: if such values are new, as those of a job that exports at its end, give the "
+        "sender the resource attribute ",
+        kCountFirstTotals, "=true");
+    for (const StartedPoint& point : portion.started) {
+      if (!delivered.baselines[point.cell]) continue;
+      const std::string& series = delivered.cells[point.cell].series();
+      owner_->refusals_.Add(now().boot, name_, address_,
+                            DescribeRefusedCell(portion.senders, point.cell, series, reason));
     }
   }
 

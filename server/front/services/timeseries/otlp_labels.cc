@@ -141,6 +141,7 @@ ResourceChoice::ResourceChoice(const type::v1::CollectionOptions& options, bool 
 }
 
 bool ResourceChoice::Has(absl::string_view name) const {
+  if (name == kCountFirstTotals) return false;
   return std::any_of(patterns_.begin(), patterns_.end(), [name](const std::string& pattern) {
     return FitsAttributePattern(name, pattern);
   });

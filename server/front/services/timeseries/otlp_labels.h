@@ -28,6 +28,10 @@ bool HasEarlierName(const api::LabelViews::value_type& a, const api::LabelViews:
 // Labels with one name keep their order.
 void SortByName(api::LabelViews* labels);
 
+// With this attribute of its resource, a sender says that all its first totals are new [C-21]. It
+// is never a label, or adding it would count the sender's past in new series.
+inline constexpr absl::string_view kCountFirstTotals = "rasputin.count_first_totals";
+
 // Says which attributes of a resource become labels.
 class ResourceChoice {
  public:

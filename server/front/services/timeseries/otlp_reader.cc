@@ -274,7 +274,7 @@ bool OtlpReader::MayHavePast() const {
   if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
-  return time_ms > start_ms + kYoungStreamMs;
+  return time_ms > start_ms + kYoungStreamMs && (is_scraped_ || !resource_.counts_first_totals);
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -373,7 +373,8 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
     }
     const size_t place = portion->cells.size() - 1;
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
-    if (status.ok() && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
+    // A receiver finds an old counter whenever its version or its settings change.
+    if (status.ok() && !is_scraped_ && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
       portion->started.push_back(
           {place, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns)});
     }

@@ -40,10 +40,11 @@ void OtlpResource::Read(absl::string_view resource, const ResourceChoice& choice
   status = attributes.Read(resource, otlp::Resource::kAttributesFieldNumber);
   sender = NameSender(attributes.labels());
   labels.clear();
-  is_sdk = has_instance_label = false;
+  is_sdk = counts_first_totals = has_instance_label = false;
   pid_hash = process_hash = 0;
   for (const auto& [name, value] : attributes.labels()) {
     is_sdk |= name == "telemetry.sdk.name";
+    counts_first_totals |= name == kCountFirstTotals && value == "true";
     if (value.empty()) continue;
     if (name == "process.pid") pid_hash = MixIntoHash(0, value);
     if (labels.size() <= api::kLabelsMax && choice.Has(name)) {

@@ -24,6 +24,7 @@ struct OtlpResource {
   api::LabelViews labels;  // The chosen attributes, by name.
   std::string sender;      // A result of NameSender.
   bool is_sdk = false;
+  bool counts_first_totals = false;
   bool has_instance_label = false;
   // A hash of `process.pid`, which no Collector adds or changes, or 0.
   uint64_t pid_hash = 0;
