@@ -1,5 +1,6 @@
 // See series_editor.h. This part has the points of streams.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -247,8 +248,15 @@ bool SeriesEditor::AddShare(const storage::v1::RecordedCell& point) {
   } else {
     NoteEnd(sum->time_ms, &scratch_);
   }
+  uint64_t mark_ns = shares.NewestMs() * kPointNsPerMs;
+  const std::string encoded = shares.Encode();
+  if (keeps_points_ && shares.size() > 1) {
+    // Of two marks with one time, a cell and a restore would keep the first.
+    if (mark != nullptr) mark_ns = std::max(mark_ns, mark->time_ns + 1);
+    static_cast<void>(scratch_.AddMark({kSharesStream, mark_ns, encoded}));
+  }
   Write(key, place, scratch_.Encode());
-  SetMark(mark, kSharesStream, shares.NewestMs() * 1'000'000, shares.Encode());
+  SetMark(mark, kSharesStream, mark_ns, encoded);
   return true;
 }
 

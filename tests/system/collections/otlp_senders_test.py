@@ -102,6 +102,13 @@ class OtlpSendersTest(collections.ClusterCase):
         for name in ("connections", "connections_ratio"):
             self.assertEqual(self.graph(f"sum({name})", 10, 370), [100] * 5 + [60] * 2)
 
+    def test_the_shares_in_a_cell_are_not_taken_for_a_native_histogram(self):
+        # The hash of the first worker begins like the field `native` of a RunningTotal.
+        for worker in (6235, 1):
+            self.send({**NODE, "process.pid": worker},
+                      sum_of("sockets", point(5, -60, as_int=10), is_monotonic=False))
+        self.assertEqual(self.graph("sockets", 10, 10), [20])
+
     def test_labels_that_first_occur_late_count_in_full(self):
         for minute in range(4):
             points = [point(60 * minute, -DAY, {"status": 200}, as_int=9000 + minute),
