@@ -177,15 +177,16 @@ class CumulativeTest(collections.ClusterCase):
     def test_doctor_names_a_baseline_and_a_sender_can_have_its_first_totals_counted(self):
         self.create("--resource-attributes", "*")
         now = int(time.time())
-        self.send(self.counter(now - HOUR, [now - 60]))
+        self.send(self.counter(now - 2 * HOUR, [now - 60]))
         (line,) = until(lambda: self.refusals(node=1), "the baseline")
         self.assertRegex(line, "1 point of orders.*rasputin.count_first_totals=true")
         for node in (1, 2):
-            self.send(self.counter(now - HOUR, [now], ALL_NEW), node=node)
+            self.send(self.counter(now - 2 * HOUR, [now], ALL_NEW), node=node)
             self.assertEqual(self.points("orders")[0].histogram.sum, 60)
         for node in (1, 2):
-            self.send(self.counter(now - 600, [now], ALL_NEW, job="long"), node=node)
-            self.assertEqual(self.points("orders")[0].histogram.sum, 660)
+            self.send(self.counter(now - 3 * HOUR, [now], ALL_NEW, job="long"), node=node)
+            self.send(self.counter(now - 600, [now], job="short"), node=node)
+            self.assertEqual(self.points("orders")[0].histogram.sum, 660 + 3 * HOUR)
 
     def test_a_receiver_that_finds_a_further_counter_does_not_count_its_past(self):
         self.create()

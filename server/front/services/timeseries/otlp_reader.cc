@@ -272,9 +272,19 @@ bool OtlpReader::MayHavePast() const {
   // With equal times, a Collector says that it does not know the start, as after its own restart.
   // An SDK knows it, and gives equal times if its clock is coarse.
   if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
-  const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
-  if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
+  if (IsRelabelled()) return true;
   return time_ms > start_ms + kYoungStreamMs && (is_scraped_ || !resource_.counts_first_totals);
+}
+
+bool OtlpReader::IsRelabelled() const {
+  const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
+  return point_.start_ns / kPointNanosecondsPerMs < changed_ms &&
+         point_.time_ns / kPointNanosecondsPerMs < changed_ms + kRelabelledWithinMs;
+}
+
+bool OtlpReader::IsFromYoungSdk() const {
+  return resource_.is_sdk && !IsRelabelled() &&
+         point_.time_ns <= point_.start_ns + kYoungSdkMs * kPointNanosecondsPerMs;
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -375,8 +385,9 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
     // A receiver finds an old counter whenever its version or its settings change.
     if (status.ok() && !is_scraped_ && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
-      portion->started.push_back(
-          {place, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns)});
+      portion->started.push_back({place,
+                                  MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns),
+                                  IsFromYoungSdk()});
     }
   }
   return status;
