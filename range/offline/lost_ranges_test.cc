@@ -205,6 +205,12 @@ TEST_F(LostRangesTest, TakesThePortsFromTheNewestList) {
   Plan();
   EXPECT_TRUE(plan_.missed.empty());
   EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("c2"));
+  type::v1::Collection* successor = reports_[0].add_listed_collections();
+  *successor = directory()->collections(0);
+  successor->set_id(3);
+  Plan();
+  EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(3)));
+  EXPECT_THAT(plan_.missed.seemingly_dropped, IsEmpty()) << "that would drop the successor";
 }
 
 // Store 1 has the keys in range 2, and store 2 has the leases in range 3.

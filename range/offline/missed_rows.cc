@@ -53,13 +53,9 @@ std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& d
     const auto found = newest.find(row.id());
     if (found == newest.end() || row.dropping()) continue;
     const Collection& seen = found->second;
-    Collection changed = row;
-    if (!row.ready() || row.closed_by() != seen.closed_by()) {
-      // If it stayed closed, a repeat of its restore would delete what clients have written.
-      if (may_be_newer.contains(row.id())) changed = seen;
-    } else {
-      *changed.mutable_options() = seen.options();
-    }
+    // If it stayed closed, a repeat of its restore would delete what clients have written.
+    const bool has_opened = !row.ready() || row.closed_by() != seen.closed_by();
+    Collection changed = has_opened && !may_be_newer.contains(row.id()) ? row : seen;
     // Whatever else it keeps, it must not take the clients of another keyspace.
     if (const uint32_t slot = seen.options().keyspace().slot_number(); slot != 0)
       changed.mutable_options()->mutable_keyspace()->set_slot_number(slot);
@@ -137,6 +133,8 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     if (is_unlisted || emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
       missed.seemingly_dropped.insert(row.name());
   }
+  // Such a name now means the successor.
+  for (const auto& [id, row] : missed.collections) missed.seemingly_dropped.erase(row.name());
   return missed;
 }
 

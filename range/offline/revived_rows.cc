@@ -6,7 +6,6 @@
 
 #include "api/restores/revision_rule.h"
 #include "glog/logging.h"
-#include "kv/client_leases/lease_rows.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/etcd/keyspace_type.h"
 #include "kv/history/row_reader.h"
@@ -21,21 +20,23 @@ bool IsKeyspace(const RangeDescriptor& range) {
   return range.collection_type() == type::v1::COLLECTION_TYPE_ETCD && !range.dropped();
 }
 
-// [E-16] The lost writes may include a restore, which has raised the revision by the clock. The
-// term is at most the time of the last such jump that this replica knows [E-20].
+// [E-16] The lost writes may include a restore, which has raised the revision by the clock. With
+// the skip of the forced configuration, this gives what a restore would give now. More than that
+// would let the revision fall at a later restore into another cluster.
 absl::Status OutrunLostRestores(const kv::RangeScope& scope, uint64_t now_ms,
                                 const kv::Engine& engine, kv::IndexedBatch* batch) {
   const absl::StatusOr<storage::v1::KeyspaceState> state = kv::ReadKeyspaceState(scope, engine);
   if (!state.ok() || state->loading()) return state.status();
-  const uint64_t wanted = api::RevisionAfter(state->revision(), state->term(), now_ms);
+  const uint64_t wanted = api::RevisionAfter(0, now_ms, now_ms) - api::kRevisionsSkipped;
+  if (wanted <= state->revision()) return absl::OkStatus();
   return kv::SkipKeyspaceRevisions(scope, wanted - state->revision(), /*unix_ms=*/0, batch);
 }
 
 absl::Status RepairLeases(const kv::RangeScope& scope, const LeaseRepairs& leases, uint64_t version,
                           kv::IndexedBatch* batch) {
+  kv::RowWriter writer(scope, version, batch);
   if (const auto needed = leases.needed_rows.find(scope.range_id);
       needed != leases.needed_rows.end()) {
-    kv::RowWriter writer(scope, version, batch);
     for (const auto& [key, payload] : needed->second) {
       const auto row = kv::ReadRow(scope, key, version, *batch);
       if (!row.ok()) return row.status();
@@ -46,15 +47,12 @@ absl::Status RepairLeases(const kv::RangeScope& scope, const LeaseRepairs& lease
   const auto ended = leases.ended_keys.find(scope.range_id);
   if (ended == leases.ended_keys.end()) return absl::OkStatus();
   for (const storage::v1::LeasedKey& leased : ended->second) {
-    storage::v1::ClientLeaseEnd end;
-    end.set_step(storage::v1::ClientLeaseEnd::STEP_DELETE_KEYS);
-    end.add_rows()->set_key(std::string(UserKey(leased.key())));
-    end.mutable_rows(0)->set_lease_id(leased.lease_id());
-    storage::v1::ClientLeaseResult result;
-    if (absl::Status status = kv::EndClientLeases(scope, version, end, batch, &result);
-        !status.ok()) {
-      return status;
-    }
+    // Locks do not count, because nothing else would ever delete the key.
+    const absl::string_view key = UserKey(leased.key());
+    const auto row = kv::ReadRow(scope, key, version, *batch);
+    if (!row.ok()) return row.status();
+    if (!row->has_value() || (*row)->lease_id != leased.lease_id()) continue;
+    if (const auto deleted = writer.Delete(key, version); !deleted.ok()) return deleted.status();
   }
   return absl::OkStatus();
 }

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -141,6 +142,22 @@ class Copier {
   std::string end_;
   CopiedRows rows_;
   uint64_t position_ = 0;
+};
+
+// Keeps the entries of one range from one node, so that its ranges end at different moments.
+class RangeLag final : public Interceptor {
+ public:
+  RangeLag(int node, uint64_t range) : node_(node), range_(range) {}
+
+  bool Holds(int, int to, const consensus::Message& message) override {
+    return to == node_ && message.range == range_;
+  }
+  bool Loses(int, int, const consensus::lease::LeaseMessage&) override { return false; }
+  void OnEvent(int, const consensus::Event&) override {}
+
+ private:
+  const int node_;
+  const consensus::RangeId range_;
 };
 
 ClusterOptions RecoveryOptionsOf(uint64_t seed, bool trace) {
@@ -282,15 +299,8 @@ class RecoveryRun {
 
   // The survivor may miss the last writes, because it is down or cut off.
   void LoseMajority() {
-    const uint64_t fault = random_.Below(5);
-    // While it catches up, its ranges are from different moments.
-    if (fault == 4) {
-      Kill(survivor_);
-      RunFor(500, 3000);
-      cluster_.node(survivor_).Start();
-      RunFor(0, 400);
-      Kill(survivor_);
-    }
+    const uint64_t fault = random_.Below(6);
+    if (fault >= 4) cluster_.set_interceptor(&lag_.emplace(survivor_, SomeRange()));
     if (fault < 2) Kill(survivor_);
     for (int node = 0; node < cluster_.stores(); ++node) {
       if (fault == 2 && node != survivor_) cluster_.network().CutBoth(node, survivor_);
@@ -304,6 +314,11 @@ class RecoveryRun {
       lost_.emplace_back(node + 1);
       RunFor(0, 300);
     }
+  }
+
+  uint64_t SomeRange() {
+    const auto& ranges = cluster_.checkers().ranges();
+    return std::next(ranges.begin(), random_.Below(ranges.size()))->second.range_id();
   }
 
   // A survivor that is away misses these terms.
@@ -375,6 +390,7 @@ class RecoveryRun {
     for (const Copier& copier : copiers_) stage_.Await([&] { return copier.Difference(rows); });
   }
 
+  std::optional<RangeLag> lag_;
   FrontStage stage_;
   Cluster& cluster_;
   const Checkers first_checkers_;

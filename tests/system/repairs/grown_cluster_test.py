@@ -151,6 +151,8 @@ class GrownClusterTest(unittest.TestCase):
         self.ask(1, "collection", "update", "old", "--slot=2")
         self.ask(1, "collection", "update", "new", "--slot=0")
         self.lose_two_founders()
+        # A restore that the survivor had missed would have raised it by the clock.
+        self.assertRegex(self.ask(3, "collection", "describe", "new"), r"revision +\d{13}")
         until(lambda: "job" not in self.ask(3, "kv", "scan", "--collection=locks"))
         self.assertRegex(self.ask(3, "collection", "describe", "new"), r"slot +0")
         self.assertRegex(self.ask(3, "collection", "describe", "old"), r"slot +2")
