@@ -35,7 +35,7 @@ var (
 type generator struct {
 	*rand.Rand
 	revision, compacted int64
-	crowded             bool
+	crowded, guarded    bool
 	permissionEnds      map[string][]byte
 }
 
@@ -81,7 +81,8 @@ func (g *generator) interval(n int) (key, end []byte) {
 	case 2, 3:
 		return g.family()
 	}
-	if end = g.key(); bytes.Compare(key, end) > 0 && !g.oneIn(8) {
+	// Whether etcd permits an interval that ends before its key depends on the shape of its tree.
+	if end = g.key(); bytes.Compare(key, end) > 0 && (!g.oneIn(8) || g.guarded) {
 		return end, key
 	}
 	return key, end

@@ -204,6 +204,8 @@ func (j *requestJudge) guard() {
 		}
 	}
 	j.enable()
+	j.random.guarded = true
+	defer func() { j.random.guarded = false }()
 	for i := 0; i < roundsInGuard && !j.parted; i++ {
 		if j.random.oneIn(8) && !j.logIn(oneOf(j.random, users...)) {
 			j.logIn("root")
