@@ -18,6 +18,11 @@ using storage::v1::LeasedKey;
 using storage::v1::SurvivorReport;
 using Fate = RangeVerdict::Fate;
 
+// Such a range is its own majority, but may have lost writes all the same.
+bool WasJustRecovered(const RangeDescriptor& range) {
+  return range.replicas_size() == 1 && range.generation() >= kIdsSkipped;
+}
+
 class RepairPlanner {
  public:
   RepairPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, uint64_t collection)
@@ -61,12 +66,16 @@ class RepairPlanner {
       const RangeVerdict* keeper = FindKeeper(kv::FullKey(collection_, key));
       // A range that is made anew begins with these rows.
       if (keeper == nullptr || keeper->outcome.range().collection_id() != collection_) continue;
+      const auto rows = rows_.find(keeper->id());
+      const bool lacks_row = rows != rows_.end() && !rows->second.contains(key);
       if (keeper->fate == Fate::kRevived) {
         repairs_.needed_rows[keeper->id()][key] = payload;
-      } else if (const auto rows = rows_.find(keeper->id()); rows != rows_.end()) {
-        has_ended |= !rows->second.contains(key);
-      } else {
-        repairs_.is_partial |= may_be_stale;
+        if (lacks_row && key.size() == kv::kClientLeaseKeyBytes)
+          repairs_.keys_of_lost_leases.insert(leased.key());
+      } else if (rows != rows_.end() && !WasJustRecovered(keeper->outcome.range())) {
+        has_ended |= lacks_row;
+      } else if (may_be_stale) {
+        repairs_.unjudged_keys.insert(leased.key());
       }
     }
     if (has_ended && may_be_stale) repairs_.ended_keys[own->id()].push_back(leased);

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -23,7 +24,11 @@ struct LeaseRepairs {
   std::map<uint64_t, std::map<std::string, std::string>> needed_rows;
   // A range that has lost no write shows that these keys were deleted or rewritten.
   std::map<uint64_t, std::vector<storage::v1::LeasedKey>> ended_keys;
-  bool is_partial = false;  // A report lacks something that is needed to find them all.
+  // The grants of these full keys are among the lost writes, so they are deleted after the start.
+  std::set<std::string> keys_of_lost_leases;
+  // These may have left their lease, but no report can show that.
+  std::set<std::string> unjudged_keys;
+  bool is_partial = false;  // A report that matters does not list its leased keys.
 };
 
 // Returns the id of the collection of client leases, or 0.

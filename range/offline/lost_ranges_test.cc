@@ -248,11 +248,19 @@ TEST_F(LeaseRepairsTest, ARevivedRangeLosesTheKeysThatHaveLeftTheirLease) {
     return testing::Property(&storage::v1::LeasedKey::lease_id, id);
   };
   EXPECT_THAT(plan_.leases.ended_keys.at(2), ElementsAre(lease(8), lease(9)));
-  EXPECT_FALSE(plan_.leases.is_partial);
+  EXPECT_THAT(plan_.leases.unjudged_keys, IsEmpty());
   reports_[1].clear_lease_rows();
   Plan();
   EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
-  EXPECT_TRUE(plan_.leases.is_partial);
+  EXPECT_EQ(plan_.leases.unjudged_keys.size(), 3u);
+}
+
+TEST_F(LeaseRepairsTest, LeasesThatWereJustRecoveredProveNothing) {
+  HoldStale(keys_);
+  leases_.set_generation(kIdsSkipped + 5);
+  Hold(leases_);
+  Plan();
+  EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
 }
 
 TEST_F(LeaseRepairsTest, RevivedLeasesProveNothingAndLearnOfAllKeys) {
@@ -261,6 +269,7 @@ TEST_F(LeaseRepairsTest, RevivedLeasesProveNothingAndLearnOfAllKeys) {
   Plan();
   EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());
   EXPECT_EQ(plan_.leases.needed_rows.at(3).size(), 6u);
+  EXPECT_THAT(plan_.leases.keys_of_lost_leases, ElementsAre(kv::FullKey(2, "lock9")));
 }
 
 TEST_F(LeaseRepairsTest, ARangeWithItsMajorityLosesNoKey) {

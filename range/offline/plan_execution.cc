@@ -115,9 +115,13 @@ class PlanExecution {
     if (status.ok() && MustRepair(verdict)) status = store_->Repair(replica, plan_->leases);
     if (status.ok()) status = store_->MakeLone(replica);
     if (!status.ok()) return status;
-    return note_(absl::StrCat("range ", verdict.id(),
-                              " goes on from this replica alone, from term ", replica.last_term(),
-                              " index ", replica.last_index()));
+    const auto ended = plan_->leases.ended_keys.find(verdict.id());
+    return note_(absl::StrCat(
+        "range ", verdict.id(), " goes on from this replica alone, from term ", replica.last_term(),
+        " index ", replica.last_index(),
+        ended == plan_->leases.ended_keys.end()
+            ? ""
+            : absl::StrCat(", without ", ended->second.size(), " keys of client leases")));
   }
 
   const RecoveryPlan* const plan_;

@@ -471,9 +471,15 @@ void ShowLeaseRepairs(const range::LeaseRepairs& repairs, std::ostream* out) {
            << " has left its client lease, so that key is deleted\n";
     }
   }
+  for (const std::string& key : repairs.keys_of_lost_leases) {
+    *out << "the client lease of " << KeyText(key) << " is lost, so that key is deleted\n";
+  }
+  for (const std::string& key : repairs.unjudged_keys) {
+    *out << KeyText(key) << " may have left its client lease: delete it if it outlasts that\n";
+  }
   if (!repairs.is_partial) return;
-  *out << "some reports do not list the keys with client leases, so a lock may stay taken: inspect "
-          "all survivors with this program and without --quick, or delete such keys later\n";
+  *out << "a report is from --quick or an older program, so a key with a client lease may stay for "
+          "ever, and a lock taken: delete such keys after the start\n";
 }
 
 // A lock that cannot be read must not keep the operator from reviving the other ranges.
