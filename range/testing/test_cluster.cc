@@ -181,7 +181,7 @@ void TestCluster::CarryLeases(Node* node) {
   Store::LeaseOutput output = node->store->TakeLeaseOutput();
   for (auto& message : output.send) {
     const int to = static_cast<int>(message.to.value());
-    Post(node->id, to, {}, {message});
+    if (to != deaf_to_leases) Post(node->id, to, {}, {message});
   }
   for (const auto& event : output.events) events_.push_back(event);
   if (!output.updates.empty())

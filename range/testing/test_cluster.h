@@ -102,6 +102,8 @@ class TestCluster {
   std::function<void(int id)> before_turn;
   // Is called for each group message. The message is lost if it returns true.
   std::function<bool(const consensus::Message& message)> drop;
+  // No lease message reaches this store.
+  int deaf_to_leases = 0;
   // Is called when a store stops with an error. Without it such a stop fails the test.
   std::function<void(int id, const absl::Status& status)> on_failure;
   // Is called for each read permit that any store grants.

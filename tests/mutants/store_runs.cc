@@ -4,11 +4,14 @@
 
 #include <glog/logging.h>
 
+#include <chrono>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <variant>
 #include <vector>
 
+#include "range/offline/plan_execution.h"
 #include "range/testing/cold_cluster.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
@@ -62,6 +65,64 @@ std::string LeaderLeaves(uint64_t seed) {
     cluster.RunFor(1000);
   }
   return cluster.Leader(kRange) != 0 ? "" : "Liveness: nobody leads 10 D after the leader left";
+}
+
+// A leader that has earned a read permit hands the range over.
+std::string HandsOverWithAPermit(uint64_t seed) {
+  range::TestClusterOptions options;
+  options.store.seed = seed;
+  range::TestCluster cluster(options);
+  range::MergeSteps steps(&cluster);
+  std::shared_ptr<const range::ReadPermit> permit;
+  cluster.on_permit = [&permit](const auto& granted) { permit = granted; };
+  steps.Set(kRange, kKey, "v");
+  cluster.RunFor(100);
+  steps.Value(kRange, kKey);
+  CHECK(permit != nullptr);
+  bool holds = false;
+  cluster.drop = [&](const consensus::Message& message) {
+    holds |=
+        std::holds_alternative<consensus::Release>(message.body) && permit->Holds(cluster.Now());
+    return false;
+  };
+  CHECK(steps.Lead(kRange, cluster.Leader(kRange) % 3 + 1));
+  return holds ? "No Preemption: a store may still read after it has let the others vote" : "";
+}
+
+// A store starts a year ahead, and wins an election before any lease message has reached it [T-2].
+std::string LeadsBeforeHearingAClock(uint64_t seed) {
+  range::TestClusterOptions options;
+  options.store.seed = seed;
+  range::TestCluster cluster(options);
+  range::MergeSteps steps(&cluster);
+  CHECK(steps.Lead(kRange, 2));
+  cluster.RunFor(1000);
+  cluster.Crash(1);
+  cluster.Crash(2);
+  cluster.SetWallError(1, int64_t{365} * 86'400'000);
+  cluster.deaf_to_leases = 1;
+  cluster.drop = [](const consensus::Message& message) {
+    return message.from_store == range::StoreId(3) &&
+           std::holds_alternative<consensus::ProbeRequest>(message.body);
+  };
+  cluster.Restart(1);
+  const auto describe = [&] {
+    return *cluster.store(1).DescribeReplica(cluster.NowAt(1), range::RangeId(kRange));
+  };
+  CHECK(cluster.RunUntil([&] { return describe().role == consensus::Role::kLeader; }));
+  cluster.RunFor(20);
+  range::Request request;
+  request.range = range::RangeId(kRange);
+  request.generation = range::Generation(describe().descriptor.generation());
+  request.operation = kv::Operation::kSet;
+  request.first_key = request.last_key = range::DefaultKey(kKey);
+  request.body = absl::Cord(range::SetBody(kKey, "v"));
+  const range::Response response = cluster.Call(1, std::move(request));
+  kv::v1::SetResponse set;
+  if (response.outcome == range::Outcome::kOk)
+    CHECK(set.ParseFromString(std::string(response.body)));
+  const auto true_ms = static_cast<uint64_t>(cluster.Now().wall_us / 1000);
+  return set.version() >> 16 > true_ms + 60'000 ? "True Time: a version lies a year ahead" : "";
 }
 
 // ---- Merges of range 2 with range 10, which was split off it at "m" and holds "z".
@@ -213,6 +274,30 @@ std::string LeavesAMergedRange(uint64_t seed) {
   return gone ? "" : "Convergence: a replica of a range that is no more stays for ever";
 }
 
+// The only survivor has the freeze, but not the note from which its left range would thaw that.
+std::string RecoversAFrozenRange(uint64_t seed) {
+  MergeRun run(seed);
+  run.steps.CutOff(kRange, 3);
+  CHECK(run.steps.Note(kRange, kRight).outcome == range::Outcome::kOk);
+  CHECK(run.steps.Freeze(kRange, kRight).outcome == range::Outcome::kOk);
+  for (int id = 1; id <= 3; ++id) run.cluster.Crash(id);
+  run.cluster.drop = nullptr;
+  range::StoreOptions options;
+  options.lease_duration = std::chrono::milliseconds(1);
+  auto store = range::OfflineStore::Open(options, &run.cluster.directory(3), &run.cluster.engine(3),
+                                         run.cluster.Now())
+                   .value();
+  const std::vector<range::StoreId> lost = {range::StoreId(1), range::StoreId(2)};
+  const auto plan = range::PlanRecovery({store->Survey(/*with_leased_keys=*/false).value()}, lost,
+                                        store->manifest().cluster_version());
+  CHECK(range::Store::ForgetStores(&run.cluster.directory(3), lost).ok());
+  CHECK(range::ExecutePlan(*plan, store.get(), [](const auto&) { return absl::OkStatus(); }).ok());
+  store.reset();
+  run.cluster.Restart(3);
+  const bool serves = run.steps.Set(kRight, "z", "new").outcome == range::Outcome::kOk;
+  return serves ? "" : "Liveness: a revived range takes no writes";
+}
+
 std::string FreezesAfterAThaw(uint64_t seed) {
   return MergeRun(seed).steps.FreezeAfterAThaw(kRange, kRight);
 }
@@ -232,6 +317,9 @@ std::string AbsorbsALeftover(uint64_t seed) {
 
 constexpr StoreRun kRuns[] = {
     {"leader-leaves", LeaderLeaves},
+    {"hands-over-permit", HandsOverWithAPermit},
+    {"leads-before-clock", LeadsBeforeHearingAClock},
+    {"recovers-frozen", RecoversAFrozenRange},
     {"scans-beside-write", [](uint64_t s) { return range::ColdCluster(s).ScanBesideAWrite(); }},
     {"scans-up-to-lock", [](uint64_t s) { return range::ColdCluster(s).ScanUpToALock(); }},
     {"repeats-behind-split",
