@@ -33,7 +33,9 @@ class RepairPlanner {
       kept_[range.start_key()] = &verdict;
       const SurvivorReport& best = *survivors.ranges().at(id).best().report;
       for (const storage::v1::LeaseRows& rows : best.lease_rows()) {
-        if (rows.range_id() == id) rows_[id] = {rows.keys().begin(), rows.keys().end()};
+        if (rows.range_id() != id) continue;
+        rows_[id] = {rows.keys().begin(), rows.keys().end()};
+        for (const absl::string_view key : rows.keys()) attached_.insert(kv::AttachedKeyOf(key));
       }
       if (verdict.fate != Fate::kRevived || collection == 0 || id == kMetaRangeId) continue;
       revives_leases_ |= range.collection_id() == collection;
@@ -78,13 +80,20 @@ class RepairPlanner {
         repairs_.unjudged_keys.insert(leased.key());
       }
     }
-    if (has_ended && may_be_stale) repairs_.ended_keys[own->id()].push_back(leased);
+    if (!has_ended || !may_be_stale) return;
+    // It may have gone to another lease, whose holder would not notice the deletion.
+    if (attached_.contains(leased.key())) {
+      repairs_.unjudged_keys.insert(leased.key());
+    } else {
+      repairs_.ended_keys[own->id()].push_back(leased);
+    }
   }
 
   const Survivors& survivors_;
   const uint64_t collection_;
   std::map<std::string, const RangeVerdict*> kept_;       // By start key.
   std::map<uint64_t, std::set<absl::string_view>> rows_;  // Those of each best replica of leases.
+  std::set<absl::string_view> attached_;                  // Those rows attach these full keys.
   bool revives_leases_ = false;
   LeaseRepairs repairs_;
 };

@@ -26,7 +26,7 @@ struct LeaseRepairs {
   std::map<uint64_t, std::vector<storage::v1::LeasedKey>> ended_keys;
   // The grants of these full keys are among the lost writes, so they are deleted after the start.
   std::set<std::string> keys_of_lost_leases;
-  // These may have left their lease, but no report can show that.
+  // These may have left their lease, but no report shows that they have ceased to exist.
   std::set<std::string> unjudged_keys;
   bool is_partial = false;  // A report that matters does not list its leased keys.
 };

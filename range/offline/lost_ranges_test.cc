@@ -249,6 +249,9 @@ TEST_F(LeaseRepairsTest, ARevivedRangeLosesTheKeysThatHaveLeftTheirLease) {
   };
   EXPECT_THAT(plan_.leases.ended_keys.at(2), ElementsAre(lease(8), lease(9)));
   EXPECT_THAT(plan_.leases.unjudged_keys, IsEmpty());
+  reports_[1].mutable_lease_rows(0)->add_keys(kv::AttachmentKey(7, kv::FullKey(2, "lock9")));
+  Plan();
+  EXPECT_THAT(plan_.leases.unjudged_keys, ElementsAre(kv::FullKey(2, "lock9")));
   reports_[1].clear_lease_rows();
   Plan();
   EXPECT_THAT(plan_.leases.ended_keys, IsEmpty());

@@ -63,6 +63,11 @@ class PlanExecution {
            NeedsRepair(verdict.outcome.range(), plan_->leases);
   }
 
+  bool MustApplyLog(const RangeVerdict& verdict) const {
+    return MustConfine(verdict) || HasMissedRows(verdict) || !verdict.outcome.children().empty() ||
+           !verdict.outcome.merges().empty();
+  }
+
   absl::Status ForEachReplica(Step step) {
     for (const auto& [id, verdict] : plan_->verdicts) {
       if (verdict.fate == RangeVerdict::Fate::kKeepsMajority || verdict.spared.contains(self_))
@@ -77,8 +82,7 @@ class PlanExecution {
 
   absl::Status PrepareCommit(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (verdict.survivor != self_) return absl::OkStatus();
-    if (MustConfine(verdict) || HasMissedRows(verdict) || MustRepair(verdict) ||
-        !verdict.outcome.children().empty() || !verdict.outcome.merges().empty()) {
+    if (MustApplyLog(verdict) || MustRepair(verdict)) {
       commits_[RangeId(verdict.id())] = {consensus::Term(replica.last_term()),
                                          consensus::Index(replica.last_index())};
     }
@@ -87,8 +91,7 @@ class PlanExecution {
 
   absl::Status CheckIsAsPlanned(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (verdict.survivor != self_) return absl::OkStatus();
-    if (commits_.contains(RangeId(verdict.id())) &&
-        replica.applied_index() < replica.last_index()) {
+    if (MustApplyLog(verdict) && replica.applied_index() < replica.last_index()) {
       return absl::FailedPreconditionError(absl::StrCat(
           "range ", verdict.id(), " cannot apply entry ", replica.applied_index() + 1,
           ": run `rasputind verify`, and call this store lost too if it cannot be mended"));
@@ -112,16 +115,26 @@ class PlanExecution {
     absl::Status status;
     if (MustConfine(verdict)) status = store_->Confine(replica, verdict.end_key);
     if (status.ok() && HasMissedRows(verdict)) status = store_->Enter(replica, plan_->missed);
-    if (status.ok() && MustRepair(verdict)) status = store_->Repair(replica, plan_->leases);
+    if (status.ok() && MustRepair(verdict)) status = Repair(verdict, replica);
     if (status.ok()) status = store_->MakeLone(replica);
     if (!status.ok()) return status;
+    return note_(absl::StrCat("range ", verdict.id(),
+                              " goes on from this replica alone, from term ", replica.last_term(),
+                              " index ", replica.last_index()));
+  }
+
+  // A halted replica applies nothing until it is alone, and must not fail the whole recovery.
+  absl::Status Repair(const RangeVerdict& verdict, const ReplicaReport& replica) {
+    if (replica.applied_index() < replica.last_index()) {
+      return note_(absl::StrCat("range ", verdict.id(),
+                                " cannot apply its log yet, so after the start, delete keys that "
+                                "outlast their client lease, and restart a keyspace's watchers"));
+    }
+    const absl::Status status = store_->Repair(replica, plan_->leases);
     const auto ended = plan_->leases.ended_keys.find(verdict.id());
-    return note_(absl::StrCat(
-        "range ", verdict.id(), " goes on from this replica alone, from term ", replica.last_term(),
-        " index ", replica.last_index(),
-        ended == plan_->leases.ended_keys.end()
-            ? ""
-            : absl::StrCat(", without ", ended->second.size(), " keys of client leases")));
+    if (!status.ok() || ended == plan_->leases.ended_keys.end()) return status;
+    return note_(absl::StrCat("range ", verdict.id(), " gives up ", ended->second.size(),
+                              " keys that had left their client lease"));
   }
 
   const RecoveryPlan* const plan_;

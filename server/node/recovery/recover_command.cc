@@ -475,7 +475,7 @@ void ShowLeaseRepairs(const range::LeaseRepairs& repairs, std::ostream* out) {
     *out << "the client lease of " << KeyText(key) << " is lost, so that key is deleted\n";
   }
   for (const std::string& key : repairs.unjudged_keys) {
-    *out << KeyText(key) << " may have left its client lease: delete it if it outlasts that\n";
+    *out << KeyText(key) << " may have left its client lease, and then stays: check it later\n";
   }
   if (!repairs.is_partial) return;
   *out << "a report is from --quick or an older program, so a key with a client lease may stay for "
