@@ -42,14 +42,11 @@ struct StartlessPoint {
 
 // A stream that is older at its first point may have been counted under other labels.
 inline constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
-// A job may export only at its end. So an SDK gets this long, unless its labels are seen to change.
-inline constexpr uint64_t kYoungSdkMs = 60 * 60 * 1000;
 
 // A cumulative point that names a start, and that no receiver of the Collector has scraped.
 struct StartedPoint {
   size_t cell = 0;
   uint64_t family = 0;  // A hash of its resource, its metric and that start.
-  bool is_from_young_sdk = false;
 };
 
 // A sample that needs no cell, because its series is known.

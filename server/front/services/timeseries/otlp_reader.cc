@@ -34,6 +34,8 @@ namespace {
 
 namespace otlp = ::opentelemetry::proto::collector::metrics::v1;
 
+// A job may export only at its end, so the stream of an SDK is young for this long.
+constexpr uint64_t kYoungSdkMs = 60 * 60 * 1000;
 constexpr size_t kExportBytesMax = 16 << 20;
 constexpr size_t kExportPointsMax = 100'000;
 constexpr size_t kSummaryQuantilesMax = 100;
@@ -272,19 +274,11 @@ bool OtlpReader::MayHavePast() const {
   // With equal times, a Collector says that it does not know the start, as after its own restart.
   // An SDK knows it, and gives equal times if its clock is coarse.
   if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
-  if (IsRelabelled()) return true;
-  return time_ms > start_ms + kYoungStreamMs && (is_scraped_ || !resource_.counts_first_totals);
-}
-
-bool OtlpReader::IsRelabelled() const {
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
-  return point_.start_ns / kPointNanosecondsPerMs < changed_ms &&
-         point_.time_ns / kPointNanosecondsPerMs < changed_ms + kRelabelledWithinMs;
-}
-
-bool OtlpReader::IsFromYoungSdk() const {
-  return resource_.is_sdk && !IsRelabelled() &&
-         point_.time_ns <= point_.start_ns + kYoungSdkMs * kPointNanosecondsPerMs;
+  if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
+  if (is_scraped_) return time_ms > start_ms + kYoungStreamMs;
+  return !resource_.counts_first_totals &&
+         time_ms > start_ms + (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -385,9 +379,8 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
     // A receiver finds an old counter whenever its version or its settings change.
     if (status.ok() && !is_scraped_ && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
-      portion->started.push_back({place,
-                                  MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns),
-                                  IsFromYoungSdk()});
+      portion->started.push_back(
+          {place, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns)});
     }
   }
   return status;

@@ -76,9 +76,6 @@ class OtlpReader final : public CellSource {
   absl::Status MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell);
   // Returns whether the first total of the stream may have values that are not new.
   bool MayHavePast() const;
-  // The collection has lately chosen other attributes as labels, while the stream was counting.
-  bool IsRelabelled() const;
-  bool IsFromYoungSdk() const;
   // Returns false, and does nothing, unless other processes may add to the same gauge.
   bool MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const;
   absl::Status AddQuantiles(const PointList& list, CellPortion* portion);

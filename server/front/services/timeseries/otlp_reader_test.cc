@@ -127,8 +127,9 @@ TEST(OtlpReader, AFirstTotalCountsInFullOnlyIfItIsYoung) {
     return ReadExport(resource, point).cells.at(0).may_be_counted();
   };
   for (const std::string& resource : {Attribute("telemetry.sdk.name", "x"), std::string()}) {
-    EXPECT_FALSE(has_past(resource, 5));
-    EXPECT_TRUE(has_past(resource, 6));
+    const uint64_t young_minutes = resource.empty() ? 5 : 60;
+    EXPECT_FALSE(has_past(resource, young_minutes));
+    EXPECT_TRUE(has_past(resource, young_minutes + 1));
     EXPECT_TRUE(ReadExport(resource, CounterOf()).cells.at(0).may_be_counted());
   }
 }

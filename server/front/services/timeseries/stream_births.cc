@@ -44,15 +44,14 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
     if (next.born_ms.emplace(stream, 0).second) known += last.born_ms.count(stream);
   }
   const bool is_later = next.time_ms >= last.time_ms + kExportSpreadMs;
-  const bool lacks_stream = is_later && known < last.born_ms.size();
-  const bool goes_on =
-      known > 0 && is_later && !lacks_stream && next.time_ms <= last.time_ms + kYoungStreamMs;
+  const bool goes_on = known > 0 && known == last.born_ms.size() && is_later &&
+                       next.time_ms <= last.time_ms + kYoungStreamMs;
   for (const StartedPoint& point : points) {
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
     uint64_t& born_ms = next.born_ms[cell.stream()];
     if (const auto old = last.born_ms.find(cell.stream()); old != last.born_ms.end()) {
       born_ms = old->second;
-    } else if (goes_on || (point.is_from_young_sdk && !lacks_stream)) {
+    } else if (goes_on) {
       born_ms = next.time_ms;
     }
     if (born_ms != 0 && cell.time_ms() <= born_ms + kYoungStreamMs) cell.set_may_be_counted(false);

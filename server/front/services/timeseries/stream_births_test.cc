@@ -21,7 +21,7 @@ class StreamBirthsTest : public testing::Test {
                              uint64_t family = 1) {
     CellPortion portion;
     for (const uint64_t stream : streams) {
-      portion.started.push_back({portion.cells.size(), family, is_from_young_sdk_});
+      portion.started.push_back({portion.cells.size(), family});
       storage::v1::RecordedCell& cell = portion.cells.emplace_back();
       cell.set_stream(stream);
       cell.set_time_ms(minute * 60'000);
@@ -37,7 +37,6 @@ class StreamBirthsTest : public testing::Test {
 
   StreamBirths births_;
   uint64_t collection_ = 100;
-  bool is_from_young_sdk_ = false;
 };
 
 TEST_F(StreamBirthsTest, AStreamBesideKnownOnesIsYoungForAWhileAlsoInARetry) {
@@ -54,14 +53,6 @@ TEST_F(StreamBirthsTest, AStreamInThePlaceOfAnotherIsNot) {
   Send(10, {1, 2});
   EXPECT_THAT(Send(11, {1, 3, 4}), IsEmpty());
   EXPECT_THAT(Send(12, {5, 6, 7, 8}), IsEmpty());
-}
-
-TEST_F(StreamBirthsTest, TheStreamsOfAYoungSdkAreNewUnlessTheyReplaceOthers) {
-  is_from_young_sdk_ = true;
-  EXPECT_THAT(Send(10, {1, 2}), ElementsAre(1, 2));
-  EXPECT_THAT(Send(10, {3}), ElementsAre(3));
-  EXPECT_THAT(Send(20, {4, 5, 6}), IsEmpty());
-  EXPECT_THAT(Send(20, {4, 5, 6}), IsEmpty());
 }
 
 TEST_F(StreamBirthsTest, NorIsOneAfterAPartOfAnExportOrAfterAPause) {
