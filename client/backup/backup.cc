@@ -160,7 +160,6 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
   manifest.mutable_names()->Add(options.collections.begin(), options.collections.end());
   manifest.set_first_mark(moment.version);
   manifest.set_next_number(moment.next_number);
-  manifest.set_highest_id(source->listed_ids().highest);
   manifest.set_window_ms(options.window_ms);
   closed.insert(copy->closed.begin(), copy->closed.end());
   if (absl::Status named = CheckNamedAreSaved(options, manifest, closed); !named.ok()) return named;

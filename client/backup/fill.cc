@@ -52,6 +52,9 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 }
 
 // Fills the lost ranges of one collection.
+// A full list of backups evicts the entries that have no time at which they are overdue.
+constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
+
 class CollectionFill {
  public:
   CollectionFill(Cluster* cluster, const BackupReader* reader, const RestoreOptions& options,
@@ -155,9 +158,9 @@ class CollectionFill {
 
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
-    has_list_ =
+    const bool has_list =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
-    if (!has_list_) return options_.senders_are_stopped ? absl::OkStatus() : RefuseIfUsed();
+    if (!has_list) return options_.senders_are_stopped ? absl::OkStatus() : RefuseIfUsed();
     if (!listed.ok()) return listed.status();
     for (const service::Backup& one : *listed) {
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
@@ -194,12 +197,6 @@ class CollectionFill {
     if (!noted.ok() && !absl::IsInvalidArgument(noted) && !absl::IsFailedPrecondition(noted) &&
         !absl::IsPermissionDenied(noted))
       return noted;
-    if (!has_list_) {
-      options_.on_note(absl::StrCat(
-          "DO NOT REPEAT THIS once clients use ", name_,
-          ", because keys that they have deleted would come back; the cluster remembers that it is "
-          "filled only from cluster version 10 on"));
-    }
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
                  &client_, name_, [this] { return ClusterMs(); }, next)
@@ -209,7 +206,14 @@ class CollectionFill {
     if (noted.ok()) return SetOptions(/*is_final=*/true);
     service::Backup entry;
     entry.set_name(ListedPrefix() + FinalOptions().restore_note());
-    return has_list_ ? cluster_->backups.Report(entry) : absl::OkStatus();
+    entry.set_overdue_after_ms(kCenturyMs);
+    const absl::Status listed = cluster_->backups.Report(entry);
+    if (listed.ok()) return listed;
+    options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
+                                  ", because keys that they have deleted would come back; the "
+                                  "cluster cannot remember that it is filled: ",
+                                  listed.message()));
+    return absl::OkStatus();
   }
 
   absl::Status Read(const TakeRecord& take) const {
@@ -316,8 +320,7 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  bool has_list_ = false;  // The cluster has a list of backups.
-  absl::Status refusal_;   // It leaves out only this collection.
+  absl::Status refusal_;  // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;

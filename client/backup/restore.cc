@@ -91,7 +91,8 @@ class Restorer {
     replay_.at = result->mark;
     replay_.base = &reader.BaseFor(result->mark);
     for (const SavedCollection& saved : reader.manifest().collections()) {
-      if (saved.collection().name() != options.into)
+      if (saved.absent_at() < result->mark &&
+          (!saved.dropped() || result->mark <= LastMention(saved)))
         saved_slots_.insert(SlotOf(saved.collection()));
     }
     for (const auto& [name, saved] : chosen) {
@@ -421,7 +422,7 @@ class Restorer {
   std::map<const RestoreTarget*, InPlace> in_place_;
   Replay replay_;  // Its collections are those of the targets.
   RestoredTogether together_;
-  std::set<uint32_t> saved_slots_;  // Keyspaces have had these, at any time of the backup.
+  std::set<uint32_t> saved_slots_;  // Keyspaces had these at the restore point.
   bool can_close_ = false;
   uint64_t records_ = 0;
   std::mutex mutex_;  // It guards the next one and the result.

@@ -264,14 +264,13 @@ absl::Status RestoreTarget::CreateInFreeSlot(bool closed, const std::set<uint32_
   };
   const bool needs_own = options_.with_options && options_.into.empty();
   if (name_ == saved_->collection().name() && (!is_taken(own) || needs_own)) return status;
-  // In the saved cluster, a free slot up to its own is that of a dropped keyspace, which the backup
-  // may not know. Another cluster may have only one port.
+  // A cluster for checking a copy has no such clients, and may have only one port.
   const auto cluster = cluster_->admin.GetStatus();
   if (!cluster.ok() && !absl::IsPermissionDenied(cluster.status())) return cluster.status();
-  const bool is_elsewhere =
-      cluster.ok() && saved_cluster != 0 && cluster->cluster_id() != saved_cluster;
-  uint32_t slot = is_elsewhere ? 1 : own + 1;
-  while ((slot != own && reserved_slots.contains(slot)) || is_taken(slot)) ++slot;
+  const bool takes_any =
+      !options_.into.empty() && cluster.ok() && cluster->cluster_id() != saved_cluster;
+  uint32_t slot = 1;
+  while ((!takes_any && slot != own && reserved_slots.contains(slot)) || is_taken(slot)) ++slot;
   return status;
 }
 

@@ -279,6 +279,12 @@ absl::Status Tracks::NoteUnseen(uint64_t until) {
   if (listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
     NotePause(listed_at_, until, manifest_);
   if (ids.highest <= manifest_->highest_id()) return absl::OkStatus();
+  // Dropped collections from before the backup may have had higher ids than its first ones.
+  const auto is_later = [this](const SavedCollection& saved) {
+    return saved.absent_at() >= manifest_->first_mark();
+  };
+  if (manifest_->highest_id() == 0 && std::ranges::none_of(manifest_->collections(), is_later))
+    return absl::OkStatus();
   const absl::StatusOr<bool> has_gap =
       ids.HasGapAbove(manifest_->highest_id()) ? source_->SeesAll() : false;
   if (has_gap.ok()) NoteHighestId(ids.highest, listed_at_, *has_gap, manifest_);

@@ -50,6 +50,10 @@ std::string RenderBackups(const std::vector<backup::v1::Backup>& backups, uint64
   if (backups.empty()) return "";
   std::map<std::string, BackupFigures> series;  // Two names with one checksum show the worse state.
   for (const backup::v1::Backup& one : backups) {
+    // Such an entry is the note of a fill, which saves nothing.
+    if (one.last_mark() == 0 && !one.running() && one.problem().empty() &&
+        one.overdue_after_ms() != 0 && !IsBackupOverdue(one))
+      continue;
     const std::string label =
         shows_names
             ? absl::StrReplaceAll(one.name(), {{"\\", "\\\\"}, {"\"", "\\\""}, {"\n", "\\n"}})

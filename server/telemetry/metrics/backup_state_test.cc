@@ -31,6 +31,15 @@ TEST(BackupState, AProblemOutlastsItsCommandOnlyIfTheBackupIsExpected) {
   EXPECT_TRUE(IsBackupFailing(one, 100'000));
 }
 
+TEST(BackupState, TheNoteOfAFillHasNoSeries) {
+  backup::v1::Backup one;
+  one.set_name("orders");
+  one.set_overdue_after_ms(5000);
+  EXPECT_THAT(RenderBackups({one}, 0, true), ::testing::Not(::testing::HasSubstr("orders")));
+  one.set_age_ms(5000);
+  EXPECT_THAT(RenderBackups({one}, 0, true), ::testing::HasSubstr("orders"));
+}
+
 TEST(BackupState, EscapesOrHidesTheName) {
   backup::v1::Backup one;
   one.set_name("a\"} 1\n\\");

@@ -214,6 +214,8 @@ class FaultsTest(Test):
             follower.kill()
             follower.wait()
 
+        self.cluster.run("collection", "create", "drill")
+        self.cluster.run("collection", "drop", "drill", "--yes")
         catch_up()
         whole = self.cluster.set(b"k")
         catch_up()

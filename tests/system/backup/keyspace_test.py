@@ -241,22 +241,8 @@ class KeyspaceTest(harness.Test):
         self.assertEqual(slots(), [1, 3])
         drop_both()
         self.cluster.fails(0, "'copy' has slot 2", *restore, "--collection=early", "--into=copy")
-
-    def test_a_copy_takes_no_port_of_a_dropped_keyspace_unless_the_cluster_is_another(self):
-        for port, name in enumerate(("saved", "dropped"), 2380):
-            self.create(name, port)
-        follower = self.cluster.start("backup", self.backup, "--follow",
-                                      "--collection=dropped,saved")
-        harness.await_mark(follower)
-        for name in ("first", "dropped"):
-            self.cluster.run("collection", "drop", name, "--yes")
-        harness.await_mark(follower, self.cluster.set(b"k"))
-        follower.terminate()
-        self.ends(follower)
-        self.cluster.run("collection", "drop", "saved", "--yes")
-        restore = ("restore", self.backup, "--collection=saved", "--into=copy")
-        self.cluster.fails(0, "'copy' has slot 3", *restore)
-        harness.Cluster(self).fails(0, "'copy' has slot 0", *restore)
+        harness.Cluster(self).fails(0, "'copy' has slot 0", *restore, "--collection=early",
+                                    "--into=copy")
 
     def test_an_export_keeps_a_key_that_moves_from_lease_to_lease(self):
         def move(lease):
