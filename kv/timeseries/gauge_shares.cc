@@ -73,7 +73,7 @@ std::optional<GaugeShares::Sum> GaugeShares::Take(const Report& report) {
     sum.value = std::clamp(sum.value.value_or(0) + api::DoubleOfBits(other.bits), -api::kValueMax,
                            api::kValueMax);
   }
-  ForgetSilent();
+  ForgetSilent(NewestMs());
   return sum;
 }
 
@@ -88,10 +88,9 @@ GaugeShares::Share& GaugeShares::Begin(const Report& report) {
   return shares_.emplace_back(Share{report.process, report.time_ms, report.time_ms});
 }
 
-void GaugeShares::ForgetSilent() {
-  const uint64_t newest_ms = NewestMs();
-  std::erase_if(shares_, [newest_ms](const Share& share) {
-    return share.time_ms + kShareKeptMs < newest_ms && !share.CountsAt(newest_ms);
+void GaugeShares::ForgetSilent(uint64_t at_ms) {
+  std::erase_if(shares_, [at_ms](const Share& share) {
+    return share.time_ms + kShareKeptMs < at_ms && !share.CountsAt(at_ms);
   });
   if (shares_.size() <= kSharesMax) return;
   shares_.erase(

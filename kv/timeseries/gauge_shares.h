@@ -18,8 +18,8 @@
 
 namespace rasputin::kv {
 
-// The shares of a series are the state of this stream's mark. From cluster version 14, a cell has a
-// copy for backups if there are several, and they fit into a mark.
+// The shares of a series are the state of this stream's mark. No cell has a copy, because the next
+// reports bring them back after a restore.
 inline constexpr uint64_t kSharesStream = ~uint64_t{0};
 
 class GaugeShares {
@@ -44,7 +44,7 @@ class GaugeShares {
 
   // Returns what the series gets for the report. That is nothing if it repeats the last one.
   std::optional<Sum> Take(const Report& report);
-  size_t size() const { return shares_.size(); }
+  void ForgetSilent(uint64_t at_ms);
   uint64_t NewestMs() const;
   std::string Encode() const;
 
@@ -61,7 +61,6 @@ class GaugeShares {
   };
 
   Share& Begin(const Report& report);
-  void ForgetSilent();
 
   std::vector<Share> shares_;
 };

@@ -1,6 +1,5 @@
 // See series_editor.h. This part has the points of streams.
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -235,6 +234,9 @@ bool SeriesEditor::AddShare(const storage::v1::RecordedCell& point) {
     report.value = total_.sum();
   const StreamMark* const mark = FindMark(kSharesStream);
   GaugeShares shares(mark == nullptr ? absl::string_view() : absl::string_view(mark->total));
+  // An outage would otherwise pass for the sender's interval, and it would count long after its
+  // end.
+  if (keeps_points_) shares.ForgetSilent(report.time_ms);
   const std::optional<GaugeShares::Sum> sum = shares.Take(report);
   if (!sum.has_value()) return true;
   if (sum->is_guessed && keeps_points_) return false;
@@ -248,15 +250,8 @@ bool SeriesEditor::AddShare(const storage::v1::RecordedCell& point) {
   } else {
     NoteEnd(sum->time_ms, &scratch_);
   }
-  uint64_t mark_ns = shares.NewestMs() * kPointNsPerMs;
-  const std::string encoded = shares.Encode();
-  if (keeps_points_ && shares.size() > 1) {
-    // Of two marks with one time, a cell and a restore would keep the first.
-    if (mark != nullptr) mark_ns = std::max(mark_ns, mark->time_ns + 1);
-    static_cast<void>(scratch_.AddMark({kSharesStream, mark_ns, encoded}));
-  }
   Write(key, place, scratch_.Encode());
-  SetMark(mark, kSharesStream, mark_ns, encoded);
+  SetMark(mark, kSharesStream, shares.NewestMs() * 1'000'000, shares.Encode());
   return true;
 }
 

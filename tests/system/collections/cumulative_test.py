@@ -198,28 +198,6 @@ class CumulativeTest(collections.ClusterCase):
             self.send(*parts)
         self.assertEqual(self.points("orders")[0].histogram.sum, 60)
 
-    def test_a_restored_collection_has_the_shares_of_a_gauge_and_no_deleted_past(self):
-        self.create()
-        now = int(time.time())
-
-        def share(pid, at, value):
-            part = self.counter(now - HOUR, [at], {"service.name": "shop", "process.pid": pid})
-            part["scope_metrics"][0]["metrics"].append(dict(name="open", sum=dict(
-                aggregation_temporality=CUMULATIVE,
-                data_points=[dict(time_unix_nano=at * 10 ** 9, as_int=value)])))
-            self.send(part)
-        for pid in "123":
-            share(pid, now - 60, 2000)
-        self.cluster.rasputin("metrics", "delete", "orders", "--collection", self.name, "--yes")
-        folder = pathlib.Path(self.cluster.folder, self.name)
-        self.cluster.rasputin("backup", folder, "--collection", self.name)
-        self.name += "-copy"
-        self.cluster.rasputin("restore", folder, "--into", self.name)
-        share("1", now - 1, 2001)
-        self.assertEqual(self.points("open")[0].total, 6001)
-        share("1", now, 2001)
-        self.assertEqual(self.points("orders")[0].histogram.sum, 1)
-
     def test_a_collector_that_begins_to_name_the_container_counts_nothing_twice(self):
         self.create()
         process = Process(**{"process.pid": "7"})

@@ -102,19 +102,19 @@ class OtlpSendersTest(collections.ClusterCase):
         for name in ("connections", "connections_ratio"):
             self.assertEqual(self.graph(f"sum({name})", 10, 370), [100] * 5 + [60] * 2)
 
-    def test_the_shares_in_a_cell_are_not_taken_for_a_native_histogram(self):
-        # The hash of the first worker begins like the field `native` of a RunningTotal.
-        for worker in (6235, 1):
-            self.send({**NODE, "process.pid": worker},
-                      sum_of("sockets", point(5, -60, as_int=10), is_monotonic=False))
-        self.assertEqual(self.graph("sockets", 10, 10), [20])
-
     def test_labels_that_first_occur_late_count_in_full(self):
         for minute in range(4):
             points = [point(60 * minute, -DAY, {"status": 200}, as_int=9000 + minute),
                       point(60 * minute, -DAY, {"status": 500}, as_int=700)]
             self.send({**NODE, "host.name": "late"}, sum_of("answers", *points[:1 + minute // 2]))
         self.assertEqual(self.query("answers").histogram.sum, 703)
+
+    def test_a_worker_that_ends_after_a_long_outage_leaves_the_sum(self):
+        for worker, value, times in ((1, 100, (-7200, 0)), (2, 10, range(0, 301, 60))):
+            for at in times:
+                self.send({**NODE, "process.pid": worker},
+                          sum_of("sockets", point(at, -9000, as_int=value), is_monotonic=False))
+        self.assertEqual(self.graph("sockets", 60, 300, 240), [110, 10])
 
     def test_a_replaced_pod_counts_once(self):
         def export(pod, at, **fields):

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "absl/base/casts.h"
-#include "kv/timeseries/gauge_shares.h"
 #include "kv/timeseries/running_total.h"
 #include "kv/timeseries/series_end.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
@@ -77,7 +76,7 @@ size_t SeriesFamily::Add(const CellTimes& times, const api::Histogram& cell) {
     if (mark.stream == kv::kEndStream) {
       ends_ms_.push_back(mark.time_ns / 1'000'000);
       bytes += sizeof(uint64_t);
-    } else if (mark.stream != kv::kSharesStream) {
+    } else {
       newest_ms = std::max(newest_ms, mark.time_ns / 1'000'000);
     }
   }

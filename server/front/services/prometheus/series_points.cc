@@ -15,7 +15,6 @@
 #include "absl/status/statusor.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/wire/flat_fields.h"
-#include "kv/timeseries/gauge_shares.h"
 #include "kv/timeseries/point_chain.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/services/prometheus/native_cells.h"
@@ -33,7 +32,6 @@ constexpr uint64_t kLinePartsMax = 4096;
 constexpr uint64_t kExactNativesMax = 150'000;
 
 absl::string_view NativeOfMark(const api::Mark& mark) {
-  if (mark.stream == kv::kSharesStream) return {};  // Its state is no total.
   return api::FindBytes(mark.state, storage::v1::RunningTotal::kNativeFieldNumber);
 }
 
