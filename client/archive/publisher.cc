@@ -74,7 +74,7 @@ absl::Status AwaitTurn(Archive* archive) {
       place, [archive] { return LookForCommits(archive); }, archive->should_stop());
 }
 
-// A folder in the place of their draft can neither be written nor renamed over MANIFEST.
+// A folder in the place of their draft can neither be written nor renamed over an existing file.
 absl::Status ShutOutReleasedWriters(Archive* archive) {
   if (!archive->storage()->is_folder()) return absl::OkStatus();
   const std::string path = archive->PathOf(kReleasedDraftName);

@@ -161,10 +161,11 @@ absl::Status RightsRestore::Check(backup::Archive* archive) {
                     !context_.line.Has("collection") && !context_.line.Has("lost");
     return absl::OkStatus();
   }
-  // Without a key, nothing is gained by refusing the rights of a backup that has lost its manifest.
   const absl::StatusOr<backup::Manifest> manifest = backup::ReadManifest(archive);
-  if (!manifest.ok() && (archive->codec().encrypts() || !absl::IsDataLoss(manifest.status())))
-    return manifest.status();
+  if (!manifest.ok() && !absl::IsDataLoss(manifest.status())) return manifest.status();
+  if (!manifest.ok())
+    context_.Note(
+        "without a sound manifest, the rights may be old ones; check `rasputin token ls`");
   auto rights = backup::ReadRightsOf(archive, manifest.value_or(backup::Manifest()));
   if (!rights.ok()) return rights.status();
   if (!rights->has_value()) {
