@@ -242,10 +242,10 @@ absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch) {
   return NoteChange(kStore, store_id, /*gone=*/false, batch);
 }
 
-absl::StatusOr<uint64_t> LoadLastChange(const kv::IndexedBatch& batch) {
-  const absl::StatusOr<Feed> feed = LoadFeed(batch);
-  if (!feed.ok()) return feed.status();
-  return feed->last;
+absl::StatusOr<uint64_t> LoadChangeOfCollection(uint64_t id, const kv::IndexedBatch& batch) {
+  const absl::StatusOr<std::optional<std::string>> row = batch.Get(ItemRow(kCollection, id));
+  if (!row.ok()) return row.status();
+  return row->has_value() ? DecodeNumber(View(**row)) : 0;
 }
 
 absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* batch) {

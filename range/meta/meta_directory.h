@@ -32,7 +32,9 @@ absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* batch
 absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* batch);
 absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch);
 
-absl::StatusOr<uint64_t> LoadLastChange(const kv::IndexedBatch& batch);
+// Returns the number of the collection's newest change, or 0 if that is older than the feed.
+absl::StatusOr<uint64_t> LoadChangeOfCollection(uint64_t id, const kv::IndexedBatch& batch);
+
 // Advances the change number and makes all readers start over. This follows a recovery of the meta
 // range from a member that may lack changes which nodes have read [H-14].
 absl::Status SkipChanges(uint64_t count, kv::IndexedBatch* batch);

@@ -27,9 +27,11 @@ absl::Status ListDirectory(const kv::IndexedBatch& rows, storage::v1::DirectoryR
     report->set_next_collection_id(DecodeNumber(value.substr(8, 8)));
     report->set_next_store_id(DecodeNumber(value.substr(16, 8)));
   });
-  const absl::StatusOr<uint64_t> last_change = LoadLastChange(rows);
-  if (!last_change.ok()) return last_change.status();
-  report->set_last_change(*last_change);
+  for (const type::v1::Collection& collection : report->collections()) {
+    const absl::StatusOr<uint64_t> change = LoadChangeOfCollection(collection.id(), rows);
+    if (!change.ok()) return change.status();
+    (*report->mutable_collection_changes())[collection.id()] = *change;
+  }
   return status;
 }
 

@@ -61,8 +61,8 @@ class RepairPlanner {
 
   void Judge(const LeasedKey& leased, uint64_t store) {
     const RangeVerdict* own = FindKeeper(leased.key());
-    const bool may_be_stale =
-        own != nullptr && own->fate == Fate::kRevived && own->survivor.value() == store;
+    const bool goes_on = own != nullptr && own->survivor.value() == store;
+    const bool may_be_stale = goes_on && own->fate == Fate::kRevived;
     bool has_ended = false;
     for (const auto& [key, payload] : ListRowsThatEnd(leased)) {
       const RangeVerdict* keeper = FindKeeper(kv::FullKey(collection_, key));
@@ -72,7 +72,7 @@ class RepairPlanner {
       const bool lacks_row = rows != rows_.end() && !rows->second.contains(key);
       if (keeper->fate == Fate::kRevived) {
         repairs_.needed_rows[keeper->id()][key] = payload;
-        if (lacks_row && key.size() == kv::kClientLeaseKeyBytes)
+        if (goes_on && lacks_row && key.size() == kv::kClientLeaseKeyBytes)
           repairs_.keys_of_lost_leases.insert(leased.key());
       } else if (rows != rows_.end() && !WasJustRecovered(keeper->outcome.range())) {
         has_ended |= lacks_row;

@@ -132,11 +132,11 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
   seen->set_id(2);
   seen->set_ready(true);
   seen->mutable_options()->set_retention_ms(3000);
-  directory()->set_last_change(20);
-  reports_[1].set_listed_change(20);
+  (*directory()->mutable_collection_changes())[2] = 20;
+  reports_[1].set_listed_change(19);
   EXPECT_THAT(Plan(), ElementsAre("2 c4:"));
-  EXPECT_THAT(plan_.missed.amended, IsEmpty()) << "the list is no newer than the directory";
-  reports_[1].set_listed_change(21);
+  EXPECT_THAT(plan_.missed.amended, IsEmpty()) << "the list is older than the row";
+  reports_[1].set_listed_change(20);
   Plan();
   ASSERT_THAT(plan_.missed.amended, ElementsAre(testing::Key(2)));
   EXPECT_EQ(plan_.missed.amended[2].options().retention_ms(), 3000u);
@@ -190,7 +190,7 @@ TEST_F(LostRangesTest, TakesThePortsFromTheNewestList) {
   *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
   directory()->set_next_collection_id(3);
   directory()->set_next_store_id(4);
-  directory()->set_last_change(20);
+  (*directory()->mutable_collection_changes())[2] = 20;
   HoldStale(Range(2, "", "", 1));
   for (const uint32_t i : {0, 1}) {
     reports_[i].set_listed_change(29 - i);
@@ -211,6 +211,7 @@ TEST_F(LostRangesTest, TakesThePortsFromTheNewestList) {
   Plan();
   EXPECT_THAT(plan_.missed.collections, ElementsAre(testing::Key(3)));
   EXPECT_THAT(plan_.missed.seemingly_dropped, IsEmpty()) << "that would drop the successor";
+  EXPECT_THAT(plan_.missed.replaced, ElementsAre("c2"));
 }
 
 // Store 1 has the keys in range 2, and store 2 has the leases in range 3.

@@ -28,15 +28,17 @@ std::map<uint64_t, type::v1::StoreDescriptor> FindMissedStores(const Survivors& 
   return stores;
 }
 
-// Returns the report with the newest list of collections, or null if the directory is as new.
-const SurvivorReport* FindNewestList(const Survivors& survivors) {
-  const SurvivorReport& newest =
-      *std::ranges::max_element(survivors.reports(), {}, &SurvivorReport::listed_change);
-  const uint64_t own = survivors.directory().last_change();
-  return own != 0 && newest.listed_change() > own ? &newest : nullptr;
+// Each row is judged by itself, because the end of the directory's log may never have been
+// committed. Its change numbers then stand for other changes than in the lists.
+bool IsKnownTo(const SurvivorReport& list, const storage::v1::DirectoryReport& directory,
+               const Collection& row) {
+  const auto change = directory.collection_changes().find(row.id());
+  return change != directory.collection_changes().end() && list.listed_change() != 0 &&
+         change->second <= list.listed_change();
 }
 
 std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& directory,
+                                           const SurvivorReport& list,
                                            const std::map<uint64_t, Collection>& newest,
                                            const RangeVerdicts& verdicts) {
   // The other collections go on from the same moment as the meta range, and may be half filled.
@@ -51,7 +53,7 @@ std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& d
   std::map<uint64_t, Collection> amended;
   for (const Collection& row : directory.collections()) {
     const auto found = newest.find(row.id());
-    if (found == newest.end() || row.dropping()) continue;
+    if (found == newest.end() || row.dropping() || !IsKnownTo(list, directory, row)) continue;
     const Collection& seen = found->second;
     // If it stayed closed, a repeat of its restore would delete what clients have written.
     const bool has_opened = !row.ready() || row.closed_by() != seen.closed_by();
@@ -75,24 +77,27 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
       directory.next_store_id() == 0) {
     return missed;
   }
-  const SurvivorReport* const newest = FindNewestList(survivors);
+  const SurvivorReport& newest =
+      *std::ranges::max_element(survivors.reports(), {}, &SurvivorReport::listed_change);
   std::map<uint64_t, Collection> newest_rows;
   // A lower id that the directory lacks was removed.
   missed.stores = FindMissedStores(survivors);
   for (const SurvivorReport& report : survivors.reports()) {
-    if (newest != nullptr && &report != newest && report.listed_change() != 0) continue;
+    if (&report != &newest && report.listed_change() != 0) continue;
     for (const Collection& collection : report.listed_collections()) {
-      if (&report == newest) newest_rows[collection.id()] = collection;
+      if (&report == &newest) newest_rows[collection.id()] = collection;
       if (collection.id() < directory.next_collection_id()) continue;
-      if (&report == newest || !missed.collections.contains(collection.id()))
+      if (&report == &newest || !missed.collections.contains(collection.id()))
         missed.collections[collection.id()] = collection;
     }
   }
   std::map<std::string, const RangeVerdict*> kept;  // By start key.
+  std::set<uint64_t> emptied;
   for (const auto& [id, verdict] : verdicts) {
     if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
     const RangeDescriptor& range = verdict.outcome.range();
     kept[range.start_key()] = &verdict;
+    if (range.dropped() && !range.vacant()) emptied.insert(range.collection_id());
     if (range.dropped() || range.collection_id() < directory.next_collection_id() ||
         missed.collections.contains(range.collection_id())) {
       continue;
@@ -121,20 +126,17 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     missed.without_ranges.insert(one);
     return true;
   });
-  missed.amended = FindAmended(directory, newest_rows, verdicts);
-  std::set<uint64_t> emptied;
-  for (const auto& [start, verdict] : kept) {
-    const RangeDescriptor& range = verdict->outcome.range();
-    if (range.dropped() && !range.vacant()) emptied.insert(range.collection_id());
-  }
+  missed.amended = FindAmended(directory, newest, newest_rows, verdicts);
   for (const Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
-    const bool is_unlisted = newest != nullptr && !newest_rows.contains(row.id());
+    const bool is_unlisted = IsKnownTo(newest, directory, row) && !newest_rows.contains(row.id());
     if (is_unlisted || emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
       missed.seemingly_dropped.insert(row.name());
   }
   // Such a name now means the successor.
-  for (const auto& [id, row] : missed.collections) missed.seemingly_dropped.erase(row.name());
+  for (const auto& [id, row] : missed.collections) {
+    if (missed.seemingly_dropped.erase(row.name()) > 0) missed.replaced.insert(row.name());
+  }
   return missed;
 }
 

@@ -32,6 +32,7 @@ struct MissedRows {
   // node has saved the row of the second.
   std::map<uint64_t, type::v1::Collection> without_ranges;
   std::set<uint64_t> without_rows;
+  std::set<std::string> replaced;  // The older collections with these names are dropped.
   // Only the operator can decide on the collections with these names.
   std::set<std::string> seemingly_dropped;
 };

@@ -20,15 +20,18 @@ bool IsKeyspace(const RangeDescriptor& range) {
   return range.collection_type() == type::v1::COLLECTION_TYPE_ETCD && !range.dropped();
 }
 
-// [E-16] The lost writes may include a restore, which has raised the revision by the clock. With
-// the skip of the forced configuration, this gives what a restore would give now. More than that
-// would let the revision fall at a later restore into another cluster.
+// [E-16] The lost writes may include a restore. Most revisions lie far below the clock's figure,
+// and rise only to that, or they would fall at a later restore into another cluster. The others
+// stem from a restore, which has raised the term to its time [E-20]. The forced configuration then
+// adds its own skip.
 absl::Status OutrunLostRestores(const kv::RangeScope& scope, uint64_t now_ms,
                                 const kv::Engine& engine, kv::IndexedBatch* batch) {
   const absl::StatusOr<storage::v1::KeyspaceState> state = kv::ReadKeyspaceState(scope, engine);
   if (!state.ok() || state->loading()) return state.status();
-  const uint64_t wanted = api::RevisionAfter(0, now_ms, now_ms) - api::kRevisionsSkipped;
-  if (wanted <= state->revision()) return absl::OkStatus();
+  const uint64_t by_clock = api::RevisionAfter(0, now_ms, now_ms) - api::kRevisionsSkipped;
+  const uint64_t wanted = state->revision() + api::kRevisionsSkipped < by_clock
+                              ? by_clock
+                              : api::RevisionAfter(state->revision(), state->term(), now_ms);
   return kv::SkipKeyspaceRevisions(scope, wanted - state->revision(), /*unix_ms=*/0, batch);
 }
 

@@ -380,8 +380,9 @@ absl::StatusOr<NodePlan> Plan(const Options& options, const std::vector<Opened>&
   if (plan.ok() && (chosen->is_alone || chosen->lacks_own) &&
       (LacksLeasedKeys(*plan) || (plan->leases.is_partial && !options.quick))) {
     for (const Opened& one : stores) {
-      *std::ranges::find(reports, one.report.store_id(), &SurvivorReport::store_id) =
-          SurveyStore(one, /*with_leased_keys=*/true, out);
+      SurvivorReport full = SurveyStore(one, /*with_leased_keys=*/true, out);
+      if (!full.lists_leased_keys()) continue;
+      *std::ranges::find(reports, full.store_id(), &SurvivorReport::store_id) = std::move(full);
     }
     plan = range::PlanRecovery(reports, options.lost, version);
   }
@@ -453,6 +454,9 @@ void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
   for (const auto& [id, collection] : missed.without_ranges) {
     *out << lead << "the collection " << collection.name()
          << ", and IT IS GONE: unless it was dropped, restore it from a backup\n";
+  }
+  for (const std::string& name : missed.replaced) {
+    *out << lead << "the drop of an earlier collection " << name << ", whose rows are deleted\n";
   }
   for (const std::string& name : missed.seemingly_dropped) {
     *out << "the collection " << name << " seems to have been dropped: if so, run `rasputin "
