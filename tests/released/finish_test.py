@@ -258,7 +258,9 @@ class MixedTest(ClusterTest):
         shutil.rmtree(self.data(2))
         copy.rename(self.data(2))
         self.start(self.old, [2])
-        self.until(lambda: f"store 3 knows only cluster version {OLD}" in self.log(2))
+        # A peer's stream may bring the proof that the copy is old before the refusal comes.
+        reasons = f"store 3 knows only cluster version {OLD}", "store 3 went back in time"
+        self.until(lambda: any(reason in self.log(2) for reason in reasons))
 
         self.cluster.kill(2)
         (self.data(2) / "DAMAGED").write_text("marked by a test")
