@@ -252,15 +252,20 @@ class FaultsTest(Test):
             return self.cluster.call("TimeseriesService/" + rpc, collection=collection, metric="m",
                                      conditions=[dict(label="host", values=[host])], **fields)
 
+        def delete(host):
+            token = b""
+            while token := ask("DeleteSeries", "t", host, page_token=token)[0].next_page_token:
+                pass
+
         self.cluster.run("collection", "create", "t", "--type=timeseries")
         for step in range(3):  # The restore needs more than one request for so many series.
             scrape(range(1100), 1000, hour + 15_000 * step)
         follower = self.follow()
-        ask("DeleteSeries", "t", "0")
+        delete("0")
         self.cluster.call("TimeseriesService/Record", collection="t", cells=[
             dict(metric="m", labels={"host": "0"}, time_ms=hour + 1000, values=[1])])
         scrape([0, 5], 1, hour + 2000)
-        ask("DeleteSeries", "t", "5")  # This hands the journal over.
+        delete("5")  # This hands the journal over.
         follower.terminate()
         self.ends(follower)
         self.cluster.run("restore", self.backup, "--collection=t", "--into=copy")
