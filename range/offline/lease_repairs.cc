@@ -2,7 +2,6 @@
 
 #include "range/offline/lease_repairs.h"
 
-#include <iterator>
 #include <set>
 
 #include "absl/strings/string_view.h"
@@ -26,11 +25,10 @@ bool WasJustRecovered(const RangeDescriptor& range) {
 class RepairPlanner {
  public:
   RepairPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, uint64_t collection)
-      : survivors_(survivors), collection_(collection) {
+      : survivors_(survivors), collection_(collection), kept_(ListKeptRanges(verdicts)) {
     for (const auto& [id, verdict] : verdicts) {
       if (verdict.fate == Fate::kSuperseded) continue;
       const RangeDescriptor& range = verdict.outcome.range();
-      kept_[range.start_key()] = &verdict;
       const SurvivorReport& best = *survivors.ranges().at(id).best().report;
       for (const storage::v1::LeaseRows& rows : best.lease_rows()) {
         if (rows.range_id() != id) continue;
@@ -52,20 +50,13 @@ class RepairPlanner {
   }
 
  private:
-  const RangeVerdict* FindKeeper(const std::string& full_key) const {
-    const auto next = kept_.upper_bound(full_key);
-    if (next == kept_.begin()) return nullptr;
-    const RangeVerdict* verdict = std::prev(next)->second;
-    return verdict->end_key.empty() || full_key < verdict->end_key ? verdict : nullptr;
-  }
-
   void Judge(const LeasedKey& leased, uint64_t store) {
-    const RangeVerdict* own = FindKeeper(leased.key());
+    const RangeVerdict* own = FindKeeper(kept_, leased.key());
     const bool goes_on = own != nullptr && own->survivor.value() == store;
     const bool may_be_stale = goes_on && own->fate == Fate::kRevived;
     bool has_ended = false;
     for (const auto& [key, payload] : ListRowsThatEnd(leased)) {
-      const RangeVerdict* keeper = FindKeeper(kv::FullKey(collection_, key));
+      const RangeVerdict* keeper = FindKeeper(kept_, kv::FullKey(collection_, key));
       // A range that is made anew begins with these rows.
       if (keeper == nullptr || keeper->outcome.range().collection_id() != collection_) continue;
       const auto rows = rows_.find(keeper->id());
@@ -91,7 +82,7 @@ class RepairPlanner {
 
   const Survivors& survivors_;
   const uint64_t collection_;
-  std::map<std::string, const RangeVerdict*> kept_;       // By start key.
+  const KeptRanges kept_;
   std::map<uint64_t, std::set<absl::string_view>> rows_;  // Those of each best replica of leases.
   std::set<absl::string_view> attached_;                  // Those rows attach these full keys.
   bool revives_leases_ = false;

@@ -64,8 +64,6 @@ class LossPlanner {
     for (const auto& [id, verdict] : verdicts) {
       known_ids_.insert(id);
       generation_max_ = std::max(generation_max_, verdict.generation_max);
-      if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
-      kept_[verdict.outcome.range().start_key()] = &verdict;
     }
     std::vector<uint64_t> clocks;
     for (const SurvivorReport& report : reports_) {
@@ -277,7 +275,7 @@ class LossPlanner {
   const RangeVerdicts& verdicts_;
   const bool raises_terms_;
   std::string* const obstacle_;
-  std::map<std::string, const RangeVerdict*> kept_;  // By start key.
+  const KeptRanges kept_ = ListKeptRanges(verdicts_);
   std::set<uint64_t> known_ids_;
   uint64_t generation_max_ = 0;
   uint64_t version_ = 0;

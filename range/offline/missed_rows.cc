@@ -3,7 +3,6 @@
 #include "range/offline/missed_rows.h"
 
 #include <algorithm>
-#include <iterator>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -91,12 +90,10 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
         missed.collections[collection.id()] = collection;
     }
   }
-  std::map<std::string, const RangeVerdict*> kept;  // By start key.
   std::set<uint64_t> emptied;
   for (const auto& [id, verdict] : verdicts) {
     if (verdict.fate == RangeVerdict::Fate::kSuperseded) continue;
     const RangeDescriptor& range = verdict.outcome.range();
-    kept[range.start_key()] = &verdict;
     if (range.dropped() && !range.vacant()) emptied.insert(range.collection_id());
     if (range.dropped() || range.collection_id() < directory.next_collection_id() ||
         missed.collections.contains(range.collection_id())) {
@@ -113,16 +110,15 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     nameless.set_type(type::v1::COLLECTION_TYPE_KV);
     nameless.set_ready(true);
   }
-  // Returns the range that has the collection's first key without serving the collection, or null.
-  const auto find_successor = [&kept](uint64_t id) -> const RangeVerdict* {
-    const std::string first = CollectionPrefix(id);
-    const RangeVerdict* before = std::prev(kept.upper_bound(first))->second;
-    const bool is_gap = !before->end_key.empty() && before->end_key <= first;
-    const RangeDescriptor& range = before->outcome.range();
-    return is_gap || (range.collection_id() == id && !range.dropped()) ? nullptr : before;
+  const KeptRanges kept = ListKeptRanges(verdicts);
+  // Returns whether a range has the collection's first key without serving the collection.
+  const auto has_successor = [&kept](uint64_t id) {
+    const RangeVerdict* keeper = FindKeeper(kept, CollectionPrefix(id));
+    return keeper != nullptr &&
+           (keeper->outcome.range().collection_id() != id || keeper->outcome.range().dropped());
   };
   std::erase_if(missed.collections, [&](const auto& one) {
-    if (find_successor(one.first) == nullptr) return false;
+    if (!has_successor(one.first)) return false;
     missed.without_ranges.insert(one);
     return true;
   });
@@ -130,7 +126,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
   for (const Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
     const bool is_unlisted = IsKnownTo(newest, directory, row) && !newest_rows.contains(row.id());
-    if (is_unlisted || emptied.contains(row.id()) || find_successor(row.id()) != nullptr)
+    if (is_unlisted || emptied.contains(row.id()) || has_successor(row.id()))
       missed.seemingly_dropped.insert(row.name());
   }
   // Such a name now means the successor.

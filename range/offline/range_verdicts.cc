@@ -226,6 +226,21 @@ class KeyAllotter {
 
 }  // namespace
 
+KeptRanges ListKeptRanges(const RangeVerdicts& verdicts) {
+  KeptRanges kept;
+  for (const auto& [id, verdict] : verdicts) {
+    if (verdict.fate != Fate::kSuperseded) kept[verdict.outcome.range().start_key()] = &verdict;
+  }
+  return kept;
+}
+
+const RangeVerdict* FindKeeper(const KeptRanges& kept, const std::string& key) {
+  const auto next = kept.upper_bound(key);
+  if (next == kept.begin()) return nullptr;
+  const RangeVerdict* verdict = std::prev(next)->second;
+  return verdict->end_key.empty() || key < verdict->end_key ? verdict : nullptr;
+}
+
 RangeVerdicts JudgeRanges(const Survivors& survivors, std::string* obstacle) {
   return KeyAllotter(&survivors, obstacle).Run();
 }

@@ -40,6 +40,13 @@ struct RangeVerdict {
 // The key is the range's id.
 using RangeVerdicts = std::map<uint64_t, RangeVerdict>;
 
+// The ranges that are not superseded, by their start keys. It points into the verdicts.
+using KeptRanges = std::map<std::string, const RangeVerdict*>;
+
+KeptRanges ListKeptRanges(const RangeVerdicts& verdicts);
+// Returns the range that keeps the full key, or null.
+const RangeVerdict* FindKeeper(const KeptRanges& kept, const std::string& key);
+
 // Sets `obstacle`, with advice, if the replicas contradict each other.
 RangeVerdicts JudgeRanges(const Survivors& survivors, std::string* obstacle);
 
