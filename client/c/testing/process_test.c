@@ -22,6 +22,8 @@ static int succeeds_in_five_tries(void (*program)(void)) {
   for (int i = 0; i < 5; ++i) {
     const pid_t child = fork();
     if (child == 0) {
+      // Any output fails the test.
+      if (i < 4) CHECK(freopen("/dev/null", "w", stderr) != NULL);
       alarm(60);
       program();
       exit(0);

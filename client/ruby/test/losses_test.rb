@@ -38,7 +38,8 @@ module Rasputin
     end
 
     def test_a_source_without_seek_is_refused_until_it_is_rewound
-      source = Zlib::GzipReader.new(StringIO.new(Zlib.gzip("x" * (2 << 20))))
+      # A GzipReader is such a source, but a kill during its read can damage it for good.
+      source = Class.new(StringIO) { undef_method :seek }.new("x" * (2 << 20))
       hanging { @client.objects("o").put("hang", source) }.kill.join
       assert_raises(FailedPreconditionError) { @client.objects("o").put("name", source) }
       source.rewind
