@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <fstream>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -51,10 +52,12 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
                    " lists no lost ranges; name the LOST.json that `rasputind recover` wrote"));
 }
 
-// Fills the lost ranges of one collection.
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
+// So many keys of each lost range are searched for traces of an earlier fill.
+constexpr uint32_t kSampledKeysMax = 1000;
 
+// Fills the lost ranges of one collection.
 class CollectionFill {
  public:
   CollectionFill(Cluster* cluster, const BackupReader* reader, const RestoreOptions& options,
@@ -93,6 +96,10 @@ class CollectionFill {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
+      if (const auto live = sample_.find(record->key());
+          live != sample_.end() && !record->deleted() &&
+          live->second == std::hash<std::string>()(record->value()))
+        RefuseAsRepeat("values of this backup");
       forecast.Add(*record);
       if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
@@ -156,38 +163,48 @@ class CollectionFill {
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
   std::string ListedPrefix() const { return name_ + ": "; }
 
+  // A cluster without the list remembers no fill, so any key may be the trace of one. The program
+  // of version 0.4.0 notes its fills nowhere, and its traces are the values that it has written.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
     const bool has_list =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
-    if (!has_list) return options_.senders_are_stopped ? absl::OkStatus() : RefuseIfUsed();
-    if (!listed.ok()) return listed.status();
-    for (const service::Backup& one : *listed) {
+    if (has_list && !listed.ok()) return listed.status();
+    for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
         present_.set_restore_note(one.name().substr(ListedPrefix().size()));
     }
-    return absl::OkStatus();
+    const bool may_be_unnoted =
+        !has_list || (reader_->has_released_format() &&
+                      !absl::StartsWith(present_.restore_note(), Note("restoring")));
+    if (options_.senders_are_stopped || !may_be_unnoted) return absl::OkStatus();
+    const absl::Status status = SampleLiveKeys();
+    if (!has_list && !sample_.empty()) RefuseAsRepeat("keys again");
+    return status;
   }
 
-  // Without any memory, a key in the lost ranges is the only sign of an earlier fill.
-  absl::Status RefuseIfUsed() {
+  absl::Status SampleLiveKeys() {
     for (const LostRange& lost : ranges_) {
       kv::v1::ScanRequest scan;
       scan.set_collection(name_);
       scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
       if (lost.range().end_key().size() > kKeyPrefixBytes)
         scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
-      scan.set_limit(1);
-      const absl::StatusOr<uint64_t> keys = client_.Count(scan);
-      if (!keys.ok()) return keys.status();
-      if (*keys == 0) continue;
-      refusal_ = absl::FailedPreconditionError(absl::StrCat(
-          "nothing is restored into ", name_,
-          ", because its lost ranges have keys again, and this cluster cannot tell whether they "
-          "were filled before; if no client has deleted a key since, give --senders-stopped"));
-      break;
+      scan.set_limit(kSampledKeysMax);
+      absl::Status status = client_.Scan(scan, [this](const kv::v1::KeyValue& row) {
+        sample_[row.key()] = std::hash<std::string>()(row.value());
+        return true;
+      });
+      if (!status.ok()) return status;
     }
     return absl::OkStatus();
+  }
+
+  void RefuseAsRepeat(const char* trace) {
+    refusal_ = absl::FailedPreconditionError(
+        absl::StrCat("nothing is restored into ", name_, ", because its lost ranges have ", trace,
+                     " and may have been filled before; if no client has deleted a key since, give "
+                     "--senders-stopped"));
   }
 
   absl::Status FillKeys() {
@@ -320,7 +337,8 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  absl::Status refusal_;  // It leaves out only this collection.
+  std::map<std::string, size_t> sample_;  // Some live keys, with hashes of their values.
+  absl::Status refusal_;                  // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;

@@ -28,6 +28,17 @@ def put_back(folder):
     shutil.copytree(f"{folder}.old", folder)
 
 
+def write_loss(caller, collection, folder):
+    """Returns a report which says that all ranges of the collection are lost."""
+    routes = insist([caller], "DirectoryService/ListRanges", 20, collection=collection)[0].routes
+    lost = folder / "LOST.json"
+    lost.write_text(json.dumps(dict(
+        cluster_id=str(insist([caller], "ClusterService/GetStatus", 20)[0].cluster_id),
+        ranges=[dict(range=json_format.MessageToDict(route.range), collection=collection,
+                     version=str(1 << 62)) for route in routes])))
+    return lost
+
+
 class UnfinishedUpgradeTest(Test):
     def setUp(self):
         super().setUp()
@@ -61,6 +72,18 @@ class UnfinishedUpgradeTest(Test):
 
     def get(self, key, collection):
         return self.nodes.check("kv", "get", key, "--collection", collection).stdout.strip()
+
+    def test_a_fill_that_the_released_program_may_have_done_is_not_repeated(self):
+        nodes.unpack(RECORDING / "backup.tar.xz", self.folder)
+        caller = Caller(self.nodes.endpoint(0))
+        self.addCleanup(caller.close)
+        fill = ("restore", self.backup, "--lost", write_loss(caller, "fast", self.folder))
+        self.run_cli(*fill, code=1, message="values of this backup")
+        keys = self.nodes.check("kv", "scan", "--keys-only", "--collection=fast").stdout.decode()
+        for first in {key[0] for key in keys.splitlines()}:
+            self.run_cli("kv", "del", "--prefix", first, "--yes", "--collection=fast")
+        self.set("new", "1", "fast")
+        self.run_cli(*fill)
 
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")
@@ -282,13 +305,7 @@ class WithoutListOfBackupsTest(Test):
         call("KvService/Set", **job)
         cluster.check("backup", self.backup, "--collection=jobs")
         call("KvService/Delete", **job)
-        (route,) = call("DirectoryService/ListRanges", collection="jobs").routes
-        lost = self.folder / "LOST.json"
-        lost.write_text(json.dumps(dict(
-            cluster_id=str(call("ClusterService/GetStatus").cluster_id),
-            ranges=[dict(range=json_format.MessageToDict(route.range), collection="jobs",
-                         version=str(1 << 62))])))
-        fill = ("restore", self.backup, "--lost", lost)
+        fill = ("restore", self.backup, "--lost", write_loss(caller, "jobs", self.folder))
         cluster.check(*fill)
         self.assertTrue(call("KvService/Get", **job).found)
         self.assertIn(b"give --senders-stopped", cluster.check(*fill, code=1).stderr)
