@@ -2,6 +2,7 @@
 
 #include "client/archive/publisher.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -16,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
@@ -30,6 +32,8 @@ namespace {
 constexpr uint64_t kPatchesMax = 100;
 constexpr std::chrono::seconds kCopyPause{60};
 constexpr std::chrono::seconds kSignTick{1};
+// The draft of a released writer is no longer until it becomes a manifest.
+constexpr off_t kReleasedMarkBytes = 16;
 
 using SignOfLife = absl::StatusOr<std::optional<std::string>>;
 
@@ -75,13 +79,23 @@ absl::Status AwaitTurn(Archive* archive) {
 }
 
 // A folder in the place of their draft can neither be written nor renamed over an existing file.
+// Without MANIFEST, a writer that has just filled its draft would rename the folder and succeed. It
+// fails at that step if the name stays free.
 absl::Status ShutOutReleasedWriters(Archive* archive) {
   if (!archive->storage()->is_folder()) return absl::OkStatus();
   const std::string path = archive->PathOf(kReleasedDraftName);
   while (mkdir(path.c_str(), 0700) != 0) {
     if (errno != EEXIST) return storage::FileError("create", path);
-    if (struct stat found = {}; lstat(path.c_str(), &found) == 0 && S_ISDIR(found.st_mode)) break;
+    const int draft = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (draft < 0 && errno == ENOENT) continue;
+    if (draft < 0) return storage::FileError("open", path);
+    const absl::Cleanup closer = [draft] { close(draft); };
+    struct stat found = {};
+    if (fstat(draft, &found) == 0 && S_ISDIR(found.st_mode)) break;
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return storage::FileError("remove", path);
+    if (fstat(draft, &found) != 0) return storage::FileError("read", path);
+    const bool is_first = access(archive->PathOf(kManifestName).c_str(), F_OK) != 0;
+    if (is_first && found.st_size > kReleasedMarkBytes) break;
   }
   return absl::OkStatus();
 }
