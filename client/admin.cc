@@ -295,6 +295,7 @@ absl::StatusOr<admin::v1::ListCollectionsResponse> Admin::ListCollections() {
     if (all.more() && !listed.empty() && listed[0].id() <= request.after_id()) return all;
     for (type::v1::Collection& one : listed) *all.add_collections() = std::move(one);
     all.set_more(page->more());
+    all.set_next_id(page->next_id());
     if (!all.more() || listed.empty()) return all;
     request.set_after_id(all.collections().rbegin()->id());
   }

@@ -65,28 +65,16 @@ const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest) {
   return nullptr;
 }
 
-bool ListedIds::HasGapAbove(uint64_t known) const {
-  return known != 0 && known + std::distance(living.upper_bound(known), living.end()) < highest;
+bool ListedIds::HasGapSince(const Manifest& manifest) const {
+  const auto is_gone = [this](uint64_t id) { return !living.contains(id); };
+  const uint64_t known = manifest.next_collection_id();
+  return std::ranges::any_of(manifest.unready_ids(), is_gone) ||
+         (known != 0 && known + std::distance(living.lower_bound(known), living.end()) < next);
 }
 
-void NotePause(uint64_t after, uint64_t until, Manifest* manifest) {
-  auto& all = *manifest->mutable_pauses();
-  const bool goes_on =
-      !all.empty() && (after == all.rbegin()->after() ||
-                       (after <= all.rbegin()->until() + 1 && !all.rbegin()->lacks_collection()));
-  archive::v1::Pause& pause = goes_on ? *all.rbegin() : *all.Add();
-  pause.set_after(goes_on ? std::min(after, pause.after()) : after);
-  pause.set_until(std::max(until, pause.until()));
-}
-
-void NoteHighestId(uint64_t id, uint64_t after, bool has_gap, Manifest* manifest) {
-  manifest->set_highest_id(id);
-  for (archive::v1::Pause& pause : *manifest->mutable_pauses()) {
-    if (has_gap) pause.set_lacks_collection(true);
-  }
-  EraseIf(manifest->mutable_pauses(), [after](const archive::v1::Pause& pause) {
-    return !pause.lacks_collection() && pause.until() <= after;
-  });
+void ListedIds::NoteIn(Manifest* manifest) const {
+  manifest->set_next_collection_id(next);
+  manifest->mutable_unready_ids()->Assign(unready.begin(), unready.end());
 }
 
 void SettleWindow(uint64_t window_ms, bool confirmed, uint64_t now, Manifest* manifest) {

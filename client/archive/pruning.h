@@ -30,17 +30,15 @@ const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest);
 
 // What a list of all collections shows of their ids, which the cluster gives out one by one.
 struct ListedIds {
-  // Returns whether a collection with an id above `known` is gone or hidden.
-  bool HasGapAbove(uint64_t known) const;
+  // Returns whether the list lacks a collection that the manifest's last one did not have ready.
+  bool HasGapSince(const Manifest& manifest) const;
+  // Makes it the manifest's last list.
+  void NoteIn(Manifest* manifest) const;
 
-  uint64_t highest = 0;
+  uint64_t next = 0;  // Older nodes do not tell it.
   std::set<uint64_t> living;
+  std::vector<uint64_t> unready;
 };
-// Notes that the collections were not listed above `after`, up to `until`.
-void NotePause(uint64_t after, uint64_t until, Manifest* manifest);
-// Notes a new highest id, which was given out above `after`. With `has_gap`, an unseen collection
-// has come before it, and may have lived in any pause since the former one.
-void NoteHighestId(uint64_t id, uint64_t after, bool has_gap, Manifest* manifest);
 
 // What may be a mistake costs no file for this long, while the command warns.
 inline constexpr uint64_t kGraceMs = uint64_t{24} * 3'600'000;

@@ -109,24 +109,16 @@ TEST(Pruning, TakesOnlyUnlistedFilesForOrphans) {
             Names());
 }
 
-TEST(Pauses, AGapInTheIdsMarksThoseSinceTheFormerHighestId) {
-  EXPECT_FALSE((ListedIds{7, {2, 6, 7}}).HasGapAbove(5));
-  EXPECT_TRUE((ListedIds{7, {2, 6, 7}}).HasGapAbove(4));
-  EXPECT_TRUE((ListedIds{7, {2, 6}}).HasGapAbove(5));
-  EXPECT_FALSE((ListedIds{7, {2, 7}}).HasGapAbove(0));
-
+TEST(ListedIds, ShowACollectionThatCameAndWentSinceTheLastList) {
   Manifest manifest;
-  NotePause(10, 19, &manifest);
-  NotePause(30, 39, &manifest);
-  NoteHighestId(5, 30, /*has_gap=*/false, &manifest);
-  NotePause(40, 49, &manifest);
-  NoteHighestId(7, 60, /*has_gap=*/true, &manifest);
-  NotePause(70, 79, &manifest);
-  NoteHighestId(8, 90, /*has_gap=*/false, &manifest);
-  ASSERT_EQ(manifest.pauses_size(), 1);
-  EXPECT_EQ(manifest.pauses(0).after(), 30u);
-  EXPECT_EQ(manifest.pauses(0).until(), 49u);
-  EXPECT_TRUE(manifest.pauses(0).lacks_collection());
+  EXPECT_FALSE((ListedIds{8, {2, 7}, {}}).HasGapSince(manifest));
+  ListedIds{6, {2, 3, 5}, {5}}.NoteIn(&manifest);
+  EXPECT_FALSE((ListedIds{6, {2, 5}, {}}).HasGapSince(manifest));
+  EXPECT_FALSE((ListedIds{8, {2, 5, 6, 7}, {}}).HasGapSince(manifest));
+  EXPECT_FALSE((ListedIds{0, {2, 5, 7}, {}}).HasGapSince(manifest));
+  EXPECT_TRUE((ListedIds{7, {2, 3, 5}, {}}).HasGapSince(manifest));
+  EXPECT_TRUE((ListedIds{8, {2, 3, 5, 7}, {}}).HasGapSince(manifest));
+  EXPECT_TRUE((ListedIds{6, {2, 3}, {}}).HasGapSince(manifest));
 }
 
 }  // namespace

@@ -93,6 +93,7 @@ absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, Histor
     absl::StatusOr<Moment> chosen = ChooseMoment(source);
     if (!chosen.ok()) return chosen.status();
     *moment = *std::move(chosen);
+    source->listed_ids().NoteIn(manifest);
     manifest->set_history(moment->history);
     manifest->set_last_mark(moment->version);
     absl::Status status =

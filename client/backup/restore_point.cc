@@ -15,14 +15,13 @@ namespace {
 
 void NoteIfInPause(const Manifest& manifest, Restored* result) {
   for (const archive::v1::Pause& pause : manifest.pauses()) {
-    if (!pause.lacks_collection() || result->mark <= pause.after() || result->mark > pause.until())
-      continue;
+    if (result->mark <= pause.after() || result->mark > pause.until()) continue;
     result->left_out.push_back(absl::StrCat(
-        "a collection may be missing that was created and dropped while the backup had paused; "
-        "choose a restore point up to ",
-        MarkText(pause.after()), " or from ", MarkText(pause.until() + 1),
-        ", or name the collections with --collection"));
-    result->incomplete = true;
+        "a collection may be missing that was created and dropped before the backup could see it",
+        pause.lacks_collection() ? "" : ", unless it was one that the backup's user may not see",
+        "; choose a restore point up to ", MarkText(pause.after()), " or from ",
+        MarkText(pause.until() + 1), ", or name the collections with --collection"));
+    result->incomplete |= pause.lacks_collection();
   }
 }
 

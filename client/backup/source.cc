@@ -106,10 +106,12 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
         "several backups with --collection");
   }
   ListedIds ids;
+  ids.next = all->next_id();
   for (const type::v1::Collection& one : all->collections()) {
     add(one);
-    ids.highest = std::max(ids.highest, one.id());
-    if (!one.dropping()) ids.living.insert(one.id());
+    if (one.dropping()) continue;
+    ids.living.insert(one.id());
+    if (!one.ready()) ids.unready.push_back(one.id());
   }
   const std::lock_guard<std::mutex> lock(mutex_);
   listed_ids_ = std::move(ids);

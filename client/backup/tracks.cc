@@ -26,6 +26,8 @@ constexpr size_t kBusySubscriptionsMax = 8;
 constexpr uint32_t kPolledRangesMax = 8;
 // Lists that are further apart have a pause between them.
 constexpr uint64_t kListGapMsMax = 5000;
+// A list that follows its poll within this time counts as taken at the poll's version.
+constexpr uint64_t kListDelayMsMax = 1000;
 
 bool IsKeyspace(const SavedCollection& saved) {
   return saved.collection().type() == type::v1::COLLECTION_TYPE_ETCD;
@@ -82,6 +84,7 @@ void Tracks::CopyAllAgain() {
 // may have written.
 absl::StatusOr<Tracks::Round> Tracks::Advance(uint64_t until) {
   ++round_;
+  polled_at_ = std::chrono::steady_clock::now();
   if (absl::Status status = CollectJobs({}); !status.ok()) return status;
   Round round;
   std::vector<Track*> due;
@@ -275,20 +278,23 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
 
 absl::Status Tracks::NoteUnseen(uint64_t until) {
   const ListedIds ids = source_->listed_ids();
-  if (ids.highest == 0) return absl::OkStatus();
-  if (listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
-    NotePause(listed_at_, until, manifest_);
-  if (ids.highest <= manifest_->highest_id()) return absl::OkStatus();
-  // Dropped collections from before the backup may have had higher ids than its first ones.
-  const auto is_later = [this](const SavedCollection& saved) {
-    return saved.absent_at() >= manifest_->first_mark();
-  };
-  if (manifest_->highest_id() == 0 && std::ranges::none_of(manifest_->collections(), is_later))
-    return absl::OkStatus();
-  const absl::StatusOr<bool> has_gap =
-      ids.HasGapAbove(manifest_->highest_id()) ? source_->SeesAll() : false;
-  if (has_gap.ok()) NoteHighestId(ids.highest, listed_at_, *has_gap, manifest_);
-  return has_gap.status();
+  if (ids.HasGapSince(*manifest_)) {
+    const absl::StatusOr<bool> sees_all = source_->SeesAll();
+    if (!sees_all.ok()) return sees_all.status();
+    // The collection may also have lived between the poll and a list that came late.
+    const uint64_t late_ms =
+        (std::chrono::steady_clock::now() - polled_at_) / std::chrono::milliseconds(1);
+    if (late_ms > kListDelayMsMax) until += VersionAtMs(late_ms);
+    // For other users, each collection of a stranger looks like a gap.
+    if (*sees_all || listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax)) {
+      archive::v1::Pause& pause = *manifest_->add_pauses();
+      pause.set_after(listed_at_);
+      pause.set_until(until);
+      pause.set_lacks_collection(*sees_all);
+    }
+  }
+  ids.NoteIn(manifest_);
+  return absl::OkStatus();
 }
 
 // Nodes of version 0.2.0 do not refuse a call that is meant for another cluster.

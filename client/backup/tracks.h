@@ -79,8 +79,7 @@ class Tracks {
   // Compares the tracks with the cluster's list. Returns the new ones. `until` is the version of
   // the round's poll. If that `was_denied`, it finds out for which collections.
   absl::StatusOr<std::vector<Track*>> Reconcile(uint64_t until, bool was_denied);
-  // Looks for collections that were created and dropped in a pause. The last list has ended one at
-  // `until`, if it came late.
+  // Looks for collections that were created and dropped since the list before, up to `until`.
   absl::Status NoteUnseen(uint64_t until);
   absl::Status CheckListed(const Source::Collections& listed) const;
   // A backup with a window goes on without a tenant whose rights were taken back.
@@ -98,6 +97,7 @@ class Tracks {
   Manifest* const manifest_;
   JournalWriter* const journal_;
   uint64_t round_ = 0;
+  std::chrono::steady_clock::time_point polled_at_;  // The round has begun then.
   uint64_t closed_at_;
   uint64_t listed_at_;
   const uint64_t

@@ -53,8 +53,9 @@ struct Allocator {
   uint64_t store = 0;
 };
 
-absl::StatusOr<Allocator> LoadAllocator(const kv::IndexedBatch& batch) {
-  absl::StatusOr<std::optional<std::string>> value = batch.Get(AllocatorRow());
+template <typename Rows>
+absl::StatusOr<Allocator> LoadAllocator(const Rows& rows) {
+  absl::StatusOr<std::optional<std::string>> value = rows.Get(AllocatorRow());
   if (!value.ok()) return value.status();
   if (!value->has_value() || (*value)->size() != 24) {
     return absl::DataLossError("meta range: the id allocator's row is missing or damaged");
@@ -210,6 +211,12 @@ absl::Status QueryVersion(const kv::Engine& engine, MetaQueryResult* result) {
   const absl::StatusOr<uint32_t> version = meta::LoadClusterVersion(engine);
   if (version.ok() && *version > kFirstClusterVersion) result->set_cluster_version(*version);
   return version.status();
+}
+
+absl::Status QueryNextCollectionId(const kv::Engine& engine, MetaQueryResult* result) {
+  const absl::StatusOr<Allocator> ids = LoadAllocator(engine);
+  if (ids.ok()) result->set_next_collection_id(ids->collection);
+  return ids.status();
 }
 
 // How many ranges the directory lists on a store, and whether the directory has a hole.
@@ -422,6 +429,7 @@ absl::StatusOr<kv::Outcome> AnswerMetaQuery(const absl::Cord& body, const kv::En
     case MetaQuery::kCollections:
       status = ReadRows<Collection>(IdRow('c', query.from_id()), EndOfKind('c'), limit, engine,
                                     &more, [&result] { return result.add_collections(); });
+      status.Update(QueryNextCollectionId(engine, &result));
       break;
     case MetaQuery::kStores:
       status = ReadRows<StoreDescriptor>(StoreRow(query.from_id()), EndOfKind('s'), limit, engine,

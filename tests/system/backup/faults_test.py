@@ -210,7 +210,6 @@ class FaultsTest(Test):
         def catch_up():
             follower = self.follow()
             await_mark(follower, self.cluster.set(b"k"))
-            await_mark(follower, self.cluster.set(b"k"))  # A whole round parts two pauses.
             follower.kill()
             follower.wait()
 
@@ -218,13 +217,11 @@ class FaultsTest(Test):
         self.cluster.run("collection", "drop", "drill", "--yes")
         catch_up()
         whole = self.cluster.set(b"k")
-        catch_up()
         self.cluster.run("collection", "create", "seen")
         catch_up()
         self.cluster.run("collection", "create", "unseen")
         lacking = self.cluster.set(b"k", collection="unseen")
         self.cluster.run("collection", "drop", "unseen", "--yes")
-        self.cluster.run("collection", "create", "later")
         catch_up()
         empty, restore = Cluster(self), ("restore", self.backup, "--dry-run")
         empty.fails(1, "a collection may be missing", *restore, "--at", lacking)
@@ -236,6 +233,14 @@ class FaultsTest(Test):
         (self.backup / "MANIFEST.new").touch()
         self.cluster.run("backup", self.backup)
         self.assertRaises(IsADirectoryError, (self.backup / "MANIFEST.new").write_text, "")
+        self.cluster.run("verify-backup", self.backup)
+
+    def test_a_released_program_that_has_written_its_first_manifest_finds_nothing_to_rename(self):
+        self.backup.mkdir()
+        draft = self.backup / "MANIFEST.new"
+        draft.write_text("rasputin-backup 5 and the rest of a manifest")
+        self.cluster.run("backup", self.backup)
+        self.assertFalse(draft.exists())
         self.cluster.run("verify-backup", self.backup)
 
     def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):

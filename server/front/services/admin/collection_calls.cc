@@ -280,6 +280,7 @@ Task<CallResult> CollectionCalls::ListCollections(OpenCall call,
       if (response.more()) break;
       *response.add_collections() = std::move(collection);
     }
+    if (!page->more() && !response.more()) response.set_next_id(page->next_collection_id());
     if (!page->more() || last_id < query.from_id()) break;
     if (sight == nullptr) response.set_more(true);
   }
