@@ -40,6 +40,10 @@ bool GaugeShares::Share::CountsAt(uint64_t at_ms) const {
          at_ms <= time_ms + 2 * IntervalMs() + kShareJitterMs;
 }
 
+bool GaugeShares::Share::IsLongSilentAt(uint64_t at_ms) const {
+  return time_ms + kShareKeptMs < at_ms && !CountsAt(at_ms);
+}
+
 GaugeShares::GaugeShares(absl::string_view encoded) {
   for (; encoded.size() >= kShareBytes; encoded.remove_prefix(kShareBytes)) {
     const auto field = [encoded](size_t place) { return ReadFixed64(encoded.substr(8 * place)); };
@@ -73,7 +77,7 @@ std::optional<GaugeShares::Sum> GaugeShares::Take(const Report& report) {
     sum.value = std::clamp(sum.value.value_or(0) + api::DoubleOfBits(other.bits), -api::kValueMax,
                            api::kValueMax);
   }
-  ForgetSilent(NewestMs());
+  ForgetSilent();
   return sum;
 }
 
@@ -88,10 +92,16 @@ GaugeShares::Share& GaugeShares::Begin(const Report& report) {
   return shares_.emplace_back(Share{report.process, report.time_ms, report.time_ms});
 }
 
-void GaugeShares::ForgetSilent(uint64_t at_ms) {
-  std::erase_if(shares_, [at_ms](const Share& share) {
-    return share.time_ms + kShareKeptMs < at_ms && !share.CountsAt(at_ms);
+void GaugeShares::ForgetAfterOutage(const Report& report) {
+  std::erase_if(shares_, [&report](const Share& share) {
+    return share.process == report.process && share.gap_ms != 0 &&
+           share.IsLongSilentAt(report.time_ms);
   });
+}
+
+void GaugeShares::ForgetSilent() {
+  const uint64_t newest_ms = NewestMs();
+  std::erase_if(shares_, [&](const Share& share) { return share.IsLongSilentAt(newest_ms); });
   if (shares_.size() <= kSharesMax) return;
   shares_.erase(
       std::min_element(shares_.begin(), shares_.end(),

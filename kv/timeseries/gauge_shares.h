@@ -44,7 +44,9 @@ class GaugeShares {
 
   // Returns what the series gets for the report. That is nothing if it repeats the last one.
   std::optional<Sum> Take(const Report& report);
-  void ForgetSilent(uint64_t at_ms);
+  // Precedes Take. An outage would otherwise pass for the sender's interval, and it would count
+  // long after its end. The gap after a first report may be its interval, however long it is.
+  void ForgetAfterOutage(const Report& report);
   uint64_t NewestMs() const;
   std::string Encode() const;
 
@@ -52,6 +54,7 @@ class GaugeShares {
   struct Share {
     uint64_t IntervalMs() const;
     bool CountsAt(uint64_t at_ms) const;
+    bool IsLongSilentAt(uint64_t at_ms) const;
 
     uint64_t process = 0;
     uint64_t first_ms = 0;
@@ -61,6 +64,7 @@ class GaugeShares {
   };
 
   Share& Begin(const Report& report);
+  void ForgetSilent();
 
   std::vector<Share> shares_;
 };

@@ -18,7 +18,9 @@ class GaugeSharesTest : public testing::Test {
   std::string Report(uint64_t process, uint64_t time, std::optional<double> value,
                      uint64_t start = 0) {
     GaugeShares shares(encoded_);
-    const auto sum = shares.Take({process, start * 1000, time * 1000, value});
+    const GaugeShares::Report report{process, start * 1000, time * 1000, value};
+    shares.ForgetAfterOutage(report);
+    const auto sum = shares.Take(report);
     encoded_ = shares.Encode();
     if (!sum.has_value()) return "nothing";
     return absl::StrCat(sum->value.has_value() ? absl::StrCat(*sum->value) : "end", "@",
@@ -36,6 +38,19 @@ TEST_F(GaugeSharesTest, TheLastSumHasAllProcessesInAnyOrderOfArrival) {
   EXPECT_EQ(Report(2, 131, 22), "32@131");
   EXPECT_EQ(Report(1, 163, -5), "20@163");
   EXPECT_EQ(Report(2, 146, 23), "18@146?");
+}
+
+TEST_F(GaugeSharesTest, SlowSendersAreSummedOnceTheirIntervalIsKnown) {
+  Report(1, 1000, 100);
+  Report(2, 1600, 10);
+  Report(1, 2200, 100);
+  EXPECT_EQ(Report(2, 2800, 10), "110@2800");
+  EXPECT_EQ(Report(1, 3400, 100), "110@3400");
+}
+
+TEST_F(GaugeSharesTest, AnOutageIsNoInterval) {
+  for (const uint64_t time : {100, 160, 9000}) Report(1, time, 100);
+  EXPECT_EQ(Report(2, 9200, 10), "10@9200");
 }
 
 TEST_F(GaugeSharesTest, AProcessLeavesAfterTwoMissedReportsAndCanReturn) {

@@ -234,9 +234,7 @@ bool SeriesEditor::AddShare(const storage::v1::RecordedCell& point) {
     report.value = total_.sum();
   const StreamMark* const mark = FindMark(kSharesStream);
   GaugeShares shares(mark == nullptr ? absl::string_view() : absl::string_view(mark->total));
-  // An outage would otherwise pass for the sender's interval, and it would count long after its
-  // end.
-  if (keeps_points_) shares.ForgetSilent(report.time_ms);
+  if (keeps_points_) shares.ForgetAfterOutage(report);
   const std::optional<GaugeShares::Sum> sum = shares.Take(report);
   if (!sum.has_value()) return true;
   if (sum->is_guessed && keeps_points_) return false;
