@@ -14,6 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
+#include "absl/hash/hash.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -54,8 +56,10 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
-// So many keys of each lost range are searched for traces of an earlier fill.
-constexpr uint32_t kSampledKeysMax = 1000;
+
+size_t HashOfRow(absl::string_view key, absl::string_view value) {
+  return absl::HashOf(key, value);
+}
 
 // Fills the lost ranges of one collection.
 class CollectionFill {
@@ -96,9 +100,8 @@ class CollectionFill {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
-      if (const auto live = sample_.find(record->key());
-          live != sample_.end() && !record->deleted() &&
-          live->second == std::hash<std::string>()(record->value()))
+      if (!live_rows_.empty() && !record->deleted() &&
+          live_rows_.contains(HashOfRow(record->key(), record->value())))
         RefuseAsRepeat("values of this backup");
       forecast.Add(*record);
       if (log != nullptr) log->Survey(*record);
@@ -112,6 +115,7 @@ class CollectionFill {
         status = absl::OkStatus();
       }
     }
+    live_rows_ = {};
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(); !aged.empty()) options_.on_aged(name_, aged);
     return true;
@@ -135,14 +139,16 @@ class CollectionFill {
     result_->incomplete = true;
   }
 
+  // Returns whether the collection must be left out, and says why.
+  bool Refuse() {
+    if (refusal_.ok()) return false;
+    result_->left_out.emplace_back(refusal_.message());
+    result_->incomplete = true;
+    return true;
+  }
+
   absl::Status Run() {
     const auto make = CopierOf(saved_.collection().type());
-    if (!refusal_.ok()) {
-      result_->left_out.emplace_back(refusal_.message());
-      result_->incomplete = true;
-      std::erase(result_->collections, name_);
-      return absl::OkStatus();
-    }
     if (make == nullptr) return FillKeys();
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
     copier->SpareLiveWrites([] {});
@@ -170,34 +176,41 @@ class CollectionFill {
     const bool has_list =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
     if (has_list && !listed.ok()) return listed.status();
+    bool is_begun = absl::StartsWith(present_.restore_note(), Note("restoring"));
     for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
+      is_begun |= one.name() == ListedPrefix() + Note("restoring");
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
         present_.set_restore_note(one.name().substr(ListedPrefix().size()));
     }
-    const bool may_be_unnoted =
-        !has_list || (reader_->has_released_format() &&
-                      !absl::StartsWith(present_.restore_note(), Note("restoring")));
-    if (options_.senders_are_stopped || !may_be_unnoted) return absl::OkStatus();
-    const absl::Status status = SampleLiveKeys();
-    if (!has_list && !sample_.empty()) RefuseAsRepeat("keys again");
+    const bool may_be_unnoted = !has_list || (reader_->has_released_format() && !is_begun);
+    if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
+    const absl::Status status = ReadLiveRows(/*limit=*/has_list ? 0 : 1);
+    if (!has_list && !live_rows_.empty()) RefuseAsRepeat("keys again");
     return status;
   }
 
-  absl::Status SampleLiveKeys() {
+  absl::Status ReadLiveRows(uint64_t limit) {
     for (const LostRange& lost : ranges_) {
       kv::v1::ScanRequest scan;
       scan.set_collection(name_);
       scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
       if (lost.range().end_key().size() > kKeyPrefixBytes)
         scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
-      scan.set_limit(kSampledKeysMax);
+      scan.set_limit(limit);
       absl::Status status = client_.Scan(scan, [this](const kv::v1::KeyValue& row) {
-        sample_[row.key()] = std::hash<std::string>()(row.value());
+        live_rows_.insert(HashOfRow(row.key(), row.value()));
         return true;
       });
       if (!status.ok()) return status;
     }
     return absl::OkStatus();
+  }
+
+  absl::Status NoteInList(const std::string& note) {
+    service::Backup entry;
+    entry.set_name(ListedPrefix() + note);
+    entry.set_overdue_after_ms(kCenturyMs);
+    return cluster_->backups.Report(entry);
   }
 
   void RefuseAsRepeat(const char* trace) {
@@ -214,17 +227,18 @@ class CollectionFill {
     if (!noted.ok() && !absl::IsInvalidArgument(noted) && !absl::IsFailedPrecondition(noted) &&
         !absl::IsPermissionDenied(noted))
       return noted;
+    // Without this entry, a repeat after an interruption only asks for --senders-stopped.
+    const bool lists_start = !noted.ok() && reader_->has_released_format();
+    if (lists_start) NoteInList(Note("restoring")).IgnoreError();
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
                  &client_, name_, [this] { return ClusterMs(); }, next)
           .status();
     };
     if (absl::Status status = Load(set, nullptr); !status.ok()) return status;
+    if (lists_start) cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
     if (noted.ok()) return SetOptions(/*is_final=*/true);
-    service::Backup entry;
-    entry.set_name(ListedPrefix() + FinalOptions().restore_note());
-    entry.set_overdue_after_ms(kCenturyMs);
-    const absl::Status listed = cluster_->backups.Report(entry);
+    const absl::Status listed = NoteInList(FinalOptions().restore_note());
     if (listed.ok()) return listed;
     options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
                                   ", because keys that they have deleted would come back; the "
@@ -337,8 +351,8 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  std::map<std::string, size_t> sample_;  // Some live keys, with hashes of their values.
-  absl::Status refusal_;                  // It leaves out only this collection.
+  absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
+  absl::Status refusal_;                   // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;
@@ -428,7 +442,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
       result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));
     } else if (fill->WasFilled()) {
       fill->Skip();
-    } else {
+    } else if (!fill->Refuse()) {
       fills.push_back(std::move(fill));
       result->collections.push_back(name);
     }

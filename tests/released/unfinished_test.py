@@ -78,12 +78,14 @@ class UnfinishedUpgradeTest(Test):
         caller = Caller(self.nodes.endpoint(0))
         self.addCleanup(caller.close)
         fill = ("restore", self.backup, "--lost", write_loss(caller, "fast", self.folder))
-        self.run_cli(*fill, code=1, message="values of this backup")
+        for flags in ([], ["--dry-run"]):
+            self.run_cli(*fill, *flags, code=1, message="values of this backup")
         keys = self.nodes.check("kv", "scan", "--keys-only", "--collection=fast").stdout.decode()
         for first in {key[0] for key in keys.splitlines()}:
             self.run_cli("kv", "del", "--prefix", first, "--yes", "--collection=fast")
         self.set("new", "1", "fast")
         self.run_cli(*fill)
+        self.assertNotIn(b"restoring", self.nodes.check("backups", "ls").stdout)
 
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")
