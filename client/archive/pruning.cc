@@ -66,10 +66,25 @@ const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest) {
 }
 
 bool ListedIds::HasGapSince(const Manifest& manifest) const {
+  constexpr uint64_t kIdsSkippedByRecovery = 1'000'000;
   const auto is_gone = [this](uint64_t id) { return !living.contains(id); };
+  if (std::ranges::any_of(manifest.unready_ids(), is_gone)) return true;
   const uint64_t known = manifest.next_collection_id();
-  return std::ranges::any_of(manifest.unready_ids(), is_gone) ||
-         (known != 0 && known + std::distance(living.lower_bound(known), living.end()) < next);
+  const uint64_t explained = known + std::distance(living.lower_bound(known), living.end());
+  return known != 0 && explained < next && (next - explained) % kIdsSkippedByRecovery != 0;
+}
+
+void NotePause(uint64_t after, uint64_t until, bool lacks_collection, Manifest* manifest) {
+  constexpr int kPausesMax = 10'000;
+  auto& all = *manifest->mutable_pauses();
+  archive::v1::Pause& pause = *all.Add();
+  pause.set_after(after);
+  pause.set_until(until);
+  pause.set_lacks_collection(lacks_collection);
+  if (all.size() <= kPausesMax) return;
+  all[1].set_after(all[0].after());
+  all[1].set_lacks_collection(all[0].lacks_collection() || all[1].lacks_collection());
+  all.DeleteSubrange(0, 1);
 }
 
 void ListedIds::NoteIn(Manifest* manifest) const {
@@ -125,8 +140,9 @@ bool ForgetBeforeWindow(uint64_t now, Manifest* manifest) {
   EraseIf(manifest->mutable_closures(), [&](const archive::v1::Closure& closure) {
     return closure.until() != 0 && closure.until() < oldest.usable_from();
   });
-  EraseIf(manifest->mutable_pauses(),
-          [&](const archive::v1::Pause& pause) { return pause.until() < oldest.usable_from(); });
+  EraseIf(manifest->mutable_pauses(), [&](const archive::v1::Pause& pause) {
+    return pause.until() != 0 && pause.until() < oldest.usable_from();
+  });
   const auto is_old = [&](const archive::v1::Run& run) {
     return EpochOfRun(run.name()) < oldest.version();
   };

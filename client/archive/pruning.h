@@ -37,8 +37,10 @@ struct ListedIds {
 
   uint64_t next = 0;  // Older nodes do not tell it.
   std::set<uint64_t> living;
-  std::vector<uint64_t> unready;
+  std::vector<uint64_t> unready;  // These are closed, or still being created.
 };
+// Notes that a collection may have lived unseen above `after`, up to `until`.
+void NotePause(uint64_t after, uint64_t until, bool lacks_collection, Manifest* manifest);
 
 // What may be a mistake costs no file for this long, while the command warns.
 inline constexpr uint64_t kGraceMs = uint64_t{24} * 3'600'000;

@@ -119,6 +119,17 @@ TEST(ListedIds, ShowACollectionThatCameAndWentSinceTheLastList) {
   EXPECT_TRUE((ListedIds{7, {2, 3, 5}, {}}).HasGapSince(manifest));
   EXPECT_TRUE((ListedIds{8, {2, 3, 5, 7}, {}}).HasGapSince(manifest));
   EXPECT_TRUE((ListedIds{6, {2, 3}, {}}).HasGapSince(manifest));
+  EXPECT_FALSE((ListedIds{1'000'007, {2, 5, 1'000'006}, {}}).HasGapSince(manifest));
+  EXPECT_TRUE((ListedIds{1'000'007, {2, 5}, {}}).HasGapSince(manifest));
+}
+
+TEST(Pauses, TheOldestAreJoinedSoThatTheManifestStaysSmall) {
+  Manifest manifest;
+  for (uint64_t i = 0; i < 10'002; ++i) NotePause(10 * i + 1, 10 * i + 5, i == 0, &manifest);
+  ASSERT_EQ(manifest.pauses_size(), 10'000);
+  EXPECT_EQ(manifest.pauses(0).after(), 1u);
+  EXPECT_EQ(manifest.pauses(0).until(), 25u);
+  EXPECT_TRUE(manifest.pauses(0).lacks_collection());
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 #include <optional>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -32,7 +33,7 @@ namespace {
 constexpr uint64_t kPatchesMax = 100;
 constexpr std::chrono::seconds kCopyPause{60};
 constexpr std::chrono::seconds kSignTick{1};
-// The draft of a released writer is no longer until it becomes a manifest.
+// Version 0.4.0 marks an unfinished backup with a draft of this size.
 constexpr off_t kReleasedMarkBytes = 16;
 
 using SignOfLife = absl::StatusOr<std::optional<std::string>>;
@@ -58,6 +59,20 @@ SignOfLife LookForReleasedWriter(Archive* archive) {
   return file;
 }
 
+// Returns whether a released writer has begun to write its first manifest into the draft. Until
+// then, the draft is a short mark, or empty and older than the files.
+bool IsFirstManifest(const struct stat& draft, const Archive& archive,
+                     const std::vector<std::string>& unlisted) {
+  if (access(archive.PathOf(kManifestName).c_str(), F_OK) == 0) return false;
+  if (draft.st_size != 0) return draft.st_size != kReleasedMarkBytes;
+  return !unlisted.empty() && std::ranges::none_of(unlisted, [&](const std::string& name) {
+    struct stat file = {};
+    return stat(archive.PathOf(name).c_str(), &file) == 0 &&
+           std::tie(file.st_mtim.tv_sec, file.st_mtim.tv_nsec) >
+               std::tie(draft.st_mtim.tv_sec, draft.st_mtim.tv_nsec);
+  });
+}
+
 absl::Status UnlistedError(const storage::Storage& place) {
   return absl::FailedPreconditionError(absl::Utf8SafeCEscape(place.location()) +
                                        " does not list the files that were just written; see "
@@ -81,21 +96,21 @@ absl::Status AwaitTurn(Archive* archive) {
 // A folder in the place of their draft can neither be written nor renamed over an existing file.
 // Without MANIFEST, a writer that has just filled its draft would rename the folder and succeed. It
 // fails at that step if the name stays free.
-absl::Status ShutOutReleasedWriters(Archive* archive) {
+absl::Status ShutOutReleasedWriters(Archive* archive, const std::vector<std::string>& unlisted) {
   if (!archive->storage()->is_folder()) return absl::OkStatus();
   const std::string path = archive->PathOf(kReleasedDraftName);
   while (mkdir(path.c_str(), 0700) != 0) {
     if (errno != EEXIST) return storage::FileError("create", path);
-    const int draft = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    if (draft < 0 && errno == ENOENT) continue;
-    if (draft < 0) return storage::FileError("open", path);
-    const absl::Cleanup closer = [draft] { close(draft); };
     struct stat found = {};
-    if (fstat(draft, &found) == 0 && S_ISDIR(found.st_mode)) break;
+    if (lstat(path.c_str(), &found) == 0 && S_ISDIR(found.st_mode)) break;
+    // Its state counts only once its writer can no longer open it.
+    const int draft = open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const absl::Cleanup closer = [draft] {
+      if (draft >= 0) close(draft);
+    };
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return storage::FileError("remove", path);
-    if (fstat(draft, &found) != 0) return storage::FileError("read", path);
-    const bool is_first = access(archive->PathOf(kManifestName).c_str(), F_OK) != 0;
-    if (is_first && found.st_size > kReleasedMarkBytes) break;
+    if (draft >= 0 && fstat(draft, &found) != 0) return storage::FileError("read", path);
+    if (S_ISREG(found.st_mode) && IsFirstManifest(found, *archive, unlisted)) break;
   }
   return absl::OkStatus();
 }
@@ -145,7 +160,7 @@ absl::Status Publisher::Convert(const std::string& content) {
   const absl::StatusOr<std::optional<std::string>> found = archive_->ReadIfThere(kManifestName);
   if (!found.ok()) return found.status();
   if (*found != released_) return TakenOverError(*archive_);
-  if (absl::Status shut = ShutOutReleasedWriters(archive_); !shut.ok()) return shut;
+  if (absl::Status shut = ShutOutReleasedWriters(archive_, {}); !shut.ok()) return shut;
   return archive_->Swap(kManifestName, released_, EncodeManifest(content, archive_->codec()));
 }
 

@@ -14,6 +14,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "client/archive/index.h"
@@ -25,7 +26,8 @@ namespace rasputin::client::backup {
 absl::Status AwaitTurn(Archive* archive);
 // Makes every later manifest of version 0.4.0 or an earlier one fail in a folder. Such a writer may
 // only be silent, and would otherwise go on to list or prune files behind the caller's back.
-absl::Status ShutOutReleasedWriters(Archive* archive);
+// `unlisted` names the files of a backup that has no manifest yet.
+absl::Status ShutOutReleasedWriters(Archive* archive, const std::vector<std::string>& unlisted);
 
 class Publisher {
  public:

@@ -64,7 +64,7 @@ absl::Status Clear(Archive* archive, Publisher* publisher) {
   const bool is_released = std::count(names->begin(), names->end(), kReleasedDraftName) > 0;
   std::erase_if(*names, IsDraft);
   absl::Status status = archive->Put(kDraftName, "");
-  if (status.ok() && is_released) status = ShutOutReleasedWriters(archive);
+  if (status.ok() && is_released) status = ShutOutReleasedWriters(archive, *names);
   // This proves that the listed files are no successor's.
   if (status.ok()) status = publisher->Begin();
   return status.ok() ? archive->Remove(*names) : status;
@@ -147,6 +147,8 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
       options.on_note(
           absl::StrCat("the collection '", saved.collection().name(),
                        "' is left out, because it was dropped before it could be saved"));
+      NotePause(moment.version - 1, moment.version, /*lacks_collection=*/true, &manifest);
+      NotePause(moment.version, 0, /*lacks_collection=*/true, &manifest);
       continue;
     }
     saved.set_version(moment.version);

@@ -16,11 +16,15 @@ namespace {
 void NoteIfInPause(const Manifest& manifest, Restored* result) {
   for (const archive::v1::Pause& pause : manifest.pauses()) {
     if (result->mark <= pause.after() || result->mark > pause.until()) continue;
-    result->left_out.push_back(absl::StrCat(
-        "a collection may be missing that was created and dropped before the backup could see it",
+    std::string text = absl::StrCat(
+        "a collection may be missing that was dropped before the backup could save it",
         pause.lacks_collection() ? "" : ", unless it was one that the backup's user may not see",
-        "; choose a restore point up to ", MarkText(pause.after()), " or from ",
-        MarkText(pause.until() + 1), ", or name the collections with --collection"));
+        "; name the collections with --collection");
+    if (pause.after() >= manifest.first_mark())
+      absl::StrAppend(&text, ", or choose the earlier restore point ", MarkText(pause.after()));
+    if (pause.until() < manifest.last_mark())
+      absl::StrAppend(&text, ", or choose the later one ", MarkText(pause.until() + 1));
+    result->left_out.push_back(std::move(text));
     result->incomplete |= pause.lacks_collection();
   }
 }
@@ -111,7 +115,8 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     result->left_out.push_back(WasClosedText(name));
     result->incomplete = true;
   }
-  if (names.empty() && options.into.empty()) NoteIfInPause(manifest, result);
+  // The newest state has no collection that is known to be dropped.
+  if (names.empty() && options.into.empty() && options.at != 0) NoteIfInPause(manifest, result);
   if (options.into.empty()) return chosen;
   if (chosen.size() == 1 && result->dropped.empty() && result->behind.empty()) {
     return decltype(chosen){{options.into, chosen.begin()->second}};

@@ -111,7 +111,7 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
     add(one);
     if (one.dropping()) continue;
     ids.living.insert(one.id());
-    if (!one.ready()) ids.unready.push_back(one.id());
+    if (!one.ready() || one.closed_by() != 0) ids.unready.push_back(one.id());
   }
   const std::lock_guard<std::mutex> lock(mutex_);
   listed_ids_ = std::move(ids);

@@ -27,7 +27,7 @@ constexpr uint32_t kPolledRangesMax = 8;
 // Lists that are further apart have a pause between them.
 constexpr uint64_t kListGapMsMax = 5000;
 // A list that follows its poll within this time counts as taken at the poll's version.
-constexpr uint64_t kListDelayMsMax = 1000;
+constexpr auto kListDelayMax = std::chrono::seconds(1);
 
 bool IsKeyspace(const SavedCollection& saved) {
   return saved.collection().type() == type::v1::COLLECTION_TYPE_ETCD;
@@ -277,21 +277,19 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
 }
 
 absl::Status Tracks::NoteUnseen(uint64_t until) {
+  for (archive::v1::Pause& pause : *manifest_->mutable_pauses()) {
+    if (pause.until() == 0 && pause.after() < until) pause.set_until(until);
+  }
   const ListedIds ids = source_->listed_ids();
   if (ids.HasGapSince(*manifest_)) {
     const absl::StatusOr<bool> sees_all = source_->SeesAll();
     if (!sees_all.ok()) return sees_all.status();
-    // The collection may also have lived between the poll and a list that came late.
-    const uint64_t late_ms =
-        (std::chrono::steady_clock::now() - polled_at_) / std::chrono::milliseconds(1);
-    if (late_ms > kListDelayMsMax) until += VersionAtMs(late_ms);
     // For other users, each collection of a stranger looks like a gap.
-    if (*sees_all || listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax)) {
-      archive::v1::Pause& pause = *manifest_->add_pauses();
-      pause.set_after(listed_at_);
-      pause.set_until(until);
-      pause.set_lacks_collection(*sees_all);
-    }
+    if (*sees_all || listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
+      NotePause(listed_at_, until, *sees_all, manifest_);
+    // The collection may also have lived between the poll and a list that came late.
+    if (*sees_all && std::chrono::steady_clock::now() > polled_at_ + kListDelayMax)
+      NotePause(until + 1, 0, /*lacks_collection=*/true, manifest_);
   }
   ids.NoteIn(manifest_);
   return absl::OkStatus();

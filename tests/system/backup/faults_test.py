@@ -228,6 +228,20 @@ class FaultsTest(Test):
         for flags in (["--at", lacking, "--collection=default"], ["--at", whole], []):
             empty.run(*restore, *flags)
 
+    def test_a_collection_that_is_dropped_during_the_first_copy_is_missed(self):
+        self.cluster.run("collection", "create", "orders")
+        for key in range(40):
+            self.cluster.set(b"%d" % key, os.urandom(500_000), collection="orders")
+        follower = self.cluster.start("backup", self.backup, "--follow", "--timeout=60s",
+                                      "--bytes-per-second=1000000")
+        until(lambda: any(self.backup.glob("*-base-*")))
+        lacking = self.cluster.set(b"k")
+        self.cluster.run("collection", "drop", "orders", "--yes")
+        await_mark(follower, self.cluster.set(b"k"))
+        empty, restore = Cluster(self), ("restore", self.backup, "--dry-run")
+        empty.fails(1, "a collection may be missing", *restore, "--at", lacking)
+        empty.run(*restore)
+
     def test_an_unfinished_backup_of_a_released_program_is_replaced_and_its_writer_shut_out(self):
         self.backup.mkdir()
         (self.backup / "MANIFEST.new").touch()
@@ -235,13 +249,21 @@ class FaultsTest(Test):
         self.assertRaises(IsADirectoryError, (self.backup / "MANIFEST.new").write_text, "")
         self.cluster.run("verify-backup", self.backup)
 
-    def test_a_released_program_that_has_written_its_first_manifest_finds_nothing_to_rename(self):
-        self.backup.mkdir()
-        draft = self.backup / "MANIFEST.new"
-        draft.write_text("rasputin-backup 5 and the rest of a manifest")
-        self.cluster.run("backup", self.backup)
-        self.assertFalse(draft.exists())
-        self.cluster.run("verify-backup", self.backup)
+    def test_a_released_program_that_writes_its_first_manifest_finds_nothing_to_rename(self):
+        for text in ("", "rasputin-backup 5 and the rest of a manifest"):
+            place = self.folder / f"with-{len(text)}"
+            place.mkdir()
+            (place / "2.rows").touch()
+            (place / "MANIFEST.new").write_text(text)
+            self.cluster.run("backup", place)
+            self.assertFalse((place / "MANIFEST.new").exists())
+            self.cluster.run("verify-backup", place)
+
+    def test_a_draft_that_is_no_file_is_replaced_too(self):
+        for name, make in (("pipe", os.mkfifo), ("link", lambda path: os.symlink("gone", path))):
+            (self.folder / name).mkdir()
+            make(self.folder / name / "MANIFEST.new")
+            self.cluster.run("backup", self.folder / name)
 
     def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):
         hour = (int(time.time()) // 3600 - 240) * 3_600_000

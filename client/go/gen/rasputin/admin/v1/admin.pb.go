@@ -431,8 +431,8 @@ type ListCollectionsResponse struct {
 	Collections []*v1.Collection `protobuf:"bytes,1,rep,name=collections,proto3" json:"collections,omitempty"`
 	// Further ones follow behind the last.
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	// The next collection gets this id, and each lower one was given out. Nodes before version 0.5.0
-	// leave it 0, and so does an answer with `more`.
+	// The next collection gets this id. Ids are given out one by one, but a recovery skips 1,000,000.
+	// Nodes before version 0.5.0 leave it 0, and so does an answer with `more`.
 	NextId uint64 `protobuf:"varint,3,opt,name=next_id,json=nextId,proto3" json:"next_id,omitempty"`
 }
 
