@@ -147,8 +147,7 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
       options.on_note(
           absl::StrCat("the collection '", saved.collection().name(),
                        "' is left out, because it was dropped before it could be saved"));
-      NotePause(moment.version - 1, moment.version, /*lacks_collection=*/true, &manifest);
-      NotePause(moment.version, 0, /*lacks_collection=*/true, &manifest);
+      NotePause(moment.version - 1, 0, /*lacks_collection=*/true, &manifest);
       continue;
     }
     saved.set_version(moment.version);

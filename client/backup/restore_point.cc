@@ -15,17 +15,19 @@ namespace {
 
 void NoteIfInPause(const Manifest& manifest, Restored* result) {
   for (const archive::v1::Pause& pause : manifest.pauses()) {
-    if (result->mark <= pause.after() || result->mark > pause.until()) continue;
+    const uint64_t until = pause.until() == 0 ? UINT64_MAX : pause.until();
+    if (result->mark <= pause.after() || result->mark > until) continue;
     std::string text = absl::StrCat(
         "a collection may be missing that was dropped before the backup could save it",
         pause.lacks_collection() ? "" : ", unless it was one that the backup's user may not see",
         "; name the collections with --collection");
     if (pause.after() >= manifest.first_mark())
       absl::StrAppend(&text, ", or choose the earlier restore point ", MarkText(pause.after()));
-    if (pause.until() < manifest.last_mark())
-      absl::StrAppend(&text, ", or choose the later one ", MarkText(pause.until() + 1));
+    if (until < manifest.last_mark())
+      absl::StrAppend(&text, ", or choose the later one ", MarkText(until + 1));
     result->left_out.push_back(std::move(text));
     result->incomplete |= pause.lacks_collection();
+    if (result->incomplete) return;
   }
 }
 
