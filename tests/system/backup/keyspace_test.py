@@ -140,6 +140,12 @@ class KeyspaceTest(harness.Test):
         self.assertGreater(next(one for one in watch if one.canceled).compact_revision, SKIPPED)
         used = second.put(b"c")
         self.assertGreater(used, seen + SKIPPED)
+        of_lost_history = second.watch(start_revision=used + SKIPPED)
+        self.assertGreater(next(of_lost_history).compact_revision, SKIPPED)
+        patient = second.watch(start_revision=used + 2)
+        for _ in range(2):
+            used = second.put(b"c")
+        self.assertEqual(next(patient).events[0].kv.mod_revision, used)
 
         self.cluster.run(*restore, "--into=third", f"--at={mark}")
         third = Keyspace(self, 2381)

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/revision_rule.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
@@ -28,6 +29,8 @@ constexpr int64_t kWatchMessageSteps = 64;
 constexpr int kNoticedWatchesMax = 16;
 // A long response is written in parts of this size.
 constexpr size_t kWatchPartBytes = 256 << 10;
+// No client means to wait for so many revisions.
+constexpr uint64_t kRevisionsAheadMax = 100'000;
 
 }  // namespace
 
@@ -222,6 +225,9 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   };
   feed_->Add(keys, &watch);
   if (request.start_revision() != 0 && watch.next < compacted) return End(added, 0, compacted, "");
+  // [E-16] Its client has seen a history that is lost, and would wait for days without an event.
+  if (compacted >= api::kRevisionsSkipped && watch.next > revision + kRevisionsAheadMax)
+    return End(added, 0, compacted, "");
   ready_.Push(id);
 }
 
