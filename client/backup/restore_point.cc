@@ -14,21 +14,30 @@ namespace rasputin::client::backup {
 namespace {
 
 void NoteIfInPause(const Manifest& manifest, Restored* result) {
+  // Pauses that adjoin count as one.
+  uint64_t after = 0;
+  uint64_t until = 0;
+  bool lacks_collection = false;
   for (const archive::v1::Pause& pause : manifest.pauses()) {
-    const uint64_t until = pause.until() == 0 ? UINT64_MAX : pause.until();
-    if (result->mark <= pause.after() || result->mark > until) continue;
-    std::string text = absl::StrCat(
-        "a collection may be missing that was dropped before the backup could save it",
-        pause.lacks_collection() ? "" : ", unless it was one that the backup's user may not see",
-        "; name the collections with --collection");
-    if (pause.after() >= manifest.first_mark())
-      absl::StrAppend(&text, ", or choose the earlier restore point ", MarkText(pause.after()));
-    if (until < manifest.last_mark())
-      absl::StrAppend(&text, ", or choose the later one ", MarkText(until + 1));
-    result->left_out.push_back(std::move(text));
-    result->incomplete |= pause.lacks_collection();
-    if (result->incomplete) return;
+    if (pause.after() > until) {
+      if (result->mark <= until) break;
+      after = pause.after();
+      lacks_collection = false;
+    }
+    until = std::max(until, pause.until() == 0 ? UINT64_MAX : pause.until());
+    lacks_collection |= pause.lacks_collection();
   }
+  if (result->mark <= after || result->mark > until) return;
+  std::string text =
+      absl::StrCat("a collection may be missing that was dropped before the backup could save it",
+                   lacks_collection ? "" : ", unless it was one that the backup's user may not see",
+                   "; name the collections with --collection");
+  if (after >= manifest.first_mark())
+    absl::StrAppend(&text, ", or choose the earlier restore point ", MarkText(after));
+  if (until < manifest.last_mark())
+    absl::StrAppend(&text, ", or choose the later one ", MarkText(until + 1));
+  result->left_out.push_back(std::move(text));
+  result->incomplete |= lacks_collection;
 }
 
 }  // namespace

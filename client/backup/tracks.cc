@@ -278,18 +278,17 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
 
 absl::Status Tracks::NoteUnseen(uint64_t until) {
   for (archive::v1::Pause& pause : *manifest_->mutable_pauses()) {
-    if (pause.until() == 0 && pause.after() < until) pause.set_until(until);
+    if (pause.until() == 0 && pause.after() < listed_at_) pause.set_until(until);
   }
   const ListedIds ids = source_->listed_ids();
   if (ids.HasGapSince(*manifest_)) {
     const absl::StatusOr<bool> sees_all = source_->SeesAll();
     if (!sees_all.ok()) return sees_all.status();
+    // The collection may also have lived between the poll and a list that came late.
+    const bool is_late = std::chrono::steady_clock::now() > polled_at_ + kListDelayMax;
     // For other users, each collection of a stranger looks like a gap.
     if (*sees_all || listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
-      NotePause(listed_at_, until, *sees_all, manifest_);
-    // The collection may also have lived between the poll and a list that came late.
-    if (*sees_all && std::chrono::steady_clock::now() > polled_at_ + kListDelayMax)
-      NotePause(until + 1, 0, /*lacks_collection=*/true, manifest_);
+      NotePause(listed_at_, is_late ? 0 : until, *sees_all, manifest_);
   }
   ids.NoteIn(manifest_);
   return absl::OkStatus();
