@@ -152,10 +152,11 @@ class Otlp(Series):
     def prepare(self) -> None:
         super().prepare()
         self._gateway = self.cluster.gateway(self.cluster.client_ports)
+        self._began = int(time.time())  # The first total of an older series would be a baseline.
 
     def send(self, now: float, births: list[int]) -> None:
         points = [{"attributes": [{"key": "instance", "value": {"stringValue": f"{at}-{birth}"}}],
-                   "startTimeUnixNano": str((60 * birth - 1) * 10**9),
+                   "startTimeUnixNano": str((max(60 * birth, self._began) - 1) * 10**9),
                    "timeUnixNano": str(round(now * 1000) * 10**6), "asInt": str(self.steps)}
                   for at, birth in enumerate(births)]
         metric = {"name": "metric",
