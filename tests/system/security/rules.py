@@ -450,7 +450,9 @@ def _standard_cases():
                 ("opentelemetry.proto.collector.metrics.v1.MetricsService/Export", "write"),
                 ("prometheus.RemoteStorage/Write", "write"),
                 ("prometheus.RemoteStorage/Read", "read")):
-            yield Case(rpc, covers(action, collection or "metrics", b"", b""), {}, OK_OR_VOID,
+            # A sender is told to try again, because the collection `metrics` is missing.
+            codes = ("UNAVAILABLE",) if action == "write" and not collection else OK_OR_VOID
+            yield Case(rpc, covers(action, collection or "metrics", b"", b""), {}, codes,
                        headers=(("rasputin-collection", collection),))
     for name in ("Check", "List", "Watch"):
         yield Case("grpc.health.v1.Health/" + name, _anybody, {})
