@@ -110,7 +110,7 @@ class OtlpSendersTest(collections.ClusterCase):
         self.assertEqual(self.query("answers").histogram.sum, 703)
 
     def test_a_worker_that_ends_after_a_long_outage_leaves_the_sum(self):
-        for worker, value, times in ((1, 100, (-7200, 0)), (2, 10, range(0, 301, 60))):
+        for worker, value, times in ((1, 100, (-7260, -7200, 0)), (2, 10, range(0, 301, 60))):
             for at in times:
                 self.send({**NODE, "process.pid": worker},
                           sum_of("sockets", point(at, -9000, as_int=value), is_monotonic=False))
