@@ -9,6 +9,7 @@
 #include <set>
 
 #include "absl/strings/numbers.h"
+#include "api/restores/skipped_ids.h"
 #include "client/archive/file_name.h"
 #include "client/versions.h"
 
@@ -66,12 +67,11 @@ const archive::v1::Closure* FindClosedWithCopy(const Manifest& manifest) {
 }
 
 bool ListedIds::HasGapSince(const Manifest& manifest) const {
-  constexpr uint64_t kIdsSkippedByRecovery = 1'000'000;
   const auto is_gone = [this](uint64_t id) { return !living.contains(id); };
   if (std::ranges::any_of(manifest.unready_ids(), is_gone)) return true;
   const uint64_t known = manifest.next_collection_id();
   const uint64_t explained = known + std::distance(living.lower_bound(known), living.end());
-  return known != 0 && explained < next && (next - explained) % kIdsSkippedByRecovery != 0;
+  return known != 0 && explained < next && (next - explained) % api::kCollectionIdsSkipped != 0;
 }
 
 void NotePause(uint64_t after, uint64_t until, bool lacks_collection, Manifest* manifest) {

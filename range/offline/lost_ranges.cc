@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/restores/skipped_ids.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "kv/types/table.h"
@@ -25,6 +26,8 @@ namespace {
 using storage::v1::DirectoryReport;
 using storage::v1::SurvivorReport;
 using type::v1::Collection;
+
+static_assert(kIdsSkipped == api::kCollectionIdsSkipped);
 
 constexpr char kMetaIsLost[] =
     "the meta range has lost all replicas, and with them the names and options of all collections: "
