@@ -353,5 +353,28 @@ class LostRangesTest(harness.Test):
         self.assertEqual(cluster.rows("orders"), {b"k": b"v"})
 
 
+class LateListTest(harness.Test):
+    def test_a_collection_that_is_dropped_between_a_poll_and_its_list_is_missed(self):
+        cluster = Cluster(self, 3)
+        for one in cluster.ranges(""):
+            cluster.move(one, {1})
+        cluster.move(cluster.ranges("default")[0], {2})
+        cluster.use_only([1])
+        follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
+        harness.await_mark(follower, cluster.set(b"k"))
+        follower.send_signal(signal.SIGSTOP)
+        cluster.run("collection", "create", "brief")
+        cluster.move(cluster.ranges("brief")[0], {1})
+        cluster.process(2).send_signal(signal.SIGSTOP)  # The next poll waits for it.
+        follower.send_signal(signal.SIGCONT)
+        time.sleep(1.5)
+        lacking = cluster.set(b"k", collection="brief")
+        cluster.call("CollectionService/DropCollection", name="brief")
+        cluster.process(2).send_signal(signal.SIGCONT)
+        harness.await_mark(follower, cluster.set(b"k"))
+        harness.Cluster(self).fails(1, "may be missing", "restore", self.backup, "--dry-run",
+                                    "--at", lacking)
+
+
 if __name__ == "__main__":
     network.main()
