@@ -249,11 +249,9 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
   std::unique_ptr<ItemCopier> copier;
   if (const auto make = CopierOf(saved.collection().type())) copier = make(&cluster_, name);
   std::string last_key;
-  // A restore from this base reads nothing earlier, but later batches name earlier series. And a
-  // deletion of a cell does not take the samples that the scan has shown there from a later run.
+  // [C-56] The copier saves only the stored cells.
   SampleJournalSaver journal(backups(), saved.collection());
-  bool lacks_journal =
-      options_->follow && saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
+  bool lacks_journal = saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
   const absl::Status copied = Persist(should_stop, writer, [&](const AddRecord& write) {
     const AddRecord add = [&](const Record& record) {
       options_->on_row();

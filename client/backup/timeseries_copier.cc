@@ -76,7 +76,9 @@ class TimeseriesCopier final : public ItemCopier {
 
   absl::Status Save(uint64_t at, const AddRecord& add) override {
     do {
-      const auto page = Scan(at, page_token_);
+      auto page = Scan(at, page_token_, /*without_journal=*/true);
+      // Version 0.4.0 does not know the field.
+      if (absl::IsInvalidArgument(page.status())) page = Scan(at, page_token_);
       if (!page.ok()) return page.status();
       for (const Cell& cell : page->cells()) {
         if (absl::Status status = add(MakeRecord(cell.metric(), at, cell)); !status.ok())
@@ -150,11 +152,13 @@ class TimeseriesCopier final : public ItemCopier {
   }
 
  private:
-  absl::StatusOr<timeseries::v1::ScanResponse> Scan(uint64_t at, const std::string& token) {
+  absl::StatusOr<timeseries::v1::ScanResponse> Scan(uint64_t at, const std::string& token,
+                                                    bool without_journal = false) {
     timeseries::v1::ScanRequest request;
     request.set_collection(name_);
     request.set_at(at);
     request.set_page_token(token);
+    request.set_without_journal(without_journal);
     return timeseries_.Scan(request);
   }
 
@@ -162,8 +166,8 @@ class TimeseriesCopier final : public ItemCopier {
     timeseries::v1::RecordRequest request;
     request.set_replace(true);
     for (auto& [place, cell] : cells) {
-      // The base shows samples of the journal in their cells, before a change has them all. Only
-      // servers that know packed cells know this field.
+      // A base of version 0.4.0 shows samples of the journal in their cells, before a change has
+      // them all. Only servers that know packed cells know this field.
       if (HasPackedSamples(cell) || (is_live_ && HasPoints(cell))) request.set_keep_samples(true);
       *request.add_cells() = std::move(cell);
     }

@@ -350,6 +350,7 @@ constexpr MutantInfo kMutants[] = {
     {580, "a base lacks the batches of a sealed run", {kTypes, "sample-backups", 2000, false}},
     {581, "a poll misses the end of a run", {kTypes, "sample-backups", 2000, false}},
     {582, "samples are erased under a hold", {kTypes, "sample-backups", 2000, false}},
+    {684, "a base shows the journal in cells", {kTypes, "sample-backups", 2000, false}},
     {583, "a deletion erases only in one run", {kTypes, "sample-deletions", 2000, false}},
     {560, "a new collection gets no hold", {kTypes, "tenants", 300, false}},
     {561, "a poll brings changes above its version", {kTypes, "tenants", 300, false}},

@@ -133,7 +133,7 @@ const Fields kJudged = {
      "collection metric conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
      "at_least_version"},
     {"timeseries.Condition", "label values negated pattern"},
-    {"timeseries.ScanRequest", "collection prefix at page_token"},
+    {"timeseries.ScanRequest", "collection prefix at page_token without_journal"},
     {"timeseries.ListMetricsRequest", "collection prefix"},
     {"timeseries.DeleteSeriesRequest", "collection metric conditions page_token dry_run"},
     {"CreateCollectionRequest", "name type options"},

@@ -62,14 +62,16 @@ void SampleBackup::OnPolled(const backup::v1::ReadChangesResponse& response) {
   }
   if (!result.complete() || response.until() < cursor_.after()) return done_();
   changes_.insert(changes_.end(), result.changes().begin(), result.changes().end());
-  if (base_.has_value() && !result.journal_changed()) return Scan(response.until());
+  // The journal is read anyway at times, to see whether the poll has told the truth.
+  expects_no_entry_ = base_.has_value() && !result.journal_changed();
+  if (expects_no_entry_ && stage_->random.Chance(0.5)) return Scan(response.until());
   backup::v1::ReadJournalRequest request;
   request.set_collection(cursor_.collection());
   request.set_collection_id(cursor_.collection_id());
   request.set_after(cursor_.after());
   request.set_until(response.until());
   // A backup that is continued asks for the series again.
-  request.set_with_series(!base_.has_value() || stage_->random.Chance(0.2));
+  request.set_with_series(!base_.has_value() || (!expects_no_entry_ && stage_->random.Chance(0.2)));
   ReadJournal(request);
 }
 
@@ -80,6 +82,8 @@ void SampleBackup::ReadJournal(backup::v1::ReadJournalRequest request) {
                    stage_->Violate("Errors", reply.message);
                  if (!reply.ok()) return done_();
                  const auto page = Parse<backup::v1::ReadJournalResponse>(reply.body);
+                 if (expects_no_entry_ && !page.entries().empty())
+                   stage_->Violate("Changes", "a poll has missed a change of the journal");
                  for (const backup::v1::JournalEntry& entry : page.entries()) {
                    const std::pair<uint32_t, uint64_t> run(entry.lane(), entry.run());
                    runs_[run].try_emplace(entry.number(), entry.batch());
@@ -96,10 +100,18 @@ void SampleBackup::Scan(uint64_t at) {
   timeseries::v1::ScanRequest request;
   request.set_collection(cursor_.collection());
   request.set_at(at);
+  if (!base_.has_value()) {
+    request.set_without_journal(true);
+    return ScanCells(stage_, request, {},
+                     [this, self = shared_from_this(), at](const ScannedCells* cells) {
+                       if (cells == nullptr) return done_();
+                       base_ = *cells;
+                       Scan(at);
+                     });
+  }
   work_([this, self = shared_from_this(), request] {
     ScanCells(stage_, request, {}, [this, self](const ScannedCells* cells) {
       if (cells == nullptr) return done_();
-      if (!base_.has_value()) base_ = *cells;
       judge_(*this, *cells);
       if (rounds_left_-- == 0 || stage_->ending) return done_();
       Poll(0);

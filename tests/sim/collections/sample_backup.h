@@ -56,6 +56,7 @@ class SampleBackup : public std::enable_shared_from_this<SampleBackup> {
   const Judge judge_;
   const Then done_;
   int64_t rounds_left_;
+  bool expects_no_entry_ = false;
   std::optional<ScannedCells> base_;
   std::vector<change::v1::Change> changes_;
   // The batches by lane, run and number.

@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_TESTS_SIM_COLLECTIONS_SAMPLE_LEDGER_H_
 #define RASPUTIN_TESTS_SIM_COLLECTIONS_SAMPLE_LEDGER_H_
 
+#include <algorithm>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -63,6 +64,15 @@ class SampleLedger {
   std::optional<size_t> NumberAt(uint64_t time_ms) const {
     const auto found = by_time_.find(time_ms);
     return found == by_time_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+  // Returns whether a deletion can have met the sample while it was written, or written twice.
+  bool RacesWithDeletion(size_t number) const {
+    const Sample& sample = samples[number];
+    return std::ranges::any_of(deletions, [&sample](const Deletion& deletion) {
+      return deletion.host == sample.host && sample.made <= deletion.ended &&
+             (sample.commands > 1 || sample.applied >= deletion.began);
+    });
   }
 
   // Returns what is wrong with a read that has lasted from `asked` to `answered`, or no text.

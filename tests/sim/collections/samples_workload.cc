@@ -507,12 +507,7 @@ class Samples final : public Workload {
     return restored;
   }
 
-  void Compare(Numbers restored, const Numbers& wanted, const char* problem) {
-    // A sample that was sent twice may have been in the journal and in a finer cell, of which a
-    // deletion removes only the second.
-    std::erase_if(restored, [&](size_t number) {
-      return deletions_ > 0 && ledger_.samples[number].commands > 1 && !wanted.contains(number);
-    });
+  void Compare(const Numbers& restored, const Numbers& wanted, const char* problem) {
     std::vector<size_t> differing;
     std::set_symmetric_difference(restored.begin(), restored.end(), wanted.begin(), wanted.end(),
                                   std::back_inserter(differing));
@@ -532,8 +527,13 @@ class Samples final : public Workload {
     for (const size_t number : wanted) {
       if (feed.has_polled && journaled_.contains(number)) restored.insert(number);
     }
+    // [C-56] Its scan shows the journal too, so a deletion may have passed a sample by.
+    std::erase_if(restored, [&](size_t number) {
+      return !wanted.contains(number) && journaled_.contains(number) &&
+             ledger_.RacesWithDeletion(number);
+    });
     stage_->Hit(kReplayed);
-    Compare(std::move(restored), wanted, "a snapshot and its changes do not give a later one");
+    Compare(restored, wanted, "a snapshot and its changes do not give a later one");
   }
 
   void Follow(const Then& done) {
@@ -553,7 +553,7 @@ class Samples final : public Workload {
           stage_->Violate("Changes", "a saved sample belongs to another series");
         if (restored.insert(number).second) stage_->Hit(kFollowed);
       }
-      Compare(std::move(restored), NumbersIn(scanned), "a backup differs from a scan at its mark");
+      Compare(restored, NumbersIn(scanned), "a backup differs from a scan at its mark");
     };
     std::make_shared<SampleBackup>(stage_, cursor, work, judge, done)->Start();
   }

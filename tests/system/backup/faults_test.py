@@ -36,6 +36,21 @@ class FaultsTest(Test):
         for number in range(rows):
             self.cluster.set(b"%04d" % number, os.urandom(value_bytes))
 
+    def scrape(self, hosts, value, time_ms):
+        body = write_of([({"__name__": "m", "host": str(one)}, value) for one in hosts], time_ms)
+        urllib.request.urlopen(urllib.request.Request(
+            f"http://{self.cluster.endpoints[0]}/api/v1/write?collection=t", body, HEADERS)).close()
+
+    def delete_series(self, **fields):
+        token = b""
+        while token := self.cluster.call("TimeseriesService/DeleteSeries", collection="t",
+                                         metric="m", page_token=token, **fields)[0].next_page_token:
+            pass
+
+    def count_samples(self, cluster, collection):
+        pages = cluster.call("TimeseriesService/Query", collection=collection, metric="m")
+        return sum(one.histogram.count for page in pages for one in page.points)
+
     def test_options_expiry_and_odd_rows_are_kept_but_leased_keys_are_not(self):
         self.cluster.run("collection", "create", "..", "--history=1h", "--real-time-order")
         self.cluster.run("collection", "update", "default", "--split-size-bytes=123456789")
@@ -228,6 +243,19 @@ class FaultsTest(Test):
         for flags in (["--at", lacking, "--collection=default"], ["--at", whole], []):
             empty.run(*restore, *flags)
 
+    def test_a_closed_collection_that_is_opened_and_dropped_in_a_pause_is_missed(self):
+        self.cluster.call("BackupService/CreateClosedCollection", name="copy", type=1, token=5)
+        follower = self.follow()
+        await_mark(follower, self.cluster.set(b"k"))
+        follower.kill()
+        follower.wait()
+        self.cluster.run("collection", "open", "copy", "--yes")
+        lacking = self.cluster.set(b"k", collection="copy")
+        self.cluster.run("collection", "drop", "copy", "--yes")
+        await_mark(self.follow(), self.cluster.set(b"k"))
+        Cluster(self).fails(1, "a collection may be missing", "restore", self.backup, "--dry-run",
+                            "--at", lacking)
+
     def test_a_collection_that_is_dropped_during_the_first_copy_is_missed(self):
         self.cluster.run("collection", "create", "orders")
         for key in range(40):
@@ -268,37 +296,54 @@ class FaultsTest(Test):
     def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):
         hour = (int(time.time()) // 3600 - 240) * 3_600_000
 
-        def scrape(hosts, value, time_ms):
-            series = [({"__name__": "m", "host": str(one)}, value) for one in hosts]
-            body = write_of(series, time_ms)
-            urllib.request.urlopen(urllib.request.Request(
-                f"http://{self.cluster.endpoints[0]}/api/v1/write?collection=t", body,
-                HEADERS)).close()
-
-        def ask(rpc, collection, host, **fields):
-            return self.cluster.call("TimeseriesService/" + rpc, collection=collection, metric="m",
-                                     conditions=[dict(label="host", values=[host])], **fields)
-
-        def delete(host):
-            token = b""
-            while token := ask("DeleteSeries", "t", host, page_token=token)[0].next_page_token:
-                pass
+        def only(host):
+            return dict(conditions=[dict(label="host", values=[host])])
 
         self.cluster.run("collection", "create", "t", "--type=timeseries")
         for step in range(3):  # The restore needs more than one request for so many series.
-            scrape(range(1100), 1000, hour + 15_000 * step)
+            self.scrape(range(1100), 1000, hour + 15_000 * step)
         follower = self.follow()
-        delete("0")
+        self.delete_series(**only("0"))
         self.cluster.call("TimeseriesService/Record", collection="t", cells=[
             dict(metric="m", labels={"host": "0"}, time_ms=hour + 1000, values=[1])])
-        scrape([0, 5], 1, hour + 2000)
-        delete("5")  # This hands the journal over.
+        self.scrape([0, 5], 1, hour + 2000)
+        self.delete_series(**only("5"))  # This hands the journal over.
         follower.terminate()
         self.ends(follower)
         self.cluster.run("restore", self.backup, "--collection=t", "--into=copy")
         for name in ("t", "copy"):
-            pages = ask("Query", name, "0", from_ms=hour, to_ms=hour + 3_600_000)
+            pages = self.cluster.call("TimeseriesService/Query", collection=name, metric="m",
+                                      from_ms=hour, to_ms=hour + 3_600_000, **only("0"))
             self.assertEqual(sum(one.histogram.sum for page in pages for one in page.points), 2)
+
+    def test_a_sample_that_overtakes_its_copy_in_the_journal_stays_deleted(self):
+        now = int(time.time()) * 1000
+        self.cluster.run("collection", "create", "t", "--type=timeseries")
+        for time_ms in (now - 86_400_000, now):  # Only the second one goes to the journal.
+            self.scrape([0], 1, time_ms)
+        self.cluster.run("backup", self.backup)
+        self.cluster.run("restore", self.backup, "--collection=t", "--into=early")
+        self.assertEqual(self.count_samples(self.cluster, "early"), 2)
+        follower = self.follow()
+        # Beside a snapshot, samples go straight into the finest cells.
+        self.cluster.call("TxnService/Snapshot", intervals=[dict(collection="t")], hold_ms=60_000)
+        self.scrape([0], 1, now)
+        self.delete_series()
+        follower.terminate()
+        self.ends(follower)
+        self.cluster.run("restore", self.backup, "--collection=t", "--into=late")
+        self.assertEqual(self.count_samples(self.cluster, "late"), 0)
+
+    def test_series_of_the_journal_are_restored_beyond_the_limit(self):
+        now = int(time.time()) * 1000
+        self.cluster.run("collection", "create", "t", "--type=timeseries")
+        self.scrape(range(4), 1, now)
+        self.delete_series()
+        self.scrape(range(4), 1, now + 1)
+        self.cluster.run("backup", self.backup)
+        small = Cluster(self, flags=["--metric-series-max=2"])
+        small.run("restore", self.backup)
+        self.assertEqual(self.count_samples(small, "t"), 4)
 
     def test_the_waiters_of_a_lock_never_become_plain_keys(self):
         follower = self.follow()

@@ -109,6 +109,7 @@ class QueryCalls::Reading : public FrontContext {
     name_ = scan.collection();
     read_.set_kind(TimeseriesRead::KIND_CELLS);
     read_.set_at(scan.at());
+    without_journal_ = scan.without_journal();
     const std::string& token = scan.page_token();
     if (absl::Status status = SelectPrefix(scan.prefix(), &read_); !status.ok() || token.empty())
       return status;
@@ -171,6 +172,7 @@ class QueryCalls::Reading : public FrontContext {
 
   Task<> ReadStretch(size_t stretch) {
     SeriesPages pages(*this, collection_);
+    if (without_journal_) pages.LeaveOutJournal();
     while (true) {
       auto page = co_await pages.Read(ReadOf(stretches_[stretch]), deadline_);
       if (!page.ok()) co_return Refuse(ToCallResult(page, *router_));
@@ -230,6 +232,7 @@ class QueryCalls::Reading : public FrontContext {
   uint64_t collection_ = 0;
   timeseries::v1::QueryRequest query_;
   TimeseriesRead read_;
+  bool without_journal_ = false;
   std::vector<Stretch> stretches_;
   std::unique_ptr<SeriesAnswer> answer_;
   uint64_t bytes_ = 0;  // This is its share of the owner's.

@@ -88,6 +88,7 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   shipment.wants_quorum = record->wants_quorum;
   shipment.replace = record->replace;
   shipment.keeps_samples = record->keeps_samples;
+  shipment.is_restored = record->has_packed;
   if (record->has_points) {
     const RangeAnswer in_force =
         co_await version_->Require(range::kPointsClusterVersion, call.deadline);

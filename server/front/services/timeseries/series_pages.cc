@@ -38,7 +38,7 @@ std::string BlockStartOf(const TimeseriesRead& read, const std::string& key) {
 Task<AnswerOr<storage::v1::TimeseriesPage>> SeriesPages::Read(TimeseriesRead read,
                                                               Instant deadline) {
   const std::string end = read.end();
-  if (journal_.MayExist()) {
+  if (reads_journal_ && journal_.MayExist()) {
     if (!HasPiecesFor(read)) {
       auto page = co_await journal_.ReadAll(&read, deadline);
       if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);

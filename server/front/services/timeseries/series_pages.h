@@ -27,6 +27,9 @@ class SeriesPages : public FrontContext {
         patient_until_(patient_until),
         journal_(context, collection, patient_until) {}
 
+  // Makes all reads show only what is stored in cells [C-56].
+  void LeaveOutJournal() { reads_journal_ = false; }
+
   // Only one read may be under way. A page may have a resume key, and yet no row.
   Task<AnswerOr<storage::v1::TimeseriesPage>> Read(storage::v1::TimeseriesRead read,
                                                    Instant deadline);
@@ -39,6 +42,7 @@ class SeriesPages : public FrontContext {
   const uint64_t collection_;
   const Instant patient_until_;
   JournalAccess journal_;
+  bool reads_journal_ = true;
   std::optional<storage::v1::TimeseriesRead> asked_;  // The pieces are for this read.
   storage::v1::JournalPage fetched_;
   int next_piece_ = 0;  // The earlier ones lie before the start of `asked_`.
