@@ -12,8 +12,10 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/etcd/keyspace_type.h"
 #include "kv/format/key.h"
+#include "kv/locks/lock_rows.h"
 #include "kv/range_state/range_rows.h"
 #include "range/replica/range_data.h"
+#include "rasputin/storage/v1/txn.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -73,6 +75,25 @@ TEST_F(RevivedRowsTest, AKeyEndsOnlyIfItStillHasTheLeaseThatItHasLeft) {
   ASSERT_TRUE(RepairRows(range_, repairs, kNowMs, &engine_).ok());
   EXPECT_FALSE(engine_.Get(kv::DataKeyOfFull(kv::FullKey(2, "7"))).value().has_value());
   EXPECT_TRUE(engine_.Get(kv::DataKeyOfFull(kv::FullKey(2, "8"))).value().has_value());
+}
+
+TEST_F(RevivedRowsTest, AKeyEndsAlthoughATransactionHasLockedIt) {
+  const std::string key = kv::FullKey(2, "job");
+  LeaseRepairs repairs;
+  storage::v1::LeasedKey& leased = repairs.ended_keys[2].emplace_back();
+  leased.set_key(key);
+  leased.set_lease_id(7);
+  storage::v1::TxnLock lock;
+  lock.set_exclusive(true);
+  lock.mutable_attempt()->set_client_id(1);
+  lock.mutable_vote()->set_version(45);
+  kv::LockTable locks;
+  kv::IndexedBatch batch(&engine_);
+  batch.Put(kv::DataKeyOfFull(key), kv::EncodeRowHeader({40, 0, 7}, 0));
+  kv::WriteLock(kv::LockRowKey(key, kv::IdOf(lock.attempt()), 0), lock, &locks, &batch);
+  ASSERT_TRUE(batch.Commit().ok());
+  ASSERT_TRUE(RepairRows(range_, repairs, kNowMs, &engine_).ok());
+  EXPECT_FALSE(engine_.Get(kv::DataKeyOfFull(key)).value().has_value());
 }
 
 }  // namespace
