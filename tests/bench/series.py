@@ -94,6 +94,11 @@ def _post(connection: http.client.HTTPConnection, body: bytes,
             raise Failure(f"{path} has failed with {response.status}: {answer!r}")
 
 
+def _has_empty_journal(system: systems.Rasputin) -> bool:
+    time.sleep(0.2)  # Reading the metrics must take little from the servers.
+    return system.metrics()["rasputin_timeseries_journal_bytes"] == 0
+
+
 def _store_for_good(system: System, address: str) -> float:
     """Has all samples brought into their final form, and returns when that was done."""
     if isinstance(system, systems.VictoriaMetrics):
@@ -103,10 +108,12 @@ def _store_for_good(system: System, address: str) -> float:
         if isinstance(system, _Prometheus):  # A snapshot writes the samples in memory as a block.
             _post(connection, b"", "/api/v1/admin/tsdb/snapshot")
             return time.monotonic()
-        # A deletion that concerns the journal waits until that is empty. A second write goes there.
+        # A deletion that concerns the journal begins its handover. A second write goes there.
         for time_ms in (_beginning_ms(), _beginning_ms() + 1):
             _post(connection, write_of([({"__name__": "last"}, 1)], time_ms))
     system.cli("metrics", "delete", "last", "--collection", "bench", "--yes", "--timeout", "10m")
+    assert isinstance(system, systems.Rasputin)
+    system.wait_until("the handover", lambda: _has_empty_journal(system), seconds=600)
     return time.monotonic()
 
 
