@@ -41,7 +41,8 @@ inline absl::StatusOr<storage::v1::DeleteSeriesCommand> ReadFence(const RangeSco
   return fence;
 }
 
-// Shuts out these runs, and the earlier ones of their lanes. With `is_early`, some may still wait.
+// Shuts out these runs, and the earlier ones of their lanes. With `is_early`, which needs cluster
+// version 14, the fence keeps all runs that it has or gets.
 inline absl::Status PutFence(const RangeScope& scope, absl::string_view series,
                              const LaneRuns& drained, bool is_early, uint64_t version,
                              IndexedBatch* batch) {
@@ -50,7 +51,7 @@ inline absl::Status PutFence(const RangeScope& scope, absl::string_view series,
       ReadFence(scope, series, version, *batch);
   if (!fence.ok()) return fence.status();
   LaneRuns& runs = *fence->mutable_drained();
-  if (!fence->is_early()) runs.Clear();
+  if (!fence->is_early() && !is_early) runs.Clear();
   for (const storage::v1::LaneRun& run : drained) {
     const auto known = std::find_if(runs.begin(), runs.end(),
                                     [&run](const auto& one) { return one.lane() == run.lane(); });

@@ -115,8 +115,8 @@ class JournalTest : public testing::Test {
   }
 
   // The times must lie in one block.
-  void HandOver(int host, const Times& times, uint64_t run = 1) {
-    storage::v1::RecordCommand record;
+  void HandOver(int host, const Times& times, uint64_t run = 1,
+                storage::v1::RecordCommand record = {}) {
     *record.mutable_levels() = levels_;
     record.set_packs(true);
     record.mutable_handover()->set_run(run);
@@ -250,6 +250,42 @@ TEST_F(JournalTest, ALaterFenceKeepsTheRunsOfAnEarlyOne) {
   deletion.set_is_early(false);
   Apply<storage::v1::DeleteSeriesResult>(Operation::kDeleteSeries, deletion);
   HandOver(0, {kBegin}, /*run=*/5);
+  EXPECT_EQ(Count(), 0);
+}
+
+TEST_F(JournalTest, ASlowDeletionShutsOutTheRunsWhoseSamplesItRemoves) {
+  storage::v1::RecordCommand lanes[2];
+  for (const int lane : {0, 1}) {
+    lanes[lane].set_keeps_points(true);
+    lanes[lane].mutable_handover()->set_lane(lane);
+    HandOver(0, {kBegin + lane}, /*run=*/7 - lane, lanes[lane]);
+  }
+  storage::v1::DeleteSeriesCommand deletion;
+  deletion.add_series(SeriesOfHost(0));
+  deletion.set_rows_max(10);
+  deletion.add_drained()->set_run(5);
+  deletion.set_is_early(true);
+  Apply<storage::v1::DeleteSeriesResult>(Operation::kDeleteSeries, deletion);
+  for (const int lane : {0, 1}) HandOver(0, {kBegin + lane}, /*run=*/7 - lane, lanes[lane]);
+  EXPECT_EQ(Count(), 0);
+  HandOver(0, {kBegin + 2}, /*run=*/7, lanes[1]);
+  EXPECT_EQ(Count(), 1);
+}
+
+TEST_F(JournalTest, TheFenceOfAnErasureOutlastsASlowDeletion) {
+  storage::v1::RecordCommand handover;
+  handover.set_keeps_points(true);
+  HandOver(0, {kBegin}, /*run=*/5, handover);
+  storage::v1::RecordCommand erasing = handover;
+  erasing.set_serves_deletion(true);
+  erasing.add_drained()->set_run(6);
+  HandOver(0, {kBegin + 1}, /*run=*/6, erasing);
+  storage::v1::DeleteSeriesCommand deletion;
+  deletion.add_series(SeriesOfHost(0));
+  deletion.set_rows_max(10);
+  deletion.add_drained()->set_run(5);
+  Apply<storage::v1::DeleteSeriesResult>(Operation::kDeleteSeries, deletion);
+  HandOver(0, {kBegin + 1}, /*run=*/6, handover);
   EXPECT_EQ(Count(), 0);
 }
 

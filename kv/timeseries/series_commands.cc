@@ -134,8 +134,8 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
   }
   if (absl::Status status = editor.Finish(); !status.ok()) return status;
   for (const RecordedCell& cell : record.cells()) {
-    absl::Status status = PutFence(scope, cell.series(), record.drained(), /*is_early=*/false,
-                                   command.version, batch);
+    absl::Status status = PutFence(scope, cell.series(), record.drained(),
+                                   /*is_early=*/record.keeps_points(), command.version, batch);
     if (!status.ok()) return status;
   }
   if (command.session.has_value())

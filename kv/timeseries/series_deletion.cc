@@ -47,7 +47,8 @@ class SeriesEraser {
     } else if (!tidies) {
       absl::StatusOr<SeriesHead> head = SeriesHead::Decode((*row)->payload());
       status_ = head.status();
-      if (!head.ok() || !EraseCells(series, &*head)) return false;
+      if (head.ok()) status_ = FenceOffRuns(series, *head);
+      if (!status_.ok() || !EraseCells(series, &*head)) return false;
       End(series, *head);
     }
     result_.set_series_done(result_.series_done() + 1);
@@ -63,6 +64,17 @@ class SeriesEraser {
  private:
   void Charge(const RowView& row) {
     rows_left_ -= 1 + static_cast<int64_t>(row.payload.size() / kErasedBytesPerRow);
+  }
+
+  // [C-55] These runs may be newer than the command, and a later deletion will not find the series.
+  absl::Status FenceOffRuns(absl::string_view series, const SeriesHead& head) {
+    LaneRuns runs;
+    for (const auto& [lane, id] : head.runs) {
+      storage::v1::LaneRun* const run = runs.Add();
+      run->set_lane(lane);
+      run->set_run(id);
+    }
+    return PutFence(scope_, series, runs, /*is_early=*/true, version_, batch_);
   }
 
   // Deletes the oldest cells, and returns whether none is left. Otherwise the head notes where the

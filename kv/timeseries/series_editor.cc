@@ -361,6 +361,7 @@ void SeriesEditor::AddPiece(const storage::v1::LaneRun& run, absl::string_view p
   if (is_late.value_or(true) || !Expect(api::UnpackSamples(packed, &samples))) return;
   if (!IsDue(levels_.last(), samples.back().time_ms))
     AddSamples(levels_.last(), std::move(samples));
+  if (keeps_points_) head_.NoteRun(run.lane(), run.run());
 }
 
 void SeriesEditor::MoveSamples(std::vector<DueCell>* due, RollUpResult* result) {

@@ -28,6 +28,7 @@ constexpr char kFormat = 1;
 // A head of the first format begins with a time, whose first byte is 0 or 255.
 constexpr char kSecondHeadFormat = 2;
 constexpr char kThirdHeadFormat = 3;
+constexpr char kHeadRunFormat = 4;
 // No time of a cell begins so, and the key of a stream is longer than that of a cell.
 constexpr absl::string_view kStreamsPrefix = "\xfe\x01";
 
@@ -120,6 +121,8 @@ void StreamMark::AppendTo(std::string* out) const {
 
 absl::StatusOr<SeriesHead> SeriesHead::Decode(absl::string_view payload) {
   SeriesHead head;
+  for (; payload.size() >= 10 && payload[0] == kHeadRunFormat; payload.remove_prefix(10))
+    head.runs.emplace_back(static_cast<uint8_t>(payload[1]), ReadFixed64(payload.substr(2)));
   if (payload.size() >= 9 && payload[0] == kThirdHeadFormat) {
     head.packed_until_ms = ReadFixed64(payload.substr(1));
     payload.remove_prefix(9);
@@ -147,7 +150,12 @@ std::string SeriesHead::Encode() const {
   while (used > 0 && oldest_ms[used - 1] == kNeverMs) --used;
   std::string payload;
   if (used == 0) return payload;
-  payload.reserve(35 + 8 * used + mark.total.size());
+  payload.reserve(35 + 8 * used + mark.total.size() + 10 * runs.size());
+  for (const auto& [lane, run] : runs) {
+    payload.push_back(kHeadRunFormat);
+    payload.push_back(static_cast<char>(lane));
+    AppendFixed64(run, &payload);
+  }
   if (packed_until_ms != 0) {
     payload.push_back(kThirdHeadFormat);
     AppendFixed64(packed_until_ms, &payload);
@@ -160,6 +168,15 @@ std::string SeriesHead::Encode() const {
   for (size_t i = 0; i < used; ++i) AppendFixed64(oldest_ms[i], &payload);
   if (mark.stream != 0) mark.AppendTo(&payload);
   return payload;
+}
+
+void SeriesHead::NoteRun(uint32_t lane, uint64_t run) {
+  const auto known = std::ranges::find(runs, lane, &std::pair<uint32_t, uint64_t>::first);
+  if (known == runs.end()) {
+    runs.emplace_back(lane, run);
+  } else {
+    known->second = std::max(known->second, run);
+  }
 }
 
 uint64_t SeriesHead::DueMs(const CellLevels& levels) const {

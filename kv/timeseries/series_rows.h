@@ -11,7 +11,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
@@ -74,6 +76,8 @@ struct SeriesHead {
   std::string Encode() const;
   // No cell of the series is due before this time.
   uint64_t DueMs(const CellLevels& levels) const;
+  // It needs cluster version 14.
+  void NoteRun(uint32_t lane, uint64_t run);
 
   // No cell of a level begins before its time here. kNeverMs means that the level has none.
   std::array<uint64_t, kCellLevelsMax> oldest_ms;
@@ -83,6 +87,8 @@ struct SeriesHead {
   uint64_t packed_until_ms = 0;
   // The mark of one stream, which then has no row. Most series have only one stream at a time.
   StreamMark mark;
+  // [C-55] These are the lanes that have handed over samples, each with its newest such run.
+  absl::InlinedVector<std::pair<uint32_t, uint64_t>, 1> runs;
 };
 
 // Returns an engine key.

@@ -183,6 +183,19 @@ void SampleDeletions(ClusterOptions* cluster, sim::collections::LoadOptions* loa
   cluster->front.timeseries.index_page_series = 2;
 }
 
+// Subscribers replay deletions over their snapshots.
+void SampleReplays(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  SampleSnapshots(cluster, load, plan);
+  load->settings["samples.deletions"] = 2;
+}
+
+// Deletions of one series overlap.
+void SampleErasures(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  CollectionHandovers(cluster, load, plan);
+  load->settings["samples.hosts"] = load->settings["samples.deletions"] = 2;
+  load->settings["samples.delays"] = 3;
+}
+
 // Polls meet the locks of commits over two ranges whose clocks differ.
 void Tenants(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("tenants", cluster, load, plan);
@@ -291,6 +304,8 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"sample-snapshots", SampleSnapshots},
     {"sample-backups", SampleBackups},
     {"sample-deletions", SampleDeletions},
+    {"sample-replays", SampleReplays},
+    {"sample-erasures", SampleErasures},
     {"tenants", Tenants},
     {"early-splits", EarlySplits},
     {"early-losses", EarlyLosses},

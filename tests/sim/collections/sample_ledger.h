@@ -66,12 +66,13 @@ class SampleLedger {
     return found == by_time_.end() ? std::nullopt : std::optional(found->second);
   }
 
-  // Returns whether a deletion can have met the sample while it was written, or written twice.
-  bool RacesWithDeletion(size_t number) const {
+  // Returns whether a deletion may concern the sample, and it was written twice, or the deletion
+  // had begun when it was `scanned`.
+  bool RacesWithDeletion(size_t number, RealTime scanned) const {
     const Sample& sample = samples[number];
-    return std::ranges::any_of(deletions, [&sample](const Deletion& deletion) {
+    return std::ranges::any_of(deletions, [&](const Deletion& deletion) {
       return deletion.host == sample.host && sample.made <= deletion.ended &&
-             (sample.commands > 1 || sample.applied >= deletion.began);
+             (sample.commands > 1 || deletion.began <= scanned);
     });
   }
 

@@ -143,12 +143,12 @@ class Samples final : public Workload {
       stage_->After(0, [this, node] { Interrupt(node); });
   }
 
-  // Handovers should come late, and get between the two reads of a query.
+  // Handovers should come late, and get between the two reads of a query. Deletions should overlap.
   RealTime HoldBack(int, const server::ForwardRequest& request) override {
     const kv::Operation operation = request.payload.operation;
-    const bool matters = operation == kv::Operation::kTimeseriesRead ||
-                         operation == kv::Operation::kJournalRead ||
-                         operation == kv::Operation::kRecord;
+    const bool matters =
+        operation == kv::Operation::kTimeseriesRead || operation == kv::Operation::kJournalRead ||
+        operation == kv::Operation::kRecord || operation == kv::Operation::kDeleteSeries;
     return matters && random_.Between(0, 9) < delays_ ? random_.ExponentialNs(100 * kMillisecond)
                                                       : 0;
   }
@@ -461,6 +461,7 @@ class Samples final : public Workload {
       Expect(ledger_.Judge(NumbersIn(*cells), snapshot.asked, snapshot.answered,
                            [](const Sent&) { return true; }));
       scans_[snapshot.version] = *cells;
+      answered_[snapshot.version] = snapshot.answered;
       Refill(*cells, done);
     });
   }
@@ -530,7 +531,7 @@ class Samples final : public Workload {
     // [C-56] Its scan shows the journal too, so a deletion may have passed a sample by.
     std::erase_if(restored, [&](size_t number) {
       return !wanted.contains(number) && journaled_.contains(number) &&
-             ledger_.RacesWithDeletion(number);
+             ledger_.RacesWithDeletion(number, answered_.at(from.first));
     });
     stage_->Hit(kReplayed);
     Compare(restored, wanted, "a snapshot and its changes do not give a later one");
@@ -573,7 +574,8 @@ class Samples final : public Workload {
   Numbers journaled_;
   uint64_t handover_steps_ = 0;
   bool has_refilled_ = false;
-  std::map<uint64_t, Cells> scans_;  // By version.
+  std::map<uint64_t, Cells> scans_;        // By version.
+  std::map<uint64_t, RealTime> answered_;  // Their snapshots were taken by then.
 };
 
 }  // namespace

@@ -224,7 +224,7 @@ class DeleteCalls::Deletion : public FrontContext {
     storage::v1::DeleteSeriesCommand command;
     command.set_rows_max(options_->timeseries.roll_up_rows);
     command.mutable_drained()->Add(drained_.begin(), drained_.end());
-    command.set_is_early(is_early_);
+    command.set_is_early(version_->in_force() >= range::kPointsClusterVersion);
     const int end = std::min(page.rows_size(), first_row + kDeletedPerCommand);
     for (int i = first_row; i < end; ++i) command.add_series(page.rows(i).key());
     RangeCall call = ItemWrite(kv::Operation::kDeleteSeries, collection_, command.series(0),

@@ -56,7 +56,8 @@ Task<AnswerOr<bool>> Erasure::EraseIn(storage::v1::LaneRun run) {
   co_return co_await ErasePage(std::move(run), &*page);
 }
 
-// The deletion must find each series among the rows, to leave its fence there.
+// The deletion must find each series among the rows. The fence cannot wait for that, because
+// another deletion may remove the series first.
 Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::JournalPage* page) {
   storage::v1::JournalUpkeep command;
   command.set_lane(run.lane());
@@ -66,13 +67,14 @@ Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::J
   if (!is_allowed.ok() || !*is_allowed) co_return is_allowed;
   for (const storage::v1::SamplePiece& piece : page->pieces())
     command.add_erased(std::string(kv::SeriesOf(piece.key())));
+  has_begun_ = true;
   for (Shipment& shipment : ShipmentsOf(run, page, /*is_frugal=*/false)) {
     shipment.keeps_points = shipment.serves_deletion = true;
+    shipment.drained = {run};
     const Delivered delivered =
         co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);
     if (!delivered.response.ok()) co_return static_cast<const RangeAnswer&>(delivered.response);
   }
-  has_begun_ = true;
   co_return co_await Send(std::move(command));
 }
 

@@ -41,7 +41,7 @@ class Erasure : public FrontContext {
  private:
   // These three return false if the lane refuses.
   Task<AnswerOr<bool>> EraseIn(storage::v1::LaneRun run);
-  // Makes the series of the page that lack a head, and then erases them all.
+  // Fences the series of the page off, makes those that lack a head, and then erases them all.
   Task<AnswerOr<bool>> ErasePage(storage::v1::LaneRun run, storage::v1::JournalPage* page);
   Task<AnswerOr<bool>> Send(storage::v1::JournalUpkeep command);
 

@@ -125,7 +125,8 @@ Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, 
   if (!read.has_value()) co_return RangeAnswer();
   JournalAccess journal(*this, collection->id());
   const AnswerOr<uint64_t> sealed = co_await journal.SealFor(*read, deadline);
-  if (!sealed.ok() || *sealed == 0) co_return sealed;
+  if (!sealed.ok()) co_return sealed;
+  // Even a run that is over needs its fence, because a former leader may repeat its handover.
   const auto drained = co_await journal.AwaitHandover(*sealed, deadline, deadline);
   if (!drained.ok()) co_return drained;
   if (!drained->has_value()) {
