@@ -451,8 +451,11 @@ class BadStartTest : public ::testing::Test {
   // One line, the code, and the texts.
   void ExpectRefusal(const std::string& input, const std::string& arguments, int code,
                      const std::vector<std::string>& texts) {
-    const auto [exit_code, said] = RunToEnd(arguments);
+    auto [exit_code, said] = RunToEnd(arguments);
     Say(input, absl::StrCat("exit code ", exit_code, ": ", said));
+    // A running node of the test may greet the process before it ends.
+    const std::string first_line = said.substr(0, said.find('\n') + 1);
+    if (first_line.ends_with("event=store-expected\n")) said.erase(0, first_line.size());
     EXPECT_EQ(exit_code, code) << input;
     EXPECT_THAT(said, ::testing::StartsWith("rasputind: "));
     EXPECT_EQ(std::count(said.begin(), said.end(), '\n'), 1) << input;

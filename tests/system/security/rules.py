@@ -306,7 +306,8 @@ def _item_cases():
             collection=collection,
             cells=[dict(metric=one, values=[1]) for one in (START, name, START)]), OK_OR_VOID)
     for prefix, end in ((b"k4", END), (END, b"k6"), (b"k", b"l"), (b"", b"")):
-        for rpc, more in (("LogService/List", dict(after=b"a")), ("TimeseriesService/Scan", {}),
+        for rpc, more in (("LogService/List", dict(after=b"a")),
+                          ("TimeseriesService/Scan", dict(without_journal=True)),
                           ("ObjectService/List", dict(start=b"a")),
                           ("TimeseriesService/ListMetrics", {})):
             yield Case(rpc, covers("read", "orders", prefix, end),
