@@ -195,4 +195,17 @@ absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Comman
   return Responding(*lane);
 }
 
+absl::Status SealRuns(const RangeScope& scope, IndexedBatch* batch) {
+  for (uint32_t number = 0; number < kLanesMax; ++number) {
+    if (!HasLane(scope, number)) continue;
+    absl::StatusOr<JournalLane> lane = LoadLane(scope, number, *batch);
+    if (!lane.ok()) return lane.status();
+    JournalRun* const run = OpenRunOf(&*lane);
+    if (run == nullptr) continue;
+    run->set_sealed(true);
+    PutHiddenRow(scope, LaneKey(number), run->last_version(), lane->SerializeAsString(), batch);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace rasputin::kv

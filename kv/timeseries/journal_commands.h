@@ -8,6 +8,7 @@
 
 #include <cstdint>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
@@ -28,6 +29,8 @@ absl::StatusOr<Outcome> ApplyJournalAppend(const RangeScope& scope, const Comman
                                            IndexedBatch* batch);
 absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Command& command,
                                            IndexedBatch* batch);
+// [C-55] Seals the open runs of a recovered range.
+absl::Status SealRuns(const RangeScope& scope, IndexedBatch* batch);
 
 }  // namespace rasputin::kv
 

@@ -43,6 +43,9 @@ class Cluster(harness.Cluster):
     def said(self, store):
         return self.nodes.said(self._node_of[store])
 
+    def metrics(self, store):
+        return self.nodes.metrics(self._node_of[store])
+
     def caller(self, store):
         return self._all_callers[self._node_of[store]]
 
@@ -77,7 +80,7 @@ class Cluster(harness.Cluster):
     def _has_only_listed_replicas(self, store):
         listed = sum(replica.store_id == store
                      for one in self.ranges("") for replica in one.replicas)
-        return self.nodes.metrics(self._node_of[store]).get("rasputin_replicas") == listed
+        return self.metrics(store).get("rasputin_replicas") == listed
 
     def recover(self, store, *arguments, code=0, message=""):
         process = self._test.spawn([RASPUTIND, "recover", *arguments,
@@ -351,6 +354,43 @@ class LostRangesTest(harness.Test):
         self.assertIn("Done", cluster.recover(1, *recover))
         cluster.launch([1])
         self.assertEqual(cluster.rows("orders"), {b"k": b"v"})
+
+
+class LaggingJournalTest(harness.Test):
+    def test_a_fence_from_the_lost_writes_shuts_out_no_new_sample(self):
+        def delete(metric):
+            token = b""
+            while token := cluster.call("TimeseriesService/DeleteSeries", collection="metrics",
+                                        metric=metric, page_token=token)[0].next_page_token:
+                pass
+
+        def journal_bytes():
+            return cluster.metrics(1)["rasputin_timeseries_journal_bytes"]
+
+        cluster = Cluster(self, 4)
+        cluster.run("collection", "create", "metrics", "--type=timeseries")
+        cluster.split("metrics", b"n")
+        for one in cluster.ranges(""):
+            cluster.move(one, {1, 2, 3})
+        cluster.move(cluster.ranges("metrics")[0], {4})
+        cluster.use_only([4])
+        for step in range(3):
+            cluster.scrape({"__name__": "m"}, step)
+        cluster.run("lease", "transfer", cluster.ranges("metrics")[1].range_id, 1)
+        cluster.kill([1])  # It keeps the run open, which the others now seal.
+        delete("m")
+        cluster.kill([2, 3, 4])
+        recover = ["lost-majority", "--lost-stores=2,3", cluster.inspect([1, 4]), ACCEPT]
+        for store in (1, 4):
+            cluster.recover(store, *recover)
+        cluster.launch([1, 4])
+        cluster.cells()
+        for step in range(10, 20):
+            cluster.scrape({"__name__": "m"}, step)
+        until(lambda: journal_bytes() > 0)
+        cluster.call("TxnService/Snapshot", intervals=[dict(collection="metrics")], hold_ms=60_000)
+        until(lambda: journal_bytes() == 0, "the handover")
+        self.assertEqual(sum(cell.histogram.sum for cell in cluster.cells()), sum(range(10, 20)))
 
 
 class LateListTest(harness.Test):

@@ -237,9 +237,10 @@ class DeleteCalls::Deletion : public FrontContext {
     range::Response& response = answer.response;
     if (has_deleted_ || has_erased_ || response.outcome == range::Outcome::kOutcomeUnknown) {
       response.outcome = range::Outcome::kOutcomeUnknown;
-      response.message =
-          absl::StrCat("some series may have been deleted: repeat the request; a range said: ",
-                       response.message);
+      response.message = absl::StrCat(
+          "some series may have been deleted: repeat the request, because more of "
+          "their samples may still go; a range said: ",
+          response.message);
     }
     return ToCallResult(answer, *router_);
   }
