@@ -7,6 +7,7 @@ import json
 import pathlib
 import signal
 import struct
+import threading
 
 import grpc
 
@@ -142,10 +143,13 @@ class KeyspaceTest(harness.Test):
         self.assertGreater(used, seen + SKIPPED)
         of_lost_history = second.watch(start_revision=used + SKIPPED)
         self.assertGreater(next(of_lost_history).compact_revision, SKIPPED)
+        of_proxy = second.watch(start_revision=2**63 - 3)
         patient = second.watch(start_revision=used + 2)
         for _ in range(2):
             used = second.put(b"c")
         self.assertEqual(next(patient).events[0].kv.mod_revision, used)
+        threading.Timer(0.3, of_proxy.cancel).start()
+        self.assertRaises(grpc.RpcError, next, of_proxy)  # The node has not cancelled it.
 
         self.cluster.run(*restore, "--into=third", f"--at={mark}")
         third = Keyspace(self, 2381)

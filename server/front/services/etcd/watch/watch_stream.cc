@@ -226,8 +226,12 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   feed_->Add(keys, &watch);
   if (request.start_revision() != 0 && watch.next < compacted) return End(added, 0, compacted, "");
   // [E-16] Its client has seen a history that is lost, and would wait for days without an event.
-  if (compacted >= api::kRevisionsSkipped && watch.next > revision + kRevisionsAheadMax)
-    return End(added, 0, compacted, "");
+  // Without a leader the revision may be stale, and etcd's proxy watches at one that none can
+  // reach.
+  const bool is_ahead = watch.next > revision + kRevisionsAheadMax &&
+                        watch.next < 2 * api::kNamedRevisionMax &&
+                        !feed_->probe().is_leader_silent();
+  if (compacted >= api::kRevisionsSkipped && is_ahead) return End(added, 0, compacted, "");
   ready_.Push(id);
 }
 
