@@ -18,6 +18,7 @@
 #include "api/restores/idempotency_name.h"
 #include "client/archive/file_name.h"
 #include "client/archive/legacy_format.h"
+#include "client/archive/manifest.h"
 #include "client/archive/pruning.h"
 #include "client/archive/publisher.h"
 #include "client/archive/threads.h"
@@ -93,7 +94,12 @@ absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, Histor
     absl::StatusOr<Moment> chosen = ChooseMoment(source);
     if (!chosen.ok()) return chosen.status();
     *moment = *std::move(chosen);
-    source->listed_ids().NoteIn(manifest);
+    ListedIds ids = source->listed_ids();
+    // The list may also have collections that are newer than the moment.
+    for (const SavedCollection& saved : moment->collections)
+      ids.living.erase(saved.collection().id());
+    ids.unready.assign(ids.living.begin(), ids.living.end());
+    ids.NoteIn(manifest);
     manifest->set_history(moment->history);
     manifest->set_last_mark(moment->version);
     absl::Status status =
@@ -305,8 +311,9 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
       manifest.has_value() ? Continue(&source, archive, &*manifest, *cluster_id)
                            : Begin(&source, archive, &publisher, &witness, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
-  absl::StatusOr<Manifest> followed =
-      Follower::Run(&source, archive, &publisher, &witness, std::move(backup->manifest));
+  const bool is_released = found->file.has_value() && HasReleasedFormat(*found->file);
+  absl::StatusOr<Manifest> followed = Follower::Run(&source, archive, &publisher, &witness,
+                                                    std::move(backup->manifest), is_released);
   if (!followed.ok()) return followed.status();
   return BackedUp{*std::move(followed), {}};
 }

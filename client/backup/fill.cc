@@ -156,8 +156,13 @@ class CollectionFill {
     if (status.ok()) {
       status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
     }
-    if (status.ok())
-      status = copier->LoadRest([this](absl::string_view key) { return rows_.LacksSamples(key); });
+    // Version 0.4.0 does not note that a backup is followed.
+    const bool is_followed =
+        reader_->manifest().is_followed() || result_->mark > reader_->manifest().first_mark();
+    const auto is_lost = [&](absl::string_view key) {
+      return rows_.LacksSamples(key, is_followed);
+    };
+    if (status.ok()) status = copier->LoadRest(is_lost);
     if (status.ok()) status = SetOptions(/*is_final=*/true);
     result_->left_out.insert(result_->left_out.end(), rows_.left_out().begin(),
                              rows_.left_out().end());

@@ -29,12 +29,13 @@ constexpr int kStartsWithoutCommitMax = 10;
 }  // namespace
 
 Follower::Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-                   Manifest* durable)
+                   Manifest* durable, bool is_released)
     : source_(source),
       options_(source->options()),
       archive_(archive),
       witness_(witness),
       durable_(durable),
+      is_released_(is_released),
       manifest_(*durable),
       durable_mark_(manifest_.last_mark()),
       journal_(archive, publisher, &manifest_),
@@ -45,11 +46,12 @@ Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Histo
 }
 
 absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publisher* publisher,
-                                       HistoryWitness* witness, Manifest manifest) {
+                                       HistoryWitness* witness, Manifest manifest,
+                                       bool is_released) {
   const BackupOptions& options = source->options();
   for (int starts = 1;; ++starts) {
     const uint64_t began_at = manifest.last_mark();
-    Follower follower(source, archive, publisher, witness, &manifest);
+    Follower follower(source, archive, publisher, witness, &manifest, is_released);
     if (absl::Status status = follower.Survey(); !status.ok()) return status;
     absl::Status status = follower.Follow();
     if (status.ok()) status = follower.CatchUp();
@@ -92,7 +94,12 @@ absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
           "restore point, so it copies all rows again; if they were, copy the backup before its "
           "window removes the lost writes; with the right `inspect` or a finished upgrade, it can "
           "tell more often");
-      tracks_.CopyAllAgain();
+      tracks_.CopyAgain([](const type::v1::Collection& /*any*/) { return true; });
+    } else if (is_released_) {
+      // [C-56] Its copy has samples of the journal in cells that no change may ever delete.
+      tracks_.CopyAgain([](const type::v1::Collection& one) {
+        return one.type() == type::v1::COLLECTION_TYPE_TIMESERIES;
+      });
     }
   }
   return tracks_.Advance(until);

@@ -23,15 +23,16 @@ namespace rasputin::client::backup {
 class Follower {
  public:
   // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
+  // `is_released` says that version 0.4.0 or an earlier one has written the manifest.
   static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
-                                      HistoryWitness* witness, Manifest manifest);
+                                      HistoryWitness* witness, Manifest manifest, bool is_released);
 
  private:
   using Clock = std::chrono::steady_clock;
 
   // It begins with `durable`. While the history has no name, it leaves each commit there.
   Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-           Manifest* durable);
+           Manifest* durable, bool is_released);
 
   // Looks at the files that an earlier command has left.
   absl::Status Survey();
@@ -49,6 +50,7 @@ class Follower {
   Archive* const archive_;
   HistoryWitness* const witness_;
   Manifest* const durable_;
+  const bool is_released_;
   Manifest manifest_;
   bool is_confirmed_ = false;  // The witness has compared the cluster with the manifest.
   uint64_t durable_mark_;

@@ -36,6 +36,8 @@ class ItemCopier {
   // Saves the state at a version that a snapshot holds. After an error of the cluster, the same
   // call goes on behind the last record.
   virtual absl::Status Save(uint64_t at, const AddRecord& add) = 0;
+  // [C-56] Makes Save leave out the samples of a journal that is saved by itself.
+  virtual void LeaveOutJournal() {}
   // Saves a change with all that it refers to. Load accepts a change that was saved again.
   virtual absl::Status SaveChange(const Record& change, const AddRecord& add) {
     return add(change);

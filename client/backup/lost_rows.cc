@@ -54,8 +54,8 @@ bool LostRows::MayBeLost(const Record& record) const {
   return Touches(KeyOfItem(record.key()), last);
 }
 
-bool LostRows::LacksSamples(absl::string_view series) const {
-  return Touches(series, series) || Touches("\xfe", "\xff");
+bool LostRows::LacksSamples(absl::string_view series, bool is_followed) const {
+  return Touches(series, series) || (is_followed && Touches("\xfe", "\xff"));
 }
 
 void LostRows::Survey(const Record& record, bool is_change) {

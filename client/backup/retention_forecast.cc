@@ -31,7 +31,7 @@ void Mark(bool is_member, size_t hash, absl::flat_hash_set<size_t>* set) {
 
 void RetentionForecast::Add(const Record& record) {
   if (type_ == type::v1::COLLECTION_TYPE_LOG) return AddEvent(record);
-  if (type_ == type::v1::COLLECTION_TYPE_TIMESERIES) return AddCell(record);
+  if (type_ == type::v1::COLLECTION_TYPE_TIMESERIES) return AddCellRecord(record);
   if (record.position() == kObjectBytesPosition) return;
   const bool expired = record.expires() > mark_ && MsOfVersion(record.expires()) <= now_ms_;
   Mark(expired && !record.deleted(), absl::HashOf(record.key()), &removed_);
@@ -71,14 +71,38 @@ void RetentionForecast::AddEvent(const Record& record) {
   }
 }
 
-void RetentionForecast::AddCell(const Record& record) {
-  timeseries::v1::Cell cell;
+// Malformed records are left to the restore, which refuses them.
+void RetentionForecast::AddCellRecord(const Record& record) {
+  if (options_.levels().empty()) return;
+  if (timeseries::v1::Cell cell; ParseCell(record, &cell)) AddCell(cell, record.deleted());
+  if (IsJournalRecord(record) && options_.levels().rbegin()->keep_ms() != 0)
+    waiting_.Add(record).IgnoreError();
+}
+
+void RetentionForecast::AddWaitingSamples() {
+  const auto add = [this](absl::string_view series, absl::Span<const api::Sample> samples) {
+    const type::v1::Level& last = *options_.levels().rbegin();
+    timeseries::v1::Cell cell;
+    if (!IsOlder(samples[0].time_ms, last.keep_ms()) || !ParseSeries(series, &cell))
+      return absl::OkStatus();
+    cell.set_level(options_.levels_size() - 1);
+    for (; !samples.empty(); samples.remove_prefix(FirstBlock(samples, options_).size())) {
+      const uint64_t block_ms = std::max<uint64_t>(last.interval_ms(), 1);
+      cell.set_time_ms(samples[0].time_ms / block_ms * block_ms);
+      AddCell(cell, /*is_deleted=*/false);
+    }
+    return absl::OkStatus();
+  };
+  waiting_.Drain(add).IgnoreError();
+}
+
+void RetentionForecast::AddCell(const timeseries::v1::Cell& cell, bool is_deleted) {
   const auto& levels = options_.levels();
-  if (!ParseCell(record, &cell) || cell.level() >= static_cast<uint32_t>(levels.size())) return;
+  if (cell.level() >= static_cast<uint32_t>(levels.size())) return;
   const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
   const size_t hash = absl::HashOf(cell.metric(), labels, cell.time_ms(), cell.level());
   const auto is_due = [&](const type::v1::Level& level) {
-    return !record.deleted() && IsOlder(cell.time_ms() + level.interval_ms(), level.keep_ms());
+    return !is_deleted && IsOlder(cell.time_ms() + level.interval_ms(), level.keep_ms());
   };
   const bool moves = is_due(levels[static_cast<int>(cell.level())]);
   const bool goes = moves && is_due(*levels.rbegin());
@@ -86,7 +110,8 @@ void RetentionForecast::AddCell(const Record& record) {
   Mark(moves && !goes, hash, &coarsened_);
 }
 
-std::string RetentionForecast::Describe() const {
+std::string RetentionForecast::Describe() {
+  AddWaitingSamples();
   std::vector<std::string> parts;
   uint64_t records = 0;
   for (const auto& [place, old] : partitions_) records += old.end - std::min(old.first, old.end);

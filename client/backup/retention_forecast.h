@@ -2,7 +2,8 @@
 // restored.
 //
 // It sees the records in the order of the backup, and needs some bytes for each key or cell that is
-// too old, and for each partition. The class is not thread-safe.
+// too old, and for each partition. It also keeps the waiting batches of a journal. The class is not
+// thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_RETENTION_FORECAST_H_
 #define RASPUTIN_CLIENT_BACKUP_RETENTION_FORECAST_H_
@@ -16,7 +17,9 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "client/archive/record.h"
+#include "client/backup/sample_journal.h"
 #include "rasputin/log/v1/log.pb.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
@@ -30,7 +33,8 @@ class RetentionForecast {
 
   void Add(const Record& record);
   // Returns a phrase such as "12 records that are older than its retention of 1h", or "".
-  std::string Describe() const;
+  // No record may follow.
+  std::string Describe();
 
  private:
   // The records of [first, end) are there, and too old.
@@ -52,7 +56,9 @@ class RetentionForecast {
 
   void AddSize(const log::v1::Event& event, Sizes* sizes) const;
   void AddEvent(const Record& record);
-  void AddCell(const Record& record);
+  void AddCellRecord(const Record& record);
+  void AddCell(const timeseries::v1::Cell& cell, bool is_deleted);
+  void AddWaitingSamples();
   bool IsOlder(uint64_t time_ms, uint64_t keep_ms) const {
     return keep_ms != 0 && time_ms < now_ms_ && now_ms_ - time_ms > keep_ms;
   }
@@ -63,6 +69,7 @@ class RetentionForecast {
   const uint64_t now_ms_;
   std::map<std::pair<std::string, uint32_t>, OldRecords> partitions_;
   std::map<std::pair<std::string, uint32_t>, Sizes> sizes_;
+  WaitingSamples waiting_;
   // These are hashes of keys, objects or cells.
   absl::flat_hash_set<size_t> removed_;
   absl::flat_hash_set<size_t> coarsened_;

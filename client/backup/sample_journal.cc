@@ -12,10 +12,12 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/packed_samples.h"
 #include "api/timeseries/sample_batch.h"
+#include "api/timeseries/series.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -26,6 +28,23 @@ constexpr size_t kUnpackedTogetherBytes = 4 << 20;
 
 }  // namespace
 
+bool ParseSeries(absl::string_view series, timeseries::v1::Cell* cell) {
+  cell->set_metric(api::Unescaped(api::TakeEscaped(&series)));
+  return api::ParseCellPosition(absl::StrCat(series, std::string(api::kCellSuffixBytes, '\0')),
+                                cell);
+}
+
+absl::Span<const api::Sample> FirstBlock(absl::Span<const api::Sample> samples,
+                                         const type::v1::CollectionOptions& options) {
+  samples = samples.subspan(0, api::kPackedSamplesMax);
+  const uint64_t block_ms = options.levels().empty() ? 0 : options.levels().rbegin()->interval_ms();
+  if (block_ms == 0) return samples;
+  const auto is_in_block = [block = samples[0].time_ms / block_ms, block_ms](api::Sample sample) {
+    return sample.time_ms / block_ms == block;
+  };
+  return samples.first(std::ranges::partition_point(samples, is_in_block) - samples.begin());
+}
+
 SampleJournalSaver::SampleJournalSaver(const BackupClient* backups,
                                        const type::v1::Collection& collection)
     : backups_(backups) {
@@ -35,6 +54,7 @@ SampleJournalSaver::SampleJournalSaver(const BackupClient* backups,
 }
 
 absl::Status SampleJournalSaver::Save(uint64_t after, uint64_t to, const AddRecord& add) {
+  has_saved_ = false;
   request_.set_after(after);
   request_.set_until(to);
   do {
@@ -49,6 +69,7 @@ absl::Status SampleJournalSaver::Save(uint64_t after, uint64_t to, const AddReco
     request_.set_page_token(page->next_page_token());
   } while (!request_.page_token().empty());
   request_.set_with_series(false);
+  has_saved_ = true;
   return absl::OkStatus();
 }
 

@@ -14,16 +14,24 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "absl/types/span.h"
 #include "api/timeseries/cell_parts.h"
 #include "client/archive/record.h"
 #include "client/backup/backup_client.h"
 #include "client/backup/item_copier.h"
+#include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
 
 // No metric has an empty name.
 inline bool IsJournalRecord(const Record& record) { return record.key().empty(); }
+
+// Sets the metric and the labels from the key of a series.
+bool ParseSeries(absl::string_view series, timeseries::v1::Cell* cell);
+// Returns the first of the ascending samples, as far as they fit into one cell of the last level.
+absl::Span<const api::Sample> FirstBlock(absl::Span<const api::Sample> samples,
+                                         const type::v1::CollectionOptions& options);
 
 class SampleJournalSaver {
  public:
@@ -33,10 +41,13 @@ class SampleJournalSaver {
   // Saves the entries above `after` and up to `to`. The first call also saves the earlier batches
   // of their runs. After an error, the same call goes on behind the last record.
   absl::Status Save(uint64_t after, uint64_t to, const AddRecord& add);
+  // Returns whether the cluster has answered the last call of Save with all its entries.
+  bool has_saved() const { return has_saved_; }
 
  private:
   const BackupClient* const backups_;
   service::ReadJournalRequest request_;
+  bool has_saved_ = false;
 };
 
 class WaitingSamples {
@@ -48,6 +59,7 @@ class WaitingSamples {
   absl::Status Add(const Record& record);
   // Visits their samples, and forgets them.
   absl::Status Drain(const Visitor& visit);
+  bool empty() const { return runs_.empty(); }
 
  private:
   using Batches = std::map<uint32_t, std::string>;  // By their numbers.

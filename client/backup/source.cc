@@ -249,7 +249,6 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
   std::unique_ptr<ItemCopier> copier;
   if (const auto make = CopierOf(saved.collection().type())) copier = make(&cluster_, name);
   std::string last_key;
-  // [C-56] The copier saves only the stored cells.
   SampleJournalSaver journal(backups(), saved.collection());
   bool lacks_journal = saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
   const absl::Status copied = Persist(should_stop, writer, [&](const AddRecord& write) {
@@ -258,9 +257,10 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
       Pace(record.key().size() + record.value().size(), should_stop);
       return write(record);
     };
-    absl::Status status = lacks_journal ? journal.Save(at, at, write) : absl::OkStatus();
+    absl::Status status = lacks_journal ? journal.Save(at, at, add) : absl::OkStatus();
     if (status.ok()) {
       lacks_journal = false;
+      if (journal.has_saved()) copier->LeaveOutJournal();
       status = copier == nullptr ? SavePairs(name, at, &last_key, add) : copier->Save(at, add);
     }
     if (!absl::IsNotFound(status)) return status;

@@ -59,9 +59,7 @@ bool Supersedes(const Cell& cell, const Cell& earlier) {
 }
 
 bool MakeSampleCell(absl::string_view series, absl::Span<const api::Sample> samples, Cell* cell) {
-  cell->set_metric(api::Unescaped(api::TakeEscaped(&series)));
-  if (!api::ParseCellPosition(absl::StrCat(series, std::string(api::kCellSuffixBytes, '\0')), cell))
-    return false;
+  if (!ParseSeries(series, cell)) return false;
   cell->set_time_ms(samples.back().time_ms);
   api::Histogram histogram(api::CellFormat::kPacked);
   histogram.AddPacked(samples);
@@ -72,11 +70,11 @@ bool MakeSampleCell(absl::string_view series, absl::Span<const api::Sample> samp
 class TimeseriesCopier final : public ItemCopier {
  public:
   TimeseriesCopier(Cluster* cluster, std::string name)
-      : timeseries_(cluster->timeseries), name_(std::move(name)) {}
+      : admin_(cluster->admin), timeseries_(cluster->timeseries), name_(std::move(name)) {}
 
   absl::Status Save(uint64_t at, const AddRecord& add) override {
     do {
-      auto page = Scan(at, page_token_, /*without_journal=*/true);
+      auto page = Scan(at, page_token_, without_journal_);
       // Version 0.4.0 does not know the field.
       if (absl::IsInvalidArgument(page.status())) page = Scan(at, page_token_);
       if (!page.ok()) return page.status();
@@ -89,6 +87,7 @@ class TimeseriesCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
+  void LeaveOutJournal() override { without_journal_ = true; }
   bool MayHarmLiveWrites() const override { return true; }
   void SpareLiveWrites(const std::function<void()>& /*on_spared*/) override { is_live_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
@@ -129,6 +128,9 @@ class TimeseriesCopier final : public ItemCopier {
   }
 
   absl::Status LoadRest(const KeyTest& is_wanted) override {
+    if (waiting_.empty()) return absl::OkStatus();
+    const auto found = admin_.GetCollection(name_);
+    if (!found.ok()) return found.status();
     timeseries::v1::RecordRequest request;
     uint64_t bytes = 0;
     const auto send = [&] {
@@ -139,7 +141,8 @@ class TimeseriesCopier final : public ItemCopier {
     const absl::Status status =
         waiting_.Drain([&](absl::string_view series, absl::Span<const api::Sample> samples) {
           while (!samples.empty() && is_wanted(series)) {
-            const auto part = samples.subspan(0, api::kPackedSamplesMax);
+            // Each part goes into one stored cell, or a small request could write millions of rows.
+            const auto part = FirstBlock(samples, found->collection().options());
             samples.remove_prefix(part.size());
             if (!MakeSampleCell(series, part, request.add_cells())) return MalformedRecordError();
             bytes += request.cells().rbegin()->ByteSizeLong();
@@ -182,10 +185,12 @@ class TimeseriesCopier final : public ItemCopier {
     return absl::FailedPreconditionError(answer->refusals(0).message());
   }
 
+  Admin& admin_;
   Timeseries& timeseries_;
   std::string name_;
   std::string page_token_;
   WaitingSamples waiting_;
+  bool without_journal_ = false;
   bool is_live_ = false;
 };
 

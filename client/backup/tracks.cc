@@ -68,11 +68,11 @@ Cursors Tracks::Unsaved() const {
   return cursors;
 }
 
-void Tracks::CopyAllAgain() {
+void Tracks::CopyAgain(bool (*is_chosen)(const type::v1::Collection&)) {
   CHECK_EQ(round_, 0U);
   for (const auto& [id, track] : tracks_) {
     SavedCollection& saved = *track.saved;
-    if (saved.version() == 0) continue;
+    if (saved.version() == 0 || !is_chosen(saved.collection())) continue;
     saved.set_interrupted(true);
     Track* const successor = Add(saved.collection(), ReachOf(saved), 0);
     successor->rows_at = closed_at_ + 1;

@@ -41,9 +41,9 @@ class Tracks {
   // takes long goes on beside later rounds.
   absl::StatusOr<Round> Advance(uint64_t until);
 
-  // Saves all rows again, at the version after the last piece, so that no later restore point needs
-  // an earlier piece. It must come before the first round.
-  void CopyAllAgain();
+  // Saves the rows of the chosen collections again, at the version after the last piece, so that no
+  // later restore point needs an earlier piece. It must come before the first round.
+  void CopyAgain(bool (*is_chosen)(const type::v1::Collection&));
 
   // No piece reaches beyond this version.
   uint64_t closed_at() const { return closed_at_; }
@@ -61,7 +61,7 @@ class Tracks {
     std::shared_ptr<ChangeRecorder> recorder;  // A job has it for itself.
     std::future<absl::StatusOr<Saved>> job;
     uint64_t job_round = 0;
-    bool follows_on = false;  // It has got its `rows_at` from CopyAllAgain.
+    bool follows_on = false;  // It has got its `rows_at` from CopyAgain.
     bool subscribed = false;
     bool is_wide = false;  // No poll will bring its changes.
     absl::Status polled;

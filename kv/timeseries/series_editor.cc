@@ -87,6 +87,13 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
     if (!exists_ || !command.serves_deletion()) AddPiece(command.handover(), cell.histogram());
     return CellFate::kRecorded;
   }
+  // [C-56] A restore hands over what waited in the journal, so no limit applies here either.
+  if (command.keeps_samples() && keeps_points_ && HasSamples(cell.histogram())) {
+    scratch_.Clear();
+    Expect(scratch_.AddEncoded(cell.histogram()));
+    AddSamples(levels_.last(), scratch_.TakeSamples());
+    return CellFate::kRecorded;
+  }
   if (const auto refusal = RefuseTime(levels_, cell, now_ms(), scope_.unconfirmed_ms);
       refusal.has_value())
     return *refusal;

@@ -10,6 +10,7 @@ import json
 import math
 import os
 import pathlib
+import re
 import struct
 import subprocess
 import tempfile
@@ -35,13 +36,13 @@ UNPACKED = (FIRST, "055c51e")  # Later releases pack samples as they arrive.
 
 
 class AllTypesTest(unittest.TestCase):
-    def begin(self, recording, count=3):
-        """Returns nodes that have not started, ten minutes after the recording."""
+    def begin(self, recording, count=3, seconds=600):
+        """Returns nodes that have not started, so many seconds after the recording."""
         folder = pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         self.recorded = (int((recording / "snapshot.txt").read_text()) >> 16) // 1000
         faults = folder / "faults"
-        shift = self.recorded + 600 - int(time.time())
+        shift = self.recorded + seconds - int(time.time())
         faults.write_bytes(struct.pack("q", shift).ljust(64, b"\0"))
         self.then = ["env", f"LD_PRELOAD={SHIM}", f"RASPUTIN_TEST_FAULTS={faults}"]
         self.rasputin = folder / "rasputin"
@@ -237,6 +238,26 @@ class AllTypesTest(unittest.TestCase):
                 self.do(cluster, "restore", backup)
                 self.expect(cluster, recording, "restored.txt", "restored")
                 self.pack(cluster, recording)
+
+    def test_a_follower_copies_only_the_series_of_a_released_backup_again(self):
+        (recording,) = (one for one in RECORDINGS if one.parent.name == "56288b8")
+        with self.begin(recording, seconds=-10) as cluster:  # No restart hides a rollback.
+            for name in ("node0", "node1", "node2", "backup"):
+                nodes.unpack(recording / f"{name}.tar.xz", cluster.folder)
+            self.start(cluster)
+            backup = os.path.join(cluster.folder, "backup")
+            for copied in (["metrics"], []):
+                with nodes.spawn([self.rasputin, "--endpoints", cluster.endpoints(), "backup",
+                                  backup, "--follow", "--timeout=60s"], stdout=subprocess.PIPE,
+                                 stderr=subprocess.PIPE, text=True) as follower:
+                    for _ in range(3):
+                        follower.stdout.readline()
+                    follower.terminate()
+                    notes = follower.communicate()[1]
+                self.assertEqual(follower.returncode, 0, notes)
+                self.assertEqual(re.findall(r"'(\w+)' is saved from", notes), copied, notes)
+            self.do(cluster, "restore", backup, "--collection=metrics", "--into=copy")
+            self.assertEqual(self.sums(cluster, "copy"), self.sums(cluster, "metrics"))
 
     def test_the_encrypted_continuous_backup_is_restored_only_with_its_key(self):
         recordings = [one for one in RECORDINGS if (one / "window.tar.xz").exists()]

@@ -345,6 +345,16 @@ class FaultsTest(Test):
         small.run("restore", self.backup)
         self.assertEqual(self.count_samples(small, "t"), 4)
 
+    def test_the_forecast_counts_the_samples_of_the_journal(self):
+        self.cluster.run("collection", "create", "t", "--type=timeseries",
+                         "--levels=1s:2s:1,2s:4s:2")
+        now = int(time.time()) * 1000
+        for time_ms in (now + 2000, now + 4000):
+            self.scrape([0], 1, time_ms)
+        self.cluster.run("backup", self.backup)
+        restore = ("restore", self.backup, "--collection=t", "--into=copy", "--dry-run")
+        until(lambda: b"2 cells that are older" in self.cluster.nodes.cli(*restore).stderr)
+
     def test_the_waiters_of_a_lock_never_become_plain_keys(self):
         follower = self.follow()
         holder, waiter = (self.cluster.call("LeaseService/Grant", ttl_ms=600_000)[0].lease_id

@@ -88,7 +88,6 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   shipment.wants_quorum = record->wants_quorum;
   shipment.replace = record->replace;
   shipment.keeps_samples = record->keeps_samples;
-  shipment.is_restored = record->has_packed;
   if (record->has_points) {
     const RangeAnswer in_force =
         co_await version_->Require(range::kPointsClusterVersion, call.deadline);
@@ -96,6 +95,7 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   }
   shipment.keeps_points =
       record->has_points || version_->in_force() >= range::kPointsClusterVersion;
+  if (!record->replace) shipment.keeps_samples = record->has_packed && shipment.keeps_points;
   if (record->replace || record->has_packed) {
     const RangeAnswer ready = co_await MindSamples(
         &*collection, record->has_packed || record->has_points, &shipment, call.deadline);
