@@ -40,12 +40,18 @@ if [[ "$libraries" == today ]]; then
   git ls-files -z --cached --others --exclude-standard api client VERSION |
     tar -c --null --files-from=- --ignore-failed-read | tar -x -C "$tree"
   git archive "$commit" client/test.sh | tar -x -C "$tree"
+  # A run now checks its reads as it goes [L-31], so no commit follows a failed function.
+  left_out='a_failed_function_writes_nothing|a_failed_function_hands_its_turn_on'
+  echo "left out, because they await a commit after a failed function: ${left_out/|/ and }"
+  left_out+='|each_call_and_field_is_reachable_or_excused'
+  echo "left out, because old drivers cannot reach new fields: ${left_out##*|}"
   if [[ "$(git show "$commit:VERSION")" == 0.3.0 ]]; then
     breaks=appends_without_a_key_take_the_partitions_in_turn
     breaks+='|a_file_that_changes_meanwhile_is_not_published'
     echo "left out, because they demand what broke programs of 0.2.0: ${breaks/|/ and }"
-    chosen=(--only "^(?!$breaks)")
+    left_out+="|$breaks"
   fi
+  chosen=(--only "^(?!$left_out)")
   if [[ "$(git show "$commit:VERSION")" != 0.2.0 ]]; then
     # Today's BUILD files need today's rules, so the C library is built with CMake, as it ships.
     sed -i 's/^long=.*/long=true/' "$tree/tests/clients/c/run.sh"
