@@ -81,12 +81,6 @@ class Type final : public CollectionType {
     return InheritMetricCounts(parent_id, child_id, batch);
   }
 
-  // The lost members may have handed an open run over, and a fence would shut its new samples out.
-  absl::Status SkipLostRevisions(const RangeScope& scope, uint64_t /*unix_ms*/,
-                                 IndexedBatch* batch) const override {
-    return SealRuns(scope, batch);
-  }
-
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
     if (operation == Operation::kJournalAppend) return Growth::kRows;
     if (operation != Operation::kRecord) return Growth::kNone;

@@ -356,6 +356,7 @@ StoreList::Ports Node::StoreListPorts() {
   StoreList::Ports ports;
   ports.connect = [this](StoreId id, const std::string& address) { links_.Connect(id, address); };
   ports.disconnect = [this](StoreId id) { links_.Disconnect(id); };
+  ports.reaches_us = [this](StoreId id) { return runtime_.loop()->IsReachedBy(id); };
   return ports;
 }
 

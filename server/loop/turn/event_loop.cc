@@ -285,13 +285,17 @@ void EventLoop::DropLink(StoreId store) {
   links_.erase(found);
 }
 
+bool EventLoop::IsReachedBy(StoreId store) const {
+  const auto newest = newest_inbound_.find(store);
+  return newest != newest_inbound_.end() && inbound_.contains(newest->second);
+}
+
 std::vector<PeerContact> EventLoop::Contacts() const {
   std::vector<PeerContact> contacts;
   for (const auto& [store, link] : links_) {
-    const auto newest = newest_inbound_.find(store);
     PeerContact contact;
     contact.store = store;
-    contact.reaches_us = newest != newest_inbound_.end() && inbound_.count(newest->second) > 0;
+    contact.reaches_us = IsReachedBy(store);
     contact.is_reached = link->stream()->Up();
     contact.is_known_down = !contact.is_reached && link->nobody_listens();
     contact.sent_bytes = link->sent_bytes();

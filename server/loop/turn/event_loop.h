@@ -114,6 +114,8 @@ class EventLoop final : public range::Transport,
   const GreetingCheck& greetings() const { return greetings_; }
   // The other stores that this one has links to.
   std::vector<PeerContact> Contacts() const;
+  // Returns whether the newest stream from that store is open.
+  bool IsReachedBy(StoreId store) const;
   range::Store* store() { return store_.get(); }
   FrontEnd* front() { return front_.get(); }
   // Each loss comes less than kEarlyLossShown after the one before.

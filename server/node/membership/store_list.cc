@@ -68,6 +68,9 @@ void StoreList::Update(const std::vector<type::v1::StoreDescriptor>& stores) {
     if (id == self || IsForgotten(id)) continue;
     Entry& entry = entries_[id];
     if (entry.listed == store.peer_address()) continue;
+    // The list may name a superseded twin, and a store that is connected does not greet again.
+    if (!entry.listed.empty() && entry.used != store.peer_address() && ports_.reaches_us(id))
+      continue;
     // An address that the store gave itself is newer than the first list that names the store.
     const bool list_is_newer = entry.used.empty() || !entry.listed.empty();
     entry.listed = store.peer_address();

@@ -32,6 +32,8 @@ class StoreList {
     // Connects to a store, replacing any earlier connection to it.
     std::function<void(consensus::StoreId, const std::string& address)> connect;
     std::function<void(consensus::StoreId)> disconnect;
+    // Returns whether the stream on which the store has last announced itself is still open.
+    std::function<bool(consensus::StoreId)> reaches_us;
   };
 
   // The store and the scheduler must outlive this object. The methods need the store's manifest.

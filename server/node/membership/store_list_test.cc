@@ -51,10 +51,12 @@ class StoreListTest : public ::testing::Test, protected TempStore {
       events_.push_back(absl::StrCat(id.value(), " at ", address));
     };
     ports.disconnect = [this](StoreId id) { events_.push_back(absl::StrCat(id.value(), " gone")); };
+    ports.reaches_us = [this](StoreId /*id*/) { return is_reached_; };
     return ports;
   }
 
   ManualScheduler scheduler_;
+  bool is_reached_ = false;
   std::vector<std::string> events_;
   StoreList list_{store.get(), &scheduler_, Ports()};
 };
@@ -89,6 +91,16 @@ TEST_F(StoreListTest, AnAnnouncedAddressHoldsUntilTheListChanges) {
   }
   list_.Update(Stores({{4, "newer:1"}}));
   EXPECT_THAT(events_, ElementsAre("4 at new:1", "4 at newer:1"));
+}
+
+TEST_F(StoreListTest, AStoreThatIsConnectedKeepsItsAddressAgainstTheList) {
+  list_.Update(Stores({{4, "clone:1"}}));
+  is_reached_ = true;
+  list_.Update(Stores({{4, "ended:1"}}));
+  EXPECT_THAT(events_, ElementsAre("4 at clone:1"));
+  is_reached_ = false;
+  list_.Update(Stores({{4, "ended:1"}}));
+  EXPECT_THAT(events_, ElementsAre("4 at clone:1", "4 at ended:1"));
 }
 
 TEST_F(StoreListTest, SavesAListOnceEvenIfTheSchedulerWasFullAtFirst) {

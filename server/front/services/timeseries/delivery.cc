@@ -67,7 +67,8 @@ class Delivery : public FrontContext {
         fates_(cells_.size(), kv::CellFate::kUnseen) {
     *command_.mutable_levels() = LevelsOf(collection);
     command_.set_replace(shipment.replace);
-    command_.set_series_max(options_->timeseries.metric_series_max);
+    command_.set_series_max(shipment.is_restored ? UINT64_MAX
+                                                 : options_->timeseries.metric_series_max);
     command_.set_new_format(shipment.new_format);
     command_.set_packs(shipment.packs);
     command_.set_keeps_samples(shipment.keeps_samples);

@@ -24,7 +24,8 @@ struct Shipment {
   bool is_idempotent = false;  // The cells may be sent again even without an id.
   bool wants_quorum = false;
   bool replace = false;
-  bool new_format = false;  // Cluster version 7 is in force.
+  bool is_restored = false;  // The limit of series does not apply.
+  bool new_format = false;   // Cluster version 7 is in force.
   // These are the fields of storage::v1::RecordCommand that need cluster version 11.
   bool packs = false;
   bool keeps_samples = false;
