@@ -126,9 +126,11 @@ class PlanExecution {
   // A halted replica applies nothing until it is alone, and must not fail the whole recovery.
   absl::Status Repair(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (replica.applied_index() < replica.last_index()) {
-      return note_(absl::StrCat("range ", verdict.id(),
-                                " cannot apply its log yet, so after the start, delete keys that "
-                                "outlast their client lease, and restart a keyspace's watchers"));
+      return note_(
+          absl::StrCat("range ", verdict.id(),
+                       " cannot apply its log yet, so after the start, delete keys that "
+                       "outlast their client lease, restart a keyspace's watchers, and "
+                       "run `rasputin snapshot` on time series before their senders resume"));
     }
     const absl::Status status = store_->Repair(replica, plan_->leases);
     const auto ended = plan_->leases.ended_keys.find(verdict.id());

@@ -11,6 +11,7 @@
 #include "kv/history/row_reader.h"
 #include "kv/history/row_writer.h"
 #include "kv/range_state/range_rows.h"
+#include "kv/timeseries/journal_commands.h"
 #include "range/replica/range_data.h"
 
 namespace rasputin::range {
@@ -18,6 +19,10 @@ namespace {
 
 bool IsKeyspace(const RangeDescriptor& range) {
   return range.collection_type() == type::v1::COLLECTION_TYPE_ETCD && !range.dropped();
+}
+
+bool HasSeries(const RangeDescriptor& range) {
+  return range.collection_type() == type::v1::COLLECTION_TYPE_TIMESERIES && !range.dropped();
 }
 
 // [E-16] The lost writes may include a restore. Most revisions lie far below the clock's figure,
@@ -63,7 +68,7 @@ absl::Status RepairLeases(const kv::RangeScope& scope, const LeaseRepairs& lease
 }  // namespace
 
 bool NeedsRepair(const RangeDescriptor& range, const LeaseRepairs& leases) {
-  return IsKeyspace(range) || leases.needed_rows.contains(range.range_id()) ||
+  return IsKeyspace(range) || HasSeries(range) || leases.needed_rows.contains(range.range_id()) ||
          leases.ended_keys.contains(range.range_id());
 }
 
@@ -75,9 +80,16 @@ absl::Status RepairRows(const RangeDescriptor& range, const LeaseRepairs& leases
   RangeData data(&range, (*applied)->version_floor);
   if (absl::Status status = data.Load(engine); !status.ok()) return status;
   kv::IndexedBatch batch(engine);
-  const absl::Status status =
-      IsKeyspace(range) ? OutrunLostRestores(data.scope(), now_ms, *engine, &batch)
-                        : RepairLeases(data.scope(), leases, ++(*applied)->version_floor, &batch);
+  absl::Status status;
+  if (IsKeyspace(range)) {
+    status = OutrunLostRestores(data.scope(), now_ms, *engine, &batch);
+  } else if (HasSeries(range)) {
+    // [C-55] The lost members may have handed an open run over, and a fence would then shut its new
+    // samples out.
+    status = kv::SealRuns(data.scope(), &batch);
+  } else {
+    status = RepairLeases(data.scope(), leases, ++(*applied)->version_floor, &batch);
+  }
   if (!status.ok()) return status;
   kv::WriteAppliedState(range.range_id(), **applied, &batch);
   return batch.Commit();

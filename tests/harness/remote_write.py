@@ -6,12 +6,12 @@ from typing import Iterable
 HEADERS = {"Content-Type": "application/x-protobuf", "Content-Encoding": "snappy"}
 
 
-def _varint(number: int) -> bytes:
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + _varint(number >> 7)
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def _field(number: int, payload: bytes) -> bytes:
-    return bytes([number << 3 | 2]) + _varint(len(payload)) + payload
+    return bytes([number << 3 | 2]) + varint(len(payload)) + payload
 
 
 def write_of(series: Iterable[tuple[dict[str, str], float]], time_ms: int) -> bytes:
@@ -19,7 +19,7 @@ def write_of(series: Iterable[tuple[dict[str, str], float]], time_ms: int) -> by
     message = b"".join(_field(1, b"".join((
         *(_field(1, _field(1, name.encode()) + _field(2, text.encode()))
           for name, text in labels.items()),
-        _field(2, struct.pack("<BdB", 9, value, 16) + _varint(time_ms)))))
+        _field(2, struct.pack("<BdB", 9, value, 16) + varint(time_ms)))))
         for labels, value in series)
     # Snappy lets a block be one literal.
-    return _varint(len(message)) + struct.pack("<BI", 63 << 2, len(message) - 1) + message
+    return varint(len(message)) + struct.pack("<BI", 63 << 2, len(message) - 1) + message

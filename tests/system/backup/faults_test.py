@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What a backup keeps, and how both commands meet kills, full disks, damage and mistakes."""
 
+import contextlib
 import datetime
 import os
 import pathlib
@@ -13,7 +14,7 @@ import zlib
 from tests.harness import network
 from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIN
-from tests.harness.remote_write import HEADERS, write_of
+from tests.harness.remote_write import HEADERS, varint, write_of
 from tests.harness.waiting import until
 from tests.system.backup.harness import Cluster, Test, await_mark
 from tests.system.security import cluster as secure
@@ -344,6 +345,20 @@ class FaultsTest(Test):
         small = Cluster(self, flags=["--metric-series-max=2"])
         small.run("restore", self.backup)
         self.assertEqual(self.count_samples(small, "t"), 4)
+
+    def test_a_small_request_of_a_restore_cannot_make_millions_of_cells(self):
+        count, step_ms, now = 32_768, 3_600_000, int(time.time()) * 1000
+        # These are samples of the value 1, an hour apart.
+        packed = (varint(count) + varint(2 * (now - (count - 1) * step_ms)) + varint(2 * step_ms) +
+                  b"\0\0\2\0\0")
+        histogram = dict(count=count, sum=count, min=1, max=1, last=1, last_time_ms=now,
+                         buckets=[69], counts=[count],
+                         exact=b"\x65\x80" + varint(len(packed)) + packed)
+        self.cluster.run("collection", "create", "t", "--type=timeseries")
+        with contextlib.closing(Caller(self.cluster.endpoints[0])) as caller:
+            answer = caller.call("TimeseriesService/Record", collection="t", keep_samples=True,
+                                 cells=[dict(metric="m", time_ms=now, histogram=histogram)] * 16)
+        self.assertIn("may go into 524288 cells", answer.message)
 
     def test_the_forecast_counts_the_samples_of_the_journal(self):
         self.cluster.run("collection", "create", "t", "--type=timeseries",

@@ -194,6 +194,19 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   response.set_cancel_reason(CheckCreation(request, keys));
   response.set_canceled(!response.cancel_reason().empty());
   if (response.canceled()) return Send(response);
+  const uint64_t compacted =
+      std::max(feed_->probe().compacted(), keyspaces_->ReportOf(keyspace_).state.compacted());
+  // etcd's proxy watches at a revision that none can reach.
+  const auto start = static_cast<uint64_t>(request.start_revision());
+  const bool is_ahead = compacted >= api::kRevisionsSkipped &&
+                        start > revision + kRevisionsAheadMax && start < 2 * api::kNamedRevisionMax;
+  if (is_ahead && feed_->probe().is_leader_silent()) {  // The revision may be stale.
+    failure_ = CallResult{absl::StatusCode::kUnavailable,
+                          "no leader can tell whether this revision exists: watch again",
+                          {},
+                          {}};
+    return;
+  }
 
   int64_t id = request.watch_id();
   if (id == 0) {
@@ -202,8 +215,6 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   }
   response.set_watch_id(id);
   Send(response);
-  const uint64_t compacted =
-      std::max(feed_->probe().compacted(), keyspaces_->ReportOf(keyspace_).state.compacted());
   const auto added = watches_.try_emplace(id).first;
   Watch& watch = added->second;
   watch.next = request.start_revision() == 0 ? revision + 1 : request.start_revision();
@@ -226,12 +237,7 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   feed_->Add(keys, &watch);
   if (request.start_revision() != 0 && watch.next < compacted) return End(added, 0, compacted, "");
   // [E-16] Its client has seen a history that is lost, and would wait for days without an event.
-  // Without a leader the revision may be stale, and etcd's proxy watches at one that none can
-  // reach.
-  const bool is_ahead = watch.next > revision + kRevisionsAheadMax &&
-                        watch.next < 2 * api::kNamedRevisionMax &&
-                        !feed_->probe().is_leader_silent();
-  if (compacted >= api::kRevisionsSkipped && is_ahead) return End(added, 0, compacted, "");
+  if (is_ahead) return End(added, 0, compacted, "");
   ready_.Push(id);
 }
 
