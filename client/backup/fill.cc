@@ -30,6 +30,7 @@
 #include "client/backup/record_lanes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/retention_forecast.h"
+#include "client/backup/sample_journal.h"
 #include "client/client.h"
 #include "client/route/full_key.h"
 #include "client/storage/file_error.h"
@@ -56,6 +57,9 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
+
+// A run of the journal of samples lasts for up to an hour.
+constexpr uint64_t kRunsEndedMs = 2 * 3'600'000;
 
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
@@ -96,9 +100,15 @@ class CollectionFill {
         saved_.collection().type() == type::v1::COLLECTION_TYPE_LOG
             ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
             : nullptr;
+    const bool has_series = saved_.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
+    if (has_series) ChooseWaitingSamples();
     absl::Status status = Read([&](Record* record) {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
+      if (has_series && IsJournalRecord(*record)) {
+        forecast.Add(*record);
+        return absl::OkStatus();
+      }
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
       if (!live_rows_.empty() && !record->deleted() &&
           live_rows_.contains(HashOfRow(record->key(), record->value())))
@@ -117,7 +127,8 @@ class CollectionFill {
     }
     live_rows_ = {};
     if (!status.ok()) return status;
-    if (const std::string aged = forecast.Describe(); !aged.empty()) options_.on_aged(name_, aged);
+    if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
+      options_.on_aged(name_, aged);
     return true;
   }
 
@@ -156,13 +167,7 @@ class CollectionFill {
     if (status.ok()) {
       status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
     }
-    // Version 0.4.0 does not note that a backup is followed.
-    const bool is_followed =
-        reader_->manifest().is_followed() || result_->mark > reader_->manifest().first_mark();
-    const auto is_lost = [&](absl::string_view key) {
-      return rows_.LacksSamples(key, is_followed);
-    };
-    if (status.ok()) status = copier->LoadRest(is_lost);
+    if (status.ok()) status = copier->LoadRest(lacks_samples_);
     if (status.ok()) status = SetOptions(/*is_final=*/true);
     result_->left_out.insert(result_->left_out.end(), rows_.left_out().begin(),
                              rows_.left_out().end());
@@ -171,6 +176,24 @@ class CollectionFill {
   }
 
  private:
+  // [C-56] A lost journal may have had the waiting samples of surviving series too. But the runs of
+  // an old backup had long ended, and would only bring deleted series back.
+  void ChooseWaitingSamples() {
+    // The recovery may come long after the loss, which a continuous backup has seen.
+    const bool is_recent = result_->mark + VersionAtMs(kRunsEndedMs) > lost_.version() ||
+                           reader_->manifest().last_mark() > reader_->manifest().first_mark();
+    lacks_samples_ = [this, is_recent](absl::string_view series) {
+      return rows_.LacksSeries(series) || (is_recent && rows_.LacksJournal());
+    };
+    if (!rows_.LacksJournal() || WasFilled()) return;
+    options_.on_note(absl::StrCat(
+        "the journal of ", name_, " is lost, ",
+        is_recent ? "so surviving series get samples too; repeat any deletion of series since the "
+                    "restore point"
+                  : "but surviving series get no samples; if the loss came within hours of this "
+                    "backup, restore a copy with --collection and --into"));
+  }
+
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
   std::string ListedPrefix() const { return name_ + ": "; }
 
@@ -353,6 +376,7 @@ class CollectionFill {
   const LostRange lost_;  // The first of the lost ranges.
   Restored* const result_;
   LostRows rows_;
+  ItemCopier::KeyTest lacks_samples_;
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;

@@ -26,16 +26,19 @@ constexpr milliseconds kPausePerRange{1};
 constexpr milliseconds kLaggardNotePause{5000};
 constexpr int kStartsWithoutCommitMax = 10;
 
+bool HasSeries(const type::v1::Collection& collection) {
+  return collection.type() == type::v1::COLLECTION_TYPE_TIMESERIES;
+}
+
 }  // namespace
 
 Follower::Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-                   Manifest* durable, bool is_released)
+                   Manifest* durable)
     : source_(source),
       options_(source->options()),
       archive_(archive),
       witness_(witness),
       durable_(durable),
-      is_released_(is_released),
       manifest_(*durable),
       durable_mark_(manifest_.last_mark()),
       journal_(archive, publisher, &manifest_),
@@ -47,15 +50,18 @@ Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Histo
 
 absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publisher* publisher,
                                        HistoryWitness* witness, Manifest manifest,
-                                       bool is_released) {
+                                       bool copies_series) {
   const BackupOptions& options = source->options();
   for (int starts = 1;; ++starts) {
     const uint64_t began_at = manifest.last_mark();
-    Follower follower(source, archive, publisher, witness, &manifest, is_released);
+    Follower follower(source, archive, publisher, witness, &manifest);
+    follower.copies_series_ = copies_series;
     if (absl::Status status = follower.Survey(); !status.ok()) return status;
     absl::Status status = follower.Follow();
     if (status.ok()) status = follower.CatchUp();
     if (manifest.last_mark() > began_at) starts = 0;
+    copies_series = follower.has_old_series_;
+    if (copies_series) continue;
     if (follower.is_confirmed_ && witness->has_lost_sight() && starts < kStartsWithoutCommitMax) {
       options.on_note("all nodes may have restarted, so the backup reads its latest changes again");
       continue;
@@ -84,6 +90,7 @@ absl::Status Follower::Survey() {
 }
 
 absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
+  bool has_begun_copy = false;
   if (!is_confirmed_) {
     const absl::StatusOr<bool> is_sure = witness_->Confirm(manifest_);
     if (!is_sure.ok()) return is_sure.status();
@@ -95,14 +102,21 @@ absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
           "window removes the lost writes; with the right `inspect` or a finished upgrade, it can "
           "tell more often");
       tracks_.CopyAgain([](const type::v1::Collection& /*any*/) { return true; });
-    } else if (is_released_) {
-      // [C-56] Its copy has samples of the journal in cells that no change may ever delete.
-      tracks_.CopyAgain([](const type::v1::Collection& one) {
-        return one.type() == type::v1::COLLECTION_TYPE_TIMESERIES;
-      });
+    } else if (copies_series_) {
+      tracks_.CopyAgain(HasSeries);
     }
+    has_begun_copy = !*is_sure || copies_series_;
   }
-  return tracks_.Advance(until);
+  const bool was_unnamed = manifest_.history().empty();
+  absl::StatusOr<Tracks::Round> round = tracks_.Advance(until);
+  // [C-56] Version 0.4.0 saves samples of the journal in cells that no change may ever delete. A
+  // history with a name shows that no such node is left.
+  has_old_series_ = was_unnamed && !manifest_.history().empty() && !has_begun_copy &&
+                    std::ranges::any_of(durable_->collections(), [](const SavedCollection& saved) {
+                      return !HasEnded(saved) && HasSeries(saved.collection());
+                    });
+  if (has_old_series_) return absl::OutOfRangeError("the time series need a new copy");
+  return round;
 }
 
 absl::Status Follower::Follow() {

@@ -23,16 +23,17 @@ namespace rasputin::client::backup {
 class Follower {
  public:
   // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
-  // `is_released` says that version 0.4.0 or an earlier one has written the manifest.
+  // With `copies_series`, it begins with a new copy of the time series.
   static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
-                                      HistoryWitness* witness, Manifest manifest, bool is_released);
+                                      HistoryWitness* witness, Manifest manifest,
+                                      bool copies_series);
 
  private:
   using Clock = std::chrono::steady_clock;
 
   // It begins with `durable`. While the history has no name, it leaves each commit there.
   Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-           Manifest* durable, bool is_released);
+           Manifest* durable);
 
   // Looks at the files that an earlier command has left.
   absl::Status Survey();
@@ -50,9 +51,10 @@ class Follower {
   Archive* const archive_;
   HistoryWitness* const witness_;
   Manifest* const durable_;
-  const bool is_released_;
   Manifest manifest_;
-  bool is_confirmed_ = false;  // The witness has compared the cluster with the manifest.
+  bool is_confirmed_ = false;    // The witness has compared the cluster with the manifest.
+  bool has_old_series_ = false;  // The next follower must copy the time series again.
+  bool copies_series_ = false;   // This is that next one.
   uint64_t durable_mark_;
   std::vector<std::string> orphans_;
   Clock::time_point next_laggard_note_;

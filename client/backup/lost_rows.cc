@@ -54,10 +54,6 @@ bool LostRows::MayBeLost(const Record& record) const {
   return Touches(KeyOfItem(record.key()), last);
 }
 
-bool LostRows::LacksSamples(absl::string_view series, bool is_followed) const {
-  return Touches(series, series) || (is_followed && Touches("\xfe", "\xff"));
-}
-
 void LostRows::Survey(const Record& record, bool is_change) {
   const bool is_state = collection_.type() == type::v1::COLLECTION_TYPE_KV ||
                         collection_.type() == type::v1::COLLECTION_TYPE_OBJECT;

@@ -41,9 +41,9 @@ class LostRows {
 
   // Returns whether a lost range has the key, or a part of the stream, object or metric.
   bool MayBeLost(const Record& record) const;
-  // Returns whether a series, or a part of the journal of samples, is lost. A single backup
-  // counts only for the first, because its runs have long ended, and series may have been deleted.
-  bool LacksSamples(absl::string_view series, bool is_followed) const;
+  bool LacksSeries(absl::string_view series) const { return Touches(series, series); }
+  // Returns whether a part of the journal of samples is lost.
+  bool LacksJournal() const { return Touches("\xfe", "\xff"); }
   const std::set<std::string>& left_out() const { return left_out_; }
 
  private:

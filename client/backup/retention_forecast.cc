@@ -79,8 +79,9 @@ void RetentionForecast::AddCellRecord(const Record& record) {
     waiting_.Add(record).IgnoreError();
 }
 
-void RetentionForecast::AddWaitingSamples() {
-  const auto add = [this](absl::string_view series, absl::Span<const api::Sample> samples) {
+void RetentionForecast::AddWaitingSamples(const ItemCopier::KeyTest& is_wanted) {
+  const auto add = [&](absl::string_view series, absl::Span<const api::Sample> samples) {
+    if (is_wanted && !is_wanted(series)) return absl::OkStatus();
     const type::v1::Level& last = *options_.levels().rbegin();
     timeseries::v1::Cell cell;
     if (!IsOlder(samples[0].time_ms, last.keep_ms()) || !ParseSeries(series, &cell))
@@ -110,8 +111,8 @@ void RetentionForecast::AddCell(const timeseries::v1::Cell& cell, bool is_delete
   Mark(moves && !goes, hash, &coarsened_);
 }
 
-std::string RetentionForecast::Describe() {
-  AddWaitingSamples();
+std::string RetentionForecast::Describe(const ItemCopier::KeyTest& is_wanted) {
+  AddWaitingSamples(is_wanted);
   std::vector<std::string> parts;
   uint64_t records = 0;
   for (const auto& [place, old] : partitions_) records += old.end - std::min(old.first, old.end);

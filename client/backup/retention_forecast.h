@@ -17,6 +17,7 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "client/archive/record.h"
+#include "client/backup/item_copier.h"
 #include "client/backup/sample_journal.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
@@ -33,8 +34,8 @@ class RetentionForecast {
 
   void Add(const Record& record);
   // Returns a phrase such as "12 records that are older than its retention of 1h", or "".
-  // No record may follow.
-  std::string Describe();
+  // No record may follow. If `is_wanted` is given, only the waiting samples of those series count.
+  std::string Describe(const ItemCopier::KeyTest& is_wanted = {});
 
  private:
   // The records of [first, end) are there, and too old.
@@ -58,7 +59,7 @@ class RetentionForecast {
   void AddEvent(const Record& record);
   void AddCellRecord(const Record& record);
   void AddCell(const timeseries::v1::Cell& cell, bool is_deleted);
-  void AddWaitingSamples();
+  void AddWaitingSamples(const ItemCopier::KeyTest& is_wanted);
   bool IsOlder(uint64_t time_ms, uint64_t keep_ms) const {
     return keep_ms != 0 && time_ms < now_ms_ && now_ms_ - time_ms > keep_ms;
   }

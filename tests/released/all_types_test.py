@@ -239,19 +239,21 @@ class AllTypesTest(unittest.TestCase):
                 self.expect(cluster, recording, "restored.txt", "restored")
                 self.pack(cluster, recording)
 
-    def test_a_follower_copies_only_the_series_of_a_released_backup_again(self):
+    def test_a_follower_copies_the_series_again_at_its_start_and_at_the_finish(self):
         (recording,) = (one for one in RECORDINGS if one.parent.name == "56288b8")
         with self.begin(recording, seconds=-10) as cluster:  # No restart hides a rollback.
             for name in ("node0", "node1", "node2", "backup"):
                 nodes.unpack(recording / f"{name}.tar.xz", cluster.folder)
             self.start(cluster)
             backup = os.path.join(cluster.folder, "backup")
-            for copied in (["metrics"], []):
+            for finishes, copied in ((False, ["metrics"]), (True, ["metrics"]), (False, [])):
                 with nodes.spawn([self.rasputin, "--endpoints", cluster.endpoints(), "backup",
                                   backup, "--follow", "--timeout=60s"], stdout=subprocess.PIPE,
                                  stderr=subprocess.PIPE, text=True) as follower:
-                    for _ in range(3):
+                    for _ in range(2):
                         follower.stdout.readline()
+                    if finishes:
+                        self.finish_upgrade(cluster)
                     follower.terminate()
                     notes = follower.communicate()[1]
                 self.assertEqual(follower.returncode, 0, notes)

@@ -393,6 +393,26 @@ class LaggingJournalTest(harness.Test):
         self.assertEqual(sum(cell.histogram.sum for cell in cluster.cells()), sum(range(10, 20)))
 
 
+class LostJournalTest(harness.Test):
+    def test_a_recent_single_backup_gives_a_surviving_series_its_samples(self):
+        cluster = Cluster(self, 2)
+        cluster.run("collection", "create", "metrics", "--type=timeseries")
+        cluster.split("metrics", b"n")
+        for one in cluster.ranges(""):
+            cluster.move(one, {1})
+        cluster.move(cluster.ranges("metrics")[1], {2})
+        cluster.use_only([1])
+        for step in range(5):
+            cluster.scrape({"__name__": "a"}, step)
+        cluster.run("backup", self.backup)
+        cluster.kill([1, 2])
+        cluster.recover(1, "lost-majority", "--lost-stores=2", cluster.inspect([1]), ACCEPT)
+        cluster.launch([1])
+        self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 1)
+        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 5)
+
+
 class LateListTest(harness.Test):
     def test_a_collection_that_is_dropped_between_a_poll_and_its_list_is_missed(self):
         cluster = Cluster(self, 3)
