@@ -198,7 +198,7 @@ class ObjectTest(ObjectCase):
     def test_replaced_objects_go_early_when_they_exceed_the_quota(self):
         self.cluster.rasputin("collection", "update", self.collection, "--quota-bytes", 6 * MIB)
         versions = [self.ok("Put", data=DATA).version for _ in range(5)]
-        until(lambda: self.call("Get", version=versions[0]).code == "NOT_FOUND", "the removal")
+        until(lambda: self.call("Get", version=versions[0]).code == "ABORTED", "the removal")
 
     def test_what_only_the_history_keeps_is_read_by_its_version_and_fills_no_quota(self):
         self.cluster.rasputin("collection", "update", self.collection, "--history=1h")
@@ -211,10 +211,10 @@ class ObjectTest(ObjectCase):
         until(lambda: self.call("Put", name=b"p").code == "OK", "room")
         for size, version in versions.items():
             self.assertTrue(self.cli("get", "o", "--of-version", version) == DATA[:size], size)
-        self.assertEqual(self.call("Get", version=versions[MIB] + 1).code, "NOT_FOUND")
+        self.assertEqual(self.call("Get", version=versions[MIB] + 1).code, "ABORTED")
         shown = self.cluster.rasputin("subscribe", "--collection", self.collection, "--limit=1",
                                       "--after", versions[0])
-        self.assertIn(b"%d\to\t1048576 bytes\n" % versions[MIB], shown)
+        self.assertIn(b"%d\to\t00\t1048576 bytes\n" % versions[MIB], shown)
 
     def test_lists_go_through_pages_and_ranges(self):
         names = sorted([b"a", b"a\0", b"a\0\1", b"a/\n", b"b", b"\xff", b"x" * 1024])

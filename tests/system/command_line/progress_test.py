@@ -12,6 +12,7 @@ import shlex
 import signal
 import subprocess
 import tempfile
+import time
 import unittest
 
 from tests.harness import network, servers
@@ -140,7 +141,14 @@ class ProgressTest(unittest.TestCase):
         self.server.run("kv", "import", "--collection=large", data=b"key,value\n" + rows.encode())
         self.do(f"backup {self.folder}/large --collection large")
         amount = rf"[\d,]+ of 8,000,000 rows and changes %s, {RATE}, \d+%%"
-        self.start(f"verify-backup {self.folder}/large").expect(amount % "checked")
+        verify = self.start(f"verify-backup {self.folder}/large")
+        # A fast machine would be done before the first line is due.
+        for _ in range(20):
+            time.sleep(0.02)
+            verify.process.send_signal(signal.SIGSTOP)
+            time.sleep(0.2)
+            verify.process.send_signal(signal.SIGCONT)
+        verify.expect(amount % "checked")
         self.start(f"restore {self.folder}/large --into copy").expect(amount % "written")
 
     def test_the_benchmark_shows_its_rate_and_share(self):
