@@ -256,7 +256,9 @@ class RocksEngine : public Engine {
     if (batch.Empty()) return absl::OkStatus();
     const uint64_t began_ns = on_written_ ? db_->GetEnv()->NowNanos() : 0;
     absl::Status status = throttle_->Admit(db_);
-    if (room_ == DiskRoom::kFull && absl::IsResourceExhausted(status)) status = absl::OkStatus();
+    // Without room, compactions can only catch up after deletions.
+    if (absl::IsResourceExhausted(status) && (room_ == DiskRoom::kFull || LacksRoomToCompact()))
+      status = absl::OkStatus();
     if (status.ok()) status = write_back_->Write(batch);
     if (status.ok()) Reclaim(batch);
     if (status.ok() && on_written_) {

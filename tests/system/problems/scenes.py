@@ -404,7 +404,9 @@ def _clients_suffer(stage: Stage, watch: Watch) -> None:
         watch.see("clients-suffer", "collection 2 at store 2 .*meet a limit", store=2)
         watch.await_alert_text("clients-suffer",
                                f"At {stage.http_address(1)}: limit, collection 2, see --calls-max")
-        stage.restart(1)
+    stage.restart(1)  # In Python's gRPC 1.51, a stream that meets a restart can hang for ever.
+    caller = Caller(stage.endpoint(1), pathlib.Path(stage.folder, "certs/root"))
+    with repeating(lambda: caller.call("KvService/Pipeline", operations=sets)):
         watch.see_end("clients-suffer")
 
 
@@ -528,7 +530,7 @@ def _metrics_refused(stage: Stage, watch: Watch) -> None:
             connection.request("POST", "/v1/metrics?collection=sent", "{}",
                                {"Content-Type": "application/json"})
             return connection.getresponse().status
-    until(lambda: export() == 404, "the refusal")
+    until(lambda: export() == 503, "the refusal")
     watch.see("metrics-refused", "Metrics were refused at store 2")
     stage.do("collection create sent --type timeseries")
     until(lambda: export() == 200, "an export")
