@@ -235,6 +235,7 @@ class RocksEngine : public Engine {
         throttle_(std::move(throttle)),
         on_written_(options.on_written),
         flush_on_close_(options.flush_on_close),
+        blocking_(options.blocking),
         flush_margin_bytes_(std::min(kFreeBytesToClose, options.memtable_bytes / 3)),
         leave_free_bytes_(options.staging_leaves_free_bytes),
         reclaim_bytes_min_(options.reclaim_bytes_min) {}
@@ -257,9 +258,14 @@ class RocksEngine : public Engine {
     const uint64_t began_ns = on_written_ ? db_->GetEnv()->NowNanos() : 0;
     absl::Status status = throttle_->Admit(db_);
     // Without room, compactions can only catch up after deletions.
-    if (absl::IsResourceExhausted(status) && (room_ == DiskRoom::kFull || LacksRoomToCompact()))
+    if (absl::IsResourceExhausted(status) &&
+        (blocking_ || room_ == DiskRoom::kFull || LacksRoomToCompact()))
       status = absl::OkStatus();
     if (status.ok()) status = write_back_->Write(batch);
+    if (blocking_ && absl::IsResourceExhausted(status)) {
+      status = FlushAndWait();
+      if (status.ok()) status = write_back_->Write(batch);
+    }
     if (status.ok()) Reclaim(batch);
     if (status.ok() && on_written_) {
       on_written_(std::chrono::nanoseconds(db_->GetEnv()->NowNanos() - began_ns));
@@ -498,6 +504,7 @@ class RocksEngine : public Engine {
   const std::shared_ptr<RocksThrottle> throttle_;
   const std::function<void(std::chrono::nanoseconds)> on_written_;
   const bool flush_on_close_;
+  const bool blocking_;
   const uint64_t flush_margin_bytes_;
   const uint64_t leave_free_bytes_;
   const uint64_t reclaim_bytes_min_;

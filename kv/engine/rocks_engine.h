@@ -46,6 +46,8 @@ struct RocksOptions {
   bool flush_on_close = true;
   // The engine must exist, and no file is changed. Writes stay in memory, and flushes fail.
   bool read_only = false;
+  // A write is not refused for a backlog, but waits for a flush if it must. Tools need this.
+  bool blocking = false;
   // It is told how long each batch took to write, in the writing thread. It may be empty.
   std::function<void(std::chrono::nanoseconds)> on_written{};
   // A flush leaves rows whose keys begin with this byte in the row cache, while that is less than

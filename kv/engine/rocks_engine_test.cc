@@ -637,6 +637,18 @@ TEST_F(RocksEngineTest, ReportsPressureAndThenStopsWritesWhileCompactionsAreBehi
   MustWrite(batch, engine.get());
 }
 
+TEST_F(RocksEngineTest, ABlockingEngineTakesEveryWriteWhileCompactionsAreBehind) {
+  options_.blocking = true;
+  options_.memtable_bytes = 64 << 10;
+  const std::unique_ptr<Engine> engine = Open();
+  rocksdb::Env::Default()->SetBackgroundThreads(0, rocksdb::Env::LOW);
+  EngineBatch batch;
+  batch.Put("key", std::string(options_.memtable_bytes, 'v'));
+  for (int i = 0; i < 200; ++i) EXPECT_EQ(engine->Write(batch), absl::OkStatus());
+  EXPECT_EQ(engine->Debt().pressure, 1);
+  rocksdb::Env::Default()->SetBackgroundThreads(1, rocksdb::Env::LOW);
+}
+
 TEST_F(RocksEngineTest, RunsOfDeletionsOnAFullDiskSpareTheRowsBetweenThem) {
   std::mt19937 random(1);
   std::set<std::string> model;

@@ -195,6 +195,13 @@ absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Comman
   return Responding(*lane);
 }
 
+bool HasLanes(const RangeScope& scope) {
+  for (uint32_t number = 0; number < kLanesMax; ++number) {
+    if (HasLane(scope, number)) return true;
+  }
+  return false;
+}
+
 absl::Status SealRuns(const RangeScope& scope, IndexedBatch* batch) {
   for (uint32_t number = 0; number < kLanesMax; ++number) {
     if (!HasLane(scope, number)) continue;

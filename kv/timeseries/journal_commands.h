@@ -29,6 +29,7 @@ absl::StatusOr<Outcome> ApplyJournalAppend(const RangeScope& scope, const Comman
                                            IndexedBatch* batch);
 absl::StatusOr<Outcome> ApplyJournalUpkeep(const RangeScope& scope, const Command& command,
                                            IndexedBatch* batch);
+bool HasLanes(const RangeScope& scope);
 // [C-55] Seals the open runs of a recovered range.
 absl::Status SealRuns(const RangeScope& scope, IndexedBatch* batch);
 

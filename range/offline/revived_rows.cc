@@ -21,8 +21,9 @@ bool IsKeyspace(const RangeDescriptor& range) {
   return range.collection_type() == type::v1::COLLECTION_TYPE_ETCD && !range.dropped();
 }
 
-bool HasSeries(const RangeDescriptor& range) {
-  return range.collection_type() == type::v1::COLLECTION_TYPE_TIMESERIES && !range.dropped();
+bool HasJournal(const RangeDescriptor& range) {
+  return range.collection_type() == type::v1::COLLECTION_TYPE_TIMESERIES && !range.dropped() &&
+         kv::HasLanes(RangeData(&range, /*floor=*/0).scope());
 }
 
 // [E-16] The lost writes may include a restore. Most revisions lie far below the clock's figure,
@@ -68,7 +69,7 @@ absl::Status RepairLeases(const kv::RangeScope& scope, const LeaseRepairs& lease
 }  // namespace
 
 bool NeedsRepair(const RangeDescriptor& range, const LeaseRepairs& leases) {
-  return IsKeyspace(range) || HasSeries(range) || leases.needed_rows.contains(range.range_id()) ||
+  return IsKeyspace(range) || HasJournal(range) || leases.needed_rows.contains(range.range_id()) ||
          leases.ended_keys.contains(range.range_id());
 }
 
@@ -83,7 +84,7 @@ absl::Status RepairRows(const RangeDescriptor& range, const LeaseRepairs& leases
   absl::Status status;
   if (IsKeyspace(range)) {
     status = OutrunLostRestores(data.scope(), now_ms, *engine, &batch);
-  } else if (HasSeries(range)) {
+  } else if (HasJournal(range)) {
     // [C-55] The lost members may have handed an open run over, and a fence would then shut its new
     // samples out.
     status = kv::SealRuns(data.scope(), &batch);

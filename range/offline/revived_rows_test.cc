@@ -50,6 +50,14 @@ class RevivedRowsTest : public testing::Test {
   kv::MemoryEngine engine_;
 };
 
+TEST_F(RevivedRowsTest, OfATimeSeriesOnlyTheRangesWithItsJournalNeedARepair) {
+  range_.set_collection_type(type::v1::COLLECTION_TYPE_TIMESERIES);
+  range_.set_end_key(CollectionPrefix(3));
+  EXPECT_TRUE(NeedsRepair(range_, {}));
+  range_.set_end_key(CollectionPrefix(2) + "m");
+  EXPECT_FALSE(NeedsRepair(range_, {}));
+}
+
 TEST_F(RevivedRowsTest, AKeyspaceOutrunsALostRestoreButNotALaterOneElsewhere) {
   const uint64_t revision = Recover(5000, /*loaded_ms=*/0);
   EXPECT_GT(revision, api::RevisionAfter(5000, kNowMs - kDayMs, kNowMs - 1));

@@ -250,6 +250,7 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   if (!there.ok()) return there;
   kv::RocksOptions rocks;
   rocks.path = opened.directory->state_path();
+  rocks.blocking = true;
   kv::BulkOptions bulk;
   // A tool never changes the format of a directory, and holds back no entry.
   bulk.may_separate = [] { return false; };
@@ -583,7 +584,9 @@ int LostMajority(const Options& options, const NodePlan& plan, std::vector<Opene
       *out << "store " << opened.report.store_id() << " in " << opened.path << ":\n";
     const absl::Status done = Operate(options, plan, loss, &opened, out);
     if (done.ok()) continue;
-    *err << "rasputind recover: broken off, repeat the command: " << done.message() << "\n";
+    *err << "rasputind recover: broken off, repeat the command"
+         << (absl::IsResourceExhausted(done) ? " once its disk has 300 MiB free: " : ": ")
+         << done.message() << "\n";
     return kFailed;
   }
   if (!plan.new_ranges.empty()) loss.AdviseRestore(out);
