@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """What a backup keeps, and how both commands meet kills, full disks, damage and mistakes."""
 
-import contextlib
 import datetime
 import os
 import pathlib
@@ -346,8 +345,8 @@ class FaultsTest(Test):
         small.run("restore", self.backup)
         self.assertEqual(self.count_samples(small, "t"), 4)
 
-    def test_a_small_request_of_a_restore_cannot_make_millions_of_cells(self):
-        count, step_ms, now = 32_768, 3_600_000, int(time.time()) * 1000
+    def test_a_small_request_that_makes_very_many_cells_goes_in_slices_and_counts_once(self):
+        count, step_ms, now = 4000, 3_600_000, int(time.time()) * 1000
         # These are samples of the value 1, an hour apart.
         packed = (varint(count) + varint(2 * (now - (count - 1) * step_ms)) + varint(2 * step_ms) +
                   b"\0\0\2\0\0")
@@ -355,10 +354,19 @@ class FaultsTest(Test):
                          buckets=[69], counts=[count],
                          exact=b"\x65\x80" + varint(len(packed)) + packed)
         self.cluster.run("collection", "create", "t", "--type=timeseries")
-        with contextlib.closing(Caller(self.cluster.endpoints[0])) as caller:
-            answer = caller.call("TimeseriesService/Record", collection="t", keep_samples=True,
-                                 cells=[dict(metric="m", time_ms=now, histogram=histogram)] * 16)
-        self.assertIn("may go into 524288 cells", answer.message)
+        cells = [dict(metric="m", labels={"i": str(i)}, time_ms=now, histogram=histogram)
+                 for i in range(27)]
+        for _ in range(2):
+            (answer,) = self.cluster.call(
+                "TimeseriesService/Record", collection="t", keep_samples=True, cells=cells,
+                request_id=dict(client_id=7, sequence=1, issued_at_ms=now))
+            self.assertFalse(answer.refusals)
+        token, counted = None, 0
+        while token != b"":
+            (page,) = self.cluster.call("TimeseriesService/Scan", collection="t", page_token=token)
+            token = page.next_page_token
+            counted += sum(cell.histogram.count for cell in page.cells)
+        self.assertEqual(counted, len(cells) * count)
 
     def test_the_forecast_counts_the_samples_of_the_journal(self):
         self.cluster.run("collection", "create", "t", "--type=timeseries",

@@ -16,7 +16,6 @@
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/timeseries/receipt.h"
-#include "server/front/services/timeseries/series_requests.h"
 
 namespace rasputin::server {
 namespace {
@@ -24,6 +23,9 @@ namespace {
 using storage::v1::RecordCommand;
 using storage::v1::RecordedCell;
 using timeseries::v1::RecordResponse;
+
+// A few bytes of packed samples can make a thousand rows.
+constexpr uint64_t kSliceRowsMax = 50'000;
 
 std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
   if (fate == kv::CellFate::kTooOld) {
@@ -64,6 +66,7 @@ class Delivery : public FrontContext {
         early_(collection.options().durability() == type::v1::DURABILITY_ASYNC &&
                !shipment.wants_quorum && !shipment.replace),
         cells_(std::move(shipment.cells)),
+        added_(std::move(shipment.added)),
         fates_(cells_.size(), kv::CellFate::kUnseen) {
     *command_.mutable_levels() = LevelsOf(collection);
     command_.set_replace(shipment.replace);
@@ -90,8 +93,11 @@ class Delivery : public FrontContext {
   }
 
   Task<Delivered> Run() {
-    Divide(0, sorted_.size());
-    co_await parts_.Join();
+    for (size_t begin = 0; begin < sorted_.size() && !failure_.has_value();) {
+      const size_t end = EndOfSlice(begin);
+      Divide(std::exchange(begin, end), end);
+      co_await parts_.Join();
+    }
     Delivered delivered{Conclude(), {}, baselines_};
     delivered.cells = std::move(cells_);
     co_return std::move(delivered);
@@ -100,6 +106,17 @@ class Delivery : public FrontContext {
  private:
   std::string KeyAt(size_t index) const {
     return client::FullKey(collection_, sorted_[index]->series());
+  }
+
+  size_t EndOfSlice(size_t begin) const {
+    if (added_.empty()) return sorted_.size();
+    const kv::CellLevels levels(command_.levels());
+    size_t end = begin;
+    for (uint64_t rows = 0; end < sorted_.size() && rows < kSliceRowsMax; ++end) {
+      const AddedSamples& added = added_[sorted_[end]->place()];
+      rows += std::min(added.count, added.span_ms / levels.IntervalMs(levels.last()) + 2);
+    }
+    return end;
   }
 
   // Cells without a known range go together, and the dispatcher finds out whether that is right.
@@ -199,6 +216,7 @@ class Delivery : public FrontContext {
   const Instant deadline_;
   const bool early_;
   RecordedCells cells_;
+  const std::vector<AddedSamples> added_;
   std::vector<kv::CellFate> fates_;          // They are in the order of `cells_`.
   std::vector<const RecordedCell*> sorted_;  // A part is an interval of these.
   RecordCommand command_;                    // It has what all parts share.

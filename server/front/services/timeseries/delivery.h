@@ -1,7 +1,7 @@
 // Brings the cells of one request to their ranges.
 //
-// It divides the cells among the ranges, and again after a split. All parts carry the request's id
-// [C-13]. The function is not thread-safe.
+// It divides the cells among the ranges, and again after a split. Cells that make very many rows go
+// in slices, one after another. All parts carry the request's id [C-13]. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_DELIVERY_H_
@@ -14,12 +14,14 @@
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/services/timeseries/series_requests.h"
 
 namespace rasputin::server {
 
 struct Shipment {
   // There are from 1 to api::kRecordCellsMax. The delivery sets their places.
   std::vector<storage::v1::RecordedCell> cells;
+  std::vector<AddedSamples> added;  // It is empty, or has one for each cell.
   std::optional<kv::RequestId> id;
   bool is_idempotent = false;  // The cells may be sent again even without an id.
   bool wants_quorum = false;

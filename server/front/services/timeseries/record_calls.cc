@@ -79,12 +79,13 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   auto collection = co_await items_->Resolve(
       record->collection, type::v1::COLLECTION_TYPE_TIMESERIES, adds, call.deadline);
   if (!collection.ok()) co_return collection.refusal;
-  const absl::Status fits = CheckCells(*record, kv::CellLevels(LevelsOf(*collection)));
+  const absl::Status fits = CheckReplacements(*record, kv::CellLevels(LevelsOf(*collection)));
   if (!fits.ok()) co_return RefuseInvalid(fits);
   if (shipment.id.has_value() && shipment.new_format &&
       version_->in_force() >= range::kGroupsClusterVersion)
     shipment.fingerprint = FingerprintOfCells(*record);
   shipment.cells = std::move(record->cells);
+  if (record->has_packed) shipment.added = std::move(record->added);
   shipment.wants_quorum = record->wants_quorum;
   shipment.replace = record->replace;
   shipment.keeps_samples = record->keeps_samples;

@@ -30,8 +30,6 @@ using timeseries::v1::RecordRequest;
 
 constexpr size_t kReadBytesMax = 64 << 10;
 constexpr int kQueryListMax = 64;
-// A few bytes of packed samples can make a thousand rows.
-constexpr uint64_t kRecordBlocksMax = 500'000;
 
 absl::Status AtCell(size_t place, absl::string_view problem) {
   return absl::InvalidArgumentError(absl::StrCat("cell ", place, ": ", problem));
@@ -55,7 +53,7 @@ absl::Status CheckSize(const absl::Cord& request) {
 }
 
 absl::Status Count(const RecordRequest& request, const timeseries::v1::Cell& cell,
-                   api::Histogram* histogram, ParsedRecord* record) {
+                   api::Histogram* histogram, AddedSamples* added) {
   absl::string_view stored;
   if (absl::Status status = histogram->Assign(cell.histogram(), &stored); !status.ok())
     return status;
@@ -73,7 +71,7 @@ absl::Status Count(const RecordRequest& request, const timeseries::v1::Cell& cel
           "to add samples, give the cell nothing else, and the time of the last one");
     }
     histogram->AddPacked(samples);
-    record->added.push_back({samples.size(), samples.back().time_ms - samples.front().time_ms});
+    *added = {samples.size(), samples.back().time_ms - samples.front().time_ms};
     return absl::OkStatus();
   }
   if (!replace) {
@@ -120,8 +118,9 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
                     "cluster upgrade --finish`");
     }
     absl::StatusOr<std::string> series = api::SeriesKey(cell);
-    const absl::Status status =
-        series.ok() ? Count(given, cell, &histogram, &record) : series.status();
+    const absl::Status status = series.ok()
+                                    ? Count(given, cell, &histogram, &record.added.emplace_back())
+                                    : series.status();
     if (!status.ok()) return AtCell(place, status.message());
     storage::v1::RecordedCell& recorded = record.cells.emplace_back();
     recorded.set_series(*std::move(series));
@@ -135,15 +134,7 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
   return record;
 }
 
-absl::Status CheckCells(const ParsedRecord& record, const kv::CellLevels& levels) {
-  uint64_t blocks = 0;
-  for (const ParsedRecord::AddedSamples& added : record.added)
-    blocks += std::min(added.count, added.span_ms / levels.IntervalMs(levels.last()) + 2);
-  if (blocks > kRecordBlocksMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("the samples may go into ", blocks, " cells; at most ", kRecordBlocksMax,
-                     " are allowed: send several requests, or restore with a newer `rasputin`"));
-  }
+absl::Status CheckReplacements(const ParsedRecord& record, const kv::CellLevels& levels) {
   for (size_t i = 0; record.replace && i < record.cells.size(); ++i) {
     if (levels.Fits(record.cells[i].level(), record.cells[i].time_ms(), record.buckets_joined[i]))
       continue;

@@ -23,16 +23,17 @@ namespace rasputin::server {
 
 using RecordedCells = std::vector<storage::v1::RecordedCell>;
 
-struct ParsedRecord {
-  struct AddedSamples {
-    uint64_t count = 0;
-    uint64_t span_ms = 0;
-  };
+// The packed samples that one cell of a request adds.
+struct AddedSamples {
+  uint64_t count = 0;
+  uint64_t span_ms = 0;
+};
 
+struct ParsedRecord {
   std::string collection;
   RecordedCells cells;
   std::vector<uint32_t> buckets_joined;  // It has one number for each cell.
-  std::vector<AddedSamples> added;       // It has one for each cell that adds packed samples.
+  std::vector<AddedSamples> added;       // So has this.
   std::optional<type::v1::RequestId> request_id;
   bool wants_quorum = false;
   bool replace = false;
@@ -42,8 +43,8 @@ struct ParsedRecord {
 };
 // `new_format` says that cluster version 7 is in force.
 absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format);
-// Checks the cells against the levels of their collection.
-absl::Status CheckCells(const ParsedRecord& record, const kv::CellLevels& levels);
+// Checks the cells that replace others against the levels of their collection.
+absl::Status CheckReplacements(const ParsedRecord& record, const kv::CellLevels& levels);
 
 // Decodes any other request of the service.
 absl::Status ParseSeriesRead(const absl::Cord& bytes, google::protobuf::Message* request);
