@@ -63,10 +63,10 @@ class Keyspace:
     def keys(self):
         return list(self.call("KV", "Range", **ALL).kvs)
 
-    def watch(self, **fields):
+    def watch(self, metadata=(), **fields):
         stub, _ = ETCD.methods("etcdserverpb.Watch", channel=self._channel)["Watch"]
         request = ETCD.message("etcdserverpb.WatchRequest")(create_request=ALL | fields)
-        stream = stub(iter([request]), timeout=PATIENCE_SECONDS)
+        stream = stub(iter([request]), timeout=PATIENCE_SECONDS, metadata=metadata)
         assert next(stream).created
         return stream
 
@@ -392,6 +392,28 @@ class KeyspaceTest(harness.Test):
                          sorted(self.first.keys(), key=lambda key: key.mod_revision))
         self.assertEqual([key for key, _ in buckets[b"lease"]], [struct.pack(">q", 7)])
         self.cluster.fails(4, "exists", "etcd", "export", "first", file)
+
+
+class LeaderlessWatchTest(harness.Test):
+    def test_a_watch_far_ahead_is_cancelled_once_a_leader_answers(self):
+        network.require_own_network()
+        cluster = harness.Cluster(self, 3)
+        cluster.restart(0, "--etcd-ports=2379-2380")
+        cluster.run("collection", "create", "ks", "--type=etcd")
+        cluster.run("backup", self.backup)
+        cluster.run("restore", self.backup, "--collection=ks", "--into=copy")
+        keyspace = Keyspace(self, 2380)
+        revision = keyspace.put(b"b")
+        healthy = keyspace.watch()
+        with_leader = keyspace.watch(metadata=[("hasleader", "true")])
+        cluster.stop(1)
+        cluster.stop(2)
+        self.assertRaises(grpc.RpcError, next, with_leader)
+        of_lost_history = keyspace.watch(start_revision=revision + SKIPPED)
+        cluster.restart(1)
+        self.assertGreater(next(of_lost_history).compact_revision, SKIPPED)
+        keyspace.put(b"c")
+        self.assertEqual(next(healthy).events[0].kv.key, b"c")
 
 
 if __name__ == "__main__":

@@ -32,6 +32,11 @@ constexpr size_t kWatchPartBytes = 256 << 10;
 // No client means to wait for so many revisions.
 constexpr uint64_t kRevisionsAheadMax = 100'000;
 
+// etcd's proxy watches at a revision that none can reach.
+bool IsFarAhead(uint64_t start, uint64_t revision) {
+  return start > revision + kRevisionsAheadMax && start < 2 * api::kNamedRevisionMax;
+}
+
 }  // namespace
 
 WatchStream::WatchStream(OpenCall call, std::shared_ptr<const type::v1::Collection> collection,
@@ -85,7 +90,8 @@ void WatchStream::Run(int64_t* steps) {
       blocked_ = !completion_->Page(std::move(next.bytes));
     } else if (pieces_.has_value()) {
       if (!SendPiece(steps)) return;
-    } else if (!ExecuteRequest() && !SendProgress() && !SendNotices() && !SendEvents(steps)) {
+    } else if (!EndWatchFarAhead() && !ExecuteRequest() && !SendProgress() && !SendNotices() &&
+               !SendEvents(steps)) {
       return;
     }
     *steps -= kWatchMessageSteps;
@@ -194,19 +200,6 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   response.set_cancel_reason(CheckCreation(request, keys));
   response.set_canceled(!response.cancel_reason().empty());
   if (response.canceled()) return Send(response);
-  const uint64_t compacted =
-      std::max(feed_->probe().compacted(), keyspaces_->ReportOf(keyspace_).state.compacted());
-  // etcd's proxy watches at a revision that none can reach.
-  const auto start = static_cast<uint64_t>(request.start_revision());
-  const bool is_ahead = compacted >= api::kRevisionsSkipped &&
-                        start > revision + kRevisionsAheadMax && start < 2 * api::kNamedRevisionMax;
-  if (is_ahead && feed_->probe().is_leader_silent()) {  // The revision may be stale.
-    failure_ = CallResult{absl::StatusCode::kUnavailable,
-                          "no leader can tell whether this revision exists: watch again",
-                          {},
-                          {}};
-    return;
-  }
 
   int64_t id = request.watch_id();
   if (id == 0) {
@@ -215,6 +208,7 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   }
   response.set_watch_id(id);
   Send(response);
+  const uint64_t compacted = Compacted();
   const auto added = watches_.try_emplace(id).first;
   Watch& watch = added->second;
   watch.next = request.start_revision() == 0 ? revision + 1 : request.start_revision();
@@ -236,9 +230,27 @@ void WatchStream::Create(const etcdserverpb::WatchCreateRequest& request) {
   };
   feed_->Add(keys, &watch);
   if (request.start_revision() != 0 && watch.next < compacted) return End(added, 0, compacted, "");
-  // [E-16] Its client has seen a history that is lost, and would wait for days without an event.
-  if (is_ahead) return End(added, 0, compacted, "");
+  if (IsFarAhead(watch.next, revision)) far_ahead_.insert(id);
   ready_.Push(id);
+}
+
+uint64_t WatchStream::Compacted() const {
+  return std::max(feed_->probe().compacted(), keyspaces_->ReportOf(keyspace_).state.compacted());
+}
+
+// [E-16] Its client has seen a history that is lost, and would wait for days without an event.
+bool WatchStream::EndWatchFarAhead() {
+  if (far_ahead_.empty() || ceiling_.has_value()) return false;
+  if (feed_->probe().is_leader_silent()) {  // The revision may be stale.
+    const uint64_t next = feed_->advances() + 1;
+    if (std::exchange(woken_at_advance_, next) != next) feed_->AwaitAdvance(wake_);
+    return false;
+  }
+  const auto watch = watches_.find(far_ahead_.extract(far_ahead_.begin()).value());
+  const uint64_t revision = std::max(feed_->probe().revision(), Shown());
+  if (Compacted() >= api::kRevisionsSkipped && IsFarAhead(watch->second.next, revision))
+    End(watch, 0, Compacted(), "");
+  return true;
 }
 
 void WatchStream::End(Watches::iterator watch, uint64_t revision, uint64_t compacted,
@@ -250,6 +262,7 @@ void WatchStream::End(Watches::iterator watch, uint64_t revision, uint64_t compa
   Send(response);
   notified_watches_ -= watch->second.notifies;
   feed_->Remove(&watch->second);
+  far_ahead_.erase(watch->first);
   watches_.erase(watch);
 }
 

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -72,6 +73,7 @@ class WatchStream : private WatchContext {
   bool HasKeptRights();
   // These return false if they had nothing to do.
   bool SendPiece(int64_t* steps);
+  bool EndWatchFarAhead();
   bool ExecuteRequest();
   bool SendNotices();
   bool SendEvents(int64_t* steps);
@@ -79,6 +81,7 @@ class WatchStream : private WatchContext {
 
   void TakeRequests();
   void Create(const etcdserverpb::WatchCreateRequest& request);
+  uint64_t Compacted() const;
   // Returns why the watch cannot be made, or an empty text.
   std::string CheckCreation(const etcdserverpb::WatchCreateRequest& request,
                             const storage::v1::KeyspaceInterval& keys) const;
@@ -109,7 +112,9 @@ class WatchStream : private WatchContext {
 
   Watches watches_;
   int64_t next_id_ = 0;
-  SmallQueue<int64_t> ready_;  // It has all ready watches but the deferred ones, and stale ids.
+  SmallQueue<int64_t> ready_;    // It has all ready watches but the deferred ones, and stale ids.
+  std::set<int64_t> far_ahead_;  // A leader has yet to confirm the revisions of these watches.
+  uint64_t woken_at_advance_ = 0;
 
   // [E-12] Each requested progress must name at least its revision here.
   SmallQueue<uint64_t> progress_wanted_;
