@@ -180,8 +180,10 @@ class CollectionFill {
   // an old backup had long ended, and would only bring deleted series back.
   void ChooseWaitingSamples() {
     // The recovery may come long after the loss, which a continuous backup has seen.
-    const bool is_recent = result_->mark + VersionAtMs(kRunsEndedMs) > lost_.version() ||
-                           reader_->manifest().last_mark() > reader_->manifest().first_mark();
+    // A single backup of version 0.4.0 does not say which samples waited.
+    const bool is_recent = reader_->manifest().last_mark() > reader_->manifest().first_mark() ||
+                           (!reader_->has_released_format() &&
+                            result_->mark + VersionAtMs(kRunsEndedMs) > lost_.version());
     lacks_samples_ = [this, is_recent](absl::string_view series) {
       return rows_.LacksSeries(series) || (is_recent && rows_.LacksJournal());
     };
