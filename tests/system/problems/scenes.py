@@ -246,6 +246,8 @@ def _async_writes_lost(stage: Stage, watch: Watch) -> None:
         stage.do("kv get k --collection hasty")
         for node in (1, 2):
             stage.process(node).send_signal(signal.SIGSTOP)
+            # Its other threads go on until one of them has taken the signal.
+            os.waitid(os.P_PID, stage.process(node).pid, os.WSTOPPED | os.WNOWAIT)
         assert is_early()
     for node in range(3):
         stage.kill(node)
