@@ -26,6 +26,8 @@ using timeseries::v1::RecordResponse;
 
 // A few bytes of packed samples can make a thousand rows.
 constexpr uint64_t kSliceRowsMax = 50'000;
+// So many samples in one row cost as much as another row.
+constexpr uint64_t kSamplesLikeARow = 8;
 
 std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
   if (fate == kv::CellFate::kTooOld) {
@@ -114,7 +116,8 @@ class Delivery : public FrontContext {
     size_t end = begin;
     for (uint64_t rows = 0; end < sorted_.size() && rows < kSliceRowsMax; ++end) {
       const AddedSamples& added = added_[sorted_[end]->place()];
-      rows += std::min(added.count, added.span_ms / levels.IntervalMs(levels.last()) + 2);
+      const uint64_t intervals = added.span_ms / levels.IntervalMs(levels.last()) + 2;
+      rows += std::max(std::min(added.count, intervals), added.count / kSamplesLikeARow);
     }
     return end;
   }
