@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdint>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +20,7 @@
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
+#include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/routing/forward_frame.h"
 #include "server/front/testing/fake_cluster.h"
 #include "tests/system/fuzz/inputs.h"
@@ -119,9 +122,6 @@ void MakeLikely(Random* random, peer::v1::JoinRequest* request) {
   request->mutable_store()->clear_store_id();
 }
 void MakeLikely(Random* random, backup::v1::ReadChangesRequest* request) {
-  for (backup::v1::Cursor& cursor : *request->mutable_cursors()) {
-    cursor.set_without_changes(true);  // The fake ranges have none.
-  }
   if ((*random)() % 4 == 0) return;
   request->clear_until();
   request->set_hold_ms(request->hold_ms() % 600'000);
@@ -190,12 +190,18 @@ TEST(FuzzCalls, VerifyRange) {
       [](server::FakeCluster* cluster) { RaiseVersion(cluster, range::kIntegrityClusterVersion); });
 }
 
-// The fake ranges have no windows, so they answer each close like a range without holds.
+// The fake ranges have no windows, so they answer like a range without holds and changes.
 void AllowHolds(server::FakeCluster* cluster) {
   RaiseVersion(cluster, range::kIntegrityClusterVersion);
-  cluster->intercept = [](consensus::StoreId, const range::Request& request) {
-    return request.operation == kv::Operation::kClose ? std::optional(range::Response())
-                                                      : std::nullopt;
+  cluster->intercept = [](consensus::StoreId,
+                          const range::Request& request) -> std::optional<range::Response> {
+    range::Response response;
+    if (request.operation == kv::Operation::kClose) return response;
+    if (request.operation != kv::Operation::kChanges) return std::nullopt;
+    storage::v1::ChangesResult none;
+    none.set_next_version(std::numeric_limits<uint64_t>::max());
+    response.body = absl::Cord(none.SerializeAsString());
+    return response;
   };
 }
 
