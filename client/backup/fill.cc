@@ -30,6 +30,7 @@
 #include "client/backup/record_lanes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/retention_forecast.h"
+#include "client/backup/revived_samples.h"
 #include "client/backup/sample_journal.h"
 #include "client/client.h"
 #include "client/route/full_key.h"
@@ -65,6 +66,11 @@ size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
 }
 
+// Judges the answer to a call about the list of backups.
+bool LacksList(const absl::Status& answer) {
+  return absl::IsUnimplemented(answer) || absl::IsFailedPrecondition(answer);
+}
+
 // Fills the lost ranges of one collection.
 class CollectionFill {
  public:
@@ -96,6 +102,7 @@ class CollectionFill {
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
+    RevivedSamples revived(reader_->manifest(), saved_, rows_at);
     const std::unique_ptr<ItemCopier> log =
         saved_.collection().type() == type::v1::COLLECTION_TYPE_LOG
             ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
@@ -107,6 +114,7 @@ class CollectionFill {
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
       if (has_series && IsJournalRecord(*record)) {
         forecast.Add(*record);
+        revived.Add(*record);
         return absl::OkStatus();
       }
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
@@ -114,6 +122,7 @@ class CollectionFill {
           live_rows_.contains(HashOfRow(record->key(), record->value())))
         RefuseAsRepeat("values of this backup");
       forecast.Add(*record);
+      revived.Add(*record);
       if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
@@ -129,6 +138,7 @@ class CollectionFill {
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
       options_.on_aged(name_, aged);
+    if (!WasFilled()) revived.Report(result_);
     return true;
   }
 
@@ -203,8 +213,7 @@ class CollectionFill {
   // of version 0.4.0 notes its fills nowhere, and its traces are the values that it has written.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
-    const bool has_list =
-        !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
+    const bool has_list = !LacksList(listed.status());
     if (has_list && !listed.ok()) return listed.status();
     bool is_begun = absl::StartsWith(present_.restore_note(), Note("restoring"));
     for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
@@ -269,7 +278,7 @@ class CollectionFill {
     if (lists_start) cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
     if (noted.ok()) return SetOptions(/*is_final=*/true);
     const absl::Status listed = NoteInList(FinalOptions().restore_note());
-    if (listed.ok()) return listed;
+    if (!LacksList(listed)) return listed;
     options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
                                   ", because keys that they have deleted would come back; the "
                                   "cluster cannot remember that it is filled: ",

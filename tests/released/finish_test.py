@@ -17,10 +17,13 @@ import sys
 import tempfile
 import time
 import unittest
+import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import nodes
-from tests.harness.waiting import until
+from tests.harness.callers import Caller
+from tests.harness.remote_write import HEADERS, write_of
+from tests.harness.waiting import PATIENCE_SECONDS, until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 PARSER = argparse.ArgumentParser()
@@ -236,6 +239,45 @@ class MixedTest(ClusterTest):
         self.start(self.old)
         self.state([OLD, OLD, OLD])
         self.assertEqual(self.do("kv get key")["value"], "value")
+
+    @unittest.skipUnless(OLD == 11, "only version 0.4.0 saves waiting samples in cells")
+    def test_a_restore_tells_of_deleted_samples_in_a_backup_of_the_release(self):
+        self.start(self.old)
+        self.do("cluster init")
+        self.do("collection create t --type=timeseries")
+        backup, now = os.path.join(self.cluster.folder, "backup"), int(time.time()) * 1000
+        endpoint = self.cluster.endpoint(0)
+
+        def scrape(time_ms):
+            body = write_of([({"__name__": "m", "host": host}, 1) for host in "ab"], time_ms)
+            urllib.request.urlopen(urllib.request.Request(
+                f"http://{endpoint}/api/v1/write?collection=t", body, HEADERS)).close()
+
+        def follow(deed):
+            with nodes.spawn([self.old.rasputin, "--endpoints", endpoint, "backup", backup,
+                              "--follow"], stdout=subprocess.PIPE) as follower:
+                try:
+                    follower.stdout.readline()
+                    deed()
+                finally:
+                    follower.terminate()
+                self.assertEqual(follower.wait(PATIENCE_SECONDS), 0)
+
+        def overtake():  # Beside a snapshot, samples go straight into the finest cells.
+            Caller(endpoint).ok("TxnService/Snapshot", intervals=[dict(collection="t")],
+                                hold_ms=60_000)
+            scrape(now)
+
+        for time_ms in (now - 86_400_000, now):  # Only the second one goes to the journal.
+            scrape(time_ms)
+        follow(overtake)
+        self.do(f"restore {backup} --collection=t --into=early")
+        follow(lambda: self.do("metrics delete m --label=host=a --collection=t --yes"))
+        done = self.call(f"restore {backup} --collection=t --into=late")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn(b"COME BACK in 1 series of 't', such as m{host=\"a\"}", done.stderr)
+        (page,) = Caller(endpoint).call("TimeseriesService/Scan", 10, collection="late").responses
+        self.assertEqual(sorted(cell.labels["host"] for cell in page.cells)[:2], ["a", "b"])
 
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
         self.unpack(ARGUMENTS.commit)
