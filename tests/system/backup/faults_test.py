@@ -356,11 +356,19 @@ class FaultsTest(Test):
         self.cluster.run("collection", "create", "t", "--type=timeseries")
         cells = [dict(metric="m", labels={"i": str(i)}, time_ms=now, histogram=histogram)
                  for i in range(27)]
+        (route,) = self.cluster.call("DirectoryService/ListRanges", collection="t")[0].routes
+
+        def last_index():
+            return self.cluster.call("ClusterService/DescribeRange",
+                                     range_id=route.range.range_id)[0].last_index
+
         for _ in range(2):
+            before = last_index()
             (answer,) = self.cluster.call(
                 "TimeseriesService/Record", collection="t", keep_samples=True, cells=cells,
                 request_id=dict(client_id=7, sequence=1, issued_at_ms=now))
             self.assertFalse(answer.refusals)
+            self.assertGreaterEqual(last_index() - before, 3)
         token, counted = None, 0
         while token != b"":
             (page,) = self.cluster.call("TimeseriesService/Scan", collection="t", page_token=token)

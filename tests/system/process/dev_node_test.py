@@ -25,6 +25,7 @@ class DevNodeTest(unittest.TestCase):
         self.folder = pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         self.environment = {"TMPDIR": str(self.folder),
+                            "TSAN_OPTIONS": os.environ.get("TSAN_OPTIONS", ""),
                             "PATH": ":".join([*map(os.path.dirname, TODAY), installed.PATH])}
 
     def start(self, *command):
