@@ -118,6 +118,7 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
   copy.base.set_version(moment.version);
   copy.base.set_usable_from(moment.version);
   copy.base.set_next_number(moment.next_number);
+  copy.base.set_has_batches(true);
   copy.base.mutable_run()->set_name(name.NewRun());
   std::mutex mutex;
   archive::v1::Pieces file;

@@ -30,8 +30,8 @@
 #include "client/backup/record_lanes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/retention_forecast.h"
-#include "client/backup/revived_samples.h"
 #include "client/backup/sample_journal.h"
+#include "client/backup/shown_samples.h"
 #include "client/client.h"
 #include "client/route/full_key.h"
 #include "client/storage/file_error.h"
@@ -59,16 +59,8 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
 
-// A run of the journal of samples lasts for up to an hour.
-constexpr uint64_t kRunsEndedMs = 2 * 3'600'000;
-
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
-}
-
-// Judges the answer to a call about the list of backups.
-bool LacksList(const absl::Status& answer) {
-  return absl::IsUnimplemented(answer) || absl::IsFailedPrecondition(answer);
 }
 
 // Fills the lost ranges of one collection.
@@ -102,7 +94,7 @@ class CollectionFill {
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
-    RevivedSamples revived(reader_->manifest(), saved_, rows_at);
+    ShownSamples shown(reader_->manifest(), saved_, *replay_.base, result_->mark);
     const std::unique_ptr<ItemCopier> log =
         saved_.collection().type() == type::v1::COLLECTION_TYPE_LOG
             ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
@@ -114,7 +106,7 @@ class CollectionFill {
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
       if (has_series && IsJournalRecord(*record)) {
         forecast.Add(*record);
-        revived.Add(*record);
+        shown.Add(*record);
         return absl::OkStatus();
       }
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
@@ -122,7 +114,7 @@ class CollectionFill {
           live_rows_.contains(HashOfRow(record->key(), record->value())))
         RefuseAsRepeat("values of this backup");
       forecast.Add(*record);
-      revived.Add(*record);
+      shown.Add(*record);
       if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
@@ -138,7 +130,9 @@ class CollectionFill {
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
       options_.on_aged(name_, aged);
-    if (!WasFilled()) revived.Report(result_);
+    if (shown.may_lack_batches()) rows_.TakeAllCells();
+    if (!WasFilled())
+      shown.Report(result_, [this](absl::string_view series) { return rows_.LacksSeries(series); });
     return true;
   }
 
@@ -213,18 +207,19 @@ class CollectionFill {
   // of version 0.4.0 notes its fills nowhere, and its traces are the values that it has written.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
-    const bool has_list = !LacksList(listed.status());
-    if (has_list && !listed.ok()) return listed.status();
+    has_list_ =
+        !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
+    if (has_list_ && !listed.ok()) return listed.status();
     bool is_begun = absl::StartsWith(present_.restore_note(), Note("restoring"));
     for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
       is_begun |= one.name() == ListedPrefix() + Note("restoring");
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
         present_.set_restore_note(one.name().substr(ListedPrefix().size()));
     }
-    const bool may_be_unnoted = !has_list || (reader_->has_released_format() && !is_begun);
+    const bool may_be_unnoted = !has_list_ || (reader_->has_released_format() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
-    const absl::Status status = ReadLiveRows(/*limit=*/has_list ? 0 : 1);
-    if (!has_list && !live_rows_.empty()) RefuseAsRepeat("keys again");
+    const absl::Status status = ReadLiveRows(/*limit=*/has_list_ ? 0 : 1);
+    if (!has_list_ && !live_rows_.empty()) RefuseAsRepeat("keys again");
     return status;
   }
 
@@ -266,19 +261,22 @@ class CollectionFill {
     if (!noted.ok() && !absl::IsInvalidArgument(noted) && !absl::IsFailedPrecondition(noted) &&
         !absl::IsPermissionDenied(noted))
       return noted;
-    // Without this entry, a repeat after an interruption only asks for --senders-stopped.
-    const bool lists_start = !noted.ok() && reader_->has_released_format();
-    if (lists_start) NoteInList(Note("restoring")).IgnoreError();
+    // This entry shows a repeat that the fill is unfinished. A full list refuses it in good time.
+    const bool uses_list = !noted.ok() && has_list_;
+    if (uses_list) {
+      if (absl::Status listed = NoteInList(Note("restoring")); !listed.ok()) return listed;
+    }
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
                  &client_, name_, [this] { return ClusterMs(); }, next)
           .status();
     };
     if (absl::Status status = Load(set, nullptr); !status.ok()) return status;
-    if (lists_start) cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
     if (noted.ok()) return SetOptions(/*is_final=*/true);
     const absl::Status listed = NoteInList(FinalOptions().restore_note());
-    if (!LacksList(listed)) return listed;
+    if (listed.ok() && uses_list)
+      cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
+    if (listed.ok() || uses_list) return listed;
     options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
                                   ", because keys that they have deleted would come back; the "
                                   "cluster cannot remember that it is filled: ",
@@ -391,6 +389,7 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
+  bool has_list_ = false;                  // The cluster has a list of backups.
   absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
   absl::Status refusal_;                   // It leaves out only this collection.
   type::v1::CollectionOptions present_;

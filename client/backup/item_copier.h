@@ -70,6 +70,8 @@ class ItemCopier {
   // Makes it leave the objects and positions that clients have written, and call `on_spared` for
   // each of them. Cells of time series then keep their points.
   virtual void SpareLiveWrites(const std::function<void()>& /*on_spared*/) {}
+  // [C-56] Makes a change of a cell keep the samples that it lacks.
+  virtual void KeepSamples() {}
   // Makes all later calls use another name of the collection.
   virtual void Rename(const std::string& name) = 0;
   // Returns whether a restore would destroy nothing there.
@@ -128,6 +130,7 @@ inline constexpr char kObjectBytesPosition[] = "bytes";
 uint32_t PartitionOf(const Record& record);
 // Reads the record of a time series. A deletion becomes a cell without values.
 bool ParseCell(const Record& record, timeseries::v1::Cell* cell);
+bool HasPackedSamples(const timeseries::v1::Cell& cell);
 
 template <typename Message>
 Record MakeRecord(const std::string& name, uint64_t version, const Message& value) {

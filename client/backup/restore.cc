@@ -32,7 +32,7 @@
 #include "client/backup/restore_point.h"
 #include "client/backup/restore_target.h"
 #include "client/backup/retention_forecast.h"
-#include "client/backup/revived_samples.h"
+#include "client/backup/shown_samples.h"
 #include "client/bulk_writer.h"
 #include "client/versions.h"
 
@@ -189,12 +189,12 @@ class Restorer {
   // Reads all files, and says what the restore will leave out.
   absl::Status Check() {
     std::vector<RetentionForecast> forecasts;
-    std::vector<RevivedSamples> revived;
+    std::vector<ShownSamples> shown;
     std::vector<std::string> notes;
     for (const auto& target : targets_) {
       const type::v1::Collection& saved = target->saved().collection();
       forecasts.emplace_back(saved.type(), target->FinalOptions(), result_->mark, options_.now_ms);
-      revived.emplace_back(reader_.manifest(), target->saved(), RowsAt(target->saved()));
+      shown.emplace_back(reader_.manifest(), target->saved(), *replay_.base, result_->mark);
       notes.push_back(saved.options().restore_note());
     }
     const uint64_t total = reader_.RecordsOf(replay_);
@@ -208,7 +208,7 @@ class Restorer {
                                    /*is_change=*/record->version() > RowsAt(target.saved()));
         options_.on_checked(++records_, total);
         if (options_.with_retention) forecasts[batch.index].Add(*record);
-        revived[batch.index].Add(*record);
+        shown[batch.index].Add(*record);
         if (copier != nullptr) {
           copier->Survey(*record);
         } else if (record->key() == kUnfinishedKey) {
@@ -220,6 +220,7 @@ class Restorer {
     replay_.collections.clear();
     for (size_t i = 0; status.ok() && i < targets_.size(); ++i) {
       ItemCopier* const copier = targets_[i]->copier();
+      if (copier != nullptr && shown[i].may_lack_batches()) copier->KeepSamples();
       if (copier != nullptr) status = copier->Plan(options_, result_);
       if (status.ok()) status = CheckSendersAreStopped(*targets_[i]);
       if (copier != nullptr && copier->was_closed()) {
@@ -228,7 +229,7 @@ class Restorer {
         targets_[i].reset();
       } else if (status.ok()) {
         Announce(*targets_[i], notes[i], forecasts[i].Describe());
-        revived[i].Report(result_);
+        shown[i].Report(result_);
       }
     }
     std::erase(targets_, nullptr);

@@ -24,6 +24,9 @@
 
 namespace rasputin::client::backup {
 
+// A run of the journal lasts for up to an hour.
+inline constexpr uint64_t kRunsEndedMs = 2 * 3'600'000;
+
 // No metric has an empty name.
 inline bool IsJournalRecord(const Record& record) { return record.key().empty(); }
 

@@ -31,12 +31,6 @@ using Cells =
 constexpr size_t kRequestCellsMax = 1024;
 constexpr uint64_t kRequestBytes = 512 << 10;
 
-bool HasPackedSamples(const Cell& cell) {
-  api::EncodedCell parts;
-  return api::SplitCell(api::SplitExact(cell.histogram().exact()).stored, &parts) &&
-         parts.format == api::CellFormat::kPacked;
-}
-
 bool HasPoints(const Cell& cell) {
   const absl::string_view stored = api::SplitExact(cell.histogram().exact()).stored;
   return !stored.empty() && api::HasPoints(stored);
@@ -51,8 +45,8 @@ bool Covers(const Cell& cell, const Cell& earlier) {
          both.samples().size() == own;
 }
 
-// A stored cell keeps its samples and points until it is deleted, so a record may matter although a
-// later one has the same place. A deletion always does.
+// A stored cell may keep its samples and points until it is deleted, so a record may matter
+// although a later one has the same place. A deletion always does.
 bool Supersedes(const Cell& cell, const Cell& earlier) {
   return earlier.has_histogram() && (!HasPackedSamples(cell) || Covers(cell, earlier)) &&
          (!HasPoints(cell) || HasPoints(earlier));
@@ -90,6 +84,7 @@ class TimeseriesCopier final : public ItemCopier {
   void LeaveOutJournal() override { without_journal_ = true; }
   bool MayHarmLiveWrites() const override { return true; }
   void SpareLiveWrites(const std::function<void()>& /*on_spared*/) override { is_live_ = true; }
+  void KeepSamples() override { keeps_samples_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
 
   absl::StatusOr<bool> IsEmpty() override {
@@ -169,9 +164,9 @@ class TimeseriesCopier final : public ItemCopier {
     timeseries::v1::RecordRequest request;
     request.set_replace(true);
     for (auto& [place, cell] : cells) {
-      // A base of version 0.4.0 shows samples of the journal in their cells, before a change has
-      // them all. Only servers that know packed cells know this field.
-      if (HasPackedSamples(cell) || (is_live_ && HasPoints(cell))) request.set_keep_samples(true);
+      // Only servers that know packed cells know this field.
+      if (((is_live_ || keeps_samples_) && HasPackedSamples(cell)) || (is_live_ && HasPoints(cell)))
+        request.set_keep_samples(true);
       *request.add_cells() = std::move(cell);
     }
     return Send(std::move(request));
@@ -192,9 +187,16 @@ class TimeseriesCopier final : public ItemCopier {
   WaitingSamples waiting_;
   bool without_journal_ = false;
   bool is_live_ = false;
+  bool keeps_samples_ = false;
 };
 
 }  // namespace
+
+bool HasPackedSamples(const Cell& cell) {
+  api::EncodedCell parts;
+  return api::SplitCell(api::SplitExact(cell.histogram().exact()).stored, &parts) &&
+         parts.format == api::CellFormat::kPacked;
+}
 
 bool ParseCell(const Record& record, Cell* cell) {
   if (IsJournalRecord(record)) return false;

@@ -275,7 +275,7 @@ class MixedTest(ClusterTest):
         follow(lambda: self.do("metrics delete m --label=host=a --collection=t --yes"))
         done = self.call(f"restore {backup} --collection=t --into=late")
         self.assertEqual(done.returncode, 1, done.stderr)
-        self.assertIn(b"COME BACK in 1 series of 't', such as m{host=\"a\"}", done.stderr)
+        self.assertIn(b"MAY COME BACK in 1 series of 't', such as m{host=\"a\"}", done.stderr)
         (page,) = Caller(endpoint).call("TimeseriesService/Scan", 10, collection="late").responses
         self.assertEqual(sorted(cell.labels["host"] for cell in page.cells)[:2], ["a", "b"])
 

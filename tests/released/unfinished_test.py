@@ -87,6 +87,21 @@ class UnfinishedUpgradeTest(Test):
         self.run_cli(*fill)
         self.assertNotIn(b"restoring", self.nodes.check("backups", "ls").stdout)
 
+    def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
+        self.set("gone", "1", "fast")
+        self.run_cli("backup", self.backup, "--collection=fast")
+        self.run_cli("kv", "del", "gone", "--collection=fast")
+        caller = Caller(self.nodes.endpoint(0))
+        self.addCleanup(caller.close)
+        for number in range(1001):
+            caller.call("BackupService/ReportBackup",
+                        backup=dict(name=str(number), overdue_after_ms=86_400_000))
+        done = self.nodes.cli("restore", self.backup, "--lost",
+                              write_loss(caller, "fast", self.folder))
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn(b"backups forget", done.stderr)
+        self.run_cli("kv", "get", "gone", "--collection=fast", code=1)
+
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")
         stranger = self.enterContext(nodes.Nodes(tempfile.mkdtemp(dir=self.folder), count=1))

@@ -489,9 +489,9 @@ class Samples final : public Workload {
     });
   }
 
-  // It does what a restore does, which keeps the samples of a cell until that is deleted.
+  // It does what a restore does. With `keeps_samples`, a cell keeps them until it is deleted.
   Numbers Restore(const Cells& base, const std::vector<change::v1::Change>& changes, uint64_t after,
-                  uint64_t to) {
+                  uint64_t to, bool keeps_samples) {
     std::map<std::string, Numbers> copy;
     for (const auto& [key, cell] : base) Note(cell.histogram(), &copy[key]);
     for (const change::v1::Change& change : changes) {
@@ -500,7 +500,7 @@ class Samples final : public Workload {
       Numbers changed;
       if (!change.deleted())
         Note(Parse<api_v1::Cell>(absl::Cord(change.value())).histogram(), &changed);
-      if (!change.deleted()) changed.merge(copy[key]);
+      if (keeps_samples && !change.deleted()) changed.merge(copy[key]);
       copy[key] = std::move(changed);
     }
     Numbers restored;
@@ -522,7 +522,8 @@ class Samples final : public Workload {
 
   void Replay(const Feed& feed, const std::pair<const uint64_t, Cells>& from,
               const std::pair<const uint64_t, Cells>& to) {
-    Numbers restored = Restore(from.second, feed.changes, from.first, to.first);
+    Numbers restored =
+        Restore(from.second, feed.changes, from.first, to.first, /*keeps_samples=*/true);
     const Numbers wanted = NumbersIn(to.second);
     // A poll leaves the journal open, and this subscriber does not read it.
     for (const size_t number : wanted) {
@@ -546,7 +547,8 @@ class Samples final : public Workload {
                   [this, then] { stage_->After(random_.ExponentialNs(50 * kMillisecond), then); });
     };
     const auto judge = [this](const SampleBackup& saved, const Cells& scanned) {
-      Numbers restored = Restore(saved.base(), saved.changes(), 0, UINT64_MAX);
+      Numbers restored =
+          Restore(saved.base(), saved.changes(), 0, UINT64_MAX, /*keeps_samples=*/false);
       for (const auto& [series, time_ms] : saved.WaitingSamples()) {
         const size_t number = ledger_.NumberAt(time_ms).value();
         const std::string host = absl::StrCat(ledger_.samples[number].host);

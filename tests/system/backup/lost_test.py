@@ -108,8 +108,8 @@ class Cluster(harness.Cluster):
         return b"".join(page.data for page in
                         self.call("ObjectService/Get", collection="files", name=name))
 
-    def scrape(self, labels, step):
-        body = write_of([(labels, step)], int(time.time() * 1000) + step)
+    def scrape(self, labels, step, time_ms=None):
+        body = write_of([(labels, step)], (time_ms or int(time.time() * 1000)) + step)
         urllib.request.urlopen(urllib.request.Request(
             f"http://{self.endpoints[0]}/api/v1/write?collection=metrics", body, HEADERS)).close()
 
@@ -411,6 +411,33 @@ class LostJournalTest(harness.Test):
         self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 1)
         cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
         self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 5)
+
+    def test_samples_that_a_replacement_has_taken_away_stay_away(self):
+        cluster = Cluster(self, 2)
+        cluster.run("collection", "create", "metrics", "--type=timeseries")
+        for one in cluster.ranges(""):
+            cluster.move(one, {1})
+        cluster.move(cluster.ranges("metrics")[0], {2})
+        cluster.use_only([1])
+        hour = (int(time.time()) // 3600 - 2) * 3_600_000
+        cluster.scrape({"__name__": "a"}, 1, hour)
+        corrected = cluster.cells()
+        for step in (666, 667):
+            cluster.scrape({"__name__": "a"}, step, hour)
+        follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
+        harness.await_mark(follower)
+        cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+                     cells=corrected)
+        follower.terminate()
+        self.ends(follower)
+        cluster.kill([1, 2])
+        cluster.recover(1, "lost-majority", "--lost-stores=2", cluster.inspect([1]), ACCEPT)
+        cluster.launch([1])
+        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        self.assertEqual(cluster.cells(), corrected)
+        cluster.run("collection", "drop", "metrics", "--yes")
+        cluster.run("restore", self.backup, "--collection=metrics")
+        self.assertEqual(cluster.cells(), corrected)
 
 
 class LateListTest(harness.Test):
