@@ -130,7 +130,7 @@ class CollectionFill {
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
       options_.on_aged(name_, aged);
-    if (shown.may_lack_batches()) rows_.TakeAllCells();
+    if (shown.may_lack_batches()) rows_.TakeEarlierStates();
     if (!WasFilled())
       shown.Report(result_, [this](absl::string_view series) { return rows_.LacksSeries(series); });
     return true;
@@ -210,12 +210,13 @@ class CollectionFill {
     has_list_ =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
     if (has_list_ && !listed.ok()) return listed.status();
-    bool is_begun = absl::StartsWith(present_.restore_note(), Note("restoring"));
     for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
-      is_begun |= one.name() == ListedPrefix() + Note("restoring");
+      is_listed_as_begun_ |= one.name() == ListedPrefix() + Note("restoring");
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
         present_.set_restore_note(one.name().substr(ListedPrefix().size()));
     }
+    const bool is_begun =
+        is_listed_as_begun_ || absl::StartsWith(present_.restore_note(), Note("restoring"));
     const bool may_be_unnoted = !has_list_ || (reader_->has_released_format() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
     const absl::Status status = ReadLiveRows(/*limit=*/has_list_ ? 0 : 1);
@@ -263,8 +264,15 @@ class CollectionFill {
       return noted;
     // This entry shows a repeat that the fill is unfinished. A full list refuses it in good time.
     const bool uses_list = !noted.ok() && has_list_;
-    if (uses_list) {
-      if (absl::Status listed = NoteInList(Note("restoring")); !listed.ok()) return listed;
+    const absl::Status begun =
+        uses_list && !is_listed_as_begun_ ? NoteInList(Note("restoring")) : absl::OkStatus();
+    if (!begun.ok() && !absl::IsFailedPrecondition(begun)) return begun;
+    if (!begun.ok() && !options_.senders_are_stopped) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the fill of ", name_,
+          " cannot be noted, so a repeat would bring deleted keys back; finish the upgrade and use "
+          "the permission `manage`, or give --senders-stopped and never repeat it: ",
+          begun.message()));
     }
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
@@ -273,10 +281,13 @@ class CollectionFill {
     };
     if (absl::Status status = Load(set, nullptr); !status.ok()) return status;
     if (noted.ok()) return SetOptions(/*is_final=*/true);
-    const absl::Status listed = NoteInList(FinalOptions().restore_note());
-    if (listed.ok() && uses_list)
+    absl::Status listed = NoteInList(FinalOptions().restore_note());
+    if (uses_list && (listed.ok() || absl::IsFailedPrecondition(listed))) {
       cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
-    if (listed.ok() || uses_list) return listed;
+      // That entry may have had the last place.
+      if (!listed.ok()) listed = NoteInList(FinalOptions().restore_note());
+    }
+    if (listed.ok() || (uses_list && !options_.senders_are_stopped)) return listed;
     options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
                                   ", because keys that they have deleted would come back; the "
                                   "cluster cannot remember that it is filled: ",
@@ -389,7 +400,8 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  bool has_list_ = false;                  // The cluster has a list of backups.
+  bool has_list_ = false;  // The cluster has a list of backups.
+  bool is_listed_as_begun_ = false;
   absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
   absl::Status refusal_;                   // It leaves out only this collection.
   type::v1::CollectionOptions present_;

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "absl/hash/hash.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
@@ -27,11 +26,6 @@ std::string KeyOfItem(const std::string& name) {
 // Numbers in keys are big-endian, as collection ids are.
 std::string KeyOfOffset(const Record& record, uint64_t offset) {
   return absl::StrCat(KeyOfItem(record.key()), record.position().substr(0, 2), KeyPrefix(offset));
-}
-
-std::pair<size_t, size_t> HashesOf(const std::string& series, const timeseries::v1::Cell& cell) {
-  return {absl::HashOf(series, cell.time_ms(), cell.level()),
-          absl::HashOf(cell.level(), cell.time_ms(), series)};
 }
 
 }  // namespace
@@ -66,28 +60,7 @@ void LostRows::Survey(const Record& record, bool is_change) {
   if (is_state && MayBeLost(record)) last_states_.Survey(record, is_change);
   if (collection_.type() == type::v1::COLLECTION_TYPE_TIMESERIES && !IsJournalRecord(record) &&
       MayBeLost(record))
-    SurveyCell(record, is_change);
-}
-
-void LostRows::SurveyCell(const Record& record, bool is_change) {
-  ++surveyed_cells_;
-  timeseries::v1::Cell cell;
-  if (!is_change || !ParseCell(record, &cell)) return;
-  const std::string series = api::SeriesKey(cell).value_or("");
-  const std::pair<size_t, size_t> hashes = HashesOf(series, cell);
-  if (LacksSeries(series) && (HasPackedSamples(cell) || last_cells_.contains(hashes)))
-    last_cells_[hashes] = surveyed_cells_;
-}
-
-absl::StatusOr<bool> LostRows::TakesCell(const Record& record) {
-  ++seen_cells_;
-  timeseries::v1::Cell cell;
-  if (!ParseCell(record, &cell)) return MalformedRecordError();
-  const absl::StatusOr<std::string> series = api::SeriesKey(cell);
-  if (!series.ok()) return MalformedRecordError();
-  const auto last = last_cells_.find(HashesOf(*series, cell));
-  return last == last_cells_.end() ? LacksSeries(*series)
-                                   : last->second == seen_cells_ && !record.deleted();
+    last_cells_.Survey(record, is_change);
 }
 
 absl::StatusOr<bool> LostRows::Takes(const Record& record) {
@@ -95,7 +68,13 @@ absl::StatusOr<bool> LostRows::Takes(const Record& record) {
     return true;
   if (!MayBeLost(record)) return false;
   if (collection_.type() == type::v1::COLLECTION_TYPE_LOG) return TakesEvent(record);
-  if (collection_.type() == type::v1::COLLECTION_TYPE_TIMESERIES) return TakesCell(record);
+  if (collection_.type() == type::v1::COLLECTION_TYPE_TIMESERIES) {
+    timeseries::v1::Cell cell;
+    if (!ParseCell(record, &cell)) return MalformedRecordError();
+    const absl::StatusOr<std::string> series = api::SeriesKey(cell);
+    if (!series.ok()) return MalformedRecordError();
+    return last_cells_.Takes(record) && LacksSeries(*series);
+  }
   const bool counts = last_states_.Takes(record);
   if (record.position() == kObjectBytesPosition) return takes_bytes_;
   if (collection_.type() == type::v1::COLLECTION_TYPE_KV) return counts;

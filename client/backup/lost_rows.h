@@ -6,7 +6,6 @@
 #ifndef RASPUTIN_CLIENT_BACKUP_LOST_ROWS_H_
 #define RASPUTIN_CLIENT_BACKUP_LOST_ROWS_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -14,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "client/archive/record.h"
+#include "client/backup/last_cells.h"
 #include "client/backup/live_writes.h"
 #include "client/client_options.h"
 #include "client/log.h"
@@ -40,8 +39,8 @@ class LostRows {
   // key, an object or a cell with samples, only the last state is taken.
   void Survey(const Record& record, bool is_change);
   absl::StatusOr<bool> Takes(const Record& record);
-  // After the last Survey, makes it take every state of a cell.
-  void TakeAllCells() { last_cells_ = {}; }
+  // See LastCells.
+  void TakeEarlierStates() { last_cells_.TakeEarlierStates(); }
 
   // Returns whether a lost range has the key, or a part of the stream, object or metric.
   bool MayBeLost(const Record& record) const;
@@ -53,8 +52,6 @@ class LostRows {
  private:
   // Returns whether a lost range has a user key of [first, last].
   bool Touches(absl::string_view first, absl::string_view last) const;
-  void SurveyCell(const Record& record, bool is_change);
-  absl::StatusOr<bool> TakesCell(const Record& record);
   absl::StatusOr<bool> TakesObject(const Record& head);
   absl::StatusOr<bool> TakesEvent(const Record& record);
   absl::StatusOr<bool> HasNewRecords(const std::string& stream, uint32_t partition);
@@ -65,11 +62,7 @@ class LostRows {
   Log log_;
   Objects objects_;
   LastStates last_states_;
-  // A fill adds samples to a cell, so an earlier state would bring back what a later one lacks.
-  // This has the number of the last record, by two hashes of each cell whose samples have changed.
-  absl::flat_hash_map<std::pair<size_t, size_t>, uint64_t> last_cells_;
-  uint64_t surveyed_cells_ = 0;
-  uint64_t seen_cells_ = 0;
+  LastCells last_cells_{collection_.options()};
   bool takes_bytes_ = false;  // The last head of an object was taken.
   std::map<std::pair<std::string, uint32_t>, bool> partitions_;  // Whether each is taken.
   std::set<std::string> left_out_;

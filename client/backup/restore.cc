@@ -28,6 +28,7 @@
 #include "client/archive/threads.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
+#include "client/backup/last_cells.h"
 #include "client/backup/live_writes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/restore_target.h"
@@ -76,6 +77,7 @@ struct LoadTally {
 // A collection that clients can write while it is restored.
 struct InPlace {
   std::optional<LastStates> states;  // Only keys and objects have them.
+  std::optional<LastCells> cells;    // Only time series have them.
   std::atomic<uint64_t> spared = 0;  // Clients have written so many saved names first.
 };
 
@@ -152,8 +154,9 @@ class Restorer {
     if (!absl::IsUnimplemented(status)) return status;
     for (const auto& target : targets_) {
       const type::v1::CollectionType type = target->saved().collection().type();
-      if (type == type::v1::COLLECTION_TYPE_TIMESERIES) continue;
       InPlace& in_place = in_place_[target.get()];
+      if (type == type::v1::COLLECTION_TYPE_TIMESERIES)
+        in_place.cells.emplace(target->saved().collection().options());
       if (type == type::v1::COLLECTION_TYPE_KV || type == type::v1::COLLECTION_TYPE_OBJECT)
         in_place.states.emplace();
     }
@@ -203,9 +206,11 @@ class Restorer {
       ItemCopier* const copier = target.copier();
       InPlace* const in_place = InPlaceOf(target);
       return batch.read([&](const Record* record) {
-        if (in_place != nullptr && in_place->states.has_value())
-          in_place->states->Survey(*record,
-                                   /*is_change=*/record->version() > RowsAt(target.saved()));
+        if (in_place != nullptr) {
+          const bool is_change = record->version() > RowsAt(target.saved());
+          if (in_place->states.has_value()) in_place->states->Survey(*record, is_change);
+          if (in_place->cells.has_value()) in_place->cells->Survey(*record, is_change);
+        }
         options_.on_checked(++records_, total);
         if (options_.with_retention) forecasts[batch.index].Add(*record);
         shown[batch.index].Add(*record);
@@ -220,7 +225,12 @@ class Restorer {
     replay_.collections.clear();
     for (size_t i = 0; status.ok() && i < targets_.size(); ++i) {
       ItemCopier* const copier = targets_[i]->copier();
-      if (copier != nullptr && shown[i].may_lack_batches()) copier->KeepSamples();
+      if (copier != nullptr && shown[i].may_lack_batches()) {
+        copier->KeepSamples();
+        InPlace* const in_place = InPlaceOf(*targets_[i]);
+        if (in_place != nullptr && in_place->cells.has_value())
+          in_place->cells->TakeEarlierStates();
+      }
       if (copier != nullptr) status = copier->Plan(options_, result_);
       if (status.ok()) status = CheckSendersAreStopped(*targets_[i]);
       if (copier != nullptr && copier->was_closed()) {
@@ -386,7 +396,9 @@ class Restorer {
     uint64_t taken = 0;
     return lanes.Finish(batch.read([&](Record* record) {
       Sift(batch.index, record);
-      if (!in_place->states->Takes(*record)) return absl::OkStatus();
+      if (!(in_place->states.has_value() ? in_place->states->Takes(*record)
+                                         : in_place->cells->Takes(*record)))
+        return absl::OkStatus();
       return copier == nullptr ? lanes.Add(taken++ / kAbsentKeysMax, std::move(*record))
                                : copier->Feed(record, &lanes);
     }));
@@ -398,7 +410,8 @@ class Restorer {
     if (InPlace* const in_place = InPlaceOf(target)) {
       if (target.copier() != nullptr)
         target.copier()->SpareLiveWrites([in_place] { ++in_place->spared; });
-      if (in_place->states.has_value()) return LoadInPlace(target, in_place, batch);
+      if (in_place->states.has_value() || in_place->cells.has_value())
+        return LoadInPlace(target, in_place, batch);
     }
     if (target.copier() != nullptr) return LoadItems(target.copier(), batch);
     BulkOptions bulk;

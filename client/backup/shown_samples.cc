@@ -71,6 +71,8 @@ ShownSamples::ShownSamples(const Manifest& manifest, const SavedCollection& save
 void ShownSamples::Add(const Record& record) {
   may_lack_batches_ &= !IsJournalRecord(record);
   if (block_ms_ == 0) return;
+  if (Cell cell; may_lack_batches_ && !has_changed_samples_ && record.version() > rows_at_)
+    has_changed_samples_ = ParseCell(record, &cell) && HasPackedSamples(cell);
   if (!IsJournalRecord(record)) return AddCell(record);
   if (record.version() <= rows_at_) waiting_.Add(record).IgnoreError();
 }
@@ -116,6 +118,11 @@ void ShownSamples::AddCell(const Record& record) {
 }
 
 void ShownSamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted) const {
+  if (may_lack_batches_ && has_changed_samples_) {
+    result->left_out.push_back(absl::StrCat(
+        "version 0.4.0 has made this copy of '", collection_->name(),
+        "', so if `Record` with `replace` has taken samples away since, repeat that call"));
+  }
   std::map<absl::string_view, uint64_t> first_ms;  // By series.
   for (const auto& [place, version] : deletions_) {
     if (is_wanted && !is_wanted(place.first)) continue;

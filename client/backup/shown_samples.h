@@ -52,6 +52,7 @@ class ShownSamples {
   const type::v1::Collection* collection_;
   uint64_t rows_at_;
   bool may_lack_batches_;
+  bool has_changed_samples_ = false;
   uint64_t block_ms_ = 0;  // It is 0 if there is nothing to find.
   uint64_t keep_ms_ = 0;
   WaitingSamples waiting_;

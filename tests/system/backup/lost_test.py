@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Loses all replicas of some ranges, and follows "When a zone is lost" in the manual."""
 
+import contextlib
 import json
 import os
 import signal
@@ -412,32 +413,54 @@ class LostJournalTest(harness.Test):
         cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
         self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 5)
 
-    def test_samples_that_a_replacement_has_taken_away_stay_away(self):
+    def cluster_with_series_on_store_2(self):
         cluster = Cluster(self, 2)
         cluster.run("collection", "create", "metrics", "--type=timeseries")
         for one in cluster.ranges(""):
             cluster.move(one, {1})
         cluster.move(cluster.ranges("metrics")[0], {2})
         cluster.use_only([1])
-        hour = (int(time.time()) // 3600 - 2) * 3_600_000
-        cluster.scrape({"__name__": "a"}, 1, hour)
-        corrected = cluster.cells()
-        for step in (666, 667):
-            cluster.scrape({"__name__": "a"}, step, hour)
+        return cluster
+
+    @contextlib.contextmanager
+    def loss_after_backup(self, cluster):
+        """A backup follows the block, and then store 2 is lost."""
         follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
         harness.await_mark(follower)
-        cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
-                     cells=corrected)
+        yield
         follower.terminate()
         self.ends(follower)
         cluster.kill([1, 2])
         cluster.recover(1, "lost-majority", "--lost-stores=2", cluster.inspect([1]), ACCEPT)
         cluster.launch([1])
+        self.assertEqual(cluster.cells(), [])
+
+    def test_samples_that_a_replacement_has_taken_away_stay_away(self):
+        cluster = self.cluster_with_series_on_store_2()
+        hour = (int(time.time()) // 3600 - 2) * 3_600_000
+        cluster.scrape({"__name__": "a"}, 1, hour)
+        corrected = cluster.cells()
+        for step in (666, 667):
+            cluster.scrape({"__name__": "a"}, step, hour)
+        with self.loss_after_backup(cluster):
+            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+                         cells=corrected)
         cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
         self.assertEqual(cluster.cells(), corrected)
         cluster.run("collection", "drop", "metrics", "--yes")
         cluster.run("restore", self.backup, "--collection=metrics")
         self.assertEqual(cluster.cells(), corrected)
+
+    def test_a_saved_deletion_takes_no_sample_that_came_after_the_loss(self):
+        cluster = self.cluster_with_series_on_store_2()
+        hour = (int(time.time()) // 3600 - 2) * 3_600_000
+        cluster.scrape({"__name__": "a"}, 1, hour)
+        with self.loss_after_backup(cluster):
+            cluster.run("metrics", "delete", "a", "--yes")
+        cluster.scrape({"__name__": "a"}, 2, hour)
+        live = cluster.cells()
+        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        self.assertEqual(cluster.cells(), live)
 
 
 class LateListTest(harness.Test):
