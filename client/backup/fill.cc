@@ -59,6 +59,9 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
 
+// This word is no number, so it is not taken for the time of a level.
+constexpr char kPointWord[] = " at-";
+
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
 }
@@ -101,6 +104,7 @@ class CollectionFill {
             : nullptr;
     const bool has_series = saved_.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
     if (has_series) ChooseWaitingSamples();
+    if (has_series) RecallFillOfSeries();
     absl::Status status = Read([&](Record* record) {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
@@ -203,8 +207,8 @@ class CollectionFill {
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
   std::string ListedPrefix() const { return name_ + ": "; }
 
-  // A cluster without the list remembers no fill, so any key may be the trace of one. The program
-  // of version 0.4.0 notes its fills nowhere, and its traces are the values that it has written.
+  // A cluster without the list remembers no fill, so any key may be the trace of one. If the backup
+  // is from before the upgrade, a fill may have left no note, but only the values that it wrote.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
     has_list_ =
@@ -217,11 +221,31 @@ class CollectionFill {
     }
     const bool is_begun =
         is_listed_as_begun_ || absl::StartsWith(present_.restore_note(), Note("restoring"));
-    const bool may_be_unnoted = !has_list_ || (reader_->has_released_format() && !is_begun);
+    const bool may_be_unnoted = !has_list_ || (reader_->manifest().history().empty() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
     const absl::Status status = ReadLiveRows(/*limit=*/has_list_ ? 0 : 1);
     if (!has_list_ && !live_rows_.empty()) RefuseAsRepeat("keys again");
     return status;
+  }
+
+  // A fill skips the cells that are gone at its restore point, so it would leave those that another
+  // fill has written. Version 0.4.0 writes all, and does not note its restore point.
+  void RecallFillOfSeries() {
+    point_ = absl::StrCat(kPointWord, result_->mark);
+    const std::string& note = present_.restore_note();
+    if (!absl::StartsWith(note, Note("restoring")) || absl::EndsWith(note, point_)) return;
+    if (const size_t at = note.find(kPointWord); at != std::string::npos) {
+      refusal_ = absl::FailedPreconditionError(absl::StrCat(
+          "nothing is restored into ", name_, ", because a fill from another restore point is ",
+          "unfinished; finish it with its backup and --at ",
+          absl::CEscape(note.substr(at + sizeof(kPointWord) - 1))));
+    } else if (!options_.senders_are_stopped) {
+      refusal_ = absl::FailedPreconditionError(absl::StrCat(
+          "nothing is restored into ", name_, ", because a fill by version 0.4.0 is unfinished; ",
+          "stop the senders, and give its backup, its restore point and --senders-stopped"));
+    }
+    point_.clear();
+    rows_.TakeAllCells();
   }
 
   absl::Status ReadLiveRows(uint64_t limit) {
@@ -312,6 +336,7 @@ class CollectionFill {
       absl::StrAppend(options.mutable_restore_note(), " ", level.keep_ms());
       level.clear_keep_ms();
     }
+    options.mutable_restore_note()->append(point_);
     return options;
   }
 
@@ -402,6 +427,7 @@ class CollectionFill {
   uint64_t records_ = 0;
   bool has_list_ = false;  // The cluster has a list of backups.
   bool is_listed_as_begun_ = false;
+  std::string point_;  // The note of an unfinished fill of time series ends with this.
   absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
   absl::Status refusal_;                   // It leaves out only this collection.
   type::v1::CollectionOptions present_;

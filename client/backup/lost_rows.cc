@@ -73,7 +73,7 @@ absl::StatusOr<bool> LostRows::Takes(const Record& record) {
     if (!ParseCell(record, &cell)) return MalformedRecordError();
     const absl::StatusOr<std::string> series = api::SeriesKey(cell);
     if (!series.ok()) return MalformedRecordError();
-    return last_cells_.Takes(record) && LacksSeries(*series);
+    return (takes_all_cells_ || last_cells_.Takes(record)) && LacksSeries(*series);
   }
   const bool counts = last_states_.Takes(record);
   if (record.position() == kObjectBytesPosition) return takes_bytes_;

@@ -41,6 +41,8 @@ class LostRows {
   absl::StatusOr<bool> Takes(const Record& record);
   // See LastCells.
   void TakeEarlierStates() { last_cells_.TakeEarlierStates(); }
+  // Makes it take every record of a lost series.
+  void TakeAllCells() { takes_all_cells_ = true; }
 
   // Returns whether a lost range has the key, or a part of the stream, object or metric.
   bool MayBeLost(const Record& record) const;
@@ -63,6 +65,7 @@ class LostRows {
   Objects objects_;
   LastStates last_states_;
   LastCells last_cells_{collection_.options()};
+  bool takes_all_cells_ = false;
   bool takes_bytes_ = false;  // The last head of an object was taken.
   std::map<std::pair<std::string, uint32_t>, bool> partitions_;  // Whether each is taken.
   std::set<std::string> left_out_;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32.h"
 #include "client/archive/manifest.h"
@@ -79,6 +80,11 @@ int BackupsForget(const Context& context) {
   const std::string done =
       absl::StrCat("forgot the backup ", Show(name, /*hex=*/false), "; its files stay\n");
   context.Write({{"name", name}, {"found", *found}}, *found ? done : "");
+  if (*found && absl::StrContains(name, ": restored the ranges that were lost at ")) {
+    context.Note(
+        "this was the note of a fill, so DO NOT REPEAT that `restore --lost`; deleted keys would "
+        "come back");
+  }
   if (*found) return kDone;
   context.Note("the cluster knows no backup of this name; `rasputin backups ls` shows the names");
   return kNo;

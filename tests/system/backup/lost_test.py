@@ -451,6 +451,30 @@ class LostJournalTest(harness.Test):
         cluster.run("restore", self.backup, "--collection=metrics")
         self.assertEqual(cluster.cells(), corrected)
 
+    def test_an_unfinished_fill_of_series_goes_on_only_from_its_restore_point(self):
+        def note_unfinished(ending):
+            note = f"restoring the ranges that were lost at {lost_at}{ending}"
+            options = cluster.call("CollectionService/GetCollection",
+                                   name="metrics")[0].collection.options
+            options.restore_note = note
+            cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
+
+        cluster = self.cluster_with_series_on_store_2()
+        cluster.scrape({"__name__": "a"}, 1)
+        written = cluster.cells()
+        with self.loss_after_backup(cluster):
+            cluster.run("metrics", "delete", "a", "--yes")
+        loss = cluster.directory(1) / "LOST.json"
+        lost_at = json.loads(loss.read_text())["ranges"][0]["version"]
+        fill = ("restore", self.backup, "--lost", loss)
+        cluster.call("TimeseriesService/Record", collection="metrics", replace=True, cells=written)
+        note_unfinished(" at-7")
+        cluster.fails(1, "--at 7", *fill, "--senders-stopped")
+        note_unfinished("")
+        cluster.fails(1, "by version 0.4.0", *fill)
+        cluster.run(*fill, "--senders-stopped")
+        self.assertEqual(cluster.cells(), [])
+
     def test_a_saved_deletion_takes_no_sample_that_came_after_the_loss(self):
         cluster = self.cluster_with_series_on_store_2()
         hour = (int(time.time()) // 3600 - 2) * 3_600_000
