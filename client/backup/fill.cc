@@ -6,6 +6,7 @@
 #include <chrono>
 #include <fstream>
 #include <functional>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
@@ -59,6 +60,7 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
 
+constexpr char kLostAt[] = " the ranges that were lost at ";
 // This word is no number, so it is not taken for the time of a level.
 constexpr char kPointWord[] = " at-";
 
@@ -103,8 +105,9 @@ class CollectionFill {
             ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
             : nullptr;
     const bool has_series = saved_.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
-    if (has_series) ChooseWaitingSamples();
     if (has_series) RecallFillOfSeries();
+    if (!refusal_.ok()) return true;
+    if (has_series) ChooseWaitingSamples();
     absl::Status status = Read([&](Record* record) {
       options_.on_checked(++records_, 0);
       rows_.Survey(*record, /*is_change=*/record->version() > rows_at);
@@ -238,11 +241,14 @@ class CollectionFill {
       refusal_ = absl::FailedPreconditionError(absl::StrCat(
           "nothing is restored into ", name_, ", because a fill from another restore point is ",
           "unfinished; finish it with its backup and --at ",
-          absl::CEscape(note.substr(at + sizeof(kPointWord) - 1))));
+          absl::CEscape(note.substr(at + sizeof(kPointWord) - 1)),
+          ", or give it up with `rasputin collection open`; values of another fill can then count "
+          "twice"));
     } else if (!options_.senders_are_stopped) {
       refusal_ = absl::FailedPreconditionError(absl::StrCat(
           "nothing is restored into ", name_, ", because a fill by version 0.4.0 is unfinished; ",
-          "stop the senders, and give its backup, its restore point and --senders-stopped"));
+          "stop the senders, and give its backup, its restore point and --senders-stopped; "
+          "a series that was deleted during the backup then loses newer samples of that hour too"));
     }
     point_.clear();
     rows_.TakeAllCells();
@@ -323,9 +329,7 @@ class CollectionFill {
     return reader_->Read(replay_, [&](const Batch& batch) { return batch.read(take); });
   }
 
-  std::string Note(const char* verb) const {
-    return absl::StrCat(verb, " the ranges that were lost at ", lost_.version());
-  }
+  std::string Note(const char* verb) const { return absl::StrCat(verb, kLostAt, lost_.version()); }
 
   // A roll-up during the fill would count values twice. The note keeps the times of the levels, in
   // case the fill breaks off.
@@ -341,22 +345,10 @@ class CollectionFill {
   }
 
   type::v1::CollectionOptions FinalOptions() const {
-    type::v1::CollectionOptions options = present_;
+    type::v1::CollectionOptions options = OptionsBeforeFill(present_);
     options.set_restore_note(absl::StrCat(Note("restored"), " from restore point ", result_->mark,
                                           options_.with_leased_keys ? " with leased keys" : "",
                                           rows_.left_out().empty() ? "" : " in part"));
-    absl::string_view rest = present_.restore_note();
-    if (!absl::ConsumePrefix(&rest, Note("restoring"))) return options;
-    // An operator has set these during the fill.
-    for (const type::v1::Level& level : options.levels()) {
-      if (level.keep_ms() != 0) return options;
-    }
-    int level = 0;
-    for (const absl::string_view word : absl::StrSplit(rest, ' ', absl::SkipEmpty())) {
-      if (uint64_t keep_ms = 0; level < options.levels_size() && absl::SimpleAtoi(word, &keep_ms)) {
-        options.mutable_levels(level++)->set_keep_ms(keep_ms);
-      }
-    }
     return options;
   }
 
@@ -367,6 +359,10 @@ class CollectionFill {
     admin::v1::UpdateCollectionRequest request;
     request.set_name(name_);
     request.set_basis(found->basis());
+    if (!is_final && found->collection().options().restore_note() != present_.restore_note()) {
+      return absl::AbortedError(
+          absl::StrCat("another restore has begun in ", name_, "; let that one end"));
+    }
     present_ = found->collection().options();
     *request.mutable_options() = is_final ? FinalOptions() : OptionsWhileFilling();
     return admin_.UpdateCollection(request).status();
@@ -477,6 +473,24 @@ absl::StatusOr<std::map<uint64_t, std::vector<LostRange>>> ChooseLostRanges(
 }
 
 }  // namespace
+
+type::v1::CollectionOptions OptionsBeforeFill(type::v1::CollectionOptions options) {
+  const std::string note = options.restore_note();
+  options.clear_restore_note();
+  absl::string_view rest = note;
+  if (!absl::ConsumePrefix(&rest, absl::StrCat("restoring", kLostAt))) return options;
+  // An operator has set these during the fill.
+  for (const type::v1::Level& level : options.levels()) {
+    if (level.keep_ms() != 0) return options;
+  }
+  // The first word is the version of the loss.
+  const std::vector<absl::string_view> words = absl::StrSplit(rest, ' ', absl::SkipEmpty());
+  for (int i = 0; i < options.levels_size() && i + 1 < std::ssize(words); ++i) {
+    if (uint64_t keep_ms = 0; absl::SimpleAtoi(words[i + 1], &keep_ms))
+      options.mutable_levels(i)->set_keep_ms(keep_ms);
+  }
+  return options;
+}
 
 absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
                   const RestoreOptions& options, const std::string& loss_path, Restored* result) {

@@ -11,8 +11,12 @@
 #include "absl/status/status.h"
 #include "client/backup/restore.h"
 #include "client/client_options.h"
+#include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
+
+// Removes the note of a restore, and gives the levels the times that an unfinished fill has noted.
+type::v1::CollectionOptions OptionsBeforeFill(type::v1::CollectionOptions options);
 
 // `loss_path` names a copy of the file LOST.json. Options that rename a collection or concern its
 // settings are ignored. Changes nothing before it has checked the files and all collections.

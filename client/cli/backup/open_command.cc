@@ -11,6 +11,7 @@
 #include "api/restores/closed_name.h"
 #include "api/restores/revision_rule.h"
 #include "client/backup/cluster.h"
+#include "client/backup/fill.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/restore.h"
 #include "client/cli/backup/backup_commands.h"
@@ -37,8 +38,7 @@ absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collect
   if (absl::StartsWith(collection.options().restore_note(), "restoring ")) {
     admin::v1::UpdateCollectionRequest update;
     update.set_name(api::ServedName(collection));
-    *update.mutable_options() = collection.options();
-    update.mutable_options()->clear_restore_note();
+    *update.mutable_options() = backup::OptionsBeforeFill(collection.options());
     return cluster->admin.UpdateCollection(update).status();
   }
   if (collection.type() != type::v1::COLLECTION_TYPE_KV || collection.closed_by() != 0 ||

@@ -475,6 +475,21 @@ class LostJournalTest(harness.Test):
         cluster.run(*fill, "--senders-stopped")
         self.assertEqual(cluster.cells(), [])
 
+    def test_giving_a_fill_up_gives_the_levels_their_times_back(self):
+        def options():
+            return cluster.call("CollectionService/GetCollection", name="t")[0].collection.options
+
+        cluster = harness.Cluster(self)
+        cluster.run("collection", "create", "t", "--type=timeseries")
+        before, filling = options(), options()
+        filling.restore_note = "restoring the ranges that were lost at 5 %s at-7" % " ".join(
+            str(level.keep_ms) for level in before.levels)
+        for level in filling.levels:
+            level.keep_ms = 0
+        cluster.call("CollectionService/UpdateCollection", name="t", options=filling)
+        cluster.run("collection", "open", "t", "--yes")
+        self.assertEqual(options(), before)
+
     def test_a_saved_deletion_takes_no_sample_that_came_after_the_loss(self):
         cluster = self.cluster_with_series_on_store_2()
         hour = (int(time.time()) // 3600 - 2) * 3_600_000
