@@ -21,6 +21,7 @@
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/series_deletion.h"
 #include "kv/timeseries/series_editor.h"
+#include "kv/timeseries/series_page.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
@@ -429,6 +430,29 @@ TEST_P(KeptPointsTest, RestoredPointsJoinThoseThatARelativeHasSentSince) {
     WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
   }
   EXPECT_EQ(Sum(), 60);
+}
+
+TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {
+  storage::v1::TimeseriesRead read;
+  read.set_kind(storage::v1::TimeseriesRead::KIND_POINTS);
+  *read.mutable_levels() = command_.levels();
+  read.set_start(CellKey(series_, kStartMs + 10'000, 0));
+  read.set_steps_max(1000);
+  read.set_series_floor(now_ms_ << 16);
+  const auto is_torn = [&] {
+    const auto outcome = ReadSeriesPage(scope_, absl::Cord(read.SerializeAsString()), engine_);
+    storage::v1::TimeseriesPage page;
+    EXPECT_TRUE(page.ParseFromString(std::string(outcome.value().response)));
+    return page.is_torn();
+  };
+  Send(7, 1, 10);
+  ++now_ms_;
+  Send(7, 12, 30);
+  EXPECT_FALSE(is_torn());
+  Send(7, 5, 20);
+  EXPECT_TRUE(is_torn());
+  read.set_series_floor(now_ms_ << 16);
+  EXPECT_FALSE(is_torn());
 }
 
 TEST_P(KeptPointsTest, TwoProcessesOfOneLineagePartForGood) {

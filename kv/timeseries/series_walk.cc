@@ -14,11 +14,13 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
+#include "api/timeseries/cell_reader.h"
 #include "api/timeseries/series.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
 #include "kv/history/span_seek.h"
+#include "kv/timeseries/point_chain.h"
 
 namespace rasputin::kv {
 namespace {
@@ -80,6 +82,7 @@ absl::StatusOr<Outcome> SeriesWalk::Run(const Engine& engine, Visitor* visitor) 
   if (!status_.ok()) return status_;
   if (refusal_.has_value()) return *std::move(refusal_);
   page_.set_steps(steps_);
+  if (NeedsWholeBlocks()) page_.set_floor(scope_.floor);
   return Outcome{OutcomeCode::kOk, absl::Cord(page_.SerializeAsString()), {}, last_key_};
 }
 
@@ -108,6 +111,7 @@ void SeriesWalk::WalkNewest() {
     if (absl::Status decoded = DecodeRow(rows->value(), &row); !decoded.ok()) {
       return status_.Update(rows->status().ok() ? decoded : rows->status());
     }
+    version_ = row.version;
     const Step step = Offer(UserKeyOf(rows->key()), row.payload);
     if (step == Step::kStop) return;
     if (step == Step::kNext) {
@@ -185,13 +189,29 @@ bool SeriesWalk::EndsBefore(absl::string_view key) {
     absl::string_view series = series_;
     if (absl::StartsWith(key, api::TakeEscaped(&series))) return false;
   }
-  // [C-14] A roll-up between two pages must not carry a value from one to the other.
-  const bool whole_blocks = read_.kind() == storage::v1::TimeseriesRead::KIND_POINTS ||
-                            read_.kind() == storage::v1::TimeseriesRead::KIND_SERIES_CELLS;
-  std::string resume_key = whole_blocks ? BlockOf(levels_, key, last_key_) : std::string(key);
+  std::string resume_key = NeedsWholeBlocks() ? BlockOf(levels_, key, last_key_) : std::string(key);
   if (resume_key <= last_key_) return false;
   page_.set_resume_key(std::move(resume_key));
   return true;
+}
+
+// [C-14] A roll-up between two pages must not carry a value from one to the other.
+bool SeriesWalk::NeedsWholeBlocks() const {
+  return read_.kind() == storage::v1::TimeseriesRead::KIND_POINTS ||
+         read_.kind() == storage::v1::TimeseriesRead::KIND_SERIES_CELLS;
+}
+
+// [C-24] A late point writes both its own cell and that of the point after it.
+void SeriesWalk::CheckLatePoints(absl::string_view payload) {
+  const uint64_t floor = read_.series_floor();
+  if (floor == 0 || version_ <= floor || !absl::StartsWith(start_, series_)) return;
+  const auto check = [&](const StreamGrowth& growth) {
+    const uint64_t block_ms = levels_.StartOf(levels_.last(), growth.since_ms);
+    if (page_.is_torn() || CellKey(series_, block_ms, 0) >= start_) return;
+    page_.set_is_torn(HasCellIn(block_ms, growth.since_ms + 1, floor + 1));
+  };
+  api::EncodedCell cell;
+  if (!api::SplitCell(payload, &cell) || !ForEachGrowth(cell.points, {}, check)) Damaged();
 }
 
 SeriesWalk::Step SeriesWalk::Visit(absl::string_view key, absl::string_view payload) {
@@ -215,6 +235,7 @@ SeriesWalk::Step SeriesWalk::Visit(absl::string_view key, absl::string_view payl
   }
   if (IsBehindCells(series_, key)) return Follow(Move::kNextSeries);
   const std::optional<CellPlace> place = PlaceOfCell(series_, key);
+  CheckLatePoints(payload);
   return Follow(place.has_value() ? visitor_->OnCell(key, *place, payload) : Damaged());
 }
 
@@ -307,15 +328,15 @@ SeriesWalk::Move SeriesWalk::ToTime(uint64_t time_ms) {
   return Move::kToTime;
 }
 
-bool SeriesWalk::HasCellIn(uint64_t from_ms, uint64_t to_ms) {
+bool SeriesWalk::HasCellIn(uint64_t from_ms, uint64_t to_ms, uint64_t version_min) {
   steps_ += kSeriesSeekSteps;
   bool has_cell = false;
   const std::string start = CellKey(series_, from_ms, 0);
   const std::string end = CellKey(series_, to_ms, 0);
   status_.Update(ScanRowsAt(scope_, {start, end, read_.at(), ~uint64_t{0}}, *engine_,
-                            [&has_cell](absl::string_view, const RowView&) {
-                              has_cell = true;
-                              return false;
+                            [&](absl::string_view, const RowView& row) {
+                              has_cell = row.version >= version_min;
+                              return !has_cell;
                             })
                      .status());
   return has_cell;

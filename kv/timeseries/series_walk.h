@@ -71,8 +71,8 @@ class SeriesWalk {
   bool EndsAfter(CellPlace place, uint64_t time_ms) const;
   // Returns the move to the first cell of the series that begins at this time or later.
   Move ToTime(uint64_t time_ms);
-  // Returns whether a cell of the series begins in [from_ms, to_ms).
-  bool HasCellIn(uint64_t from_ms, uint64_t to_ms);
+  // Returns whether a cell of the series begins in [from_ms, to_ms), and has at least that version.
+  bool HasCellIn(uint64_t from_ms, uint64_t to_ms, uint64_t version_min = 0);
   void Charge(uint64_t steps) { steps_ += steps; }
   // The page ends at the next place where it can.
   void Fill();
@@ -98,6 +98,9 @@ class SeriesWalk {
   void SkipByIndex();
   // Ends the page if it is full, and if the next one can begin between the last row and `key`.
   bool EndsBefore(absl::string_view key);
+  bool NeedsWholeBlocks() const;
+  // Takes the present cell, and marks the page if growth may have moved from it to an earlier page.
+  void CheckLatePoints(absl::string_view payload);
   Step Visit(absl::string_view key, absl::string_view payload);
   // Returns nullopt if the row is for the visitor.
   std::optional<Step> EnterSeries(absl::string_view key, absl::string_view payload);
@@ -122,6 +125,7 @@ class SeriesWalk {
 
   std::string last_key_;  // The last row that was visited, or else the start.
   std::string series_;    // Its series.
+  uint64_t version_ = 0;  // That of the last row of the newest state.
   uint64_t steps_ = 1;
 
   uint64_t time_ms_ = 0;    // Move::kToTime goes here.

@@ -151,6 +151,13 @@ void Senders(ClusterOptions* cluster, sim::collections::LoadOptions* load, Fault
   load->settings = {{"senders.hosts", 1}, {"senders.repeats", 3}, {"senders.deletions", 1}};
 }
 
+// Late points come between the pages of a query.
+void LatePoints(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("senders", cluster, load, plan);
+  cluster->front.timeseries.page_steps = 1;
+  load->settings = {{"senders.hosts", 1}, {"senders.late", 5}, {"senders.deletions", 0}};
+}
+
 // Samples pass through the journal, whose handovers are late and interrupted.
 void CollectionHandovers(ClusterOptions* cluster, sim::collections::LoadOptions* load,
                          FaultPlan* plan) {
@@ -300,6 +307,7 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"poison", Poison},
     {"roll-ups", RollUps},
     {"senders", Senders},
+    {"late-points", LatePoints},
     {"handovers", CollectionHandovers},
     {"sample-snapshots", SampleSnapshots},
     {"sample-backups", SampleBackups},

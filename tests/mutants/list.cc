@@ -336,6 +336,7 @@ constexpr MutantInfo kMutants[] = {
     {332, "a deletion forgets a stream's mark", {kTypes, "senders", 300, false}},
     {333, "a repeated sample counts again", {kTypes, "handovers", 300, false}},
     {334, "an overtaken native histogram is left out", {kTypes, "senders", 300, false}},
+    {686, "a query misses what a late point has moved", {kTypes, "late-points", 2000, false}},
     {335, "the point after a late one does not learn of it", {kTypes, "senders", 300, false}},
     {570, "ids outlast their run", {kTypes, "handovers", 300, false}},
     {571, "a query leaves out sealed runs", {kTypes, "handovers", 300, false}},

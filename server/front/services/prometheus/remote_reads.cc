@@ -166,20 +166,24 @@ class RemoteReads::Reading : public FrontContext {
     metrics_.clear();
     sample_metrics_.clear();
     while (Advance()) {
-      RefusalOr<bool> is_complete = co_await ReadPages(/*may_raise_level=*/true);
+      RefusalOr<bool> is_complete = co_await ReadPages(/*may_begin_anew=*/true);
       if (!is_complete.ok() || !*is_complete) co_return std::move(is_complete);
     }
     co_return true;
   }
 
-  // Reads the span of `read_`. Returns false if it has raised the level.
-  Task<RefusalOr<bool>> ReadPages(bool may_raise_level) {
+  // Reads the span of `read_`. Returns false if the query must begin anew.
+  Task<RefusalOr<bool>> ReadPages(bool may_begin_anew) {
     for (;;) {
       const auto page = co_await AskForPage(read_);
       if (!page.ok()) co_return ToCallResult(page, *router_);
+      if (page->is_torn()) {
+        if (!may_begin_anew || ++torn_reads_ == kTornReadsMax) co_return RefuseTornRead();
+        co_return false;
+      }
       for (const storage::v1::TimeseriesRow& row : page->rows()) {
         counters_->timeseries.cells_queried += row.cells_size();
-        if (may_raise_level && RaisesLevel(row)) co_return false;
+        if (may_begin_anew && RaisesLevel(row)) co_return false;
         if (!Take(row)) co_return RefuseMalformedPage();
       }
       if (const auto refusal = Account(); refusal.has_value()) co_return *refusal;
@@ -208,7 +212,7 @@ class RemoteReads::Reading : public FrontContext {
       SelectCells(api::Unescaped(api::TakeEscaped(&first)));
       read_.set_start(result_->wanted().first);
       read_.set_end(kv::SeriesEnd(result_->wanted().second));
-      const RefusalOr<bool> read = co_await ReadPages(/*may_raise_level=*/false);
+      const RefusalOr<bool> read = co_await ReadPages(/*may_begin_anew=*/false);
       if (!read.ok()) co_return read.refusal;
     }
     answer_->EndQuery();
@@ -341,7 +345,8 @@ class RemoteReads::Reading : public FrontContext {
   const uint64_t now_ms_;
   const Instant deadline_;
   const std::unique_ptr<ReadAnswer> answer_;
-  int level_min_ = 0;   // Spans are rounded to this level at least.
+  int level_min_ = 0;  // Spans are rounded to this level at least.
+  int torn_reads_ = 0;
   uint64_t bytes_ = 0;  // This is its share of the owner's.
 
   // These belong to the present query.

@@ -71,12 +71,17 @@ class QueryCalls::Reading : public FrontContext {
                                                         AddsData::kNo, deadline_);
     if (!found.ok()) co_return found.refusal;
     Prepare(*found);
-    Divide();
-    for (size_t stretch = 0; stretch < stretches_.size() && !refusal_.has_value(); ++stretch) {
-      running_.Spawn(ReadStretch(stretch));
-      co_await running_.AwaitAtMost(options_->timeseries.query_ranges_max - 1);
-    }
-    co_await running_.Join();
+    const Stretch whole{read_.start(), read_.end()};
+    int attempts = 0;
+    do {
+      if (attempts++ == kTornReadsMax) co_return RefuseTornRead();
+      Begin(whole);
+      for (size_t stretch = 0; stretch < stretches_.size() && GoesOn(); ++stretch) {
+        running_.Spawn(ReadStretch(stretch));
+        co_await running_.AwaitAtMost(options_->timeseries.query_ranges_max - 1);
+      }
+      co_await running_.Join();
+    } while (is_torn_ && !refusal_.has_value());
     if (refusal_.has_value()) co_return *refusal_;
     if (read_.kind() == TimeseriesRead::KIND_POINTS) co_return co_await StreamPoints(id);
     CallResult result;
@@ -90,6 +95,8 @@ class QueryCalls::Reading : public FrontContext {
     std::string end;
     storage::v1::OpenSeries open_series{};
   };
+
+  bool GoesOn() const { return !refusal_.has_value() && !is_torn_; }
 
   absl::Status ParseQuery(const absl::Cord& bytes) {
     if (absl::Status status = ParseSeriesRead(bytes, &query_); !status.ok()) return status;
@@ -142,24 +149,34 @@ class QueryCalls::Reading : public FrontContext {
       read_.set_now_ms(now_ms);
       read_.set_look_back_ms(LookBackMs(query_, levels, now_ms));
       read_.set_query(query_.SerializeAsString());
+    }
+  }
+
+  // Forgets what earlier pages have given.
+  void Begin(const Stretch& whole) {
+    const TimeseriesOptions& options = options_->timeseries;
+    if (read_.kind() == TimeseriesRead::KIND_POINTS) {
       answer_ = NewQueryAnswer(query_, options);
     } else {
       answer_ =
           read_.kind() == TimeseriesRead::KIND_CELLS ? NewScanAnswer() : NewMetricsAnswer(options);
     }
+    is_torn_ = false;
+    Hold(0);
+    Divide(whole);
   }
 
   // Any bound that a range has or had lies between two series [C-14], so the cache may be stale.
-  void Divide() {
-    stretches_.push_back({read_.start(), read_.end()});
+  void Divide(const Stretch& whole) {
+    stretches_ = {whole};
     while (read_.kind() == TimeseriesRead::KIND_POINTS) {
       const range::RangeDescriptor* const range =
           router_->Locate(client::FullKey(collection_, stretches_.back().start));
       const std::optional<std::string> next =
-          range == nullptr ? std::nullopt : KeyAfterRange(*range, read_.end());
+          range == nullptr ? std::nullopt : KeyAfterRange(*range, whole.end);
       if (!next.has_value()) return;
       stretches_.back().end = *next;
-      stretches_.push_back({*next, read_.end()});
+      stretches_.push_back({*next, whole.end});
     }
   }
 
@@ -176,6 +193,8 @@ class QueryCalls::Reading : public FrontContext {
     while (true) {
       auto page = co_await pages.Read(ReadOf(stretches_[stretch]), deadline_);
       if (!page.ok()) co_return Refuse(ToCallResult(page, *router_));
+      is_torn_ |= page->is_torn();
+      if (is_torn_) co_return;
       const RefusalOr<bool> wants_more = Take(&*page, stretch);
       if (!wants_more.ok()) co_return Refuse(wants_more.refusal);
       if (!*wants_more || page->resume_key().empty()) co_return;
@@ -233,6 +252,7 @@ class QueryCalls::Reading : public FrontContext {
   timeseries::v1::QueryRequest query_;
   TimeseriesRead read_;
   bool without_journal_ = false;
+  bool is_torn_ = false;  // [C-24] The query must begin again.
   std::vector<Stretch> stretches_;
   std::unique_ptr<SeriesAnswer> answer_;
   uint64_t bytes_ = 0;  // This is its share of the owner's.

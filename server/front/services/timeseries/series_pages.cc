@@ -35,9 +35,17 @@ std::string BlockStartOf(const TimeseriesRead& read, const std::string& key) {
 
 }  // namespace
 
+CallResult RefuseTornRead() {
+  return RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
+                    "late points have changed a series while it was read: try again, or use a "
+                    "shorter span");
+}
+
 Task<AnswerOr<storage::v1::TimeseriesPage>> SeriesPages::Read(TimeseriesRead read,
                                                               Instant deadline) {
   const std::string end = read.end();
+  if (read.start() != resume_key_) series_floor_ = 0;
+  read.set_series_floor(series_floor_);
   if (reads_journal_ && journal_.MayExist()) {
     if (!HasPiecesFor(read)) {
       auto page = co_await journal_.ReadAll(&read, deadline);
@@ -55,7 +63,18 @@ Task<AnswerOr<storage::v1::TimeseriesPage>> SeriesPages::Read(TimeseriesRead rea
   auto page = co_await dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
   if (page.ok() && page->resume_key().empty() && read.end() != end)
     page->set_resume_key(read.end());
+  if (page.ok()) NoteEnd(*page);
   co_return std::move(page);
+}
+
+void SeriesPages::NoteEnd(const storage::v1::TimeseriesPage& page) {
+  const absl::string_view series = kv::SeriesOf(page.resume_key());
+  if (series.empty() || series.size() == page.resume_key().size()) {
+    series_floor_ = 0;
+  } else if (series_floor_ == 0 || !absl::StartsWith(resume_key_, series)) {
+    series_floor_ = page.floor();
+  }
+  resume_key_ = page.resume_key();
 }
 
 bool SeriesPages::HasPiecesFor(const TimeseriesRead& read) const {

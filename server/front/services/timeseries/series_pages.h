@@ -12,10 +12,15 @@
 
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/timeseries/journal_access.h"
 
 namespace rasputin::server {
+
+// [C-24] A read begins again after a torn page, but is refused after so many attempts.
+inline constexpr int kTornReadsMax = 8;
+CallResult RefuseTornRead();
 
 class SeriesPages : public FrontContext {
  public:
@@ -36,6 +41,7 @@ class SeriesPages : public FrontContext {
 
  private:
   bool HasPiecesFor(const storage::v1::TimeseriesRead& read) const;
+  void NoteEnd(const storage::v1::TimeseriesPage& page);
   // Lowers the read's end to where its pieces end.
   void AddPieces(storage::v1::TimeseriesRead* read);
 
@@ -45,7 +51,9 @@ class SeriesPages : public FrontContext {
   bool reads_journal_ = true;
   std::optional<storage::v1::TimeseriesRead> asked_;  // The pieces are for this read.
   storage::v1::JournalPage fetched_;
-  int next_piece_ = 0;  // The earlier ones lie before the start of `asked_`.
+  int next_piece_ = 0;         // The earlier ones lie before the start of `asked_`.
+  std::string resume_key_;     // That of the last page.
+  uint64_t series_floor_ = 0;  // This is for a page that begins there.
 };
 
 }  // namespace rasputin::server
