@@ -88,19 +88,20 @@ class UnfinishedUpgradeTest(Test):
         self.assertNotIn(b"restoring", self.nodes.check("backups", "ls").stdout)
 
     def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
-        self.set("gone", "1", "fast")
-        self.run_cli("backup", self.backup, "--collection=fast")
-        self.run_cli("kv", "del", "gone", "--collection=fast")
+        self.run_cli("collection", "create", "fresh")
+        self.set("gone", "1", "fresh")
+        self.run_cli("backup", self.backup, "--collection=fresh")
+        self.run_cli("kv", "del", "gone", "--collection=fresh")
         caller = Caller(self.nodes.endpoint(0))
         self.addCleanup(caller.close)
         for number in range(1001):
             caller.call("BackupService/ReportBackup",
                         backup=dict(name=str(number), overdue_after_ms=86_400_000))
         done = self.nodes.cli("restore", self.backup, "--lost",
-                              write_loss(caller, "fast", self.folder))
+                              write_loss(caller, "fresh", self.folder))
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"backups forget", done.stderr)
-        self.run_cli("kv", "get", "gone", "--collection=fast", code=1)
+        self.run_cli("kv", "get", "gone", "--collection=fresh", code=1)
 
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")
