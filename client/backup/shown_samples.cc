@@ -113,7 +113,8 @@ void ShownSamples::AddCell(const Record& record) {
     if (deletion != deletions_.end() && deletion->second == version) deletions_.erase(deletion);
   }
   // A change has the whole cell, so it replaces what the base has shown there.
-  block.doubtful.erase(std::ranges::remove(block.doubtful, position).begin(), block.doubtful.end());
+  block.doubtful.erase(std::remove(block.doubtful.begin(), block.doubtful.end(), position),
+                       block.doubtful.end());
   if (block.doubtful.empty()) deletions_.erase(place);
 }
 
