@@ -567,6 +567,7 @@ void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {
 void Store::ForceCommit(const ClockReading& now, RangeId range, consensus::LogPosition position) {
   Replica* replica = impl_->replicas.Find(range);
   CHECK(replica != nullptr && replica->started()) << "range " << range;
+  replica->state().is_being_revived = true;
   replica->group().core().LearnCommitted(now, position);
   impl_->replicas.Wake(replica);
 }

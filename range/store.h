@@ -122,8 +122,8 @@ class Store {
   // FAILED_PRECONDITION if this store does not lead the range, or if the target holds no voter or
   // does not support this store's lease now.
   absl::Status TransferLease(const ClockReading& now, RangeId range, StoreId target);
-  // Has a local replica apply its log up to `position`, without a quorum. Only a recovery may do
-  // so.
+  // Has a local replica apply its log up to `position`, without a quorum, and even if it was
+  // outvoted. Only a recovery may do so.
   void ForceCommit(const ClockReading& now, RangeId range, consensus::LogPosition position);
 
   // Changes the members of a range that this store leads. If the result is OK, `completion` is

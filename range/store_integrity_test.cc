@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
+#include "range/offline/offline_store.h"
 #include "range/store.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
@@ -129,6 +130,32 @@ TEST_F(IntegrityTest, AnOutvotedReplicaStaysHaltedAcrossARestartButKeepsTheQuoru
   Set("n", "200");
   EXPECT_NE(cluster_->Leader(2), wrong);
   EXPECT_EQ(Get("m"), "100");
+}
+
+TEST_F(IntegrityTest, ARecoveryHasAnOutvotedReplicaApplyItsWholeLog) {
+  Start();
+  const int wrong = Follower();
+  cluster_->drop = [](const consensus::Message& message) {
+    return std::holds_alternative<consensus::SnapshotChunk>(message.body);
+  };
+  Falsify(wrong, "m");
+  ASSERT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_OUTVOTED);
+  ASSERT_TRUE(Halts(wrong));
+  Set("n", "200");
+  cluster_->RunFor(1000);
+  cluster_->Crash(wrong);
+  StoreOptions options;
+  options.lease_duration = std::chrono::milliseconds(1);
+  options.log_segment_bytes = options.log_reserve_bytes = 1 << 20;
+  const auto store = OfflineStore::Open(options, &cluster_->directory(wrong),
+                                        &cluster_->engine(wrong), cluster_->Now());
+  ASSERT_TRUE(store.ok()) << store.status();
+  const storage::v1::ReplicaReport halted = (*store)->Find(RangeId(2)).value().value();
+  ASSERT_LT(halted.applied_index(), halted.last_index());
+  const consensus::LogPosition last{consensus::Term(halted.last_term()),
+                                    consensus::Index(halted.last_index())};
+  ASSERT_TRUE((*store)->Commit({{RangeId(2), last}}).ok());
+  EXPECT_EQ((*store)->Find(RangeId(2)).value().value().applied_index(), halted.last_index());
 }
 
 TEST_F(IntegrityTest, TwoReplicasThatAreWrongInDifferentSlicesWaitForAnOperator) {

@@ -126,6 +126,11 @@ struct EncodedCell {
 };
 
 bool SplitCell(absl::string_view bytes, EncodedCell* cell);
+// Returns whether a cell has anything but marks, points and packed samples, which add up without
+// counting twice.
+inline bool HasPlainValues(const EncodedCell& cell) {
+  return cell.counted.count != 0 || (cell.format != CellFormat::kPacked && !cell.samples.empty());
+}
 // Takes a cell that is not empty.
 inline bool HasPoints(absl::string_view cell) {
   constexpr uint8_t kBoth = kCellTag | kCellHasPoints;

@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <sstream>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -60,9 +61,15 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
 
+// Nodes may roll cells up by former options for a second.
+constexpr auto kOptionsKept = std::chrono::milliseconds(1500);
+
 constexpr char kLostAt[] = " the ranges that were lost at ";
 // This word is no number, so it is not taken for the time of a level.
 constexpr char kPointWord[] = " at-";
+// [C-57] The fill began below this cluster version, so its cells look like those of senders.
+constexpr char kReplacingWord[] = " replacing";
+constexpr uint32_t kKeepsRecordedClusterVersion = 15;
 
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
@@ -73,8 +80,9 @@ class CollectionFill {
  public:
   CollectionFill(Cluster* cluster, const BackupReader* reader, const RestoreOptions& options,
                  const SavedCollection& saved, const std::vector<LostRange>& ranges,
-                 Restored* result)
+                 uint32_t cluster_version, Restored* result)
       : cluster_(cluster),
+        cluster_version_(cluster_version),
         reader_(reader),
         replay_{&reader->BaseFor(result->mark), result->mark, {&saved}},
         options_(options),
@@ -125,6 +133,12 @@ class CollectionFill {
       if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
+    if (status.ok() && shown.must_compare()) {
+      status = Read([&shown](const Record* record) {
+        shown.Compare(*record);
+        return absl::OkStatus();
+      });
+    }
     // A cluster that cannot close collections also has no trim with a condition.
     if (status.ok() && log != nullptr && log->MayHarmLiveWrites()) {
       status = cluster_->backups.Open({});
@@ -174,15 +188,18 @@ class CollectionFill {
     if (make == nullptr) return FillKeys();
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
     copier->SpareLiveWrites([] {});
+    if (!is_replacing_) copier->KeepRecorded();
     absl::Status status = SetOptions(/*is_final=*/false);
     if (status.ok()) {
+      if (!present_.levels().empty()) std::this_thread::sleep_for(kOptionsKept);
       status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
     }
     if (status.ok()) status = copier->LoadRest(lacks_samples_);
+    left_out_ = rows_.left_out();
+    if (std::string note = copier->TakeNote(); !note.empty()) left_out_.insert(std::move(note));
     if (status.ok()) status = SetOptions(/*is_final=*/true);
-    result_->left_out.insert(result_->left_out.end(), rows_.left_out().begin(),
-                             rows_.left_out().end());
-    result_->incomplete |= !rows_.left_out().empty();
+    result_->left_out.insert(result_->left_out.end(), left_out_.begin(), left_out_.end());
+    result_->incomplete |= !left_out_.empty();
     return status;
   }
 
@@ -234,16 +251,26 @@ class CollectionFill {
   // A fill skips the cells that are gone at its restore point, so it would leave those that another
   // fill has written. Version 0.4.0 writes all, and does not note its restore point.
   void RecallFillOfSeries() {
-    point_ = absl::StrCat(kPointWord, result_->mark);
     const std::string& note = present_.restore_note();
-    if (!absl::StartsWith(note, Note("restoring")) || absl::EndsWith(note, point_)) return;
+    const bool is_begun = absl::StartsWith(note, Note("restoring"));
+    is_replacing_ = is_begun ? absl::StrContains(note, kReplacingWord)
+                             : cluster_version_ < kKeepsRecordedClusterVersion;
+    point_ = absl::StrCat(is_replacing_ ? kReplacingWord : "", kPointWord, result_->mark);
+    if (!is_begun || absl::EndsWith(note, point_)) {
+      if (!is_replacing_ || options_.senders_are_stopped || WasFilled()) return;
+      refusal_ = absl::FailedPreconditionError(absl::StrCat(
+          "nothing is restored into ", name_, ", because a fill that begins below cluster version ",
+          "15 replaces what senders have recorded since the loss for the times of saved cells; ",
+          is_begun ? "" : "finish the upgrade first, or ",
+          "stop them and accept the loss of those values with --senders-stopped"));
+      return;
+    }
     if (const size_t at = note.find(kPointWord); at != std::string::npos) {
       refusal_ = absl::FailedPreconditionError(absl::StrCat(
           "nothing is restored into ", name_, ", because a fill from another restore point is ",
           "unfinished; finish it with its backup and --at ",
           absl::CEscape(note.substr(at + sizeof(kPointWord) - 1)),
-          ", or give it up with `rasputin collection open`; values of another fill can then count "
-          "twice"));
+          ", or give it up for good with `rasputin collection open`"));
     } else if (!options_.senders_are_stopped) {
       refusal_ = absl::FailedPreconditionError(absl::StrCat(
           "nothing is restored into ", name_, ", because a fill by version 0.4.0 is unfinished; ",
@@ -251,6 +278,7 @@ class CollectionFill {
           "a series that was deleted during the backup then loses newer samples of that hour too"));
     }
     point_.clear();
+    is_replacing_ = true;
     rows_.TakeAllCells();
   }
 
@@ -345,10 +373,10 @@ class CollectionFill {
   }
 
   type::v1::CollectionOptions FinalOptions() const {
-    type::v1::CollectionOptions options = OptionsBeforeFill(present_);
+    type::v1::CollectionOptions options = OptionsAfterFill(present_);
     options.set_restore_note(absl::StrCat(Note("restored"), " from restore point ", result_->mark,
                                           options_.with_leased_keys ? " with leased keys" : "",
-                                          rows_.left_out().empty() ? "" : " in part"));
+                                          left_out_.empty() ? "" : " in part"));
     return options;
   }
 
@@ -408,6 +436,7 @@ class CollectionFill {
   }
 
   Cluster* const cluster_;
+  const uint32_t cluster_version_;
   const BackupReader* const reader_;
   const Replay replay_;
   const RestoreOptions& options_;
@@ -423,6 +452,8 @@ class CollectionFill {
   uint64_t records_ = 0;
   bool has_list_ = false;  // The cluster has a list of backups.
   bool is_listed_as_begun_ = false;
+  bool is_replacing_ = false;  // It fills time series without regard to recorded values.
+  std::set<std::string> left_out_;
   std::string point_;  // The note of an unfinished fill of time series ends with this.
   absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
   absl::Status refusal_;                   // It leaves out only this collection.
@@ -432,16 +463,14 @@ class CollectionFill {
 };
 
 // Ids of collections and bounds of ranges mean something only within one cluster.
-absl::Status CheckLossFits(const ClientOptions& cluster, const Manifest& manifest,
-                           const LossReport& loss, uint64_t mark) {
+absl::Status CheckLossFits(uint64_t cluster_id, const Manifest& manifest, const LossReport& loss,
+                           uint64_t mark) {
   if (manifest.cluster_id() != 0 && manifest.cluster_id() != loss.cluster_id()) {
     return absl::FailedPreconditionError(
         "the backup is of another cluster than the lost ranges; name another backup, or restore "
         "whole collections with --collection and --into");
   }
-  const auto status = Admin(cluster).GetStatus();
-  if (!status.ok()) return status.status();
-  if (status->cluster_id() != loss.cluster_id()) {
+  if (cluster_id != loss.cluster_id()) {
     return absl::FailedPreconditionError(
         "the ranges were lost in another cluster than this one; check --endpoints");
   }
@@ -474,17 +503,24 @@ absl::StatusOr<std::map<uint64_t, std::vector<LostRange>>> ChooseLostRanges(
 
 }  // namespace
 
-type::v1::CollectionOptions OptionsBeforeFill(type::v1::CollectionOptions options) {
+bool IsNoteOfFill(absl::string_view listed_name) {
+  return absl::StrContains(listed_name, absl::StrCat(": restored", kLostAt));
+}
+
+type::v1::CollectionOptions OptionsAfterFill(type::v1::CollectionOptions options) {
   const std::string note = options.restore_note();
   options.clear_restore_note();
   absl::string_view rest = note;
   if (!absl::ConsumePrefix(&rest, absl::StrCat("restoring", kLostAt))) return options;
+  // The first word is the version of the loss.
+  const std::vector<absl::string_view> words = absl::StrSplit(rest, ' ', absl::SkipEmpty());
+  // Roll-ups now move its values, so another fill would count them twice.
+  if (!options.levels().empty() && !words.empty())
+    options.set_restore_note(absl::StrCat("restored", kLostAt, words[0], " in part"));
   // An operator has set these during the fill.
   for (const type::v1::Level& level : options.levels()) {
     if (level.keep_ms() != 0) return options;
   }
-  // The first word is the version of the loss.
-  const std::vector<absl::string_view> words = absl::StrSplit(rest, ' ', absl::SkipEmpty());
   for (int i = 0; i < options.levels_size() && i + 1 < std::ssize(words); ++i) {
     if (uint64_t keep_ms = 0; absl::SimpleAtoi(words[i + 1], &keep_ms))
       options.mutable_levels(i)->set_keep_ms(keep_ms);
@@ -500,10 +536,13 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
   const absl::StatusOr<uint64_t> mark = ChooseMark(reader, options);
   if (!mark.ok()) return mark.status();
   result->mark = *mark;
-  if (absl::Status fits = CheckLossFits(cluster, manifest, *loss, *mark); !fits.ok()) return fits;
+  Cluster clients(cluster);
+  const auto state = clients.admin.GetStatus();
+  if (!state.ok()) return state.status();
+  if (absl::Status fits = CheckLossFits(state->cluster_id(), manifest, *loss, *mark); !fits.ok())
+    return fits;
   const auto chosen = ChooseLostRanges(*loss, options.collections);
   if (!chosen.ok()) return chosen.status();
-  Cluster clients(cluster);
   std::vector<std::unique_ptr<CollectionFill>> fills;
   for (const auto& [id, ranges] : *chosen) {
     const std::string& name = ranges.front().collection();
@@ -525,8 +564,8 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
       result->incomplete = true;
       continue;
     }
-    auto fill =
-        std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges, result);
+    auto fill = std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges,
+                                                 state->upgrade().cluster_version(), result);
     const absl::StatusOr<bool> exists = fill->Check();
     if (!exists.ok()) return exists.status();
     if (!*exists) {

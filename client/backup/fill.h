@@ -9,14 +9,19 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/strings/string_view.h"
 #include "client/backup/restore.h"
 #include "client/client_options.h"
 #include "rasputin/type/v1/collection.pb.h"
 
 namespace rasputin::client::backup {
 
-// Removes the note of a restore, and gives the levels the times that an unfinished fill has noted.
-type::v1::CollectionOptions OptionsBeforeFill(type::v1::CollectionOptions options);
+// Returns whether an entry of the list of backups keeps a fill from being repeated.
+bool IsNoteOfFill(absl::string_view listed_name);
+
+// Ends the note of an unfinished restore. After a fill of time series, it gives the levels their
+// times back, and leaves a note that refuses any further fill.
+type::v1::CollectionOptions OptionsAfterFill(type::v1::CollectionOptions options);
 
 // `loss_path` names a copy of the file LOST.json. Options that rename a collection or concern its
 // settings are ignored. Changes nothing before it has checked the files and all collections.

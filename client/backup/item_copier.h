@@ -50,7 +50,7 @@ class ItemCopier {
   virtual absl::Status SaveBetween(uint64_t /*after*/, uint64_t /*to*/, const AddRecord& /*add*/) {
     return absl::OkStatus();
   }
-  // Returns a sentence for the operator about what could not be saved, once, or nothing.
+  // Returns a sentence for the operator about what was left out, once, or nothing.
   virtual std::string TakeNote() { return ""; }
 
   // Returns whether the keyspace was being loaded when it was saved, or at the restore point.
@@ -70,6 +70,9 @@ class ItemCopier {
   // Makes it leave the objects and positions that clients have written, and call `on_spared` for
   // each of them. Cells of time series then keep their points.
   virtual void SpareLiveWrites(const std::function<void()>& /*on_spared*/) {}
+  // [C-57] Makes it leave the cells in which senders have recorded plain values. TakeNote then
+  // tells of them. It needs cluster version 15.
+  virtual void KeepRecorded() {}
   // [C-56] Makes a change of a cell keep the samples that it lacks.
   virtual void KeepSamples() {}
   // Makes all later calls use another name of the collection.
@@ -131,6 +134,10 @@ uint32_t PartitionOf(const Record& record);
 // Reads the record of a time series. A deletion becomes a cell without values.
 bool ParseCell(const Record& record, timeseries::v1::Cell* cell);
 bool HasPackedSamples(const timeseries::v1::Cell& cell);
+// Returns whether the first cell has all samples of the second.
+bool CoversSamples(const timeseries::v1::Cell& cell, const timeseries::v1::Cell& earlier);
+// Names the series and the time of a cell in a message.
+std::string CellText(const timeseries::v1::Cell& cell);
 
 template <typename Message>
 Record MakeRecord(const std::string& name, uint64_t version, const Message& value) {

@@ -222,6 +222,14 @@ class Restorer {
         return absl::OkStatus();
       });
     });
+    if (status.ok() && std::ranges::any_of(shown, &ShownSamples::must_compare)) {
+      status = reader_.Read(replay_, [&shown](const Batch& batch) {
+        return batch.read([&](const Record* record) {
+          shown[batch.index].Compare(*record);
+          return absl::OkStatus();
+        });
+      });
+    }
     replay_.collections.clear();
     for (size_t i = 0; status.ok() && i < targets_.size(); ++i) {
       ItemCopier* const copier = targets_[i]->copier();

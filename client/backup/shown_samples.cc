@@ -13,9 +13,7 @@
 #include "absl/hash/hash.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/histogram.h"
@@ -39,14 +37,15 @@ bool HasSampleWithin(const Cell& cell, uint64_t first_ms, uint64_t last_ms) {
          });
 }
 
-std::string SeriesText(absl::string_view series) {
+size_t HashOfPlace(const Cell& cell) {
+  return absl::HashOf(api::SeriesKey(cell).value_or(""), cell.time_ms(), cell.level());
+}
+
+std::string SeriesText(absl::string_view series, uint64_t time_ms) {
   Cell cell;
   ParseSeries(series, &cell);
-  const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
-  const auto format = [](std::string* text, const auto& label) {
-    absl::StrAppend(text, absl::CEscape(label.first), "=\"", absl::CEscape(label.second), "\"");
-  };
-  return absl::StrCat(absl::CEscape(cell.metric()), "{", absl::StrJoin(labels, ",", format), "}");
+  cell.set_time_ms(time_ms);
+  return CellText(cell);
 }
 
 }  // namespace
@@ -71,10 +70,34 @@ ShownSamples::ShownSamples(const Manifest& manifest, const SavedCollection& save
 void ShownSamples::Add(const Record& record) {
   may_lack_batches_ &= !IsJournalRecord(record);
   if (block_ms_ == 0) return;
-  if (Cell cell; may_lack_batches_ && !has_changed_samples_ && record.version() > rows_at_)
-    has_changed_samples_ = ParseCell(record, &cell) && HasPackedSamples(cell);
+  if (may_lack_batches_) NoteChangedCell(record);
   if (!IsJournalRecord(record)) return AddCell(record);
   if (record.version() <= rows_at_) waiting_.Add(record).IgnoreError();
+}
+
+// A base has few samples outside the last level, and few changes of plain values are in that level.
+void ShownSamples::NoteChangedCell(const Record& record) {
+  Cell cell;
+  if (record.deleted() || !ParseCell(record, &cell)) return;
+  const bool is_change = record.version() > rows_at_;
+  const bool is_last = static_cast<int>(cell.level()) + 1 == collection_->options().levels_size();
+  const bool has_samples = HasPackedSamples(cell);
+  has_samples_ |= has_samples;
+  if (is_last ? is_change : has_samples) changed_.try_emplace(HashOfPlace(cell));
+  has_changed_cells_ |= is_change && changed_.contains(HashOfPlace(cell));
+}
+
+void ShownSamples::Compare(const Record& record) {
+  Cell cell;
+  if (!must_compare() || !ParseCell(record, &cell)) return;
+  const auto found = changed_.find(HashOfPlace(cell));
+  if (found == changed_.end()) return;
+  std::erase_if(found->second, [&](const std::string& state) {
+    Cell earlier;
+    return record.deleted() || !earlier.ParseFromString(state) || !HasPackedSamples(earlier) ||
+           CoversSamples(cell, earlier);
+  });
+  if (!record.deleted()) found->second.push_back(record.value());
 }
 
 void ShownSamples::FindWaitingBlocks() {
@@ -119,10 +142,16 @@ void ShownSamples::AddCell(const Record& record) {
 }
 
 void ShownSamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted) const {
-  if (may_lack_batches_ && has_changed_samples_) {
+  for (const auto& [place, states] : changed_) {
+    Cell cell;
+    if (states.size() < 2 || !cell.ParseFromString(states.front())) continue;
+    if (is_wanted && !is_wanted(api::SeriesKey(cell).value_or(""))) continue;
+    result->incomplete = true;
     result->left_out.push_back(absl::StrCat(
-        "version 0.4.0 has made this copy of '", collection_->name(),
-        "', so if `Record` with `replace` has taken samples away since, repeat that call"));
+        "REPLACED SAMPLES MAY COME BACK in '", collection_->name(), "', such as those of ",
+        CellText(cell), ", because version 0.4.0 has made this copy; if `Record` ",
+        "with `replace` has taken samples away, repeat that call or choose a later restore point"));
+    break;
   }
   std::map<absl::string_view, uint64_t> first_ms;  // By series.
   for (const auto& [place, version] : deletions_) {
@@ -133,8 +162,8 @@ void ShownSamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted
   result->incomplete = true;
   result->left_out.push_back(absl::StrCat(
       "DELETED SAMPLES MAY COME BACK in ", first_ms.size(), " series of '", collection_->name(),
-      "', such as ", SeriesText(first_ms.begin()->first), " at ", first_ms.begin()->second,
-      " ms since 1970, because version 0.4.0 has made this copy; check these series, and delete "
+      "', such as ", SeriesText(first_ms.begin()->first, first_ms.begin()->second),
+      ", because version 0.4.0 has made this copy; check these series, and delete "
       "one again only if its newer samples may go too"));
 }
 

@@ -12,6 +12,7 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "absl/container/inlined_vector.h"
@@ -32,8 +33,12 @@ class ShownSamples {
   void Add(const Record& record);
   // Returns whether the base may be all that has some samples. Changes must then keep them.
   bool may_lack_batches() const { return may_lack_batches_; }
-  // Marks the result as incomplete if deleted samples come back. If `is_wanted` is given, only
-  // those series count.
+  // Returns whether a change may have taken samples away, which would then be kept. All records
+  // must then be passed to Compare, in the same order.
+  bool must_compare() const { return may_lack_batches_ && has_samples_ && has_changed_cells_; }
+  void Compare(const Record& record);
+  // Marks the result as incomplete if deleted or replaced samples come back. If `is_wanted` is
+  // given, only those series count.
   void Report(Restored* result, const ItemCopier::KeyTest& is_wanted = {}) const;
 
  private:
@@ -46,13 +51,18 @@ class ShownSamples {
     absl::InlinedVector<size_t, 1> doubtful;
   };
 
+  void NoteChangedCell(const Record& record);
   void FindWaitingBlocks();
   void AddCell(const Record& record);
 
   const type::v1::Collection* collection_;
   uint64_t rows_at_;
   bool may_lack_batches_;
-  bool has_changed_samples_ = false;
+  bool has_samples_ = false;
+  bool has_changed_cells_ = false;
+  // These cells may have had samples and then changed. The key is a hash of their place. The value
+  // has their last state, behind those with samples that no later one has covered.
+  absl::flat_hash_map<size_t, std::vector<std::string>> changed_;
   uint64_t block_ms_ = 0;  // It is 0 if there is nothing to find.
   uint64_t keep_ms_ = 0;
   WaitingSamples waiting_;

@@ -5,12 +5,15 @@
 
 #include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/types/span.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/histogram.h"
@@ -36,19 +39,10 @@ bool HasPoints(const Cell& cell) {
   return !stored.empty() && api::HasPoints(stored);
 }
 
-// Returns whether both cells have samples, and the first has all those of the second.
-bool Covers(const Cell& cell, const Cell& earlier) {
-  api::Histogram both;
-  if (!both.AddEncoded(api::SplitExact(cell.histogram().exact()).stored)) return false;
-  const size_t own = both.samples().size();
-  return both.AddEncoded(api::SplitExact(earlier.histogram().exact()).stored) &&
-         both.samples().size() == own;
-}
-
 // A stored cell may keep its samples and points until it is deleted, so a record may matter
 // although a later one has the same place. A deletion always does.
 bool Supersedes(const Cell& cell, const Cell& earlier) {
-  return earlier.has_histogram() && (!HasPackedSamples(cell) || Covers(cell, earlier)) &&
+  return earlier.has_histogram() && (!HasPackedSamples(cell) || CoversSamples(cell, earlier)) &&
          (!HasPoints(cell) || HasPoints(earlier));
 }
 
@@ -85,7 +79,18 @@ class TimeseriesCopier final : public ItemCopier {
   bool MayHarmLiveWrites() const override { return true; }
   void SpareLiveWrites(const std::function<void()>& /*on_spared*/) override { is_live_ = true; }
   void KeepSamples() override { keeps_samples_ = true; }
+  void KeepRecorded() override { keeps_recorded_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
+
+  std::string TakeNote() override {
+    const std::lock_guard lock(mutex_);
+    if (refusals_ == 0) return "";
+    return absl::StrCat(std::exchange(refusals_, 0), " saved states of cells of ", name_,
+                        " are left out, such as ", refused_,
+                        ", because senders have written to these cells since the loss; they may "
+                        "lack saved values or have them twice, so compare them with a copy made "
+                        "with --into");
+  }
 
   absl::StatusOr<bool> IsEmpty() override {
     for (std::string token;;) {
@@ -163,6 +168,7 @@ class TimeseriesCopier final : public ItemCopier {
   absl::Status Replace(Cells cells) {
     timeseries::v1::RecordRequest request;
     request.set_replace(true);
+    request.set_keep_recorded(keeps_recorded_);
     for (auto& [place, cell] : cells) {
       // Only servers that know packed cells know this field.
       if (((is_live_ || keeps_samples_) && HasPackedSamples(cell)) || (is_live_ && HasPoints(cell)))
@@ -175,9 +181,16 @@ class TimeseriesCopier final : public ItemCopier {
   absl::Status Send(timeseries::v1::RecordRequest request) {
     request.set_collection(name_);
     request.set_durability(type::v1::DURABILITY_QUORUM);
-    const auto answer = timeseries_.Record(std::move(request));
+    const auto answer = timeseries_.Record(request);
     if (!answer.ok() || answer->refusals().empty()) return answer.status();
-    return absl::FailedPreconditionError(answer->refusals(0).message());
+    const timeseries::v1::Refusal& refusal = answer->refusals(0);
+    if (!request.keep_recorded() || refusal.cells().empty() ||
+        refusal.cells(0) >= static_cast<uint32_t>(request.cells_size()))
+      return absl::FailedPreconditionError(refusal.message());
+    const std::lock_guard lock(mutex_);
+    refusals_ += refusal.cells_size();
+    refused_ = CellText(request.cells(static_cast<int>(refusal.cells(0))));
+    return absl::OkStatus();
   }
 
   Admin& admin_;
@@ -188,6 +201,10 @@ class TimeseriesCopier final : public ItemCopier {
   bool without_journal_ = false;
   bool is_live_ = false;
   bool keeps_samples_ = false;
+  bool keeps_recorded_ = false;
+  std::mutex mutex_;  // It guards the next two.
+  uint64_t refusals_ = 0;
+  std::string refused_;  // It names a cell that a sender has written.
 };
 
 }  // namespace
@@ -196,6 +213,24 @@ bool HasPackedSamples(const Cell& cell) {
   api::EncodedCell parts;
   return api::SplitCell(api::SplitExact(cell.histogram().exact()).stored, &parts) &&
          parts.format == api::CellFormat::kPacked;
+}
+
+// A cell without `exact` cannot be read here, and covers nothing.
+bool CoversSamples(const Cell& cell, const Cell& earlier) {
+  api::Histogram both;
+  if (!both.AddEncoded(api::SplitExact(cell.histogram().exact()).stored)) return false;
+  const size_t own = both.samples().size();
+  return both.AddEncoded(api::SplitExact(earlier.histogram().exact()).stored) &&
+         both.samples().size() == own;
+}
+
+std::string CellText(const Cell& cell) {
+  const std::map<std::string, std::string> labels(cell.labels().begin(), cell.labels().end());
+  const auto format = [](std::string* text, const auto& label) {
+    absl::StrAppend(text, absl::CEscape(label.first), "=\"", absl::CEscape(label.second), "\"");
+  };
+  return absl::StrCat(absl::CEscape(cell.metric()), "{", absl::StrJoin(labels, ",", format),
+                      "} at ", cell.time_ms(), " ms since 1970");
 }
 
 bool ParseCell(const Record& record, Cell* cell) {

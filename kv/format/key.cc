@@ -16,6 +16,9 @@ namespace {
 constexpr char kRowFormat = 1;
 constexpr uint8_t kExpiresFlag = 0x01;
 constexpr uint8_t kLeaseFlag = 0x02;
+constexpr uint8_t kFilledFlag = 0x04;
+constexpr uint8_t kSharedFlag = 0x08;
+constexpr uint8_t kDataFlags = kExpiresFlag | kLeaseFlag | kFilledFlag | kSharedFlag;
 constexpr uint8_t kDeletedFlag = 0x80;
 
 size_t HeaderBytes(uint8_t flags) {
@@ -41,6 +44,8 @@ absl::Status DecodeWithFlags(absl::string_view row, uint8_t allowed, RowView* vi
   view->version = ReadFixed64(row.substr(2));
   view->expires = (flags & kExpiresFlag) != 0 ? ReadFixed64(row.substr(kRowHeaderBytes)) : 0;
   view->lease_id = (flags & kLeaseFlag) != 0 ? ReadFixed64(row.substr(header_bytes - 8)) : 0;
+  view->is_filled = (flags & kFilledFlag) != 0;
+  view->is_shared = (flags & kSharedFlag) != 0;
   view->payload = row.substr(header_bytes);
   return absl::OkStatus();
 }
@@ -150,8 +155,9 @@ absl::Status DecodeHistoryKey(absl::string_view key, std::string* user_key, uint
 }
 
 std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes) {
-  const uint8_t flags =
-      (header.expires != 0 ? kExpiresFlag : 0) | (header.lease_id != 0 ? kLeaseFlag : 0);
+  const uint8_t flags = (header.expires != 0 ? kExpiresFlag : 0) |
+                        (header.lease_id != 0 ? kLeaseFlag : 0) |
+                        (header.is_filled ? kFilledFlag : 0) | (header.is_shared ? kSharedFlag : 0);
   std::string row;
   row.reserve(HeaderBytes(flags) + payload_bytes);
   row.push_back(kRowFormat);
@@ -169,7 +175,7 @@ std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload
 }
 
 absl::Status DecodeRow(absl::string_view row, RowView* view) {
-  return DecodeWithFlags(row, kExpiresFlag | kLeaseFlag, view);
+  return DecodeWithFlags(row, kDataFlags, view);
 }
 
 void MarkDeleted(std::string* row) {
@@ -178,7 +184,7 @@ void MarkDeleted(std::string* row) {
 }
 
 absl::Status DecodeHistoryRow(absl::string_view row, RowView* view, bool* deleted) {
-  absl::Status status = DecodeWithFlags(row, kExpiresFlag | kLeaseFlag | kDeletedFlag, view);
+  absl::Status status = DecodeWithFlags(row, kDataFlags | kDeletedFlag, view);
   *deleted = status.ok() && (row[1] & kDeletedFlag) != 0;
   return status;
 }

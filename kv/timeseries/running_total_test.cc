@@ -432,6 +432,60 @@ TEST_P(KeptPointsTest, RestoredPointsJoinThoseThatARelativeHasSentSince) {
   EXPECT_EQ(Sum(), 60);
 }
 
+TEST_P(KeptPointsTest, AFillGoesOnReplacingItsValuesAfterAPointHasJoinedThem) {
+  const auto write = [this](double value, bool fills) {
+    command_.set_replace(fills);
+    command_.set_keeps_samples(fills);
+    command_.set_keeps_recorded(fills);
+    api::Histogram histogram;
+    if (value != 0) histogram.Add(value, kStartMs);
+    storage::v1::RecordedCell cell;
+    cell.set_series(series_);
+    cell.set_time_ms(kStartMs + 1000);
+    cell.set_histogram(histogram.Encode());
+    CellFate fate = CellFate::kUnseen;
+    WithEditor([&](SeriesEditor* editor) { fate = editor->Record(command_, cell); });
+    command_.set_replace(false);
+    command_.set_keeps_samples(false);
+    command_.set_keeps_recorded(false);
+    return fate;
+  };
+  EXPECT_EQ(write(100, /*fills=*/true), CellFate::kRecorded);
+  Send(7, 1, 10);
+  ASSERT_EQ(CellRows().size(), 1);
+  EXPECT_EQ(write(200, /*fills=*/true), CellFate::kRecorded);
+  EXPECT_EQ(write(0, /*fills=*/true), CellFate::kLeftOut) << "a deletion has taken the point";
+  EXPECT_EQ(Sum(), 210);
+  EXPECT_EQ(write(1, /*fills=*/false), CellFate::kRecorded);
+  EXPECT_EQ(write(300, /*fills=*/true), CellFate::kLeftOut);
+  EXPECT_EQ(Sum(), 211);
+}
+
+TEST_P(KeptPointsTest, AFillGoesOnReplacingItsValuesAfterARollUpHasMovedThem) {
+  command_.set_replace(true);
+  command_.set_keeps_samples(true);
+  command_.set_keeps_recorded(true);
+  api::Histogram histogram;
+  histogram.Add(100, kStartMs);
+  storage::v1::RecordedCell cell;
+  cell.set_series(series_);
+  cell.set_time_ms(kStartMs + 1000);
+  cell.set_histogram(histogram.Encode());
+  const auto write = [&](SeriesEditor* editor) {
+    EXPECT_EQ(editor->Record(command_, cell), CellFate::kRecorded);
+  };
+  WithEditor(write);
+  RollUpAt(50);
+  const CellPlace moved = *PlaceOfCell(series_, CellRows().at(0).first);
+  ASSERT_EQ(moved.level, 1);
+  cell.set_time_ms(moved.start_ms);
+  cell.set_level(1);
+  histogram.Add(1, kStartMs);
+  cell.set_histogram(histogram.Encode());
+  WithEditor(write);
+  EXPECT_EQ(Sum(), 101);
+}
+
 TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {
   storage::v1::TimeseriesRead read;
   read.set_kind(storage::v1::TimeseriesRead::KIND_POINTS);

@@ -80,8 +80,8 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
   const bool is_total = cell.stream() != 0 && !cell.has_share_start_ms();
   if (placer_.has_value() && (!is_total || placer_->is_full())) FlushPoints();
   if (command.replace()) {
-    return fate(Replace({cell.time_ms(), static_cast<int>(cell.level())}, cell.histogram(),
-                        command.keeps_samples()));
+    return fate(
+        Replace({cell.time_ms(), static_cast<int>(cell.level())}, cell.histogram(), command));
   }
   if (command.has_handover()) {
     if (!exists_ || !command.serves_deletion()) AddPiece(command.handover(), cell.histogram());
@@ -256,9 +256,12 @@ void SeriesEditor::DropStreams(uint64_t first_stream, size_t rows_max, bool only
   for (std::string& key : keys) batch_->Delete(std::move(key));
 }
 
-void SeriesEditor::Write(absl::string_view key, CellPlace place, absl::string_view histogram) {
+void SeriesEditor::Write(absl::string_view key, CellPlace place, absl::string_view histogram,
+                         Origin origin) {
   if (!status_.ok()) return;
-  status_ = writer_.Put(key, {version_}, histogram);
+  status_ = writer_.Put(
+      key, {.version = version_, .is_filled = origin.is_filled, .is_shared = origin.is_shared},
+      histogram);
   head_.oldest_ms[place.level] = std::min(head_.oldest_ms[place.level], place.start_ms);
   NoteNewest(place.start_ms);
   if (!std::exchange(exists_, true)) counts_.Add(series_, /*by_metric=*/new_format_);
@@ -298,10 +301,44 @@ void SeriesEditor::AddLate(CellPlace place, const RecordedCell& cell) {
   if (!unseen.empty()) Add(place, unseen.Encode());
 }
 
+std::optional<SeriesEditor::Origin> SeriesEditor::OriginAfterFill(absl::string_view key,
+                                                                  absl::string_view histogram) {
+  const std::optional<OwnedRow> row = Read(key);
+  api::EncodedCell stored;
+  if (!row.has_value() || !Expect(api::SplitCell(row->payload(), &stored))) return Origin{true};
+  if (api::HasPlainValues(stored) && !row->is_filled) return std::nullopt;
+  const Origin origin{true, !stored.points.empty() && (!row->is_filled || row->is_shared)};
+  const bool is_packed = stored.format == api::CellFormat::kPacked;
+  api::EncodedCell given;
+  if (histogram.empty() && (origin.is_shared || is_packed)) return std::nullopt;
+  // Samples that are not packed may have been thinned into plain values.
+  if (is_packed && api::SplitCell(histogram, &given) && given.format != api::CellFormat::kPacked &&
+      !given.samples.empty())
+    return std::nullopt;
+  return origin;
+}
+
+SeriesEditor::Origin SeriesEditor::OriginAfterMove(absl::string_view key,
+                                                   absl::Span<const DueCell> due) {
+  Origin origin{true};
+  for (const DueCell& cell : due) {
+    if (!cell.origin.is_filled) return {};
+    origin.is_shared |= cell.origin.is_shared;
+  }
+  const std::optional<OwnedRow> row = Read(key);
+  if (!row.has_value()) return origin;
+  return row->is_filled ? Origin{true, origin.is_shared || row->is_shared} : Origin();
+}
+
 // A deletion leaves the marks, because a restore repeats a roll-up as writes and deletions in any
 // order.
-bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram, bool keeps_samples) {
+bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
+                           const RecordCommand& command) {
+  const bool keeps_samples = command.keeps_samples();
+  fills_ = command.keeps_recorded();
   const std::string key = CellKey(series_, place.start_ms, place.level);
+  const std::optional<Origin> origin = fills_ ? OriginAfterFill(key, histogram) : Origin();
+  if (!origin.has_value()) return false;
   if (histogram.empty()) {
     status_.Update(writer_.Delete(key, version_).status());
     has_deleted_ = exists_;
@@ -311,7 +348,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram, bool ke
   CellChains chains;
   if (keeps_samples) {
     Load(key, place);
-    kept = scratch_.TakeSamples();
+    if (!fills_ || scratch_.is_packed()) kept = scratch_.TakeSamples();
     chains.Add(scratch_.points());
   }
   scratch_.Clear();
@@ -322,12 +359,13 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram, bool ke
     scratch_.set_points(chains.Encode());
     if (!Expect(chains.ok()) || chains.load() > api::kPointsBytesMax) return false;
   }
-  if (scratch_.is_packed()) {
+  if (scratch_.is_packed() || (fills_ && !kept.empty())) {
     api::MergeSamples(scratch_.samples(), &kept);
+    if (fills_ && kept.size() > api::kPackedSamplesMax) return false;
     if (kept.size() <= api::kPackedSamplesMax) scratch_.AddPacked(kept);
     head_.packed_until_ms = std::max(head_.packed_until_ms, scratch_.samples().back().time_ms);
   }
-  Write(key, place, scratch_.Encode());
+  Write(key, place, scratch_.Encode(), *origin);
   if (head_.newest_ms == kNeverMs) return true;
   for (const api::Mark& mark : ListMarks()) {
     if (mark.stream == 0) continue;
@@ -401,7 +439,8 @@ std::vector<SeriesEditor::DueCell> SeriesEditor::TakeDue(int level, int64_t* row
     }
     *rows_left -= 1 + static_cast<int64_t>(row.payload.size() / kBytesPerRow);
     if (place->level == level || (Packs() && level == levels_.last())) {
-      due.push_back({place->start_ms, place->level, std::string(row.payload)});
+      due.push_back({place->start_ms, place->level, std::string(row.payload),
+                     Origin{row.is_filled, row.is_shared}});
     }
     return true;
   });
@@ -440,7 +479,8 @@ void SeriesEditor::Move(int from, const std::vector<DueCell>& due, RollUpResult*
       scratch_.set_points(MovePoints(scratch_.points(), absl::MakeSpan(&*first, cell - first)));
     }
     if (!Packs()) scratch_.Thin();
-    Write(key, {start_ms, level}, scratch_.Encode());
+    Write(key, {start_ms, level}, scratch_.Encode(),
+          OriginAfterMove(key, absl::MakeSpan(&*first, cell - first)));
   }
 }
 

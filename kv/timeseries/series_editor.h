@@ -60,10 +60,17 @@ class SeriesEditor {
   absl::Status Finish();
 
  private:
+  // [C-57] These are the flags of RowHeader.
+  struct Origin {
+    bool is_filled = false;
+    bool is_shared = false;
+  };
+
   struct DueCell {
     uint64_t start_ms;
     int level;
     std::string histogram;
+    Origin origin;
   };
 
   uint64_t now_ms() const { return version_ >> 16; }
@@ -88,7 +95,10 @@ class SeriesEditor {
   // Deletes the rows of streams whose marks have expired, or else of all, among `rows_max` rows.
   void DropStreams(uint64_t first_stream, size_t rows_max, bool only_expired);
 
-  void Write(absl::string_view key, CellPlace place, absl::string_view histogram);
+  void Write(absl::string_view key, CellPlace place, absl::string_view histogram) {
+    Write(key, place, histogram, Origin());
+  }
+  void Write(absl::string_view key, CellPlace place, absl::string_view histogram, Origin origin);
   // Puts the cell that is stored at `key`, or an empty one of that level, into `scratch_`.
   void Load(absl::string_view key, CellPlace place);
   void Add(CellPlace place, absl::string_view histogram);
@@ -96,8 +106,14 @@ class SeriesEditor {
   void AddLate(CellPlace place, const storage::v1::RecordedCell& cell);
   // [C-21] Counts the point without keeping it. Returns false if its stream has a newer one.
   bool CountPoint(CellPlace place, const storage::v1::RecordedCell& point);
-  // Returns false, and does nothing, if the cell has no room for the points that it keeps.
-  bool Replace(CellPlace place, absl::string_view histogram, bool keeps_samples);
+  // Returns false, and does nothing, if the stored cell cannot keep what the command asks for.
+  bool Replace(CellPlace place, absl::string_view histogram,
+               const storage::v1::RecordCommand& command);
+  // [C-57] Returns the origin of a cell once a fill has replaced it, or nullopt if that would lose
+  // or double what a sender has recorded.
+  std::optional<Origin> OriginAfterFill(absl::string_view key, absl::string_view histogram);
+  // A roll-up that has not heard of a fill yet must not make its cells look like a sender's.
+  Origin OriginAfterMove(absl::string_view key, absl::Span<const DueCell> due);
   // Returns the newest point of each stream in `scratch_`.
   std::vector<api::Mark> ListMarks();
   // A packed cell proves the cluster version, of which the command's sender may not have heard.
@@ -145,6 +161,7 @@ class SeriesEditor {
   bool new_format_ = false;
   bool packs_ = false;
   bool keeps_points_ = false;
+  bool fills_ = false;  // The command is that of a fill.
   uint32_t removed_ = 0;
   std::vector<uint32_t> baselines_;
   api::Histogram scratch_;

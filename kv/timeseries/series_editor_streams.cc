@@ -9,6 +9,7 @@
 
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
+#include "api/timeseries/cell_reader.h"
 #include "kv/timeseries/gauge_shares.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
@@ -69,8 +70,16 @@ void SeriesEditor::FlushPoints() {
   std::vector<PlacedCell> changed;
   status_.Update(placer_->Finish(&changed));
   placer_.reset();
-  for (const auto& [place, payload] : changed)
-    Write(CellKey(series_, place.start_ms, place.level), place, payload);
+  for (const auto& [place, payload] : changed) {
+    const std::string key = CellKey(series_, place.start_ms, place.level);
+    // [C-57] Points change no plain value, so a fill may go on replacing those.
+    api::EncodedCell cell;
+    const bool keeps_origin =
+        fills_ || (api::SplitCell(payload, &cell) && api::HasPlainValues(cell));
+    const std::optional<OwnedRow> before = keeps_origin ? Read(key) : std::nullopt;
+    const bool is_filled = before.has_value() && before->is_filled;
+    Write(key, place, payload, {is_filled, is_filled && (before->is_shared || !fills_)});
+  }
 }
 
 uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* total) {

@@ -96,6 +96,13 @@ class PlanExecution {
           "range ", verdict.id(), " cannot apply entry ", replica.applied_index() + 1,
           ": run `rasputind verify`, and call this store lost too if it cannot be mended"));
     }
+    if (MustRepair(verdict) && replica.applied_index() < replica.last_index() &&
+        !plan_->may_omit_repairs) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "range ", verdict.id(), " cannot apply entry ", replica.applied_index() + 1,
+          ", so its rows cannot be repaired: repeat this with --repair-by-hand, and do what it "
+          "prints before any client resumes"));
+    }
     const std::string& end = replica.outcome().range().end_key();
     if (end == verdict.end_key || end == verdict.outcome.range().end_key()) return absl::OkStatus();
     return absl::FailedPreconditionError(
@@ -123,7 +130,6 @@ class PlanExecution {
                               " index ", replica.last_index()));
   }
 
-  // A halted replica applies nothing until it is alone, and must not fail the whole recovery.
   absl::Status Repair(const RangeVerdict& verdict, const ReplicaReport& replica) {
     if (replica.applied_index() < replica.last_index()) {
       return note_(

@@ -29,6 +29,8 @@ struct RecoveryPlan {
   // If this is not empty, it says why the plan must not be carried out, and what to do. The rest is
   // then only what the reports suggest.
   std::string obstacle;
+  // The operator has agreed to repair a range that cannot apply its log.
+  bool may_omit_repairs = false;
 };
 
 // Fails as Survivors::Of does. `cluster_version` is that of the store which carries the plan out.

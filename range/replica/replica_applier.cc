@@ -237,7 +237,7 @@ void ReplicaApplier::ApplyComparison(const kv::Command& command, kv::IndexedBatc
   // After a recovery from this replica alone, there are no better rows.
   const consensus::Configuration& members = state_->group->core().configuration();
   const bool is_alone = members.voters.size() == 1 && members.voters[0].replica == state_->self;
-  if (outvoted && (!is_alone || members.IsJoint())) {
+  if (outvoted && !state_->is_being_revived && (!is_alone || members.IsJoint())) {
     HaltBeforeNext("its rows differ from those of the other replicas", std::move(sound_stores));
     return;
   }

@@ -69,6 +69,7 @@ struct ReplicaState final : ChangeSource {
   const ReplicaId self;
   std::unique_ptr<consensus::Group> group;
   consensus::Index logged_at_start;  // Entries up to this one may have been applied before.
+  bool is_being_revived = false;     // A recovery is about to make it the only voter.
 
   // Only applying changes these.
   RangeDescriptor descriptor;

@@ -35,8 +35,8 @@ inline constexpr uint32_t kSettingsClusterVersion = 12;  // It allows settings o
 inline constexpr uint32_t kRestoresClusterVersion = 13;  // It allows closed collections.
 // It allows cells that keep the points of cumulative streams, and handovers that leave series out.
 inline constexpr uint32_t kPointsClusterVersion = 14;
-// It allows groups of commits, idempotency keys, sets that keep an expiry, and fingerprints of
-// requests.
+// It allows groups of commits, idempotency keys, sets that keep an expiry, fingerprints of
+// requests, and fills that keep recorded values.
 inline constexpr uint32_t kGroupsClusterVersion = 15;
 inline constexpr uint32_t kNewestClusterVersion = kGroupsClusterVersion;
 

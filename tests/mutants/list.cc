@@ -261,6 +261,7 @@ constexpr MutantInfo kMutants[] = {
     {187, "packing loses a batch's version", {kTypes, "log-packs", 300, true}},
     {188, "a rolled-up value stays", {kTypes, "roll-ups", 300, true}},
     {189, "a late value is dropped", {kTypes, "roll-ups", 300, true}},
+    {687, "a fill replaces a recorded value", {kTypes, "roll-ups", 1000, false}},
     {190, "a damaged value is served", {kTypes, "flips", 300, true}},
     {191, "repair takes another version", {kTypes, "flips", 300, true}},
     {192, "a lost early answer is not counted", {kTypes, "early-losses", 300, true}},

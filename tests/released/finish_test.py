@@ -240,6 +240,21 @@ class MixedTest(ClusterTest):
         self.state([OLD, OLD, OLD])
         self.assertEqual(self.do("kv get key")["value"], "value")
 
+    def scrape(self, time_ms):
+        body = write_of([({"__name__": "m", "host": host}, 1) for host in "ab"], time_ms)
+        urllib.request.urlopen(urllib.request.Request(
+            f"http://{self.cluster.endpoint(0)}/api/v1/write?collection=t", body, HEADERS)).close()
+
+    def follow(self, backup, deed):
+        with nodes.spawn([self.old.rasputin, "--endpoints", self.cluster.endpoint(0), "backup",
+                          backup, "--follow"], stdout=subprocess.PIPE) as follower:
+            try:
+                follower.stdout.readline()
+                deed()
+            finally:
+                follower.terminate()
+            self.assertEqual(follower.wait(PATIENCE_SECONDS), 0)
+
     @unittest.skipUnless(OLD == 11, "only version 0.4.0 saves waiting samples in cells")
     def test_a_restore_tells_of_deleted_samples_in_a_backup_of_the_release(self):
         self.start(self.old)
@@ -248,36 +263,39 @@ class MixedTest(ClusterTest):
         backup, now = os.path.join(self.cluster.folder, "backup"), int(time.time()) * 1000
         endpoint = self.cluster.endpoint(0)
 
-        def scrape(time_ms):
-            body = write_of([({"__name__": "m", "host": host}, 1) for host in "ab"], time_ms)
-            urllib.request.urlopen(urllib.request.Request(
-                f"http://{endpoint}/api/v1/write?collection=t", body, HEADERS)).close()
-
-        def follow(deed):
-            with nodes.spawn([self.old.rasputin, "--endpoints", endpoint, "backup", backup,
-                              "--follow"], stdout=subprocess.PIPE) as follower:
-                try:
-                    follower.stdout.readline()
-                    deed()
-                finally:
-                    follower.terminate()
-                self.assertEqual(follower.wait(PATIENCE_SECONDS), 0)
-
         def overtake():  # Beside a snapshot, samples go straight into the finest cells.
             Caller(endpoint).ok("TxnService/Snapshot", intervals=[dict(collection="t")],
                                 hold_ms=60_000)
-            scrape(now)
+            self.scrape(now)
 
         for time_ms in (now - 86_400_000, now):  # Only the second one goes to the journal.
-            scrape(time_ms)
-        follow(overtake)
+            self.scrape(time_ms)
+        self.follow(backup, overtake)
         self.do(f"restore {backup} --collection=t --into=early")
-        follow(lambda: self.do("metrics delete m --label=host=a --collection=t --yes"))
+        self.follow(backup, lambda: self.do("metrics delete m --label=host=a --collection=t --yes"))
         done = self.call(f"restore {backup} --collection=t --into=late")
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn(b"MAY COME BACK in 1 series of 't', such as m{host=\"a\"}", done.stderr)
         (page,) = Caller(endpoint).call("TimeseriesService/Scan", 10, collection="late").responses
         self.assertEqual(sorted(cell.labels["host"] for cell in page.cells)[:2], ["a", "b"])
+
+    @unittest.skipUnless(OLD == 11, "only version 0.4.0 saves waiting samples in cells")
+    def test_a_restore_tells_of_replaced_samples_in_a_backup_of_the_release(self):
+        self.start(self.old)
+        self.do("cluster init")
+        self.do("collection create t --type=timeseries")
+        backup, endpoint = os.path.join(self.cluster.folder, "backup"), self.cluster.endpoint(0)
+        hour, caller = (int(time.time()) // 3600 - 30) * 3_600_000, Caller(endpoint)
+        self.scrape(hour)
+        corrected = caller.ok("TimeseriesService/Scan", collection="t").cells
+        self.scrape(hour + 1000)
+        self.follow(backup, lambda: self.scrape(hour + 2000))
+        self.do(f"restore {backup} --collection=t --into=early")
+        self.follow(backup, lambda: caller.ok("TimeseriesService/Record", collection="t",
+                                              replace=True, cells=corrected))
+        done = self.call(f"restore {backup} --collection=t --into=late")
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn(b"REPLACED SAMPLES MAY COME BACK in 't', such as those of m{", done.stderr)
 
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
         self.unpack(ARGUMENTS.commit)

@@ -4,6 +4,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import tempfile
@@ -85,7 +86,20 @@ class UnfinishedUpgradeTest(Test):
             self.run_cli("kv", "del", "--prefix", first, "--yes", "--collection=fast")
         self.set("new", "1", "fast")
         self.run_cli(*fill)
-        self.assertNotIn(b"restoring", self.nodes.check("backups", "ls").stdout)
+        listed = self.nodes.check("backups", "ls", "--output=json").stdout.decode()
+        self.assertNotIn("restoring", listed)
+        (note,) = re.findall('"(fast: restored [^"]*)"', listed)
+        self.run_cli("backups", "forget", note, code=2, message="--yes")
+        self.run_cli("backups", "forget", note, "--yes")
+
+    def test_a_fill_of_series_cannot_spare_senders_yet(self):
+        self.run_cli("collection", "create", "fresh", "--type=timeseries")
+        self.run_cli("backup", self.backup, "--collection=fresh")
+        caller = Caller(self.nodes.endpoint(0))
+        self.addCleanup(caller.close)
+        fill = ("restore", self.backup, "--lost", write_loss(caller, "fresh", self.folder))
+        self.run_cli(*fill, code=1, message="finish the upgrade first")
+        self.run_cli(*fill, "--senders-stopped")
 
     def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
         self.run_cli("collection", "create", "fresh")

@@ -6,11 +6,11 @@
 #include <cstdint>
 #include <string>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32.h"
 #include "client/archive/manifest.h"
 #include "client/backup/backup_client.h"
+#include "client/backup/fill.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/time_flags.h"
@@ -75,16 +75,16 @@ int BackupsForget(const Context& context) {
     return context.FailUsage(
         absl::InvalidArgumentError("NAME must be one that `rasputin backups ls` shows"));
   }
+  if (backup::IsNoteOfFill(name) && !context.line.Has("yes")) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "without this note, a repeat of that `restore --lost` would bring deleted keys back: "
+        "delete its LOST.json, and say --yes"));
+  }
   const auto found = backup::BackupClient(context.options).Forget(name);
   if (!found.ok()) return FailForBackupList(context, found.status(), true);
   const std::string done =
       absl::StrCat("forgot the backup ", Show(name, /*hex=*/false), "; its files stay\n");
   context.Write({{"name", name}, {"found", *found}}, *found ? done : "");
-  if (*found && absl::StrContains(name, ": restored the ranges that were lost at ")) {
-    context.Note(
-        "this was the note of a fill, so DO NOT REPEAT that `restore --lost`; deleted keys would "
-        "come back");
-  }
   if (*found) return kDone;
   context.Note("the cluster knows no backup of this name; `rasputin backups ls` shows the names");
   return kNo;

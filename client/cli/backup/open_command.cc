@@ -38,7 +38,7 @@ absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collect
   if (absl::StartsWith(collection.options().restore_note(), "restoring ")) {
     admin::v1::UpdateCollectionRequest update;
     update.set_name(api::ServedName(collection));
-    *update.mutable_options() = backup::OptionsBeforeFill(collection.options());
+    *update.mutable_options() = backup::OptionsAfterFill(collection.options());
     return cluster->admin.UpdateCollection(update).status();
   }
   if (collection.type() != type::v1::COLLECTION_TYPE_KV || collection.closed_by() != 0 ||
@@ -75,7 +75,9 @@ int CollectionOpen(const Context& context) {
   const std::string name = context.line.Operand(0);
   if (!context.line.Has("yes")) {
     return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
-        name, " may lack data, options and passwords that a restore would bring: say --yes")));
+        name,
+        " may lack data, options and passwords that a restore would bring, and no `restore "
+        "--lost` can fill a time series afterwards: say --yes")));
   }
   if (absl::Status status = OpenAsItIs(context.options, name); !status.ok())
     return context.Fail(status, /*mutation=*/true);

@@ -76,6 +76,7 @@ takes them all, and one report covers them. --lost-stores must name every store 
                  unless the loss is accepted.
       --lost-stores=2,3    the stores that are gone for good; they must never run again
       --reports=F1,F2      reports of all survivors (the same files at each of them)
+      --repair-by-hand     goes on if a range cannot apply its log, and prints what you must do
       --accept-loss-of-acknowledged-writes    does it
 )";
 
@@ -91,6 +92,7 @@ struct Options {
   std::vector<std::string> reports;
   std::string report;
   bool quick = false;
+  bool repairs_by_hand = false;
   bool accepts_loss = false;
 };
 
@@ -141,6 +143,8 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
       options.report = value;
     } else if (argument == "--quick") {
       options.quick = true;
+    } else if (argument == "--repair-by-hand") {
+      options.repairs_by_hand = true;
     } else if (argument == "--accept-loss-of-acknowledged-writes") {
       options.accepts_loss = true;
     } else if (options.command.empty() && (argument == "inspect" || argument == "lost-majority")) {
@@ -536,7 +540,9 @@ absl::Status Operate(const Options& options, const RecoveryPlan& plan, const Los
   if (status.ok()) status = MarkOwner(*opened->directory, opened->store->manifest());
   if (status.ok()) status = loss.Add(plan.new_ranges);
   if (!status.ok()) return status;
-  status = range::ExecutePlan(plan, opened->store.get(), [&](const std::string& text) {
+  range::RecoveryPlan agreed = plan;
+  agreed.may_omit_repairs = options.repairs_by_hand;
+  status = range::ExecutePlan(agreed, opened->store.get(), [&](const std::string& text) {
     *out << text << "\n";
     return note(text);
   });

@@ -45,6 +45,8 @@ constexpr char kBesideRollUp[] = "timeseries: a query ran beside a roll-up";
 constexpr char kExpired[] = "timeseries: a value has expired";
 constexpr char kFull[] = "timeseries: a new series was refused";
 constexpr char kSnapshotRead[] = "timeseries: a snapshot was read";
+constexpr char kFilled[] = "timeseries: a fill wrote a cell";
+constexpr char kSpared[] = "timeseries: a fill spared a recorded cell";
 
 struct Value {
   std::string metric;
@@ -67,7 +69,8 @@ class Timeseries final : public Workload {
         hosts_(stage->Setting("timeseries.hosts", 1, 4)),
         late_(stage->Setting("timeseries.late", 0, 5)),
         repeats_(stage->Setting("timeseries.repeats", 0, 3)),
-        queries_(stage->Setting("timeseries.queries", 0, 5)) {}
+        queries_(stage->Setting("timeseries.queries", 0, 5)),
+        fills_(stage->Setting("timeseries.fills", 0, 2)) {}
 
   void Prepare() override {
     keep_ms_ = {20 + random_.Below(100), 150 + random_.Below(300),
@@ -95,6 +98,7 @@ class Timeseries final : public Workload {
     *request.message.mutable_request_id() = stage_->NewRequestId();
     for (int64_t cells = random_.Between(1, 6); cells > 0; --cells)
       AddValue(request.message.add_cells());
+    if (random_.Between(0, 9) < fills_) TurnIntoFill(&request);
     Send(requests_.size() - 1, /*repeats=*/false, std::move(done));
   }
 
@@ -186,6 +190,24 @@ class Timeseries final : public Workload {
     cell->set_time_ms(value.time_ms);
   }
 
+  // [C-57] A fill replaces its own values, so each cell is filled only once.
+  void TurnIntoFill(Request* request) {
+    auto filled = filled_;
+    for (const series::Cell& cell : request->message.cells()) {
+      const uint64_t interval = cell.time_ms() / kIntervalsMs[0];
+      if (!filled.insert(absl::StrCat(cell.metric(), cell.labels().at("host"), interval)).second)
+        return;
+    }
+    filled_ = std::move(filled);
+    request->message.set_replace(true);
+    request->message.set_keep_recorded(true);
+    size_t number = request->first_value;
+    for (series::Cell& cell : *request->message.mutable_cells()) {
+      cell.set_time_ms(cell.time_ms() - cell.time_ms() % kIntervalsMs[0]);
+      values_[number++].time_ms = cell.time_ms();
+    }
+  }
+
   void Send(size_t index, bool repeats, Then done) {
     Request& request = requests_[index];
     if (repeats && values_[request.first_value].refused) return done();
@@ -212,8 +234,10 @@ class Timeseries final : public Workload {
     for (int place = 0; place < request.message.cells_size(); ++place) {
       const size_t number = request.first_value + place;
       Value& value = values_[number];
+      const bool is_spared = request.message.keep_recorded() && refusals.contains(place);
+      if (reply.ok() && request.message.keep_recorded()) stage_->Hit(is_spared ? kSpared : kFilled);
       const series::RefusalReason reason = refusals[place];
-      if (!reply.ok() || reason != series::REFUSAL_REASON_UNSPECIFIED) {
+      if (!reply.ok() || is_spared || reason != series::REFUSAL_REASON_UNSPECIFIED) {
         value.refused = true;
       } else if (value.version == 0) {
         value.version = response.version();
@@ -385,6 +409,8 @@ class Timeseries final : public Workload {
   const int64_t late_;     // So many tenths of the values may be late.
   const int64_t repeats_;  // These are the weights of two actions.
   const int64_t queries_;
+  const int64_t fills_;  // So many tenths of the requests are those of a fill.
+  std::set<std::string> filled_;
   std::array<uint64_t, 3> keep_ms_{};
   uint64_t id_ = 0;
   std::vector<Value> values_;
@@ -397,9 +423,9 @@ class Timeseries final : public Workload {
 }  // namespace
 
 WorkloadKind TimeseriesWorkload() {
-  WorkloadKind kind{
-      "timeseries",
-      {kRepeated, kDivided, kLate, kRolledUp, kBesideRollUp, kExpired, kFull, kSnapshotRead}};
+  WorkloadKind kind{"timeseries",
+                    {kRepeated, kDivided, kLate, kRolledUp, kBesideRollUp, kExpired, kFull,
+                     kSnapshotRead, kFilled, kSpared}};
   kind.tune = [](Random* random, ClusterOptions* cluster) {
     server::TimeseriesOptions& options = cluster->front.timeseries;
     if (random->Chance(0.6)) options.page_steps = random->Chance(0.4) ? 1 : 17 + random->Below(60);

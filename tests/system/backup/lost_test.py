@@ -422,6 +422,10 @@ class LostJournalTest(harness.Test):
         cluster.use_only([1])
         return cluster
 
+    def record(self, cluster, metric, value, time_ms):
+        cluster.call("TimeseriesService/Record", collection="metrics",
+                     cells=[dict(metric=metric, time_ms=time_ms, values=[value])])
+
     @contextlib.contextmanager
     def loss_after_backup(self, cluster):
         """A backup follows the block, and then store 2 is lost."""
@@ -488,7 +492,49 @@ class LostJournalTest(harness.Test):
             level.keep_ms = 0
         cluster.call("CollectionService/UpdateCollection", name="t", options=filling)
         cluster.run("collection", "open", "t", "--yes")
+        before.restore_note = "restored the ranges that were lost at 5 in part"
         self.assertEqual(options(), before)
+
+    def test_a_fill_that_was_given_up_is_not_done_again(self):
+        cluster = self.cluster_with_series_on_store_2()
+        with self.loss_after_backup(cluster):
+            self.record(cluster, "a", 1, int(time.time()) * 1000)
+        loss = cluster.directory(1) / "LOST.json"
+        options = cluster.call("CollectionService/GetCollection",
+                               name="metrics")[0].collection.options
+        options.restore_note = "restoring the ranges that were lost at %s at-7" % (
+            json.loads(loss.read_text())["ranges"][0]["version"])
+        cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
+        cluster.run("collection", "open", "metrics", "--yes")
+        cluster.fails(1, "an earlier command", "restore", self.backup, "--lost", loss)
+        self.assertEqual(cluster.cells(), [])
+
+    def test_a_fill_keeps_the_values_that_were_recorded_since_the_loss(self):
+        cluster = self.cluster_with_series_on_store_2()
+        now = int(time.time()) * 1000
+        with self.loss_after_backup(cluster):
+            for metric in ("kept", "filled", "filled"):
+                self.record(cluster, metric, 1, now)
+        self.record(cluster, "kept", 50, now)
+        fill = ("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        cluster.fails(1, "such as kept{}", *fill)
+        cluster.fails(1, "in part", *fill)
+        self.assertEqual({cell.metric: cell.histogram.sum for cell in cluster.cells()},
+                         dict(kept=50, filled=2))
+
+    def test_a_saved_cell_of_plain_values_keeps_a_sample_that_came_after_the_loss(self):
+        cluster = self.cluster_with_series_on_store_2()
+        hour = (int(time.time()) // 3600 - 2) * 3_600_000
+        cluster.scrape({"__name__": "a"}, 1, hour)
+        (cell,) = cluster.cells()
+        cell.ClearField("histogram")
+        cell.values.append(100)
+        with self.loss_after_backup(cluster):
+            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+                         cells=[cell])
+        cluster.scrape({"__name__": "a"}, 2, hour)
+        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        self.assertEqual([one.histogram.sum for one in cluster.cells()], [102])
 
     def test_a_saved_deletion_takes_no_sample_that_came_after_the_loss(self):
         cluster = self.cluster_with_series_on_store_2()

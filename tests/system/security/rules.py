@@ -80,7 +80,7 @@ NEUTRAL_FIELDS = {
     "BeginUploadRequest": "options size resume_key",
     "PutPieceRequest": "offset crc32c",
     "PublishRequest": "request_id options size crc32c",
-    "RecordRequest": "request_id durability replace keep_samples",
+    "RecordRequest": "request_id durability replace keep_samples keep_recorded",
     "QueryRequest": "conditions from_ms to_ms step_ms quantiles group_by with_buckets at "
                     "at_least_version",
     "DeleteSeriesRequest": "conditions page_token dry_run",

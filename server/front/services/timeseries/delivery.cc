@@ -38,6 +38,10 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
     return "the time is more than 10 minutes ahead of the cluster: check its unit, and set the "
            "sender's clock, or that of the nodes if it is wrong";
   }
+  if (fate == kv::CellFate::kLeftOut && command.keeps_recorded()) {
+    return "a sender has written to the stored cell, and both cannot be kept: record the values "
+           "that it lacks without `replace`";
+  }
   if (fate == kv::CellFate::kLeftOut) {
     return command.keeps_points()
                ? "the series has too many totals or native histograms in one interval of the first "
@@ -77,6 +81,7 @@ class Delivery : public FrontContext {
     command_.set_new_format(shipment.new_format);
     command_.set_packs(shipment.packs);
     command_.set_keeps_samples(shipment.keeps_samples);
+    command_.set_keeps_recorded(shipment.keeps_recorded);
     command_.set_keeps_points(shipment.keeps_points);
     command_.set_serves_deletion(shipment.serves_deletion);
     command_.set_fingerprint(shipment.fingerprint);

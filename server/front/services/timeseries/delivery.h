@@ -36,7 +36,9 @@ struct Shipment {
   // These need cluster version 14.
   bool keeps_points = false;
   bool serves_deletion = false;
-  uint32_t fingerprint = 0;  // [H-26] It needs cluster version 15.
+  // These need cluster version 15.
+  uint32_t fingerprint = 0;     // [H-26]
+  bool keeps_recorded = false;  // [C-57]
 };
 
 struct Delivered {

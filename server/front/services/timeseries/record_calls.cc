@@ -90,15 +90,20 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   shipment.replace = record->replace;
   shipment.keeps_samples = record->keeps_samples;
   shipment.is_restored = record->has_packed;
-  if (record->has_points) {
-    const RangeAnswer in_force =
-        co_await version_->Require(range::kPointsClusterVersion, call.deadline);
+  if (record->has_points || record->keeps_recorded) {
+    const uint32_t needed =
+        record->keeps_recorded ? range::kGroupsClusterVersion : range::kPointsClusterVersion;
+    const RangeAnswer in_force = co_await version_->Require(needed, call.deadline);
     if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
   }
   shipment.keeps_points =
       record->has_points || version_->in_force() >= range::kPointsClusterVersion;
   if (!record->replace) shipment.keeps_samples = record->has_packed && shipment.keeps_points;
-  if (record->replace || record->has_packed) {
+  if (record->keeps_recorded) {
+    // [C-57] It takes no sample away, so those of the journal can stay there.
+    shipment.keeps_recorded = shipment.keeps_samples = true;
+    shipment.new_format = shipment.packs = shipment.keeps_points = true;
+  } else if (record->replace || record->has_packed) {
     const RangeAnswer ready = co_await MindSamples(
         &*collection, record->has_packed || record->has_points, &shipment, call.deadline);
     if (!ready.ok()) co_return ToCallResult(ready, *router_);

@@ -108,6 +108,9 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
   record.wants_quorum = given.durability() == type::v1::DURABILITY_QUORUM;
   record.replace = given.replace();
   record.keeps_samples = given.replace() && given.keep_samples();
+  record.keeps_recorded = given.keep_recorded();
+  if (record.keeps_recorded && !record.replace)
+    return absl::InvalidArgumentError("`keep_recorded` needs `replace`");
   record.cells.reserve(given.cells_size());
   api::Histogram histogram(new_format ? api::CellFormat::kRelative : api::CellFormat::kShifted);
   for (const timeseries::v1::Cell& cell : given.cells()) {

@@ -38,6 +38,7 @@ struct ParsedRecord {
   bool wants_quorum = false;
   bool replace = false;
   bool keeps_samples = false;
+  bool keeps_recorded = false;
   bool has_packed = false;  // A cell needs cluster version 11.
   bool has_points = false;  // A cell has the points of streams.
 };

@@ -26,6 +26,15 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	// Under emulation, the first handshake of a new process can outlast a call.
+	for {
+		_, err := client.Get(context.Background(), "writer")
+		if err == nil {
+			break
+		}
+		log.Println("no first connection:", err)
+		time.Sleep(200 * time.Millisecond)
+	}
 	for number := 0; ; number++ {
 		key := fmt.Sprintf("writer/%s/%06d", filepath.Base(list.Name()), number)
 		began, outcome := time.Now(), "acknowledged"
