@@ -61,8 +61,8 @@ absl::StatusOr<LossReport> ReadLossReport(const std::string& path) {
 // A full list of backups evicts the entries that have no time at which they are overdue.
 constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 86'400'000;
 
-// Nodes may roll cells up by former options for a second.
-constexpr auto kOptionsKept = std::chrono::milliseconds(1500);
+// Nodes may roll cells up by former options for two seconds.
+constexpr auto kOptionsKept = std::chrono::milliseconds(2500);
 
 constexpr char kLostAt[] = " the ranges that were lost at ";
 // This word is no number, so it is not taken for the time of a level.
@@ -73,6 +73,11 @@ constexpr uint32_t kKeepsRecordedClusterVersion = 15;
 
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
+}
+
+bool RollsUp(const type::v1::CollectionOptions& options) {
+  return std::any_of(options.levels().begin(), options.levels().end(),
+                     [](const type::v1::Level& level) { return level.keep_ms() != 0; });
 }
 
 // Fills the lost ranges of one collection.
@@ -253,6 +258,13 @@ class CollectionFill {
   void RecallFillOfSeries() {
     const std::string& note = present_.restore_note();
     const bool is_begun = absl::StartsWith(note, Note("restoring"));
+    if (is_begun && RollsUp(present_)) {
+      refusal_ = absl::FailedPreconditionError(absl::StrCat(
+          "nothing is restored into ", name_, ", because its levels have got times during the ",
+          "fill, so values could count twice; give it up with `rasputin collection open`, and ",
+          "restore a copy with --collection and --into"));
+      return;
+    }
     is_replacing_ = is_begun ? absl::StrContains(note, kReplacingWord)
                              : cluster_version_ < kKeepsRecordedClusterVersion;
     point_ = absl::StrCat(is_replacing_ ? kReplacingWord : "", kPointWord, result_->mark);
@@ -391,6 +403,12 @@ class CollectionFill {
       return absl::AbortedError(
           absl::StrCat("another restore has begun in ", name_, "; let that one end"));
     }
+    const type::v1::CollectionOptions& now = found->collection().options();
+    if (is_final && !now.levels().empty() &&
+        (RollsUp(now) || !absl::StartsWith(now.restore_note(), Note("restoring")))) {
+      return absl::AbortedError(absl::StrCat("another command has ended the fill of ", name_,
+                                             "; compare it with a copy made with --into"));
+    }
     present_ = found->collection().options();
     *request.mutable_options() = is_final ? FinalOptions() : OptionsWhileFilling();
     return admin_.UpdateCollection(request).status();
@@ -518,9 +536,7 @@ type::v1::CollectionOptions OptionsAfterFill(type::v1::CollectionOptions options
   if (!options.levels().empty() && !words.empty())
     options.set_restore_note(absl::StrCat("restored", kLostAt, words[0], " in part"));
   // An operator has set these during the fill.
-  for (const type::v1::Level& level : options.levels()) {
-    if (level.keep_ms() != 0) return options;
-  }
+  if (RollsUp(options)) return options;
   for (int i = 0; i < options.levels_size() && i + 1 < std::ssize(words); ++i) {
     if (uint64_t keep_ms = 0; absl::SimpleAtoi(words[i + 1], &keep_ms))
       options.mutable_levels(i)->set_keep_ms(keep_ms);

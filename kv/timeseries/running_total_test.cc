@@ -486,6 +486,29 @@ TEST_P(KeptPointsTest, AFillGoesOnReplacingItsValuesAfterARollUpHasMovedThem) {
   EXPECT_EQ(Sum(), 101);
 }
 
+TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGoneOn) {
+  keeps_points_ = false;
+  for (uint64_t second = 1; second <= 3; ++second) SendRelated(1, second, 10 * second);
+  const auto saved = CellRows();
+  scope_ = {/*range_id=*/6, /*collection_id=*/12};
+  keeps_points_ = true;
+  for (uint64_t second = 5; second <= 6; ++second) SendRelated(1, second, 10 * second);
+  command_.set_replace(true);
+  command_.set_keeps_samples(true);
+  command_.set_keeps_recorded(true);
+  for (const auto& [key, bytes] : saved) {
+    storage::v1::RecordedCell cell;
+    cell.set_series(series_);
+    cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
+    cell.set_histogram(bytes);
+    WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
+  }
+  EXPECT_EQ(Sum(), 60);
+  command_.set_replace(false);
+  SendRelated(1, 7, 70);
+  EXPECT_EQ(Sum(), 70);
+}
+
 TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {
   storage::v1::TimeseriesRead read;
   read.set_kind(storage::v1::TimeseriesRead::KIND_POINTS);

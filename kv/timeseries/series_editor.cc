@@ -369,6 +369,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
   if (head_.newest_ms == kNeverMs) return true;
   for (const api::Mark& mark : ListMarks()) {
     if (mark.stream == 0) continue;
+    if (fills_ && FindMark(mark.stream) == nullptr && LinkToOtherChain(mark)) continue;
     const StreamMark* const found = FindMark(mark.stream);
     if (found == nullptr || found->time_ns < mark.time_ns) {
       SetMark(found, mark.stream, mark.time_ns, mark.state);

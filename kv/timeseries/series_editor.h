@@ -13,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
@@ -136,6 +137,10 @@ class SeriesEditor {
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
   // Gives the newest point of a restored cell to a later one of a live sender.
   void LinkRestored(const api::Mark& restored, const StreamMark& newest);
+  // Does the same, and returns true, if its sender has gone on in another chain since the loss.
+  bool LinkToOtherChain(const api::Mark& restored);
+  // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
+  std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted);
   PointPlacer& Placer();
   // Writes the cells that have got points. All other changes of the series must follow this.
   void FlushPoints();

@@ -29,6 +29,9 @@ constexpr uint64_t kEqualTimesMax = 1000;
 // It does not depend on which stream came first, so restored and new points meet in one chain.
 uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
 
+// The points in a shared chain say by this whose they are.
+uint32_t GuestOf(uint64_t stream) { return static_cast<uint32_t>(stream) | 1; }
+
 // A stream goes on under this id once it has turned out to be another process than its relatives.
 uint64_t ApartFromRelatives(uint64_t stream) { return stream ^ 0x5bd1e9955bd1e995; }
 
@@ -85,7 +88,7 @@ void SeriesEditor::FlushPoints() {
 uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* total) {
   if (total->lineage() == 0) return stream;
   const uint64_t shared = ChainOfLineage(total->lineage());
-  const uint32_t guest = static_cast<uint32_t>(stream) | 1;
+  const uint32_t guest = GuestOf(stream);
   uint64_t chain = shared;
   if (head_.mark.stream != shared || !DecodeTotal(head_.mark.total, &total_before_) ||
       total_before_.guest() != guest) {
@@ -156,9 +159,33 @@ void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& new
   const auto around = Placer().Locate(restored.stream, point.time_ns + 1, &newest);
   // A roll-up has dropped that point, and the restored cell is about to be deleted.
   const bool is_rolled_up = around.after.has_value() && around.after->follows_thinned;
-  if (!is_rolled_up && (!around.before.has_value() || around.before->time_ns < point.time_ns))
+  // Another process may have taken the chain since the loss.
+  const bool is_foreign = fills_ && around.after.has_value() &&
+                          around.after->total.guest() != point.total.guest() &&
+                          !CanFollow(around.after->total, point.total);
+  if (!is_rolled_up && !is_foreign &&
+      (!around.before.has_value() || around.before->time_ns < point.time_ns))
     Placer().Link(restored.stream, point, around);
   FlushPoints();
+}
+
+// The stream's own mark would make its next point count all that has grown since the loss again.
+bool SeriesEditor::LinkToOtherChain(const api::Mark& restored) {
+  storage::v1::RunningTotal saved;
+  if (restored.time_ns == 0 || !DecodeTotal(restored.state, &saved) || saved.is_superseded())
+    return false;
+  storage::v1::RunningTotal live;
+  const std::optional<StreamMark> newest = SearchMarks([&](const StreamMark& mark) {
+    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live) || live.guest() == 0)
+      return false;
+    return saved.guest() != 0 ? live.guest() == saved.guest()
+                              : live.guest() == GuestOf(restored.stream) ||
+                                    live.guest() == GuestOf(ApartFromRelatives(restored.stream));
+  });
+  if (!newest.has_value()) return false;
+  saved.set_guest(live.guest());
+  LinkRestored({newest->stream, restored.time_ns, saved.SerializeAsString()}, *newest);
+  return true;
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
@@ -188,9 +215,16 @@ bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
 
 std::optional<StreamMark> SeriesEditor::FindRelative(uint64_t stream, uint32_t lineage,
                                                      storage::v1::RunningTotal* total) {
+  return SearchMarks([&](const StreamMark& mark) {
+    return mark.stream != stream && DecodeTotal(mark.total, total) && total->lineage() == lineage &&
+           !total->is_superseded();
+  });
+}
+
+std::optional<StreamMark> SeriesEditor::SearchMarks(
+    absl::FunctionRef<bool(const StreamMark&)> is_wanted) {
   const auto is_relative = [&](const StreamMark& mark) {
-    return mark.stream != 0 && mark.stream != stream && DecodeTotal(mark.total, total) &&
-           total->lineage() == lineage && !total->is_superseded();
+    return mark.stream != 0 && is_wanted(mark);
   };
   if (!exists_ && !placer_.has_value()) return std::nullopt;
   if (is_relative(head_.mark)) return head_.mark;

@@ -286,13 +286,18 @@ class MixedTest(ClusterTest):
         self.do("collection create t --type=timeseries")
         backup, endpoint = os.path.join(self.cluster.folder, "backup"), self.cluster.endpoint(0)
         hour, caller = (int(time.time()) // 3600 - 30) * 3_600_000, Caller(endpoint)
-        self.scrape(hour)
-        corrected = caller.ok("TimeseriesService/Scan", collection="t").cells
-        self.scrape(hour + 1000)
-        self.follow(backup, lambda: self.scrape(hour + 2000))
-        self.do(f"restore {backup} --collection=t --into=early")
-        self.follow(backup, lambda: caller.ok("TimeseriesService/Record", collection="t",
-                                              replace=True, cells=corrected))
+        states = []
+        for time_ms in (hour, hour + 1000):
+            self.scrape(time_ms)
+            states.append(caller.ok("TimeseriesService/Scan", collection="t").cells)
+
+        def replace(state):
+            caller.ok("TimeseriesService/Record", collection="t", replace=True, cells=states[state])
+
+        replace(0)  # It empties the journal, so the backups get none of its entries.
+        self.follow(f"{backup}-early", lambda: replace(1))
+        self.do(f"restore {backup}-early --collection=t --into=early")
+        self.follow(backup, lambda: replace(0))
         done = self.call(f"restore {backup} --collection=t --into=late")
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn(b"REPLACED SAMPLES MAY COME BACK in 't', such as those of m{", done.stderr)

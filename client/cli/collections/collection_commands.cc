@@ -299,6 +299,13 @@ int CollectionUpdate(const Context& context) {
   if (!flags.ok()) return context.FailUsage(flags);
   const absl::Status fits = CheckFlagsFitType(context.line, now->collection().type());
   if (!fits.ok()) return context.Fail(fits, false);
+  if (context.line.Has("levels") &&
+      absl::StartsWith(request.options().restore_note(), "restoring the ranges")) {
+    return context.Fail(
+        absl::FailedPreconditionError("a roll-up during `restore --lost` would count values twice: "
+                                      "finish that, or give it up with `rasputin collection open`"),
+        false);
+  }
   // A restore has cleared these for its duration, and cannot see that they are now meant to be.
   const type::v1::CollectionOptions& wanted = request.options();
   if (absl::StartsWith(wanted.restore_note(), "restoring") &&

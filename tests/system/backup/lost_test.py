@@ -456,11 +456,13 @@ class LostJournalTest(harness.Test):
         self.assertEqual(cluster.cells(), corrected)
 
     def test_an_unfinished_fill_of_series_goes_on_only_from_its_restore_point(self):
-        def note_unfinished(ending):
+        def note_unfinished(ending, pauses=True):
             note = f"restoring the ranges that were lost at {lost_at}{ending}"
             options = cluster.call("CollectionService/GetCollection",
                                    name="metrics")[0].collection.options
             options.restore_note = note
+            for level in options.levels if pauses else ():
+                level.keep_ms = 0
             cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
 
         cluster = self.cluster_with_series_on_store_2()
@@ -472,7 +474,11 @@ class LostJournalTest(harness.Test):
         lost_at = json.loads(loss.read_text())["ranges"][0]["version"]
         fill = ("restore", self.backup, "--lost", loss)
         cluster.call("TimeseriesService/Record", collection="metrics", replace=True, cells=written)
+        note_unfinished(" at-7", pauses=False)
+        cluster.fails(1, "have got times during the fill", *fill)
         note_unfinished(" at-7")
+        cluster.fails(4, "twice", "collection", "update", "metrics",
+                      "--levels=10s:1h:1,5m:2h:2,1h:0:4")
         cluster.fails(1, "--at 7", *fill, "--senders-stopped")
         note_unfinished("")
         cluster.fails(1, "by version 0.4.0", *fill)
@@ -507,6 +513,9 @@ class LostJournalTest(harness.Test):
         cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
         cluster.run("collection", "open", "metrics", "--yes")
         cluster.fails(1, "an earlier command", "restore", self.backup, "--lost", loss)
+        with self.assertRaisesRegex(Exception, "has ended the fill"):
+            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+                         keep_recorded=True, cells=[dict(metric="a", values=[1])])
         self.assertEqual(cluster.cells(), [])
 
     def test_a_fill_keeps_the_values_that_were_recorded_since_the_loss(self):

@@ -16,6 +16,7 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_access.h"
 #include "server/front/services/timeseries/otlp_reader.h"
@@ -49,6 +50,13 @@ std::optional<storage::v1::TimeseriesRead> ReadOfReplaced(const Items::Collectio
   read.set_query(span.SerializeAsString());
   read.set_steps_max(steps_max);
   return read;
+}
+
+// [C-57] A fill notes itself in the options, and clears the times of the levels until it ends.
+bool HasResumedRollUps(const type::v1::CollectionOptions& options) {
+  return !options.restore_note().empty() &&
+         std::any_of(options.levels().begin(), options.levels().end(),
+                     [](const type::v1::Level& level) { return level.keep_ms() != 0; });
 }
 
 uint32_t FingerprintOfCells(const ParsedRecord& record) {
@@ -100,6 +108,13 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
       record->has_points || version_->in_force() >= range::kPointsClusterVersion;
   if (!record->replace) shipment.keeps_samples = record->has_packed && shipment.keeps_points;
   if (record->keeps_recorded) {
+    const auto fresh = co_await meta_->ReadCollection(record->collection, call.deadline);
+    if (!fresh.ok()) co_return ToCallResult(fresh, *router_);
+    if (HasResumedRollUps(fresh->options())) {
+      co_return RefusePrecondition(
+          "another command has ended the fill of this collection, so its values could count twice: "
+          "restore what is missing into a copy; not executed");
+    }
     // [C-57] It takes no sample away, so those of the journal can stay there.
     shipment.keeps_recorded = shipment.keeps_samples = true;
     shipment.new_format = shipment.packs = shipment.keeps_points = true;

@@ -14,6 +14,7 @@
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/services/timeseries/series_requests.h"
 
 namespace rasputin::server {
@@ -79,10 +80,27 @@ class Pass : public FrontContext {
     return dispatcher_->Ask<Result>(std::move(call));
   }
 
+  // [C-57] A long pass must not go on by times that a fill or an operator has changed.
+  Task<bool> ConfirmLevels() {
+    trusted_until_ = now().boot + options_->upkeep_period;
+    storage::v1::MetaQuery query;
+    query.set_collection_id(range_->collection.id());
+    const auto found = co_await meta_->Query(query, now().boot + kPassCallDuration);
+    if (!found.ok() || found->collections().empty()) co_return false;
+    const auto& levels = found->collections(0).options().levels();
+    const auto& used = range_->collection.options().levels();
+    co_return std::equal(
+        levels.begin(), levels.end(), used.begin(), used.end(),
+        [](const auto& one, const auto& other) { return one.keep_ms() == other.keep_ms(); });
+  }
+
   // This and the next two return false after a failure.
   Task<bool> RollUp(const storage::v1::TimeseriesPage* page) {
     bool miscounted = page->resume_key().empty() && page->series_count() != result_.series;
     for (int row = 0; row < page->rows_size() || miscounted;) {
+      if (now().boot >= trusted_until_) {
+        if (!co_await ConfirmLevels()) co_return false;
+      }
       storage::v1::RollUpCommand command;
       *command.mutable_levels() = LevelsOf(range_->collection);
       command.set_rows_max(options_->timeseries.roll_up_rows);
@@ -141,6 +159,7 @@ class Pass : public FrontContext {
 
   const UpkeepRange* const range_;
   PassResult result_;
+  Instant trusted_until_ = now().boot + options_->upkeep_period;
 };
 
 }  // namespace
