@@ -490,23 +490,25 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
   keeps_points_ = false;
   for (uint64_t second = 1; second <= 3; ++second) SendRelated(1, second, 10 * second);
   const auto saved = CellRows();
-  scope_ = {/*range_id=*/6, /*collection_id=*/12};
   keeps_points_ = true;
-  for (uint64_t second = 5; second <= 6; ++second) SendRelated(1, second, 10 * second);
-  command_.set_replace(true);
-  command_.set_keeps_samples(true);
-  command_.set_keeps_recorded(true);
-  for (const auto& [key, bytes] : saved) {
-    storage::v1::RecordedCell cell;
-    cell.set_series(series_);
-    cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
-    cell.set_histogram(bytes);
-    WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
+  for (const uint64_t stream : {1, 4}) {  // It may have got another id since the loss.
+    scope_ = {/*range_id=*/6 + stream, /*collection_id=*/12 + stream};
+    for (uint64_t second = 5; second <= 6; ++second) SendRelated(stream, second, 10 * second);
+    command_.set_replace(true);
+    command_.set_keeps_samples(true);
+    command_.set_keeps_recorded(true);
+    for (const auto& [key, bytes] : saved) {
+      storage::v1::RecordedCell cell;
+      cell.set_series(series_);
+      cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
+      cell.set_histogram(bytes);
+      WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
+    }
+    EXPECT_EQ(Sum(), 60);
+    command_.set_replace(false);
+    SendRelated(stream, 7, 70);
+    EXPECT_EQ(Sum(), 70);
   }
-  EXPECT_EQ(Sum(), 60);
-  command_.set_replace(false);
-  SendRelated(1, 7, 70);
-  EXPECT_EQ(Sum(), 70);
 }
 
 TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {

@@ -175,15 +175,20 @@ bool SeriesEditor::LinkToOtherChain(const api::Mark& restored) {
   if (restored.time_ns == 0 || !DecodeTotal(restored.state, &saved) || saved.is_superseded())
     return false;
   storage::v1::RunningTotal live;
-  const std::optional<StreamMark> newest = SearchMarks([&](const StreamMark& mark) {
-    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live) || live.guest() == 0)
-      return false;
+  const auto is_same_stream = [&] {
     return saved.guest() != 0 ? live.guest() == saved.guest()
                               : live.guest() == GuestOf(restored.stream) ||
                                     live.guest() == GuestOf(ApartFromRelatives(restored.stream));
+  };
+  const std::optional<StreamMark> newest = SearchMarks([&](const StreamMark& mark) {
+    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live) || live.guest() == 0)
+      return false;
+    // Without the loss, such a relative would have joined the saved chain.
+    return is_same_stream() ||
+           (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved));
   });
   if (!newest.has_value()) return false;
-  saved.set_guest(live.guest());
+  if (is_same_stream()) saved.set_guest(live.guest());
   LinkRestored({newest->stream, restored.time_ns, saved.SerializeAsString()}, *newest);
   return true;
 }

@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/match.h"
 #include "kv/format/fingerprint.h"
 #include "kv/timeseries/series_rows.h"
 #include "range/types/formats.h"
@@ -54,7 +55,7 @@ std::optional<storage::v1::TimeseriesRead> ReadOfReplaced(const Items::Collectio
 
 // [C-57] A fill notes itself in the options, and clears the times of the levels until it ends.
 bool HasResumedRollUps(const type::v1::CollectionOptions& options) {
-  return !options.restore_note().empty() &&
+  return absl::StrContains(options.restore_note(), " the ranges that were lost at ") &&
          std::any_of(options.levels().begin(), options.levels().end(),
                      [](const type::v1::Level& level) { return level.keep_ms() != 0; });
 }
