@@ -140,7 +140,7 @@ TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
   }
   for (int position : {0, 1}) {
     std::string newer = row;
-    newer[position] = 4;
+    newer[position] = 0x10;
     EXPECT_EQ(DecodeRow(newer, &view).code(), absl::StatusCode::kDataLoss);
   }
 }
