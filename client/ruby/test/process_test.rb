@@ -75,7 +75,9 @@ module Rasputin
     end
 
     def test_a_process_ends_with_everything_left_open
-      assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, run_program(<<~RUBY))
+      # On a slow machine, the hanging call has time to be reported too.
+      wanted = /\A(.* have failed for .*\n)?.* pipeline ends with 1 operations .*\n\z/
+      assert_match(wanted, run_program(<<~RUBY))
         at_exit { client.set("k", "v") }
         client.pipeline.set("hang", "v")
         client.subscribe(prefix: "hang").next
