@@ -461,29 +461,42 @@ TEST_P(KeptPointsTest, AFillGoesOnReplacingItsValuesAfterAPointHasJoinedThem) {
   EXPECT_EQ(Sum(), 211);
 }
 
-TEST_P(KeptPointsTest, AFillGoesOnReplacingItsValuesAfterARollUpHasMovedThem) {
+TEST_P(KeptPointsTest, ARollUpMovesOnlyCellsThatWereFilledBeforeItsLevelsWereConfirmed) {
   command_.set_replace(true);
   command_.set_keeps_samples(true);
   command_.set_keeps_recorded(true);
   api::Histogram histogram;
-  histogram.Add(100, kStartMs);
-  storage::v1::RecordedCell cell;
-  cell.set_series(series_);
-  cell.set_time_ms(kStartMs + 1000);
-  cell.set_histogram(histogram.Encode());
-  const auto write = [&](SeriesEditor* editor) {
-    EXPECT_EQ(editor->Record(command_, cell), CellFate::kRecorded);
+  const auto fill = [&] {
+    histogram.Add(100, kStartMs);
+    storage::v1::RecordedCell cell;
+    cell.set_series(series_);
+    cell.set_time_ms(kStartMs + 1000);
+    cell.set_histogram(histogram.Encode());
+    ++now_ms_;
+    WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
   };
-  WithEditor(write);
-  RollUpAt(50);
-  const CellPlace moved = *PlaceOfCell(series_, CellRows().at(0).first);
-  ASSERT_EQ(moved.level, 1);
-  cell.set_time_ms(moved.start_ms);
-  cell.set_level(1);
-  histogram.Add(1, kStartMs);
-  cell.set_histogram(histogram.Encode());
-  WithEditor(write);
-  EXPECT_EQ(Sum(), 101);
+  const auto roll_up = [&](uint64_t confirmed) {
+    storage::v1::RollUpResult result;
+    ++now_ms_;
+    WithEditor([&](SeriesEditor* editor) {
+      int64_t rows_left = 1000;
+      editor->MoveFilledUntil(confirmed);
+      editor->Select(series_);
+      const bool is_done = editor->RollUp(&rows_left, &result);
+      EXPECT_EQ(is_done, result.met_fill_at() == 0);
+    });
+    return result.met_fill_at();
+  };
+  now_ms_ = kStartMs + 50'000;
+  fill();
+  const uint64_t first = roll_up(/*confirmed=*/0);
+  fill();
+  const uint64_t second = roll_up(first);
+  EXPECT_GT(second, first);
+  EXPECT_EQ(PlaceOfCell(series_, CellRows().at(0).first)->level, 0);
+  EXPECT_EQ(roll_up(second), 0);
+  EXPECT_EQ(PlaceOfCell(series_, CellRows().at(0).first)->level, 1);
+  EXPECT_EQ(Sum(), 200);
 }
 
 TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGoneOn) {

@@ -188,6 +188,7 @@ absl::StatusOr<Outcome> ApplyRollUp(const RangeScope& scope, const Command& comm
   }
   SeriesEditor editor(scope, command.version, roll_up.levels(), batch);
   if (roll_up.packs()) editor.UsePacking();
+  editor.MoveFilledUntil(roll_up.levels_confirmed());
   editor.counts().Correct(roll_up);
   int64_t rows_left = roll_up.rows_max();
   for (const std::string& series : roll_up.series()) {

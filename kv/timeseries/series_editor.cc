@@ -124,7 +124,7 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
 bool SeriesEditor::RollUp(int64_t* rows_left, RollUpResult* result) {
   for (int level = 0; level < levels_.size() && *rows_left > 0; ++level) {
     if (!IsDue(level, head_.oldest_ms[level])) continue;
-    std::vector<DueCell> due = TakeDue(level, rows_left);
+    std::vector<DueCell> due = TakeDue(level, rows_left, result);
     if (Packs()) MoveSamples(&due, result);
     Move(level, due, result);
   }
@@ -318,18 +318,6 @@ std::optional<SeriesEditor::Origin> SeriesEditor::OriginAfterFill(absl::string_v
   return origin;
 }
 
-SeriesEditor::Origin SeriesEditor::OriginAfterMove(absl::string_view key,
-                                                   absl::Span<const DueCell> due) {
-  Origin origin{true};
-  for (const DueCell& cell : due) {
-    if (!cell.origin.is_filled) return {};
-    origin.is_shared |= cell.origin.is_shared;
-  }
-  const std::optional<OwnedRow> row = Read(key);
-  if (!row.has_value()) return origin;
-  return row->is_filled ? Origin{true, origin.is_shared || row->is_shared} : Origin();
-}
-
 // A deletion leaves the marks, because a restore repeats a roll-up as writes and deletions in any
 // order.
 bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
@@ -425,7 +413,8 @@ void SeriesEditor::MoveSamples(std::vector<DueCell>* due, RollUpResult* result) 
   AddSamples(levels_.last(), std::move(samples));
 }
 
-std::vector<SeriesEditor::DueCell> SeriesEditor::TakeDue(int level, int64_t* rows_left) {
+std::vector<SeriesEditor::DueCell> SeriesEditor::TakeDue(int level, int64_t* rows_left,
+                                                         RollUpResult* result) {
   std::vector<DueCell> due;
   const uint64_t from_ms = std::exchange(head_.oldest_ms[level], kNeverMs);
   ForEachCell(from_ms, [&](absl::string_view key, const RowView& row) {
@@ -439,10 +428,14 @@ std::vector<SeriesEditor::DueCell> SeriesEditor::TakeDue(int level, int64_t* row
       return false;
     }
     *rows_left -= 1 + static_cast<int64_t>(row.payload.size() / kBytesPerRow);
-    if (place->level == level || (Packs() && level == levels_.last())) {
-      due.push_back({place->start_ms, place->level, std::string(row.payload),
-                     Origin{row.is_filled, row.is_shared}});
+    if (place->level != level && !(Packs() && level == levels_.last())) return true;
+    if (row.is_filled && row.version > moves_filled_until_) {
+      head_.oldest_ms[level] = place->start_ms;
+      *rows_left = 0;
+      result->set_met_fill_at(version_);
+      return false;
     }
+    due.push_back({place->start_ms, place->level, std::string(row.payload)});
     return true;
   });
   for (const DueCell& cell : due) {
@@ -480,8 +473,7 @@ void SeriesEditor::Move(int from, const std::vector<DueCell>& due, RollUpResult*
       scratch_.set_points(MovePoints(scratch_.points(), absl::MakeSpan(&*first, cell - first)));
     }
     if (!Packs()) scratch_.Thin();
-    Write(key, {start_ms, level}, scratch_.Encode(),
-          OriginAfterMove(key, absl::MakeSpan(&*first, cell - first)));
+    Write(key, {start_ms, level}, scratch_.Encode());
   }
 }
 

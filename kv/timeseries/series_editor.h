@@ -47,6 +47,8 @@ class SeriesEditor {
   void UsePacking() { new_format_ = packs_ = true; }
   // Lets cells keep points, which needs cluster version 14.
   void UsePoints() { new_format_ = packs_ = keeps_points_ = true; }
+  // [C-57] Lets a roll-up move the cells that a fill has written up to this version.
+  void MoveFilledUntil(uint64_t version) { moves_filled_until_ = version; }
   SeriesCounts& counts() { return counts_; }
   uint32_t removed() const { return removed_; }
   // Returns the places of the first totals of OTLP that have values and are only baselines [C-21].
@@ -71,7 +73,6 @@ class SeriesEditor {
     uint64_t start_ms;
     int level;
     std::string histogram;
-    Origin origin;
   };
 
   uint64_t now_ms() const { return version_ >> 16; }
@@ -113,8 +114,6 @@ class SeriesEditor {
   // [C-57] Returns the origin of a cell once a fill has replaced it, or nullopt if that would lose
   // or double what a sender has recorded.
   std::optional<Origin> OriginAfterFill(absl::string_view key, absl::string_view histogram);
-  // A roll-up that has not heard of a fill yet must not make its cells look like a sender's.
-  Origin OriginAfterMove(absl::string_view key, absl::Span<const DueCell> due);
   // Returns the newest point of each stream in `scratch_`.
   std::vector<api::Mark> ListMarks();
   // A packed cell proves the cluster version, of which the command's sender may not have heard.
@@ -146,8 +145,8 @@ class SeriesEditor {
   void FlushPoints();
 
   // Removes the oldest due cells of a level. The first start is always finished, so that each
-  // command gets further.
-  std::vector<DueCell> TakeDue(int level, int64_t* rows_left);
+  // command gets further, unless it meets a fill.
+  std::vector<DueCell> TakeDue(int level, int64_t* rows_left, storage::v1::RollUpResult* result);
   // Moves the samples of due cells to the last level, and leaves in the list what else they have.
   void MoveSamples(std::vector<DueCell>* due, storage::v1::RollUpResult* result);
   // Adds the cells to those of the level that their age belongs to.
@@ -167,6 +166,7 @@ class SeriesEditor {
   bool packs_ = false;
   bool keeps_points_ = false;
   bool fills_ = false;  // The command is that of a fill.
+  uint64_t moves_filled_until_ = 0;
   uint32_t removed_ = 0;
   std::vector<uint32_t> baselines_;
   api::Histogram scratch_;

@@ -107,12 +107,17 @@ class Pass : public FrontContext {
       command.set_packs(version_->in_force() >= range::kJournalClusterVersion);
       command.set_sets_count(std::exchange(miscounted, false));
       command.set_series_count(result_.series);
+      command.set_levels_confirmed(met_fill_at_);
       const int end = std::min(page->rows_size(), row + kSeriesPerCommand);
       for (int i = row; i < end; ++i) command.add_series(page->rows(i).key());
       const std::string& key = command.series().empty() ? range_->start : command.series(0);
       const auto rolled =
           co_await Write<storage::v1::RollUpResult>(kv::Operation::kRollUp, key, command);
       if (!rolled.ok()) co_return false;
+      if (rolled->met_fill_at() != 0) {
+        met_fill_at_ = rolled->met_fill_at();
+        trusted_until_ = Instant::min();
+      }
       row += static_cast<int>(rolled->series_done());
       result_.series -= rolled->series_removed();
       counters_->timeseries.cells_rolled_up += rolled->cells_moved();
@@ -159,6 +164,9 @@ class Pass : public FrontContext {
 
   const UpkeepRange* const range_;
   PassResult result_;
+  // A fill pauses the levels before it writes. So if they are confirmed after this version, no
+  // unfinished fill has written a cell up to it.
+  uint64_t met_fill_at_ = 0;
   Instant trusted_until_ = now().boot + options_->upkeep_period;
 };
 
