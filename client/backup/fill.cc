@@ -30,6 +30,7 @@
 #include "client/backup/live_writes.h"
 #include "client/backup/lost_rows.h"
 #include "client/backup/record_lanes.h"
+#include "client/backup/recounted_streams.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/retention_forecast.h"
 #include "client/backup/sample_journal.h"
@@ -135,6 +136,7 @@ class CollectionFill {
         RefuseAsRepeat("values of this backup");
       forecast.Add(*record);
       shown.Add(*record);
+      if (has_series) recounted_.Survey(*record);
       if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
@@ -197,11 +199,14 @@ class CollectionFill {
     absl::Status status = SetOptions(/*is_final=*/false);
     if (status.ok()) {
       if (!present_.levels().empty()) std::this_thread::sleep_for(kOptionsKept);
-      status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
+      status = FindRecountedStreams();
     }
+    if (status.ok())
+      status = Load([&](const NextRecord& next) { return copier->Load(next); }, copier.get());
     if (status.ok()) status = copier->LoadRest(lacks_samples_);
     left_out_ = rows_.left_out();
-    if (std::string note = copier->TakeNote(); !note.empty()) left_out_.insert(std::move(note));
+    left_out_.insert({copier->TakeNote(), recounted_.Note(name_)});
+    left_out_.erase("");
     if (status.ok()) status = SetOptions(/*is_final=*/true);
     result_->left_out.insert(result_->left_out.end(), left_out_.begin(), left_out_.end());
     result_->incomplete |= !left_out_.empty();
@@ -227,6 +232,17 @@ class CollectionFill {
                     "restore point"
                   : "but surviving series get no samples; if the loss came within hours of this "
                     "backup, restore a copy with --collection and --into"));
+  }
+
+  absl::Status FindRecountedStreams() {
+    absl::Status status =
+        recounted_.Scan(&cluster_->timeseries, name_,
+                        [this](absl::string_view series) { return rows_.LacksSeries(series); });
+    if (!status.ok() || recounted_.empty()) return status;
+    return Read([this](const Record* record) {
+      recounted_.Compare(*record);
+      return absl::OkStatus();
+    });
   }
 
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
@@ -441,7 +457,7 @@ class CollectionFill {
     const absl::Status status = Read([&](Record* record) {
       options_.on_loaded(++done, records_);
       const absl::StatusOr<bool> takes = rows_.Takes(*record);
-      if (!takes.ok() || !*takes) return takes.status();
+      if (!takes.ok() || !*takes || recounted_.LeavesOut(*record)) return takes.status();
       const bool leased = GoesWithLease(*record, options_);
       const bool expired = copier == nullptr && record->expires() != 0 &&
                            MsOfVersion(record->expires()) <= ClusterMs();
@@ -464,6 +480,7 @@ class CollectionFill {
   const LostRange lost_;  // The first of the lost ranges.
   Restored* const result_;
   LostRows rows_;
+  RecountedStreams recounted_;
   ItemCopier::KeyTest lacks_samples_;
   Client& client_;
   Admin& admin_;

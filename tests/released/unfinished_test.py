@@ -8,11 +8,13 @@ import re
 import shutil
 import signal
 import tempfile
+import time
 
 from google.protobuf import json_format
 
 from tests.harness import network, nodes
 from tests.harness.callers import Caller, insist
+from tests.harness.gateway import Gateway
 from tests.harness.waiting import until
 from tests.system.backup.harness import Test, await_mark
 
@@ -100,6 +102,48 @@ class UnfinishedUpgradeTest(Test):
         fill = ("restore", self.backup, "--lost", write_loss(caller, "fresh", self.folder))
         self.run_cli(*fill, code=1, message="finish the upgrade first")
         self.run_cli(*fill, "--senders-stopped")
+
+    def test_a_fill_leaves_out_what_a_resumed_sender_has_counted_again(self):
+        caller = Caller(self.nodes.endpoint(0))
+        self.addCleanup(caller.close)
+        host, port = self.nodes.endpoint(0).split(":")
+        gateway = Gateway([(host, int(port))], None, 30)
+        self.addCleanup(gateway.close)
+        now = int(time.time())
+
+        def call(name, **fields):
+            return insist([caller], f"TimeseriesService/{name}", 20, **fields)[0]
+
+        def export(collection, total, age):
+            metrics = [dict(name=name, sum=dict(
+                aggregationTemporality=2, isMonotonic=True, dataPoints=[dict(
+                    startTimeUnixNano=str((now - ran) * 10**9), asDouble=total,
+                    timeUnixNano=str((now - age) * 10**9))]))
+                for name, ran in (("young", 50), ("old", 9999))]
+            gateway.post(f"/v1/metrics?collection={collection}",
+                         dict(resourceMetrics=[dict(scopeMetrics=[dict(metrics=metrics)])]))
+
+        def sums(collection):
+            cells = call("Scan", collection=collection).cells
+            return [sum(cell.histogram.sum for cell in cells if cell.metric == name)
+                    for name in ("young", "old")]
+
+        for name in ("resumed", "interrupted"):
+            self.run_cli("collection", "create", name, "--type=timeseries")
+            for total, age in ((10, 45), (20, 30), (30, 15)):
+                export(name, total, age)
+        self.run_cli("backup", self.backup, "--collection=resumed,interrupted")
+        call("Record", collection="resumed", replace=True, cells=[
+            dict(metric=cell.metric, time_ms=cell.time_ms, level=cell.level)
+            for cell in call("Scan", collection="resumed").cells])
+        export("resumed", 35, 0)
+        self.assertEqual(sums("resumed"), [35, 0])
+        fill = ("restore", self.backup, "--senders-stopped", "--lost")
+        self.run_cli(*fill, write_loss(caller, "resumed", self.folder), code=1,
+                     message="counted from zero")
+        self.assertEqual(sums("resumed"), [35, 20])
+        self.run_cli(*fill, write_loss(caller, "interrupted", self.folder))
+        self.assertEqual(sums("interrupted"), [30, 20])
 
     def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
         self.run_cli("collection", "create", "fresh")

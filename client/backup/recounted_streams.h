@@ -1,0 +1,48 @@
+// Finds the saved cells whose growth the lost ranges of a time series have counted again [C-57].
+//
+// A stream that resumes in an empty range may count from zero. If its cell keeps only a mark, as
+// below cluster version 14, no fill can take that back, and the saved growth would count twice. The
+// class needs memory for each such stream, and is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_
+#define RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <tuple>
+
+#include "absl/status/status.h"
+#include "client/archive/record.h"
+#include "client/backup/item_copier.h"
+#include "client/timeseries.h"
+
+namespace rasputin::client::backup {
+
+class RecountedStreams {
+ public:
+  // Takes each record that may be lost.
+  void Survey(const Record& record);
+  // Reads the live cells of the lost series whose metrics have streams. Roll-ups must be paused.
+  absl::Status Scan(Timeseries* timeseries, const std::string& collection,
+                    const ItemCopier::KeyTest& is_lost);
+  // Unless this is true after Scan, the same records must be passed to Compare. It finds the cells
+  // that an interrupted fill has written.
+  bool empty() const { return counted_.empty(); }
+  void Compare(const Record& record);
+  // Returns whether the record has growth of such a stream, and remembers it for the note.
+  bool LeavesOut(const Record& record);
+  // Returns a sentence for the operator, or nothing.
+  std::string Note(const std::string& collection) const;
+
+ private:
+  std::set<std::string> metrics_;
+  // Each is a series, an id of a stream, and the time of a mark whose cell has its whole total.
+  std::set<std::tuple<std::string, uint64_t, uint64_t>> counted_;
+  uint64_t left_out_ = 0;
+  std::string example_;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_
