@@ -87,7 +87,8 @@ class TimeseriesCopier final : public ItemCopier {
     if (refusals_ == 0) return "";
     return absl::StrCat(std::exchange(refusals_, 0), " saved states of cells of ", name_,
                         " are left out, such as ", refused_,
-                        ", because senders have written to these cells since the loss; they may "
+                        ", because senders have written to these cells or repeated their totals "
+                        "since the loss; they may "
                         "lack saved values or have them twice, so compare them with a copy made "
                         "with --into");
   }

@@ -97,28 +97,29 @@ bool PointPlacer::is_full() {
   return load_ > *first_load_ + kPlacerLoadMax;
 }
 
-PointPlacer::Cell& PointPlacer::Keep(CellPlace place, absl::string_view payload) {
+PointPlacer::Cell& PointPlacer::Keep(CellPlace place, const RowView& row) {
   const auto [entry, is_new] = cells_.try_emplace({place.start_ms, place.level});
   Cell& cell = entry->second;
   if (!is_new) return cell;
+  cell.header = row;
   if (!cell.rest.Join(levels_.BucketsJoined(std::min(place.level, levels_.last()))) ||
-      (!payload.empty() && !cell.rest.AddEncoded(payload))) {
+      (!row.payload.empty() && !cell.rest.AddEncoded(row.payload))) {
     status_.Update(DamagedSeriesRow());
   }
   cell.chains.Add(cell.rest.points());
   cell.rest.set_points("");
-  load_ += payload.size() + cell.chains.load();
+  load_ += row.payload.size() + cell.chains.load();
   return cell;
 }
 
 PointPlacer::Cell& PointPlacer::Open(CellPlace place) {
   if (head_ == nullptr || place.start_ms > head_->newest_ms ||
       cells_.contains({place.start_ms, place.level})) {
-    return Keep(place, "");
+    return Keep(place, {});
   }
   const auto row = ReadRow(scope_, CellKey(series_, place.start_ms, place.level), version_, batch_);
   status_.Update(row.status());
-  return Keep(place, row.ok() && row->has_value() ? (*row)->payload() : "");
+  return Keep(place, row.ok() && row->has_value() ? RowView{**row, (*row)->payload()} : RowView());
 }
 
 // Unless they are in memory, it first reads the long cells that reach over the beginning.
@@ -144,7 +145,7 @@ void PointPlacer::ForEachCell(uint64_t stream, uint64_t from_ms, const uint64_t*
     const std::optional<CellPlace> place = PlaceOfCell(series_, key);
     if (!place.has_value()) status_.Update(DamagedSeriesRow());
     if (!place.has_value() || place->start_ms > *until_ms) return false;
-    if (HasStream(row.payload, stream)) Keep(*place, row.payload);
+    if (HasStream(row.payload, stream)) Keep(*place, row);
     return goes_on = visit_kept({place->start_ms, place->level + 1});
   };
   if (head_ != nullptr) {

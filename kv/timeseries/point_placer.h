@@ -18,6 +18,7 @@
 #include "absl/strings/string_view.h"
 #include "api/timeseries/histogram.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/format/key.h"
 #include "kv/range_state/range_scope.h"
 #include "kv/timeseries/cell_chains.h"
 #include "kv/timeseries/levels.h"
@@ -66,11 +67,16 @@ class PointPlacer {
   bool Link(uint64_t stream, const TotalPoint& point, const Neighbours& around);
   // Adds the changed cells. An error means an engine failure or damage [H-18].
   absl::Status Finish(std::vector<PlacedCell>* changed);
+  // [C-57] Returns the header that the row of a changed cell had.
+  RowHeader HeaderOf(CellPlace place) const {
+    return cells_.at({place.start_ms, place.level}).header;
+  }
 
  private:
   struct Cell {
     api::Histogram rest;  // It has all but the points.
     CellChains chains;
+    RowHeader header;
     bool is_changed = false;
   };
   using Key = std::pair<uint64_t, int>;  // The beginning and the level.
@@ -78,7 +84,7 @@ class PointPlacer {
   using Visitor = absl::FunctionRef<bool(CellPlace, Cell*)>;
 
   Cell& Open(CellPlace place);
-  Cell& Keep(CellPlace place, absl::string_view payload);
+  Cell& Keep(CellPlace place, const RowView& row);
   // Visits those cells with the stream that end after `from_ms` and begin by `*until_ms`, in order.
   void ForEachCell(uint64_t stream, uint64_t from_ms, const uint64_t* until_ms, Visitor visit);
   // Looks at no cell that begins after `until_ms`.

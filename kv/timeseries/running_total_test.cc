@@ -159,6 +159,25 @@ class CumulativeTest : public testing::TestWithParam<bool> {
     lineage_ = 0;
   }
 
+  // Writes saved cells of the first level beside live senders. Returns how many were taken.
+  size_t WriteBack(const std::vector<std::pair<std::string, std::string>>& saved, bool fills) {
+    storage::v1::RecordCommand command = command_;
+    command.set_replace(true);
+    command.set_keeps_samples(true);
+    command.set_keeps_recorded(fills);
+    size_t taken = 0;
+    for (const auto& [key, bytes] : saved) {
+      storage::v1::RecordedCell cell;
+      cell.set_series(series_);
+      cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
+      cell.set_histogram(bytes);
+      WithEditor([&](SeriesEditor* editor) {
+        taken += editor->Record(command, cell) == CellFate::kRecorded;
+      });
+    }
+    return taken;
+  }
+
   void RollUpAt(uint64_t second) {
     now_ms_ = kStartMs + second * 1000;
     WithEditor([&](SeriesEditor* editor) {
@@ -420,15 +439,7 @@ TEST_P(KeptPointsTest, RestoredPointsJoinThoseThatARelativeHasSentSince) {
   const auto saved = CellRows();
   scope_ = {/*range_id=*/6, /*collection_id=*/12};
   for (uint64_t second = 3; second <= 6; ++second) SendRelated(2, second, 10 * second);
-  command_.set_replace(true);
-  command_.set_keeps_samples(true);
-  for (const auto& [key, bytes] : saved) {
-    storage::v1::RecordedCell cell;
-    cell.set_series(series_);
-    cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
-    cell.set_histogram(bytes);
-    WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
-  }
+  WriteBack(saved, /*fills=*/false);
   EXPECT_EQ(Sum(), 60);
 }
 
@@ -507,21 +518,26 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
   for (const uint64_t stream : {1, 4}) {  // It may have got another id since the loss.
     scope_ = {/*range_id=*/6 + stream, /*collection_id=*/12 + stream};
     for (uint64_t second = 5; second <= 6; ++second) SendRelated(stream, second, 10 * second);
-    command_.set_replace(true);
-    command_.set_keeps_samples(true);
-    command_.set_keeps_recorded(true);
-    for (const auto& [key, bytes] : saved) {
-      storage::v1::RecordedCell cell;
-      cell.set_series(series_);
-      cell.set_time_ms(PlaceOfCell(series_, key)->start_ms);
-      cell.set_histogram(bytes);
-      WithEditor([&](SeriesEditor* editor) { editor->Record(command_, cell); });
-    }
+    EXPECT_EQ(WriteBack(saved, /*fills=*/true), stream == 1 ? saved.size() : 0);
     EXPECT_EQ(Sum(), 60);
-    command_.set_replace(false);
     SendRelated(stream, 7, 70);
     EXPECT_EQ(Sum(), 70);
   }
+}
+
+TEST_P(KeptPointsTest, AFillLinksNoStreamToAnotherProcessOfItsLineage) {
+  keeps_points_ = false;
+  lineage_ = 5;
+  for (uint64_t second = 1; second <= 3; second += 2) {
+    Send(4, second, 1000 + second, /*may_be_counted=*/true);
+    Send(2, second + 1, 10 + second, /*may_be_counted=*/true);
+  }
+  const auto saved = CellRows();
+  keeps_points_ = true;
+  scope_ = {/*range_id=*/6, /*collection_id=*/12};
+  Send(4, 5, 1005, /*may_be_counted=*/true);
+  EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
+  EXPECT_EQ(Sum(), 6);
 }
 
 TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {

@@ -347,6 +347,10 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
     scratch_.set_points(chains.Encode());
     if (!Expect(chains.ok()) || chains.load() > api::kPointsBytesMax) return false;
   }
+  const std::vector<api::Mark> marks = ListMarks();
+  for (const api::Mark& mark : marks) {
+    if (MayBeCountedAgain(mark)) return false;
+  }
   if (scratch_.is_packed() || (fills_ && !kept.empty())) {
     api::MergeSamples(scratch_.samples(), &kept);
     if (fills_ && kept.size() > api::kPackedSamplesMax) return false;
@@ -355,9 +359,12 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
   }
   Write(key, place, scratch_.Encode(), *origin);
   if (head_.newest_ms == kNeverMs) return true;
-  for (const api::Mark& mark : ListMarks()) {
+  for (const api::Mark& mark : marks) {
     if (mark.stream == 0) continue;
-    if (fills_ && FindMark(mark.stream) == nullptr && LinkToOtherChain(mark)) continue;
+    if (const std::optional<Successor> successor = FindSuccessor(mark)) {
+      if (successor->link.has_value()) LinkRestored(*successor->link, successor->newest);
+      continue;
+    }
     const StreamMark* const found = FindMark(mark.stream);
     if (found == nullptr || found->time_ns < mark.time_ns) {
       SetMark(found, mark.stream, mark.time_ns, mark.state);

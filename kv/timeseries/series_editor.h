@@ -69,6 +69,13 @@ class SeriesEditor {
     bool is_shared = false;
   };
 
+  // The chain in which a saved stream may have gone on since the loss.
+  struct Successor {
+    StreamMark newest;
+    // The saved point for that chain. A relative has none, because it may be another process.
+    std::optional<api::Mark> link;
+  };
+
   struct DueCell {
     uint64_t start_ms;
     int level;
@@ -136,8 +143,11 @@ class SeriesEditor {
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
   // Gives the newest point of a restored cell to a later one of a live sender.
   void LinkRestored(const api::Mark& restored, const StreamMark& newest);
-  // Does the same, and returns true, if its sender has gone on in another chain since the loss.
-  bool LinkToOtherChain(const api::Mark& restored);
+  // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
+  // count all that has grown since the loss again.
+  std::optional<Successor> FindSuccessor(const api::Mark& restored);
+  // Returns whether the successor is a relative that has counted from zero.
+  bool MayBeCountedAgain(const api::Mark& restored);
   // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
   std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted);
   PointPlacer& Placer();

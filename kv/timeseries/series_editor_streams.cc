@@ -72,17 +72,13 @@ void SeriesEditor::FlushPoints() {
   if (!placer_.has_value()) return;
   std::vector<PlacedCell> changed;
   status_.Update(placer_->Finish(&changed));
-  placer_.reset();
   for (const auto& [place, payload] : changed) {
-    const std::string key = CellKey(series_, place.start_ms, place.level);
     // [C-57] Points change no plain value, so a fill may go on replacing those.
-    api::EncodedCell cell;
-    const bool keeps_origin =
-        fills_ || (api::SplitCell(payload, &cell) && api::HasPlainValues(cell));
-    const std::optional<OwnedRow> before = keeps_origin ? Read(key) : std::nullopt;
-    const bool is_filled = before.has_value() && before->is_filled;
-    Write(key, place, payload, {is_filled, is_filled && (before->is_shared || !fills_)});
+    const RowHeader before = placer_->HeaderOf(place);
+    Write(CellKey(series_, place.start_ms, place.level), place, payload,
+          {before.is_filled, before.is_filled && (before.is_shared || !fills_)});
   }
+  placer_.reset();
 }
 
 uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* total) {
@@ -169,28 +165,38 @@ void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& new
   FlushPoints();
 }
 
-// The stream's own mark would make its next point count all that has grown since the loss again.
-bool SeriesEditor::LinkToOtherChain(const api::Mark& restored) {
+std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Mark& restored) {
   storage::v1::RunningTotal saved;
-  if (restored.time_ns == 0 || !DecodeTotal(restored.state, &saved) || saved.is_superseded())
-    return false;
+  if (!fills_ || restored.stream == 0 || restored.time_ns == 0 ||
+      FindMark(restored.stream) != nullptr || !DecodeTotal(restored.state, &saved) ||
+      saved.is_superseded())
+    return std::nullopt;
+  const uint64_t apart = ApartFromRelatives(restored.stream);
   storage::v1::RunningTotal live;
-  const auto is_same_stream = [&] {
-    return saved.guest() != 0 ? live.guest() == saved.guest()
-                              : live.guest() == GuestOf(restored.stream) ||
-                                    live.guest() == GuestOf(ApartFromRelatives(restored.stream));
-  };
-  const std::optional<StreamMark> newest = SearchMarks([&](const StreamMark& mark) {
-    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live) || live.guest() == 0)
-      return false;
-    // Without the loss, such a relative would have joined the saved chain.
-    return is_same_stream() ||
-           (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved));
+  std::optional<StreamMark> relative;
+  const std::optional<StreamMark> own = SearchMarks([&](const StreamMark& mark) {
+    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live)) return false;
+    if (live.guest() == 0) return saved.guest() == 0 && mark.stream == apart;
+    if (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved)) relative = mark;
+    return saved.guest() != 0
+               ? live.guest() == saved.guest()
+               : live.guest() == GuestOf(restored.stream) || live.guest() == GuestOf(apart);
   });
-  if (!newest.has_value()) return false;
-  if (is_same_stream()) saved.set_guest(live.guest());
-  LinkRestored({newest->stream, restored.time_ns, saved.SerializeAsString()}, *newest);
-  return true;
+  if (own.has_value()) {
+    saved.set_guest(live.guest());
+    return Successor{*own, api::Mark{own->stream, restored.time_ns, saved.SerializeAsString()}};
+  }
+  if (!relative.has_value()) return std::nullopt;
+  return Successor{*std::move(relative), std::nullopt};
+}
+
+bool SeriesEditor::MayBeCountedAgain(const api::Mark& restored) {
+  const std::optional<Successor> successor = FindSuccessor(restored);
+  if (!successor.has_value() || successor->link.has_value()) return false;
+  const auto around =
+      Placer().Locate(successor->newest.stream, restored.time_ns + 1, &successor->newest);
+  FlushPoints();
+  return around.after.has_value() && around.after->role == PointRole::kFromZero;
 }
 
 // The front end has checked the total, so one that is impossible can be left out.

@@ -39,8 +39,8 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
            "sender's clock, or that of the nodes if it is wrong";
   }
   if (fate == kv::CellFate::kLeftOut && command.keeps_recorded()) {
-    return "a sender has written to the stored cell, and both cannot be kept: record the values "
-           "that it lacks without `replace`";
+    return "a sender has written to the stored cell or may have counted its totals again, so both "
+           "cannot be kept: record the values that it lacks without `replace`";
   }
   if (fate == kv::CellFate::kLeftOut) {
     return command.keeps_points()
