@@ -8,9 +8,10 @@
 #define RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
-#include <tuple>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "client/archive/record.h"
@@ -26,8 +27,8 @@ class RecountedStreams {
   // Reads the live cells of the lost series whose metrics have streams. Roll-ups must be paused.
   absl::Status Scan(Timeseries* timeseries, const std::string& collection,
                     const ItemCopier::KeyTest& is_lost);
-  // Unless this is true after Scan, the same records must be passed to Compare. It finds the cells
-  // that an interrupted fill has written.
+  // Unless this is true after Scan, the same records must be passed to Compare. It clears the
+  // streams whose live values have another cause.
   bool empty() const { return counted_.empty(); }
   void Compare(const Record& record);
   // Returns whether the record has growth of such a stream, and remembers it for the note.
@@ -36,9 +37,16 @@ class RecountedStreams {
   std::string Note(const std::string& collection) const;
 
  private:
+  // The values of a live cell may include this total of a stream.
+  struct Count {
+    uint64_t time_ns;
+    double total;
+    uint64_t cell_ms;
+    bool has_all;  // They are the sum of the totals of all streams of the cell.
+  };
+
   std::set<std::string> metrics_;
-  // Each is a series, an id of a stream, and the time of a mark whose cell has its whole total.
-  std::set<std::tuple<std::string, uint64_t, uint64_t>> counted_;
+  std::multimap<std::pair<std::string, uint64_t>, Count> counted_;  // By series and stream.
   uint64_t left_out_ = 0;
   std::string example_;
 };
