@@ -525,6 +525,24 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
   }
 }
 
+TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
+  // A stream of cluster version 10 has no lineage, and the chain's id sorts behind all others.
+  for (const uint32_t saved_lineage : {0, 5}) {
+    scope_ = {/*range_id=*/20 + saved_lineage, /*collection_id=*/20 + saved_lineage};
+    keeps_points_ = false;
+    for (uint64_t stream = 100; stream < 200; ++stream) Send(stream, 1, 1);
+    lineage_ = saved_lineage;
+    Send(7, 2, 20);
+    const auto saved = CellRows();
+    keeps_points_ = true;
+    scope_ = {/*range_id=*/30 + saved_lineage, /*collection_id=*/30 + saved_lineage};
+    SendRelated(7, 5, 50);
+    EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
+    SendRelated(7, 6, 60);
+    EXPECT_EQ(Sum(), 160);
+  }
+}
+
 TEST_P(KeptPointsTest, AFillLinksNoStreamToAnotherProcessOfItsLineage) {
   keeps_points_ = false;
   lineage_ = 5;

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -143,6 +144,8 @@ class SeriesEditor {
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
   // Gives the newest point of a restored cell to a later one of a live sender.
   void LinkRestored(const api::Mark& restored, const StreamMark& newest);
+  // Returns the chains in which a stream that had begun by then can have counted from zero since.
+  std::set<uint64_t> ChainsAfter(uint64_t time_ms);
   // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
   // count all that has grown since the loss again.
   std::optional<Successor> FindSuccessor(const api::Mark& restored);

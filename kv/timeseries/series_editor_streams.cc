@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,6 +26,8 @@ constexpr size_t kRelativeRowsMax = 32;
 // A sender with a coarse clock gives one time to points that follow each other closely. So many of
 // them may grow, and each gets the next nanosecond.
 constexpr uint64_t kEqualTimesMax = 1000;
+// An older stream counts from zero only if its sender asks for that.
+constexpr uint64_t kYoungMs = 60 * 60 * 1000;
 
 // It does not depend on which stream came first, so restored and new points meet in one chain.
 uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
@@ -86,15 +89,23 @@ uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* t
   const uint64_t shared = ChainOfLineage(total->lineage());
   const uint32_t guest = GuestOf(stream);
   uint64_t chain = shared;
-  if (head_.mark.stream != shared || !DecodeTotal(head_.mark.total, &total_before_) ||
-      total_before_.guest() != guest) {
-    if (FindMark(ApartFromRelatives(stream)) != nullptr) return PartFromRelatives(stream, total);
+  const StreamMark* const last = FindMark(shared);
+  const bool is_last_guest =
+      last != nullptr && DecodeTotal(last->total, &total_before_) && total_before_.guest() == guest;
+  if (!is_last_guest || last != &head_.mark) {
+    // A fill may have restored an older mark of the stream.
+    const uint64_t shared_ns = is_last_guest ? last->time_ns : 0;
+    const StreamMark* const apart = FindMark(ApartFromRelatives(stream));
+    if (apart != nullptr && apart->time_ns >= shared_ns) return PartFromRelatives(stream, total);
     // Below cluster version 14, each stream had a mark of its own.
     const StreamMark* const own = FindMark(stream);
-    if (own != nullptr && DecodeTotal(own->total, &total_before_) && !total_before_.is_superseded())
+    if (own != nullptr && own->time_ns >= shared_ns && DecodeTotal(own->total, &total_before_) &&
+        !total_before_.is_superseded())
       return stream;
-    if (const auto host = FindRelative(stream, total->lineage(), &total_before_))
-      chain = host->stream;
+    if (!is_last_guest) {
+      if (const auto host = FindRelative(stream, total->lineage(), &total_before_))
+        chain = host->stream;
+    }
   }
   total->set_guest(guest);
   return chain;
@@ -165,6 +176,26 @@ void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& new
   FlushPoints();
 }
 
+std::set<uint64_t> SeriesEditor::ChainsAfter(uint64_t time_ms) {
+  std::set<uint64_t> chains;
+  const auto add = [&chains](const EncodedChain& chain) {
+    chains.insert(chain.stream);
+    return true;
+  };
+  const auto visit = [&](absl::string_view, const RowView& row) {
+    api::EncodedCell cell;
+    return Expect(api::SplitCell(row.payload, &cell) && ForEachChain(cell.points, add));
+  };
+  for (int level = 1; level < levels_.size(); ++level) {
+    const std::optional<OwnedRow> row =
+        Read(CellKey(series_, levels_.StartOf(level, time_ms), level));
+    if (row.has_value()) visit("", {*row, row->payload()});
+  }
+  status_.Update(ForEachRow(scope_, CellKey(series_, levels_.StartOf(0, time_ms), 0),
+                            CellKey(series_, time_ms + kYoungMs + 1, 0), version_, *batch_, visit));
+  return chains;
+}
+
 std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Mark& restored) {
   storage::v1::RunningTotal saved;
   if (!fills_ || restored.stream == 0 || restored.time_ns == 0 ||
@@ -174,14 +205,22 @@ std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Ma
   const uint64_t apart = ApartFromRelatives(restored.stream);
   storage::v1::RunningTotal live;
   std::optional<StreamMark> relative;
-  const std::optional<StreamMark> own = SearchMarks([&](const StreamMark& mark) {
+  const auto is_own = [&](const StreamMark& mark) {
     if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live)) return false;
     if (live.guest() == 0) return saved.guest() == 0 && mark.stream == apart;
     if (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved)) relative = mark;
     return saved.guest() != 0
                ? live.guest() == saved.guest()
                : live.guest() == GuestOf(restored.stream) || live.guest() == GuestOf(apart);
-  });
+  };
+  std::optional<StreamMark> own;
+  std::set<uint64_t> chains = {ChainOfLineage(saved.lineage()), apart};
+  if (saved.lineage() == 0) chains = ChainsAfter(restored.time_ns / kPointNsPerMs);
+  for (auto chain = chains.begin(); chain != chains.end() && !own.has_value(); ++chain) {
+    if (const StreamMark* const mark = FindMark(*chain); mark != nullptr && is_own(*mark))
+      own = *mark;
+  }
+  if (!own.has_value()) own = SearchMarks(is_own);
   if (own.has_value()) {
     saved.set_guest(live.guest());
     return Successor{*own, api::Mark{own->stream, restored.time_ns, saved.SerializeAsString()}};
