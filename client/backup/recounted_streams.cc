@@ -26,7 +26,7 @@ using timeseries::v1::Cell;
 
 // A sum of differences may fall short of the total by its rounding.
 constexpr double kRoundedShare = 1 - 1e-9;
-// An older stream counts from zero only if its sender asks for that, for all its streams.
+// Below cluster version 14, no older stream counts from zero.
 constexpr uint64_t kYoungMs = 60 * 60 * 1000;
 constexpr uint64_t kNsPerMs = 1'000'000;
 
@@ -38,18 +38,12 @@ struct Trace {
   bool is_whole = false;  // The cell's values may include that total.
 };
 
-struct Streams {
-  std::vector<Trace> traces;
-  bool has_all = false;
-};
-
 // A Collector can change the id of a stream, so each mark is also listed under its lineage. Native
 // histograms never count from zero.
-Streams StreamsOf(const Cell& cell) {
-  Streams streams;
+std::vector<Trace> StreamsOf(const Cell& cell) {
+  std::vector<Trace> traces;
   api::EncodedCell parts;
-  if (!api::SplitCell(api::SplitExact(cell.histogram().exact()).stored, &parts)) return streams;
-  double all = 0;
+  if (!api::SplitCell(api::SplitExact(cell.histogram().exact()).stored, &parts)) return traces;
   api::ForEachMark(parts.marks, [&](uint64_t stream, uint64_t time_ns, absl::string_view state) {
     RunningTotal mark;
     if (!mark.ParseFromString(std::string(state)) || !mark.native().empty()) return;
@@ -57,28 +51,25 @@ Streams StreamsOf(const Cell& cell) {
     const double total = is_counter ? mark.sum() : static_cast<double>(mark.count());
     if (total <= 0) return;
     const double values = is_counter ? parts.counted.sum : static_cast<double>(parts.counted.count);
-    if (!mark.is_superseded()) all += total;
-    streams.has_all = values >= all * kRoundedShare && all >= values * kRoundedShare;
     const bool is_whole = values >= total * kRoundedShare;
-    streams.traces.push_back({stream, time_ns, total, is_whole});
+    traces.push_back({stream, time_ns, total, is_whole});
     if (mark.lineage() != 0)
-      streams.traces.push_back({uint64_t{mark.lineage()} << 32, time_ns, total, is_whole});
+      traces.push_back({uint64_t{mark.lineage()} << 32, time_ns, total, is_whole});
   });
   const uint64_t last_ms = std::max(cell.time_ms(), cell.histogram().last_time_ms());
   for (api::CellCursor chains(parts.points); !chains.AtEnd(); chains.SizedBytes()) {
-    streams.traces.push_back({chains.Fixed64(), last_ms * kNsPerMs, std::nullopt});
+    traces.push_back({chains.Fixed64(), last_ms * kNsPerMs, std::nullopt});
     chains.Varint();
     chains.Varint();
   }
-  return streams;
+  return traces;
 }
 
 }  // namespace
 
 void RecountedStreams::Survey(const Record& record) {
   Cell cell;
-  if (!metrics_.contains(record.key()) && ParseCell(record, &cell) &&
-      !StreamsOf(cell).traces.empty())
+  if (!metrics_.contains(record.key()) && ParseCell(record, &cell) && !StreamsOf(cell).empty())
     metrics_.insert(record.key());
 }
 
@@ -97,13 +88,11 @@ absl::Status RecountedStreams::Scan(Timeseries* timeseries, const std::string& c
           request.clear_page_token();
           break;
         }
-        const Streams streams = StreamsOf(cell);
-        for (const Trace& trace : streams.traces) {
+        for (const Trace& trace : StreamsOf(cell)) {
           if (!trace.is_whole) continue;
           const std::string series = api::SeriesKey(cell).value_or("");
           if (!is_lost(series)) break;
-          counted_.insert({{series, trace.stream},
-                           {trace.time_ns, *trace.total, cell.time_ms(), streams.has_all}});
+          counted_.insert({{series, trace.stream}, {trace.time_ns, *trace.total, cell.time_ms()}});
         }
       }
     } while (!request.page_token().empty());
@@ -115,12 +104,12 @@ void RecountedStreams::Compare(const Record& record) {
   Cell cell;
   if (!metrics_.contains(record.key()) || !ParseCell(record, &cell)) return;
   const std::string series = api::SeriesKey(cell).value_or("");
-  for (const Trace& saved : StreamsOf(cell).traces) {
+  for (const Trace& saved : StreamsOf(cell)) {
     for (auto [one, end] = counted_.equal_range({series, saved.stream}); one != end;) {
       const Count& live = one->second;
       const bool is_filled = saved.is_whole && saved.time_ns == live.time_ns;
       const bool is_reset = saved.time_ns < live.time_ns && saved.total > live.total;
-      const bool is_old = !live.has_all && saved.time_ns / kNsPerMs + kYoungMs < live.cell_ms;
+      const bool is_old = saved.time_ns / kNsPerMs + kYoungMs < live.cell_ms;
       one = is_filled || is_reset || is_old ? counted_.erase(one) : std::next(one);
     }
   }
@@ -130,7 +119,7 @@ bool RecountedStreams::LeavesOut(const Record& record) {
   Cell cell;
   if (empty() || !ParseCell(record, &cell)) return false;
   const std::string series = api::SeriesKey(cell).value_or("");
-  for (const Trace& trace : StreamsOf(cell).traces) {
+  for (const Trace& trace : StreamsOf(cell)) {
     if (!counted_.contains({series, trace.stream})) continue;
     if (left_out_++ == 0) example_ = CellText(cell);
     return true;

@@ -42,7 +42,6 @@ class RecountedStreams {
     uint64_t time_ns;
     double total;
     uint64_t cell_ms;
-    bool has_all;  // They are the sum of the totals of all streams of the cell.
   };
 
   std::set<std::string> metrics_;

@@ -184,11 +184,14 @@ class Ingestion::Job : public FrontContext {
     for (const RefusedPoints& refused : portion.refused) Refuse(refused);
     for (const StartlessPoint& point : portion.startless)
       owner_->refusals_.AddStartless(now().boot, name_, address_, point);
-    // With other resource attributes, a stream goes on in a new series.
-    owner_->births_.Judge(
-        now().boot,
-        collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20),
-        &portion);
+    // [C-57] Without points, only a young stream may count from zero.
+    if (keeps_points_) {
+      // With other resource attributes, a stream goes on in a new series.
+      owner_->births_.Judge(
+          now().boot,
+          collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20),
+          &portion);
+    }
     if (!portion.samples.empty()) deliveries_.Spawn(Append(std::move(portion.samples)));
     if (portion.cells.empty()) return;
     if (id_.has_value()) {

@@ -277,8 +277,9 @@ bool OtlpReader::MayHavePast() const {
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
   if (is_scraped_) return time_ms > start_ms + kYoungStreamMs;
-  return !resource_.counts_first_totals &&
-         time_ms > start_ms + (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
+  // [C-57] Without points, a fill could not tell that an old stream has been counted again.
+  if (resource_.counts_first_totals && target_.keeps_points) return false;
+  return time_ms > start_ms + (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
