@@ -526,7 +526,7 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
 }
 
 TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
-  // A stream of cluster version 10 has no lineage, and the chain's id sorts behind all others.
+  // A stream of cluster version 10 has no lineage. The live chain's id sorts behind all others.
   for (const uint32_t saved_lineage : {0, 5}) {
     scope_ = {/*range_id=*/20 + saved_lineage, /*collection_id=*/20 + saved_lineage};
     keeps_points_ = false;

@@ -65,6 +65,7 @@ void SeriesEditor::Select(absl::string_view series) {
   series_ = series;
   head_ = SeriesHead();
   saved_head_.clear();
+  chains_of_guests_.reset();
   const std::optional<OwnedRow> row = Read(series);
   exists_ = row.has_value();
   if (!exists_) return;

@@ -9,8 +9,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -144,15 +144,16 @@ class SeriesEditor {
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
   // Gives the newest point of a restored cell to a later one of a live sender.
   void LinkRestored(const api::Mark& restored, const StreamMark& newest);
-  // Returns the chains in which a stream that had begun by then can have counted from zero since.
-  std::set<uint64_t> ChainsAfter(uint64_t time_ms);
+  // Returns the shared chain whose newest point is of this guest, or 0. It reads all marks once.
+  uint64_t ChainOfGuest(uint32_t guest);
   // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
   // count all that has grown since the loss again.
   std::optional<Successor> FindSuccessor(const api::Mark& restored);
   // Returns whether the successor is a relative that has counted from zero.
   bool MayBeCountedAgain(const api::Mark& restored);
   // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
-  std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted);
+  std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted,
+                                        size_t rows_max);
   PointPlacer& Placer();
   // Writes the cells that have got points. All other changes of the series must follow this.
   void FlushPoints();
@@ -192,6 +193,7 @@ class SeriesEditor {
   bool has_deleted_ = false;  // The series may have lost its last cell.
   SeriesHead head_;
   std::optional<PointPlacer> placer_;
+  std::optional<std::map<uint32_t, uint64_t>> chains_of_guests_;
   std::string saved_head_;  // The payload of its row, if it has one.
 };
 

@@ -3,7 +3,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,8 +25,6 @@ constexpr size_t kRelativeRowsMax = 32;
 // A sender with a coarse clock gives one time to points that follow each other closely. So many of
 // them may grow, and each gets the next nanosecond.
 constexpr uint64_t kEqualTimesMax = 1000;
-// An older stream counts from zero only if its sender asks for that.
-constexpr uint64_t kYoungMs = 60 * 60 * 1000;
 
 // It does not depend on which stream came first, so restored and new points meet in one chain.
 uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
@@ -176,24 +173,21 @@ void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& new
   FlushPoints();
 }
 
-std::set<uint64_t> SeriesEditor::ChainsAfter(uint64_t time_ms) {
-  std::set<uint64_t> chains;
-  const auto add = [&chains](const EncodedChain& chain) {
-    chains.insert(chain.stream);
-    return true;
-  };
-  const auto visit = [&](absl::string_view, const RowView& row) {
-    api::EncodedCell cell;
-    return Expect(api::SplitCell(row.payload, &cell) && ForEachChain(cell.points, add));
-  };
-  for (int level = 1; level < levels_.size(); ++level) {
-    const std::optional<OwnedRow> row =
-        Read(CellKey(series_, levels_.StartOf(level, time_ms), level));
-    if (row.has_value()) visit("", {*row, row->payload()});
+uint64_t SeriesEditor::ChainOfGuest(uint32_t guest) {
+  if (!chains_of_guests_.has_value()) {
+    chains_of_guests_.emplace();
+    storage::v1::RunningTotal total;
+    const auto add = [&](const StreamMark& mark) {
+      const bool is_shared =
+          mark.stream == ChainOfLineage(static_cast<uint32_t>(mark.stream >> 32));
+      if (is_shared && DecodeTotal(mark.total, &total))
+        chains_of_guests_->emplace(total.guest(), mark.stream);
+      return false;
+    };
+    SearchMarks(add, /*rows_max=*/~size_t{0});
   }
-  status_.Update(ForEachRow(scope_, CellKey(series_, levels_.StartOf(0, time_ms), 0),
-                            CellKey(series_, time_ms + kYoungMs + 1, 0), version_, *batch_, visit));
-  return chains;
+  const auto found = chains_of_guests_->find(guest);
+  return found == chains_of_guests_->end() ? 0 : found->second;
 }
 
 std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Mark& restored) {
@@ -214,13 +208,15 @@ std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Ma
                : live.guest() == GuestOf(restored.stream) || live.guest() == GuestOf(apart);
   };
   std::optional<StreamMark> own;
-  std::set<uint64_t> chains = {ChainOfLineage(saved.lineage()), apart};
-  if (saved.lineage() == 0) chains = ChainsAfter(restored.time_ns / kPointNsPerMs);
-  for (auto chain = chains.begin(); chain != chains.end() && !own.has_value(); ++chain) {
-    if (const StreamMark* const mark = FindMark(*chain); mark != nullptr && is_own(*mark))
-      own = *mark;
+  // A stream has no lineage once it has parted, and had none below cluster version 11.
+  const bool has_lineage = saved.lineage() != 0;
+  for (const uint64_t chain :
+       {has_lineage ? ChainOfLineage(saved.lineage()) : ChainOfGuest(GuestOf(restored.stream)),
+        has_lineage ? 0 : ChainOfGuest(GuestOf(apart)), apart}) {
+    const StreamMark* const mark = chain == 0 || own.has_value() ? nullptr : FindMark(chain);
+    if (mark != nullptr && is_own(*mark)) own = *mark;
   }
-  if (!own.has_value()) own = SearchMarks(is_own);
+  if (!own.has_value()) own = SearchMarks(is_own, kRelativeRowsMax);
   if (own.has_value()) {
     saved.set_guest(live.guest());
     return Successor{*own, api::Mark{own->stream, restored.time_ns, saved.SerializeAsString()}};
@@ -265,26 +261,27 @@ bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
 
 std::optional<StreamMark> SeriesEditor::FindRelative(uint64_t stream, uint32_t lineage,
                                                      storage::v1::RunningTotal* total) {
-  return SearchMarks([&](const StreamMark& mark) {
-    return mark.stream != stream && DecodeTotal(mark.total, total) && total->lineage() == lineage &&
-           !total->is_superseded();
-  });
+  return SearchMarks(
+      [&](const StreamMark& mark) {
+        return mark.stream != stream && DecodeTotal(mark.total, total) &&
+               total->lineage() == lineage && !total->is_superseded();
+      },
+      kRelativeRowsMax);
 }
 
 std::optional<StreamMark> SeriesEditor::SearchMarks(
-    absl::FunctionRef<bool(const StreamMark&)> is_wanted) {
+    absl::FunctionRef<bool(const StreamMark&)> is_wanted, size_t rows_max) {
   const auto is_relative = [&](const StreamMark& mark) {
     return mark.stream != 0 && is_wanted(mark);
   };
   if (!exists_ && !placer_.has_value()) return std::nullopt;
   if (is_relative(head_.mark)) return head_.mark;
   std::optional<StreamMark> relative;
-  size_t rows_left = kRelativeRowsMax;
   const auto visit = [&](absl::string_view, const RowView& row) {
     std::optional<StreamMark> mark = StreamMark::Decode(row.payload);
     if (!Expect(mark.has_value())) return false;
     if (is_relative(*mark)) relative = std::move(mark);
-    return !relative.has_value() && --rows_left > 0;
+    return !relative.has_value() && --rows_max > 0;
   };
   status_.Update(
       ForEachRow(scope_, StreamKey(series_, 0), SeriesEnd(series_), version_, *batch_, visit));
