@@ -261,7 +261,8 @@ class Ingestion::Job : public FrontContext {
         "a first total is only a baseline, because its values may have been counted under other "
         "labels: if such values are new, as those of a job that exports at its end, give the "
         "sender the resource attribute ",
-        kCountFirstTotals, "=true");
+        kCountFirstTotals, "=true",
+        keeps_points_ ? "" : ", and run `rasputin cluster upgrade --finish`");
     for (const StartedPoint& point : portion.started) {
       if (!delivered.baselines[point.cell]) continue;
       const std::string& series = delivered.cells[point.cell].series();
