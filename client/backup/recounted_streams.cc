@@ -33,8 +33,8 @@ constexpr uint64_t kNsPerMs = 1'000'000;
 struct Trace {
   uint64_t stream;
   uint64_t time_ns;
-  std::optional<double>
-      total;              // The sum of a counter or the count of a histogram, if it is a mark.
+  // A mark has the sum of a counter or the count of a histogram. A chain has none.
+  std::optional<double> total;
   bool is_whole = false;  // The cell's values may include that total.
 };
 
