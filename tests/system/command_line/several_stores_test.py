@@ -74,13 +74,16 @@ class SeveralStoresTest(unittest.TestCase):
     def put_on(self, collection, number):
         """Moves the collection's range to the stores of this number, and returns its id."""
         self.cluster.check("plan", "pause")
-        (found,) = self.ask("range", "ls", "--collection", collection)
-        held = {replica["store_id"] for replica in found["replicas"]}
-        for ids in self.ids:
-            if ids[number - 1] not in held:
-                self.cluster.check("range", "replicas", found["range_id"], "replace",
-                                   ids[2 - number], ids[number - 1])
-        return found["range_id"]
+
+        def move():  # A move that has begun before the pause may still be under way.
+            (found,) = self.ask("range", "ls", "--collection", collection)
+            held = {replica["store_id"] for replica in found["replicas"]}
+            for ids in self.ids:
+                if ids[number - 1] not in held:
+                    self.cluster.check("range", "replicas", found["range_id"], "replace",
+                                       ids[2 - number], ids[number - 1], code=None)
+            return held == {ids[number - 1] for ids in self.ids} and found["range_id"]
+        return until(move, f"{collection} on the stores of number {number}")
 
     def offline(self, *words, node=0, code=0):
         done = subprocess.run([self.cluster.programs.rasputind, *words,

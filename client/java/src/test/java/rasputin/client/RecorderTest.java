@@ -103,19 +103,28 @@ class RecorderTest {
   }
 
   @Test
-  void closingTheClientSendsManySeriesInSeveralRequests() {
-    Recorder recorder = metrics.recorder(QUICK.interval(Duration.ofHours(1)).seriesMax(2200));
+  void closingTheClientSendsWhatWaits() {
+    Recorder recorder = metrics.recorder(QUICK.interval(Duration.ofHours(1)));
     // The first call of a process is slow, and closing gives it only five seconds.
     recorder.series("first").add(1);
     recorder.flush();
+    recorder.series("m").add(1);
+    client.close();
+    recorder.series("m").add(1);
+    assertEquals(2, values.availablePermits());
+    assertEquals(1, recorder.lost());
+  }
+
+  @Test
+  void manySeriesGoInSeveralRequests() {
+    Recorder recorder = metrics.recorder(QUICK.interval(Duration.ofHours(1)).seriesMax(2200));
     for (int i = 0; i <= 2200; i++) {
       recorder.series("m", Map.of("host", "x".repeat(i < 1100 ? 0 : 2000) + i)).add(1);
     }
     recorder.series("m").add(Double.NaN);
-    client.close();
-    recorder.series("m").add(1);
-    assertEquals(2201, values.availablePermits());
-    assertEquals(3, recorder.lost());
+    assertThrows(RasputinException.class, recorder::close);
+    assertEquals(2200, values.availablePermits());
+    assertEquals(2, recorder.lost());
   }
 
   @Test
