@@ -52,7 +52,7 @@ std::string BasisOf(const type::v1::Collection& collection) {
     google::protobuf::io::StringOutputStream stream(&basis);
     google::protobuf::io::CodedOutputStream coded(&stream);
     coded.SetSerializationDeterministic(true);
-    read.SerializeToCodedStream(&coded);
+    static_cast<void>(read.SerializeToCodedStream(&coded));  // A string takes all of it.
   }
   return basis;
 }
