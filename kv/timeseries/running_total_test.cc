@@ -589,6 +589,35 @@ TEST_P(KeptPointsTest, TwoProcessesOfOneLineagePartForGood) {
   EXPECT_EQ(Sum(), 1014);
 }
 
+TEST_P(KeptPointsTest, ConflictingSignaturesKeepSendersOfOneLineageApart) {
+  constexpr uint64_t kNames = uint64_t{7} << 32;
+  struct Case {
+    const char* field;
+    uint64_t second_signature;
+    uint64_t gap_ms;
+    double growth;
+  };
+  // The first stream has the signature kNames + 1, and grows from 10 to 11.
+  for (const Case& one : {Case{"sender", kNames + 2, 900, 1 + 2},
+                          {"traits", kNames + 2, 0, 1 + 2},
+                          {"traits", kNames + 2, 400, 1 + 2},
+                          {"traits", kNames + 2, 900, 1002 - 10},
+                          {"sender", kNames + 1, 900, 1002 - 10},
+                          {"sender", 2 * kNames + 2, 900, 1002 - 10}}) {
+    scope_ = {/*range_id=*/++lineage_ + 40, /*collection_id=*/lineage_ + 40};
+    const auto offer = [&](uint64_t stream, uint64_t signature, uint64_t offset_ms, int sum) {
+      Offer(stream, offset_ms,
+            TotalOf(absl::StrCat("lineage: 5 sum: ", sum, " ", one.field, ": ", signature)),
+            /*may_be_counted=*/true);
+    };
+    offer(2, kNames + 1, 1000, 10);
+    offer(2, kNames + 1, 2000, 11);
+    offer(4, one.second_signature, 2000 + one.gap_ms, 1000);
+    offer(4, one.second_signature, 3000 + one.gap_ms, 1002);
+    EXPECT_EQ(Sum(), one.growth) << one.field << " " << one.gap_ms;
+  }
+}
+
 TEST_P(KeptPointsTest, ACellThatARestoreWillDeleteLeavesARolledUpOneAlone) {
   const auto histogram = [](uint64_t count) {
     return TotalOf(absl::StrCat("shape: 1 sum: ", count, " count: ", count, " counts: ", count));

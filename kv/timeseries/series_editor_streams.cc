@@ -1,5 +1,6 @@
 // See series_editor.h. This part has the points of streams.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -25,6 +26,8 @@ constexpr size_t kRelativeRowsMax = 32;
 // A sender with a coarse clock gives one time to points that follow each other closely. So many of
 // them may grow, and each gets the next nanosecond.
 constexpr uint64_t kEqualTimesMax = 1000;
+// Senders that began together also export together. A Collector changes no attribute so quickly.
+constexpr uint64_t kSameMomentNs = 500 * kPointNsPerMs;
 
 // It does not depend on which stream came first, so restored and new points meet in one chain.
 uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
@@ -47,6 +50,14 @@ bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
   const auto is_other = [&point](const std::optional<TotalPoint>& neighbour) {
     return neighbour.has_value() && neighbour->total.guest() != point.total.guest();
   };
+  const auto is_rival = [&point](const std::optional<TotalPoint>& neighbour) {
+    return neighbour.has_value() &&
+           SignaturesConflict(point.total.traits(), neighbour->total.traits()) &&
+           std::max(point.time_ns, neighbour->time_ns) -
+                   std::min(point.time_ns, neighbour->time_ns) <
+               kSameMomentNs;
+  };
+  if (is_rival(around.before) || is_rival(around.same) || is_rival(around.after)) return false;
   if (is_other(around.same)) {
     return CanFollow(point.total, around.same->total) && CanFollow(around.same->total, point.total);
   }

@@ -252,6 +252,10 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
     uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
     lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
     point_.total.set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
+    if (target_.keeps_points) {
+      point_.total.set_sender(resource_.sender_signature);
+      point_.total.set_traits(resource_.traits_signature);
+    }
   }
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
   constexpr size_t kGuestFieldBytes = 5;  // A range may add that field.

@@ -420,8 +420,9 @@ type RecordRequest struct {
 	KeepSamples bool `protobuf:"varint,6,opt,name=keep_samples,json=keepSamples,proto3" json:"keep_samples,omitempty"`
 	// With `replace`, a stored cell keeps its samples. If it has other values that no request with
 	// this field wrote, the new cell is refused. So is the deletion of a cell with a sender's samples
-	// or totals, and each request once `rasputin restore --lost` has ended in the collection. This is
-	// meant for writing back beside live senders, and needs cluster version 15.
+	// or totals. Once `rasputin restore --lost` has ended in a collection whose levels have times,
+	// each request is refused. This is meant for writing back beside live senders, and needs cluster
+	// version 15.
 	KeepRecorded bool `protobuf:"varint,7,opt,name=keep_recorded,json=keepRecorded,proto3" json:"keep_recorded,omitempty"`
 }
 
