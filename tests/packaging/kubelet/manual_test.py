@@ -176,8 +176,9 @@ class Life(Cluster):
         machine.wait("the client writes", lambda: len(self.writes("acknowledged")) > before + 5)
 
     def find_missing(self, keys, collection="default"):
-        program = ("rasputin --certs-dir=certs/root" if self.as_root
-                   else "kubectl -n shop exec rasputin-0 -- rasputin")
+        # Without --timeout, the command would give the emulation only 5 s for its connection.
+        program = ("trap 'cat forward.log' EXIT; rasputin --certs-dir=certs/root --timeout=1m"
+                   if self.as_root else "kubectl -n shop exec rasputin-0 -- rasputin")
         found = machine.run(f"{program} kv scan --prefix=writer/ --collection={collection}")
         return set(keys) - set(re.findall(r"(?m)^(\S+)\t\d+\t\1$", found))
 
