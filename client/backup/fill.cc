@@ -102,13 +102,13 @@ class CollectionFill {
         admin_(cluster->admin) {}
 
   // Reads the files. Returns false if the collection was dropped after the loss.
-  absl::StatusOr<bool> Check() {
+  absl::StatusOr<bool> Check(const LossReport& loss) {
     const auto found = admin_.GetCollection(name_);
     if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
     if (!found.ok() || found->collection().id() != saved_.collection().id()) return false;
     present_ = found->collection().options();
     if (saved_.collection().type() == type::v1::COLLECTION_TYPE_KV) {
-      if (absl::Status recalled = RecallFillOfKeys(); !recalled.ok()) return recalled;
+      if (absl::Status recalled = RecallFillOfKeys(loss); !recalled.ok()) return recalled;
     }
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
@@ -133,7 +133,7 @@ class CollectionFill {
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
       if (!live_rows_.empty() && !record->deleted() &&
           live_rows_.contains(HashOfRow(record->key(), record->value())))
-        RefuseAsRepeat("values of this backup");
+        RefuseAsRepeat("have values of this backup");
       forecast.Add(*record);
       shown.Add(*record);
       if (has_series) recounted_.Survey(*record);
@@ -248,9 +248,9 @@ class CollectionFill {
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
   std::string ListedPrefix() const { return name_ + ": "; }
 
-  // A cluster without the list remembers no fill, so any key may be the trace of one. If the backup
-  // is from before the upgrade, a fill may have left no note, but only the values that it wrote.
-  absl::Status RecallFillOfKeys() {
+  // A cluster without the list remembers no fill. If the backup is from before the upgrade, version
+  // 0.4.0 may have filled without a note. Clients may have deleted all that it wrote.
+  absl::Status RecallFillOfKeys(const LossReport& loss) {
     const auto listed = cluster_->backups.List();
     has_list_ =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
@@ -264,9 +264,10 @@ class CollectionFill {
         is_listed_as_begun_ || absl::StartsWith(present_.restore_note(), Note("restoring"));
     const bool may_be_unnoted = !has_list_ || (reader_->manifest().history().empty() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
-    const absl::Status status = ReadLiveRows(/*limit=*/has_list_ ? 0 : 1);
-    if (!has_list_ && !live_rows_.empty()) RefuseAsRepeat("keys again");
-    return status;
+    if (has_list_ && loss.notes_fills()) return ReadLiveRows();
+    RefuseAsRepeat(has_list_ ? "were made anew by version 0.4.0 or an older one"
+                             : "are in a cluster below version 10");
+    return absl::OkStatus();
   }
 
   // A fill skips the cells that are gone at its restore point, so it would leave those that another
@@ -288,9 +289,10 @@ class CollectionFill {
       if (!is_replacing_ || options_.senders_are_stopped || WasFilled()) return;
       refusal_ = absl::FailedPreconditionError(absl::StrCat(
           "nothing is restored into ", name_, ", because a fill that begins below cluster version ",
-          "15 replaces what senders have recorded since the loss for the times of saved cells; ",
+          "15 replaces what senders have recorded since the loss for the times of saved cells, ",
+          "and a delayed roll-up or a renamed sender can make it count values twice; ",
           is_begun ? "" : "finish the upgrade first, or ",
-          "stop them and accept the loss of those values with --senders-stopped"));
+          "stop the senders and accept both with --senders-stopped"));
       return;
     }
     if (const size_t at = note.find(kPointWord); at != std::string::npos) {
@@ -310,14 +312,13 @@ class CollectionFill {
     rows_.TakeAllCells();
   }
 
-  absl::Status ReadLiveRows(uint64_t limit) {
+  absl::Status ReadLiveRows() {
     for (const LostRange& lost : ranges_) {
       kv::v1::ScanRequest scan;
       scan.set_collection(name_);
       scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
       if (lost.range().end_key().size() > kKeyPrefixBytes)
         scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
-      scan.set_limit(limit);
       absl::Status status = client_.Scan(scan, [this](const kv::v1::KeyValue& row) {
         live_rows_.insert(HashOfRow(row.key(), row.value()));
         return true;
@@ -336,9 +337,9 @@ class CollectionFill {
 
   void RefuseAsRepeat(const char* trace) {
     refusal_ = absl::FailedPreconditionError(
-        absl::StrCat("nothing is restored into ", name_, ", because its lost ranges have ", trace,
-                     " and may have been filled before; if no client has deleted a key since, give "
-                     "--senders-stopped"));
+        absl::StrCat("nothing is restored into ", name_, ", because its lost ranges ", trace,
+                     ", and may have been filled before; if this is the first fill, or no client "
+                     "has deleted a key since, give --senders-stopped"));
   }
 
   absl::Status FillKeys() {
@@ -599,7 +600,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
     }
     auto fill = std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges,
                                                  state->upgrade().cluster_version(), result);
-    const absl::StatusOr<bool> exists = fill->Check();
+    const absl::StatusOr<bool> exists = fill->Check(*loss);
     if (!exists.ok()) return exists.status();
     if (!*exists) {
       result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));

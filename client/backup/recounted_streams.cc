@@ -26,7 +26,7 @@ using timeseries::v1::Cell;
 
 // A sum of differences may fall short of the total by its rounding.
 constexpr double kRoundedShare = 1 - 1e-9;
-// Below cluster version 14, no older stream counts from zero.
+// Below cluster version 14, no older stream counts from zero. Later, only a full cell keeps marks.
 constexpr uint64_t kYoungMs = 60 * 60 * 1000;
 constexpr uint64_t kNsPerMs = 1'000'000;
 
@@ -36,6 +36,7 @@ struct Trace {
   // A mark has the sum of a counter or the count of a histogram. A chain has none.
   std::optional<double> total;
   bool is_whole = false;  // The cell's values may include that total.
+  bool is_beside_points = false;
 };
 
 // A Collector can change the id of a stream, so each mark is also listed under its lineage. Native
@@ -52,9 +53,10 @@ std::vector<Trace> StreamsOf(const Cell& cell) {
     if (total <= 0) return;
     const double values = is_counter ? parts.counted.sum : static_cast<double>(parts.counted.count);
     const bool is_whole = values >= total * kRoundedShare;
-    traces.push_back({stream, time_ns, total, is_whole});
-    if (mark.lineage() != 0)
-      traces.push_back({uint64_t{mark.lineage()} << 32, time_ns, total, is_whole});
+    Trace trace{stream, time_ns, total, is_whole, !parts.points.empty()};
+    traces.push_back(trace);
+    trace.stream = uint64_t{mark.lineage()} << 32;
+    if (trace.stream != 0) traces.push_back(trace);
   });
   const uint64_t last_ms = std::max(cell.time_ms(), cell.histogram().last_time_ms());
   for (api::CellCursor chains(parts.points); !chains.AtEnd(); chains.SizedBytes()) {
@@ -92,7 +94,9 @@ absl::Status RecountedStreams::Scan(Timeseries* timeseries, const std::string& c
           if (!trace.is_whole) continue;
           const std::string series = api::SeriesKey(cell).value_or("");
           if (!is_lost(series)) break;
-          counted_.insert({{series, trace.stream}, {trace.time_ns, *trace.total, cell.time_ms()}});
+          const uint64_t young_ms = cell.time_ms() - std::min(cell.time_ms(), kYoungMs);
+          counted_.insert({{series, trace.stream},
+                           {trace.time_ns, *trace.total, trace.is_beside_points ? 0 : young_ms}});
         }
       }
     } while (!request.page_token().empty());
@@ -109,7 +113,7 @@ void RecountedStreams::Compare(const Record& record) {
       const Count& live = one->second;
       const bool is_filled = saved.is_whole && saved.time_ns == live.time_ns;
       const bool is_reset = saved.time_ns < live.time_ns && saved.total > live.total;
-      const bool is_old = saved.time_ns / kNsPerMs + kYoungMs < live.cell_ms;
+      const bool is_old = saved.time_ns / kNsPerMs < live.since_ms;
       one = is_filled || is_reset || is_old ? counted_.erase(one) : std::next(one);
     }
   }

@@ -41,7 +41,7 @@ class RecountedStreams {
   struct Count {
     uint64_t time_ns;
     double total;
-    uint64_t cell_ms;
+    uint64_t since_ms;  // A stream that is older than this has not counted from zero.
   };
 
   std::set<std::string> metrics_;

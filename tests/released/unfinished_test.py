@@ -31,12 +31,13 @@ def put_back(folder):
     shutil.copytree(f"{folder}.old", folder)
 
 
-def write_loss(caller, collection, folder):
+def write_loss(caller, collection, folder, notes_fills=True):
     """Returns a report which says that all ranges of the collection are lost."""
     routes = insist([caller], "DirectoryService/ListRanges", 20, collection=collection)[0].routes
     lost = folder / "LOST.json"
     lost.write_text(json.dumps(dict(
         cluster_id=str(insist([caller], "ClusterService/GetStatus", 20)[0].cluster_id),
+        notes_fills=notes_fills,
         ranges=[dict(range=json_format.MessageToDict(route.range), collection=collection,
                      version=str(1 << 62)) for route in routes])))
     return lost
@@ -87,6 +88,9 @@ class UnfinishedUpgradeTest(Test):
         for first in {key[0] for key in keys.splitlines()}:
             self.run_cli("kv", "del", "--prefix", first, "--yes", "--collection=fast")
         self.set("new", "1", "fast")
+        write_loss(caller, "fast", self.folder, notes_fills=False)
+        self.run_cli(*fill, code=1, message="made anew by version 0.4.0")
+        write_loss(caller, "fast", self.folder)
         self.run_cli(*fill)
         listed = self.nodes.check("backups", "ls", "--output=json").stdout.decode()
         self.assertNotIn("restoring", listed)
@@ -362,7 +366,7 @@ class UnfinishedUpgradeTest(Test):
 
 
 class WithoutListOfBackupsTest(Test):
-    def test_a_fill_of_ranges_that_have_keys_waits_for_the_word_that_clients_are_stopped(self):
+    def test_a_fill_of_keys_waits_for_the_word_that_clients_are_stopped(self):
         cluster = self.enterContext(nodes.Nodes(
             self.folder, 27200, flags=[*nodes.FLAGS, "--finish-upgrade-after-seconds=0"]))
         for node in range(3):
@@ -382,10 +386,10 @@ class WithoutListOfBackupsTest(Test):
         cluster.check("backup", self.backup, "--collection=jobs")
         call("KvService/Delete", **job)
         fill = ("restore", self.backup, "--lost", write_loss(caller, "jobs", self.folder))
-        cluster.check(*fill)
-        self.assertTrue(call("KvService/Get", **job).found)
         self.assertIn(b"give --senders-stopped", cluster.check(*fill, code=1).stderr)
+        self.assertFalse(call("KvService/Get", **job).found)
         cluster.check(*fill, "--senders-stopped")
+        self.assertTrue(call("KvService/Get", **job).found)
 
 
 if __name__ == "__main__":
