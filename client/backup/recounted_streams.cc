@@ -26,7 +26,7 @@ using timeseries::v1::Cell;
 
 // A sum of differences may fall short of the total by its rounding.
 constexpr double kRoundedShare = 1 - 1e-9;
-// Below cluster version 14, no older stream counts from zero. Later, only a full cell keeps marks.
+// No older stream counts from zero, unless its totals say so.
 constexpr uint64_t kYoungMs = 60 * 60 * 1000;
 constexpr uint64_t kNsPerMs = 1'000'000;
 
@@ -36,7 +36,7 @@ struct Trace {
   // A mark has the sum of a counter or the count of a histogram. A chain has none.
   std::optional<double> total;
   bool is_whole = false;  // The cell's values may include that total.
-  bool is_beside_points = false;
+  bool counts_at_any_age = false;
 };
 
 // A Collector can change the id of a stream, so each mark is also listed under its lineage. Native
@@ -53,7 +53,7 @@ std::vector<Trace> StreamsOf(const Cell& cell) {
     if (total <= 0) return;
     const double values = is_counter ? parts.counted.sum : static_cast<double>(parts.counted.count);
     const bool is_whole = values >= total * kRoundedShare;
-    Trace trace{stream, time_ns, total, is_whole, !parts.points.empty()};
+    Trace trace{stream, time_ns, total, is_whole, mark.counts_first_total()};
     traces.push_back(trace);
     trace.stream = uint64_t{mark.lineage()} << 32;
     if (trace.stream != 0) traces.push_back(trace);
@@ -96,7 +96,7 @@ absl::Status RecountedStreams::Scan(Timeseries* timeseries, const std::string& c
           if (!is_lost(series)) break;
           const uint64_t young_ms = cell.time_ms() - std::min(cell.time_ms(), kYoungMs);
           counted_.insert({{series, trace.stream},
-                           {trace.time_ns, *trace.total, trace.is_beside_points ? 0 : young_ms}});
+                           {trace.time_ns, *trace.total, trace.counts_at_any_age ? 0 : young_ms}});
         }
       }
     } while (!request.page_token().empty());

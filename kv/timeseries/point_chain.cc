@@ -126,9 +126,9 @@ bool IsStep(const RunningTotal& before, const RunningTotal& total) {
          (KindOf(total) == api::MetricKind::kHistogram || total.sum() >= before.sum()) &&
          total.scale() == before.scale() && total.zero_count() >= before.zero_count() &&
          total.zero_threshold() == before.zero_threshold() && total.lineage() == before.lineage() &&
-         total.guest() == before.guest() && total.sender() == before.sender() &&
-         total.traits() == before.traits() && total.is_summary() == before.is_summary() &&
+         total.guest() == before.guest() && total.is_summary() == before.is_summary() &&
          total.is_superseded() == before.is_superseded() &&
+         total.counts_first_total() == before.counts_first_total() &&
          total.is_native_layout() == before.is_native_layout() &&
          total.native() == before.native() && std::ranges::equal(total.bounds(), before.bounds()) &&
          HasNotFallen(before.counts(), total.counts()) &&

@@ -78,7 +78,11 @@ bool FindInChain(const PointChain* chain, CellPlace place, uint64_t time_ns,
                  PointPlacer::Neighbours* around) {
   if (chain == nullptr) return false;
   const auto next = FirstFrom(*chain, time_ns);
-  if (next == chain->end() || next->role == PointRole::kCopy) return false;
+  if (next == chain->end()) return false;
+  if (next->role == PointRole::kCopy) {
+    around->is_before_cut |= next + 1 != chain->end() && next[1].time_ns == next->time_ns + 1;
+    return false;
+  }
   if (next->time_ns == time_ns) {
     around->same = *next;
     return true;
@@ -284,6 +288,12 @@ bool PointPlacer::Link(uint64_t stream, const TotalPoint& point, const Neighbour
     return true;
   }
   return false;
+}
+
+void PointPlacer::Cut(uint64_t stream, const Neighbours& around) {
+  TotalPoint start = *around.after;
+  --start.time_ns;
+  Link(stream, start, around);
 }
 
 absl::Status PointPlacer::Finish(std::vector<PlacedCell>* changed) {

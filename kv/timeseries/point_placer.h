@@ -39,6 +39,7 @@ class PointPlacer {
     // A cell without points has counted the stream beyond this time, but maybe not from before it.
     bool is_before_counted = false;
     bool is_counted = false;
+    bool is_before_cut = false;  // The next point does not count from any earlier one.
   };
 
   // All arguments must outlive the placer. `head` is null if the series has no cell.
@@ -65,6 +66,9 @@ class PointPlacer {
   // Gives a copy of the point to the one after it, which moves to a finer level if its cell is
   // full. Returns false if they are all full.
   bool Link(uint64_t stream, const TotalPoint& point, const Neighbours& around);
+  // Makes a baseline of `around.after`, unless its cells are full. It gets a copy of itself that is
+  // a nanosecond older.
+  void Cut(uint64_t stream, const Neighbours& around);
   // Adds the changed cells. An error means an engine failure or damage [H-18].
   absl::Status Finish(std::vector<PlacedCell>* changed);
   // [C-57] Returns the header that the row of a changed cell had.

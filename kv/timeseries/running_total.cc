@@ -228,13 +228,8 @@ bool HasGrown(const RunningTotal& total, const RunningTotal& before) {
                                                     : total.count() > before.count();
 }
 
-bool SignaturesConflict(uint64_t one, uint64_t other) {
-  return one != other && one >> 32 == other >> 32;
-}
-
 bool CanFollow(const RunningTotal& total, const RunningTotal& before) {
-  if (KindOf(total) != KindOf(before) || SignaturesConflict(total.sender(), before.sender()))
-    return false;
+  if (KindOf(total) != KindOf(before)) return false;
   if (KindOf(total) == api::MetricKind::kCounter) return total.sum() >= before.sum();
   return before.count() == 0 || GrowthBeyond(before, total).has_value();
 }

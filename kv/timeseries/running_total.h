@@ -26,9 +26,7 @@ void LowerScale(int32_t scale, storage::v1::RunningTotal* total);
 
 // Returns whether `total` has more values than `before`, or as a counter a greater sum.
 bool HasGrown(const storage::v1::RunningTotal& total, const storage::v1::RunningTotal& before);
-// Returns whether two signatures have other values for the same attributes.
-bool SignaturesConflict(uint64_t one, uint64_t other);
-// Returns whether one sender can get from `before` to `total` without a reset.
+// Returns whether a stream can get from `before` to `total` without a reset.
 bool CanFollow(const storage::v1::RunningTotal& total, const storage::v1::RunningTotal& before);
 // A part of a growth, between two fractions. Adjacent parts add up to the whole, value by value.
 struct GrowthPart {

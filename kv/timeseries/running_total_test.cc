@@ -589,32 +589,54 @@ TEST_P(KeptPointsTest, TwoProcessesOfOneLineagePartForGood) {
   EXPECT_EQ(Sum(), 1014);
 }
 
-TEST_P(KeptPointsTest, ConflictingSignaturesKeepSendersOfOneLineageApart) {
-  constexpr uint64_t kNames = uint64_t{7} << 32;
-  struct Case {
-    const char* field;
-    uint64_t second_signature;
-    uint64_t gap_ms;
-    double growth;
-  };
-  // The first stream has the signature kNames + 1, and grows from 10 to 11.
-  for (const Case& one : {Case{"sender", kNames + 2, 900, 1 + 2},
-                          {"traits", kNames + 2, 0, 1 + 2},
-                          {"traits", kNames + 2, 400, 1 + 2},
-                          {"traits", kNames + 2, 900, 1002 - 10},
-                          {"sender", kNames + 1, 900, 1002 - 10},
-                          {"sender", 2 * kNames + 2, 900, 1002 - 10}}) {
-    scope_ = {/*range_id=*/++lineage_ + 40, /*collection_id=*/lineage_ + 40};
-    const auto offer = [&](uint64_t stream, uint64_t signature, uint64_t offset_ms, int sum) {
-      Offer(stream, offset_ms,
-            TotalOf(absl::StrCat("lineage: 5 sum: ", sum, " ", one.field, ": ", signature)),
-            /*may_be_counted=*/true);
-    };
-    offer(2, kNames + 1, 1000, 10);
-    offer(2, kNames + 1, 2000, 11);
-    offer(4, one.second_signature, 2000 + one.gap_ms, 1000);
-    offer(4, one.second_signature, 3000 + one.gap_ms, 1002);
-    EXPECT_EQ(Sum(), one.growth) << one.field << " " << one.gap_ms;
+TEST_P(KeptPointsTest, AStreamThatPartsTakesBackWhatOthersHaveCountedFromIt) {
+  lineage_ = 5;
+  Send(2, 1, 10, /*may_be_counted=*/true);
+  Send(4, 3, 500, /*may_be_counted=*/true);
+  for (const uint64_t second : {4, 5}) Send(6, second, 9000 + second, /*may_be_counted=*/true);
+  Send(2, 6, 12, /*may_be_counted=*/true);
+  Send(4, 7, 504, /*may_be_counted=*/true);
+  EXPECT_EQ(Sum(), 1 + 2 + 4);
+  Send(8, 2, 400, /*may_be_counted=*/true);  // It is late, and lies before a cut.
+  EXPECT_EQ(Sum(), 7);
+  RollUpAt(50);
+  EXPECT_EQ(Sum(), 7);
+}
+
+TEST_P(KeptPointsTest, AStreamThatPartsLeavesTheGrowthOfAnEarlierOneAlone) {
+  lineage_ = 5;
+  uint64_t second = 0;
+  for (const auto& [stream, value] : {std::pair(2, 10), {4, 1000}, {2, 2000}, {4, 1000}})
+    Send(stream, ++second, value, /*may_be_counted=*/true);
+  EXPECT_EQ(Sum(), 1990);
+}
+
+TEST_P(KeptPointsTest, RelativesThatAreRenamedAtOnceDoNotCountTheirDifference) {
+  lineage_ = 5;
+  Send(2, 1, 10, /*may_be_counted=*/true);
+  Send(4, 1, 9000, /*may_be_counted=*/true);
+  for (const uint64_t second : {2, 3}) {
+    Send(14, second, 9000 + second, /*may_be_counted=*/true);
+    Send(12, second, 10 + second, /*may_be_counted=*/true);
+  }
+  EXPECT_EQ(Sum(), 2);
+}
+
+TEST_P(KeptPointsTest, AFillTellsRelativesApartThatReturnInAnotherOrder) {
+  lineage_ = 5;
+  for (const bool is_old : {false, true}) {
+    scope_ = {/*range_id=*/20u + is_old, /*collection_id=*/20u + is_old};
+    for (const uint64_t second : {1, 2}) {
+      Send(2, second, 10 + second, is_old);
+      Send(4, second, 9000 + second, is_old);
+    }
+    const auto saved = CellRows();
+    scope_ = {/*range_id=*/30u + is_old, /*collection_id=*/30u + is_old};
+    Send(4, 5, 9005, is_old);
+    EXPECT_EQ(WriteBack(saved, /*fills=*/true), is_old ? saved.size() : 0);
+    Send(2, 6, 16, is_old);
+    Send(4, 6, 9006, is_old);
+    EXPECT_EQ(Sum(), is_old ? 2 + 1 + 4 : 9006 + 16);
   }
 }
 

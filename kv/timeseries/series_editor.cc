@@ -65,7 +65,7 @@ void SeriesEditor::Select(absl::string_view series) {
   series_ = series;
   head_ = SeriesHead();
   saved_head_.clear();
-  chains_of_guests_.reset();
+  guests_.reset();
   const std::optional<OwnedRow> row = Read(series);
   exists_ = row.has_value();
   if (!exists_) return;
@@ -349,9 +349,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
     if (!Expect(chains.ok()) || chains.load() > api::kPointsBytesMax) return false;
   }
   const std::vector<api::Mark> marks = ListMarks();
-  for (const api::Mark& mark : marks) {
-    if (MayBeCountedAgain(mark)) return false;
-  }
+  if (MayBeCountedAgain(marks)) return false;
   if (scratch_.is_packed() || (fills_ && !kept.empty())) {
     api::MergeSamples(scratch_.samples(), &kept);
     if (fills_ && kept.size() > api::kPackedSamplesMax) return false;
@@ -359,20 +357,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
     head_.packed_until_ms = std::max(head_.packed_until_ms, scratch_.samples().back().time_ms);
   }
   Write(key, place, scratch_.Encode(), *origin);
-  if (head_.newest_ms == kNeverMs) return true;
-  for (const api::Mark& mark : marks) {
-    if (mark.stream == 0) continue;
-    if (const std::optional<Successor> successor = FindSuccessor(mark)) {
-      if (successor->link.has_value()) LinkRestored(*successor->link, successor->newest);
-      continue;
-    }
-    const StreamMark* const found = FindMark(mark.stream);
-    if (found == nullptr || found->time_ns < mark.time_ns) {
-      SetMark(found, mark.stream, mark.time_ns, mark.state);
-    } else if (keeps_points_ && keeps_samples && found->time_ns > mark.time_ns) {
-      LinkRestored(mark, *found);
-    }
-  }
+  if (head_.newest_ms != kNeverMs) RestoreMarks(marks, /*links=*/keeps_points_ && keeps_samples);
   return true;
 }
 

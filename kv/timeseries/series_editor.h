@@ -11,7 +11,10 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -76,6 +79,19 @@ class SeriesEditor {
     // The saved point for that chain. A relative has none, because it may be another process.
     std::optional<api::Mark> link;
   };
+
+  struct GuestPoint {
+    uint32_t guest;
+    uint64_t time_ns;
+  };
+
+  struct Guests {
+    std::map<uint32_t, uint64_t> chains;  // The shared chains, by the guest of their newest point.
+    std::set<uint32_t> parted;            // These may have left such a chain.
+  };
+
+  // Most relatives are in the head. A series of short-lived processes has very many rows.
+  static constexpr size_t kRelativeRowsMax = 32;
 
   struct DueCell {
     uint64_t start_ms;
@@ -142,21 +158,37 @@ class SeriesEditor {
   bool KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell);
   // Returns the stream in whose chain a point belongs, and notes in `total` if that is another's.
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
-  // Gives the newest point of a restored cell to a later one of a live sender.
-  void LinkRestored(const api::Mark& restored, const StreamMark& newest);
-  // Returns the shared chain whose newest point is of this guest, or 0. It reads all marks once.
-  uint64_t ChainOfGuest(uint32_t guest);
-  // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
-  // count all that has grown since the loss again.
-  std::optional<Successor> FindSuccessor(const api::Mark& restored);
-  // Returns whether the successor is a relative that has counted from zero.
-  bool MayBeCountedAgain(const api::Mark& restored);
+  // Returns whether the command has had another stream's point of this lineage and moment.
+  bool HasTwin(const TotalPoint& point);
+  // Returns the last points of a chain, beginning with the newest.
+  const std::vector<GuestPoint>& ListRecentPoints(const StreamMark& newest);
+  // Takes the point with which a stream leaves a shared chain. If another stream has counted from
+  // its last point there, it takes that back and returns that last point.
+  std::optional<TotalPoint> Disentangle(uint64_t chain, const TotalPoint& point);
   // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
   std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted,
                                         size_t rows_max);
   PointPlacer& Placer();
   // Writes the cells that have got points. All other changes of the series must follow this.
   void FlushPoints();
+
+  // Takes the newest points of a restored cell. With `links`, later points count from them.
+  void RestoreMarks(const std::vector<api::Mark>& marks, bool links);
+  // Gives the newest point of a restored cell to a later one of a live sender.
+  void LinkRestored(const api::Mark& restored, const StreamMark& newest);
+  // It reads all marks of the series once.
+  const Guests& ListGuests();
+  // Returns the shared chain whose newest point is of this guest, or 0.
+  uint64_t ChainOfGuest(uint32_t guest);
+  // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
+  // count all that has grown since the loss again.
+  std::optional<Successor> FindSuccessor(const api::Mark& restored);
+  // Finds the next point of a shared chain if it is surely of another process than `restored`,
+  // which is one of the cell's `marks`.
+  std::optional<PointPlacer::Neighbours> FindUsurper(const api::Mark& restored,
+                                                     const std::vector<api::Mark>& marks);
+  // Returns whether a relative of one of a cell's streams has counted from zero since the loss.
+  bool MayBeCountedAgain(const std::vector<api::Mark>& marks);
 
   // Removes the oldest due cells of a level. The first start is always finished, so that each
   // command gets further, unless it meets a fill.
@@ -187,13 +219,17 @@ class SeriesEditor {
   storage::v1::RunningTotal total_;
   storage::v1::RunningTotal total_before_;
   StreamMark row_mark_;
+  // The keys have the lineage, the series and the time of a point.
+  std::map<std::tuple<uint32_t, absl::string_view, uint64_t>, uint32_t> offered_guests_;
+  // The keys have the series and the chain.
+  std::map<std::pair<absl::string_view, uint64_t>, std::vector<GuestPoint>> recent_points_;
   // These describe the selected series.
   absl::string_view series_;
   bool exists_ = false;
   bool has_deleted_ = false;  // The series may have lost its last cell.
   SeriesHead head_;
   std::optional<PointPlacer> placer_;
-  std::optional<std::map<uint32_t, uint64_t>> chains_of_guests_;
+  std::optional<Guests> guests_;
   std::string saved_head_;  // The payload of its row, if it has one.
 };
 

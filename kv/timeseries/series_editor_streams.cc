@@ -3,14 +3,17 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
 #include "api/timeseries/cell_reader.h"
+#include "kv/timeseries/chain_ids.h"
 #include "kv/timeseries/gauge_shares.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
@@ -21,22 +24,13 @@
 namespace rasputin::kv {
 namespace {
 
-// Most relatives are in the head. A series of short-lived processes has very many rows.
-constexpr size_t kRelativeRowsMax = 32;
 // A sender with a coarse clock gives one time to points that follow each other closely. So many of
 // them may grow, and each gets the next nanosecond.
 constexpr uint64_t kEqualTimesMax = 1000;
-// Senders that began together also export together. A Collector changes no attribute so quickly.
-constexpr uint64_t kSameMomentNs = 500 * kPointNsPerMs;
-
-// It does not depend on which stream came first, so restored and new points meet in one chain.
-uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
-
-// The points in a shared chain say by this whose they are.
-uint32_t GuestOf(uint64_t stream) { return static_cast<uint32_t>(stream) | 1; }
-
-// A stream goes on under this id once it has turned out to be another process than its relatives.
-uint64_t ApartFromRelatives(uint64_t stream) { return stream ^ 0x5bd1e9955bd1e995; }
+// No sender exports twice within this time.
+constexpr uint64_t kTwinsWithinNs = 5 * kPointNsPerMs;
+// A stream that leaves a shared chain is looked for among so many of its newest points.
+constexpr size_t kRecentPointsMax = 128;
 
 // Without a lineage, its chain takes no guests.
 uint64_t PartFromRelatives(uint64_t stream, storage::v1::RunningTotal* total) {
@@ -50,17 +44,10 @@ bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
   const auto is_other = [&point](const std::optional<TotalPoint>& neighbour) {
     return neighbour.has_value() && neighbour->total.guest() != point.total.guest();
   };
-  const auto is_rival = [&point](const std::optional<TotalPoint>& neighbour) {
-    return neighbour.has_value() &&
-           SignaturesConflict(point.total.traits(), neighbour->total.traits()) &&
-           std::max(point.time_ns, neighbour->time_ns) -
-                   std::min(point.time_ns, neighbour->time_ns) <
-               kSameMomentNs;
-  };
-  if (is_rival(around.before) || is_rival(around.same) || is_rival(around.after)) return false;
   if (is_other(around.same)) {
     return CanFollow(point.total, around.same->total) && CanFollow(around.same->total, point.total);
   }
+  if (around.is_before_cut && !around.after.has_value() && is_other(around.before)) return false;
   return (!is_other(around.before) || CanFollow(point.total, around.before->total)) &&
          (!is_other(around.after) || CanFollow(around.after->total, point.total));
 }
@@ -119,6 +106,66 @@ uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* t
   return chain;
 }
 
+// A receiver gives one start and nearly one time to all things that it scrapes, such as tables.
+bool SeriesEditor::HasTwin(const TotalPoint& point) {
+  const uint32_t guest = point.total.guest();
+  if (guest == 0) return false;
+  const auto key = [&](uint64_t time_ns) {
+    return std::tuple(point.total.lineage(), series_, time_ns);
+  };
+  const bool has_twin = std::any_of(
+      offered_guests_.lower_bound(key(point.time_ns - std::min(point.time_ns, kTwinsWithinNs))),
+      offered_guests_.upper_bound(key(point.time_ns + kTwinsWithinNs)),
+      [guest](const auto& offered) { return offered.second != guest; });
+  offered_guests_.emplace(key(point.time_ns), guest);
+  return has_twin;
+}
+
+const std::vector<SeriesEditor::GuestPoint>& SeriesEditor::ListRecentPoints(
+    const StreamMark& newest) {
+  const auto [entry, is_new] = recent_points_.try_emplace({series_, newest.stream});
+  std::vector<GuestPoint>& points = entry->second;
+  if (!is_new || !DecodeTotal(newest.total, &total_before_)) return points;
+  points.push_back({total_before_.guest(), newest.time_ns});
+  while (points.size() < kRecentPointsMax && points.back().time_ns > 1) {
+    const auto around = Placer().Locate(newest.stream, points.back().time_ns - 1, &newest);
+    const std::optional<TotalPoint>& before = around.same.has_value() ? around.same : around.before;
+    if (!before.has_value()) break;
+    points.push_back({before->total.guest(), before->time_ns});
+    if (Placer().is_full()) FlushPoints();
+  }
+  return points;
+}
+
+// The steps of a chain add up to its last total less its first. So if the other stream was there
+// earlier, the chain has just its growth. A chain that began at zero has its whole total.
+std::optional<TotalPoint> SeriesEditor::Disentangle(uint64_t chain, const TotalPoint& point) {
+  const StreamMark* const found = FindMark(chain);
+  if (found == nullptr || point.role != PointRole::kOwn) return std::nullopt;
+  const StreamMark newest = *found;
+  const std::vector<GuestPoint>& recent = ListRecentPoints(newest);
+  auto last = std::ranges::find(recent, point.total.guest(), &GuestPoint::guest);
+  const bool is_known = last != recent.end();
+  // If all relatives were renamed at once, the wrong one may have continued the chain.
+  if (!is_known) {
+    last = std::ranges::find_if(
+        recent, [&recent](const GuestPoint& one) { return one.guest != recent.front().guest; });
+  }
+  if (last == recent.begin() || last == recent.end() || last->time_ns >= point.time_ns ||
+      std::ranges::find(last, recent.end(), std::prev(last)->guest, &GuestPoint::guest) !=
+          recent.end())
+    return std::nullopt;
+  PointPlacer::Neighbours around = Placer().Locate(chain, last->time_ns + 1, &newest);
+  if (!around.before.has_value() || around.before->time_ns != last->time_ns ||
+      !CanFollow(point.total, around.before->total))
+    return std::nullopt;
+  if (around.after.has_value()) {
+    if (around.after->role != PointRole::kOwn) return std::nullopt;
+    if (is_known || !CanFollow(point.total, around.after->total)) Placer().Cut(chain, around);
+  }
+  return is_known ? std::move(around.before) : std::nullopt;
+}
+
 // The front end has checked the total, so one that is impossible can be left out.
 bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell) {
   TotalPoint point;
@@ -134,10 +181,16 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
                : Placer().Locate(chain, point.time_ns, newest);
   };
   PointPlacer::Neighbours around = locate();
-  if (!FitsIn(point, around)) {
+  if (!FitsIn(point, around) || HasTwin(point)) {
+    std::optional<TotalPoint> own = Disentangle(chain, point);
     chain = PartFromRelatives(cell.stream(), &point.total);
     around = locate();
+    if (own.has_value() && FindMark(chain) == nullptr) {
+      PartFromRelatives(cell.stream(), &own->total);
+      around.before = std::move(own);
+    }
   }
+  recent_points_.erase({series_, chain});
   for (uint64_t tries = 1; around.same.has_value(); ++tries) {
     if (is_native || !HasGrown(point.total, around.same->total)) return true;
     if (tries == kEqualTimesMax) return false;
@@ -164,85 +217,6 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   of_chain.set_stream(chain);
   of_chain.set_total(total);
   return CountPoint(place, of_chain);
-}
-
-// Without room, the later point counts from the one before, which it has done so far.
-void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& newest) {
-  TotalPoint point;
-  point.time_ns = restored.time_ns;
-  if (point.time_ns == 0 || !DecodeTotal(restored.state, &point.total)) return;
-  const auto around = Placer().Locate(restored.stream, point.time_ns + 1, &newest);
-  // A roll-up has dropped that point, and the restored cell is about to be deleted.
-  const bool is_rolled_up = around.after.has_value() && around.after->follows_thinned;
-  // Another process may have taken the chain since the loss.
-  const bool is_foreign = fills_ && around.after.has_value() &&
-                          around.after->total.guest() != point.total.guest() &&
-                          !CanFollow(around.after->total, point.total);
-  if (!is_rolled_up && !is_foreign &&
-      (!around.before.has_value() || around.before->time_ns < point.time_ns))
-    Placer().Link(restored.stream, point, around);
-  FlushPoints();
-}
-
-uint64_t SeriesEditor::ChainOfGuest(uint32_t guest) {
-  if (!chains_of_guests_.has_value()) {
-    chains_of_guests_.emplace();
-    storage::v1::RunningTotal total;
-    const auto add = [&](const StreamMark& mark) {
-      const bool is_shared =
-          mark.stream == ChainOfLineage(static_cast<uint32_t>(mark.stream >> 32));
-      if (is_shared && DecodeTotal(mark.total, &total))
-        chains_of_guests_->emplace(total.guest(), mark.stream);
-      return false;
-    };
-    SearchMarks(add, /*rows_max=*/~size_t{0});
-  }
-  const auto found = chains_of_guests_->find(guest);
-  return found == chains_of_guests_->end() ? 0 : found->second;
-}
-
-std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Mark& restored) {
-  storage::v1::RunningTotal saved;
-  if (!fills_ || restored.stream == 0 || restored.time_ns == 0 ||
-      FindMark(restored.stream) != nullptr || !DecodeTotal(restored.state, &saved) ||
-      saved.is_superseded())
-    return std::nullopt;
-  const uint64_t apart = ApartFromRelatives(restored.stream);
-  storage::v1::RunningTotal live;
-  std::optional<StreamMark> relative;
-  const auto is_own = [&](const StreamMark& mark) {
-    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live)) return false;
-    if (live.guest() == 0) return saved.guest() == 0 && mark.stream == apart;
-    if (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved)) relative = mark;
-    return saved.guest() != 0
-               ? live.guest() == saved.guest()
-               : live.guest() == GuestOf(restored.stream) || live.guest() == GuestOf(apart);
-  };
-  std::optional<StreamMark> own;
-  // A stream has no lineage once it has parted, and had none below cluster version 11.
-  const bool has_lineage = saved.lineage() != 0;
-  for (const uint64_t chain :
-       {has_lineage ? ChainOfLineage(saved.lineage()) : ChainOfGuest(GuestOf(restored.stream)),
-        has_lineage ? 0 : ChainOfGuest(GuestOf(apart)), apart}) {
-    const StreamMark* const mark = chain == 0 || own.has_value() ? nullptr : FindMark(chain);
-    if (mark != nullptr && is_own(*mark)) own = *mark;
-  }
-  if (!own.has_value()) own = SearchMarks(is_own, kRelativeRowsMax);
-  if (own.has_value()) {
-    saved.set_guest(live.guest());
-    return Successor{*own, api::Mark{own->stream, restored.time_ns, saved.SerializeAsString()}};
-  }
-  if (!relative.has_value()) return std::nullopt;
-  return Successor{*std::move(relative), std::nullopt};
-}
-
-bool SeriesEditor::MayBeCountedAgain(const api::Mark& restored) {
-  const std::optional<Successor> successor = FindSuccessor(restored);
-  if (!successor.has_value() || successor->link.has_value()) return false;
-  const auto around =
-      Placer().Locate(successor->newest.stream, restored.time_ns + 1, &successor->newest);
-  FlushPoints();
-  return around.after.has_value() && around.after->role == PointRole::kFromZero;
 }
 
 // The front end has checked the total, so one that is impossible can be left out.

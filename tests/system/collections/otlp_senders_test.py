@@ -81,15 +81,16 @@ class OtlpSendersTest(collections.ClusterCase):
         self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 13)
         self.assertEqual(self.graph("sum(rate(busy_total[2m]))", 840, 840), [2])
 
-    def test_senders_with_one_start_time_count_apart(self):
-        for name, resource, key in (("rows", {}, "postgresql.table.name"),
-                                    ("clones", NODE, "container.id"), ("tenants", NODE, "tenant")):
-            # The second sender equals the first, and the third is far ahead.
-            for minute in range(3):
-                for sender, total in enumerate((10, 10, 100_000)):
-                    self.send({**resource, key: str(sender)},
-                              sum_of(name, point(60 * minute, -DAY, as_int=total + minute)))
-            self.assertEqual(self.query(name).histogram.sum, 3 * 2, name)
+    def test_the_tables_of_one_scrape_count_apart(self):
+        # Two tables always have equal totals. A third appears late, in front, and is far ahead.
+        for minute in range(4):
+            tables = [("late", 100_000)] * (minute >= 2) + [("a", 10), ("b", 10)]
+            self.cluster.callers[0].ok(EXPORT, resource_metrics=[dict(
+                resource=dict(attributes=attributes({"postgresql.table.name": table})),
+                scope_metrics=[dict(metrics=[
+                    sum_of("rows", point(60 * minute, -DAY, as_int=total + minute))])])
+                for table, total in tables])
+        self.assertEqual(self.query("rows").histogram.sum, 3 + 3 + 1)
 
     def test_a_short_job_counts_in_full_but_no_new_metric_with_an_old_start(self):
         for pid, total in ((1, 5), (2, 7)):

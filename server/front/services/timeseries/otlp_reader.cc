@@ -252,11 +252,9 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
     uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
     lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
     point_.total.set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
-    if (target_.keeps_points) {
-      point_.total.set_sender(resource_.sender_signature);
-      point_.total.set_traits(resource_.traits_signature);
-    }
   }
+  // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
+  point_.total.set_counts_first_total(resource_.counts_first_totals && target_.keeps_points);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
   constexpr size_t kGuestFieldBytes = 5;  // A range may add that field.
   if (cell->total().size() + kGuestFieldBytes > api::kMarkStateBytesMax) {
@@ -281,8 +279,7 @@ bool OtlpReader::MayHavePast() const {
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
   if (is_scraped_) return time_ms > start_ms + kYoungStreamMs;
-  // [C-57] Without points, a fill could not tell that an old stream has been counted again.
-  if (resource_.counts_first_totals && target_.keeps_points) return false;
+  if (point_.total.counts_first_total()) return false;
   return time_ms > start_ms + (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
 }
 

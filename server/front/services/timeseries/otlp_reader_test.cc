@@ -152,35 +152,6 @@ TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
   EXPECT_EQ(lineage("", "", "1", /*packs=*/false), 0u);
 }
 
-TEST(OtlpReader, SignaturesHaveOnlyWhatASenderSaysOfItself) {
-  IngestTarget target{{}, true, true};
-  target.keeps_points = true;
-  target.options.add_resource_attributes("none");
-  const auto conflict = [&target](const std::string& name, const std::string& others) {
-    storage::v1::RunningTotal totals[2];
-    for (const int i : {0, 1}) {
-      const CellPortion portion = ReadExport(Attribute(name, absl::StrCat(i)) + others,
-                                             CounterOf("start_time_unix_nano: 1"), target);
-      EXPECT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &totals[i]));
-    }
-    return absl::StrCat(
-        kv::SignaturesConflict(totals[0].sender(), totals[1].sender()) ? "sender" : "",
-        kv::SignaturesConflict(totals[0].traits(), totals[1].traits()) ? "traits" : "");
-  };
-  const std::string sdk = Attribute("telemetry.sdk.name", "opentelemetry");
-  for (const char* name : {"container.id", "faas.instance", "k8s.pod.name"})
-    EXPECT_EQ(conflict(name, "") + conflict(name, sdk), "sendersender") << name;
-  for (const char* name : {"host.name", "host.id"})
-    EXPECT_EQ(conflict(name, "") + conflict(name, sdk), "sender") << name;
-  for (const char* name : {"postgresql.table.name", "tenant"})
-    EXPECT_EQ(conflict(name, "") + conflict(name, sdk), "sendertraits") << name;
-  for (const char* name : {"collector.name", "gateway", "k8s.pod.labels.tier", "os.version"})
-    EXPECT_EQ(conflict(name, "") + conflict(name, sdk), "") << name;
-  EXPECT_EQ(conflict("host.id", Attribute("host.name", "h")), "");
-  target.keeps_points = false;
-  EXPECT_EQ(conflict("container.id", "") + conflict("tenant", sdk), "");
-}
-
 TEST(OtlpReader, FirstTotalsOfAnOldStreamCountOnlyWherePointsAreKept) {
   for (const bool keeps_points : {false, true}) {
     IngestTarget target{{}, true, true};
@@ -190,6 +161,9 @@ TEST(OtlpReader, FirstTotalsOfAnOldStreamCountOnlyWherePointsAreKept) {
                    "name: 'hits' sum { aggregation_temporality: 2 is_monotonic: true data_points { "
                    "start_time_unix_nano: 1 time_unix_nano: 9000000000000 as_int: 5 } }",
                    target);
+    storage::v1::RunningTotal total;
+    ASSERT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
+    EXPECT_EQ(total.counts_first_total(), keeps_points);
     EXPECT_EQ(portion.cells.at(0).may_be_counted(), !keeps_points);
   }
 }

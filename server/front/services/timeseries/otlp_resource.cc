@@ -10,7 +10,6 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "otlp/otlp.pb.h"
@@ -29,56 +28,6 @@ constexpr absl::string_view kProcessAttributes[] = {"process.pid",   "service.in
 bool NamesProcess(absl::string_view name) {
   return std::find(std::begin(kProcessAttributes), std::end(kProcessAttributes), name) !=
          std::end(kProcessAttributes);
-}
-
-// Collectors find these out, and those of a gateway may give their own.
-constexpr absl::string_view kSurroundings[] = {"cloud.", "container.", "gateway",  "host.",
-                                               "k8s.",   "os.",        "process.", "telemetry."};
-
-bool DescribesSurroundings(absl::string_view name) {
-  return absl::StrContains(name, "collector") || absl::StrContains(name, "otelcol") ||
-         std::any_of(std::begin(kSurroundings), std::end(kSurroundings),
-                     [name](absl::string_view prefix) { return absl::StartsWith(name, prefix); });
-}
-
-// The lineage has the pid.
-bool NamesSender(absl::string_view name) {
-  return (NamesProcess(name) && name != "process.pid" && name != "host.id") ||
-         name == "container.name" ||
-         (absl::StartsWith(name, "k8s.") && absl::EndsWith(name, ".name"));
-}
-
-// The order of the attributes does not matter.
-class Signature {
- public:
-  void Add(absl::string_view name, absl::string_view value) {
-    names_ += static_cast<uint32_t>(MixIntoHash(0, name));
-    values_ += static_cast<uint32_t>(MixIntoHash(MixIntoHash(0, name), value));
-  }
-  uint64_t bits() const { return uint64_t{names_} << 32 | values_; }
-
- private:
-  uint32_t names_ = 0;
-  uint32_t values_ = 0;
-};
-
-// The start time of an SDK nearly names its process. That of a receiver is the same for all things
-// that it scrapes, such as tables, or is the second in which a host has booted.
-void Sign(const ResourceChoice& choice, OtlpResource* resource) {
-  Signature sender;
-  Signature traits;
-  api::LabelViews::value_type host;
-  for (const auto& [name, value] : resource->attributes.labels()) {
-    if (value.empty() || name == kCountFirstTotals) continue;
-    if (name == "host.name" || (name == "host.id" && host.first.empty())) host = {name, value};
-    const bool names_sender = NamesSender(name);
-    if ((!names_sender && DescribesSurroundings(name)) || choice.Has(name)) continue;
-    (names_sender || !resource->is_sdk ? sender : traits).Add(name, value);
-  }
-  if (!resource->is_sdk && !host.first.empty() && !choice.Has(host.first))
-    sender.Add(host.first, host.second);
-  resource->sender_signature = sender.bits();
-  resource->traits_signature = traits.bits();
 }
 
 size_t BytesOfLabel(const api::LabelViews::value_type& label) {
@@ -106,7 +55,6 @@ void OtlpResource::Read(absl::string_view resource, const ResourceChoice& choice
     }
   }
   SortByName(&labels);
-  Sign(choice, this);
 }
 
 std::string TargetInfoSeries(absl::string_view resource, const ResourceChoice& choice) {

@@ -30,9 +30,6 @@ struct OtlpResource {
   uint64_t pid_hash = 0;
   // A hash of the attributes that name a process and are no labels, or 0.
   uint64_t process_hash = 0;
-  // [C-21] These keep senders with one start time apart. See `sender` and `traits` in RunningTotal.
-  uint64_t sender_signature = 0;
-  uint64_t traits_signature = 0;
 };
 
 // Returns the key of the resource's series of `target_info`, as Prometheus's receiver of OTLP would
