@@ -7,6 +7,7 @@
 #include <map>
 #include <random>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -601,6 +602,30 @@ TEST_P(KeptPointsTest, AStreamThatPartsTakesBackWhatOthersHaveCountedFromIt) {
   EXPECT_EQ(Sum(), 7);
   RollUpAt(50);
   EXPECT_EQ(Sum(), 7);
+}
+
+TEST_P(KeptPointsTest, ALatePointBeforeACutDoesNotPartTheStreamBehindIt) {
+  lineage_ = 5;
+  // The fourth point is late. Then the stream is renamed for one point.
+  for (const auto& [stream, second, value] :
+       {std::tuple(2, 1, 10), {4, 3, 9010}, {2, 4, 11}, {4, 2, 9000}, {6, 5, 9020}, {4, 6, 9030}})
+    Send(stream, second, value, /*may_be_counted=*/true);
+  EXPECT_EQ(Sum(), 1 + 20);
+}
+
+TEST_P(KeptPointsTest, AStreamThatReturnsBehindTheCutOfAFillCountsNoDifference) {
+  lineage_ = 5;
+  for (const uint64_t second : {1, 2}) {
+    Send(4, second, 9000 + second, /*may_be_counted=*/true);
+    Send(2, second, 10 + second, /*may_be_counted=*/true);
+  }
+  const auto saved = CellRows();
+  scope_ = {/*range_id=*/6, /*collection_id=*/12};
+  Send(2, 5, 15, /*may_be_counted=*/true);
+  EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
+  Send(4, 6, 9006, /*may_be_counted=*/true);
+  Send(2, 6, 16, /*may_be_counted=*/true);
+  EXPECT_EQ(Sum(), 2 + 1);
 }
 
 TEST_P(KeptPointsTest, AStreamThatPartsLeavesTheGrowthOfAnEarlierOneAlone) {

@@ -83,6 +83,7 @@ class SeriesEditor {
   struct GuestPoint {
     uint32_t guest;
     uint64_t time_ns;
+    bool follows_cut = false;
   };
 
   struct Guests {
@@ -158,8 +159,10 @@ class SeriesEditor {
   bool KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell);
   // Returns the stream in whose chain a point belongs, and notes in `total` if that is another's.
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
-  // Returns whether the command has had another stream's point of this lineage and moment.
-  bool HasTwin(const TotalPoint& point);
+  // Returns whether the command has had points of two other streams of this lineage and moment.
+  bool IsOneOfMany(const TotalPoint& point);
+  // Returns whether the point's stream has a later one among the last points of a shared chain.
+  bool HasLaterPoint(uint64_t chain, const TotalPoint& point);
   // Returns the last points of a chain, beginning with the newest.
   const std::vector<GuestPoint>& ListRecentPoints(const StreamMark& newest);
   // Takes the point with which a stream leaves a shared chain. If another stream has counted from
@@ -219,8 +222,8 @@ class SeriesEditor {
   storage::v1::RunningTotal total_;
   storage::v1::RunningTotal total_before_;
   StreamMark row_mark_;
-  // The keys have the lineage, the series and the time of a point.
-  std::map<std::tuple<uint32_t, absl::string_view, uint64_t>, uint32_t> offered_guests_;
+  // These are the lineage, the series, the time and the guest of each point of the command.
+  std::set<std::tuple<uint32_t, absl::string_view, uint64_t, uint32_t>> offered_;
   // The keys have the series and the chain.
   std::map<std::pair<absl::string_view, uint64_t>, std::vector<GuestPoint>> recent_points_;
   // These describe the selected series.

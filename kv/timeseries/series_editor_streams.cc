@@ -27,8 +27,8 @@ namespace {
 // A sender with a coarse clock gives one time to points that follow each other closely. So many of
 // them may grow, and each gets the next nanosecond.
 constexpr uint64_t kEqualTimesMax = 1000;
-// No sender exports twice within this time.
-constexpr uint64_t kTwinsWithinNs = 5 * kPointNsPerMs;
+// The times of the things in one scrape differ by less.
+constexpr uint64_t kOneScrapeNs = 5 * kPointNsPerMs;
 // A stream that leaves a shared chain is looked for among so many of its newest points.
 constexpr size_t kRecentPointsMax = 128;
 
@@ -106,19 +106,23 @@ uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* t
   return chain;
 }
 
-// A receiver gives one start and nearly one time to all things that it scrapes, such as tables.
-bool SeriesEditor::HasTwin(const TotalPoint& point) {
+// A receiver gives one start and nearly one time to all things that it scrapes, such as tables. Two
+// streams alone may be one export that was repeated through another Collector.
+bool SeriesEditor::IsOneOfMany(const TotalPoint& point) {
   const uint32_t guest = point.total.guest();
   if (guest == 0) return false;
-  const auto key = [&](uint64_t time_ns) {
-    return std::tuple(point.total.lineage(), series_, time_ns);
+  const auto key = [&](uint64_t time_ns, uint32_t one) {
+    return std::tuple(point.total.lineage(), series_, time_ns, one);
   };
-  const bool has_twin = std::any_of(
-      offered_guests_.lower_bound(key(point.time_ns - std::min(point.time_ns, kTwinsWithinNs))),
-      offered_guests_.upper_bound(key(point.time_ns + kTwinsWithinNs)),
-      [guest](const auto& offered) { return offered.second != guest; });
-  offered_guests_.emplace(key(point.time_ns), guest);
-  return has_twin;
+  offered_.insert(key(point.time_ns, guest));
+  const auto end = offered_.lower_bound(key(point.time_ns + kOneScrapeNs, 0));
+  auto offered =
+      offered_.lower_bound(key(point.time_ns - std::min(point.time_ns, kOneScrapeNs), 0));
+  for (uint32_t second = guest; offered != end; ++offered) {
+    const uint32_t one = std::get<3>(*offered);
+    if (one != guest && one != second && std::exchange(second, one) != guest) return true;
+  }
+  return false;
 }
 
 const std::vector<SeriesEditor::GuestPoint>& SeriesEditor::ListRecentPoints(
@@ -131,10 +135,19 @@ const std::vector<SeriesEditor::GuestPoint>& SeriesEditor::ListRecentPoints(
     const auto around = Placer().Locate(newest.stream, points.back().time_ns - 1, &newest);
     const std::optional<TotalPoint>& before = around.same.has_value() ? around.same : around.before;
     if (!before.has_value()) break;
+    points.back().follows_cut = around.is_before_cut && !around.after.has_value();
     points.push_back({before->total.guest(), before->time_ns});
     if (Placer().is_full()) FlushPoints();
   }
   return points;
+}
+
+bool SeriesEditor::HasLaterPoint(uint64_t chain, const TotalPoint& point) {
+  const StreamMark* const found = FindMark(chain);
+  if (found == nullptr || found->time_ns <= point.time_ns) return false;
+  return std::ranges::any_of(ListRecentPoints(StreamMark(*found)), [&](const GuestPoint& one) {
+    return one.guest == point.total.guest() && one.time_ns > point.time_ns;
+  });
 }
 
 // The steps of a chain add up to its last total less its first. So if the other stream was there
@@ -151,10 +164,12 @@ std::optional<TotalPoint> SeriesEditor::Disentangle(uint64_t chain, const TotalP
     last = std::ranges::find_if(
         recent, [&recent](const GuestPoint& one) { return one.guest != recent.front().guest; });
   }
-  if (last == recent.begin() || last == recent.end() || last->time_ns >= point.time_ns ||
-      std::ranges::find(last, recent.end(), std::prev(last)->guest, &GuestPoint::guest) !=
-          recent.end())
+  if (last == recent.begin() || last == recent.end() || last->time_ns >= point.time_ns)
     return std::nullopt;
+  for (auto earlier = last; earlier != recent.end(); ++earlier) {
+    if (earlier->guest == std::prev(last)->guest) return std::nullopt;
+    if (earlier->follows_cut) break;
+  }
   PointPlacer::Neighbours around = Placer().Locate(chain, last->time_ns + 1, &newest);
   if (!around.before.has_value() || around.before->time_ns != last->time_ns ||
       !CanFollow(point.total, around.before->total))
@@ -181,7 +196,9 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
                : Placer().Locate(chain, point.time_ns, newest);
   };
   PointPlacer::Neighbours around = locate();
-  if (!FitsIn(point, around) || HasTwin(point)) {
+  if (IsOneOfMany(point) || !FitsIn(point, around)) {
+    // If it parted now, the stream would count again what its later points have counted.
+    if (HasLaterPoint(chain, point)) return true;
     std::optional<TotalPoint> own = Disentangle(chain, point);
     chain = PartFromRelatives(cell.stream(), &point.total);
     around = locate();

@@ -82,15 +82,24 @@ class OtlpSendersTest(collections.ClusterCase):
         self.assertEqual(self.graph("sum(rate(busy_total[2m]))", 840, 840), [2])
 
     def test_the_tables_of_one_scrape_count_apart(self):
-        # Two tables always have equal totals. A third appears late, in front, and is far ahead.
+        # Two tables always have equal totals. Another appears late, in front, and is far ahead.
         for minute in range(4):
-            tables = [("late", 100_000)] * (minute >= 2) + [("a", 10), ("b", 10)]
+            tables = [("late", 100_000)] * (minute >= 2) + [("a", 10), ("b", 20), ("c", 10)]
             self.cluster.callers[0].ok(EXPORT, resource_metrics=[dict(
                 resource=dict(attributes=attributes({"postgresql.table.name": table})),
                 scope_metrics=[dict(metrics=[
                     sum_of("rows", point(60 * minute, -DAY, as_int=total + minute))])])
                 for table, total in tables])
-        self.assertEqual(self.query("rows").histogram.sum, 3 + 3 + 1)
+        self.assertEqual(self.query("rows").histogram.sum, 3 * 3 + 1)
+
+    def test_an_export_that_two_collectors_bring_in_one_batch_counts_once(self):
+        for minute, collectors in enumerate(("a", "b", "ab", "a", "b")):
+            self.cluster.callers[0].ok(EXPORT, resource_metrics=[dict(
+                resource=dict(attributes=attributes({**NODE, "faas.instance": collector})),
+                scope_metrics=[dict(metrics=[
+                    sum_of("relayed", point(60 * minute, -1, as_int=10 * minute))])])
+                for collector in collectors])
+        self.assertEqual(self.query("relayed").histogram.sum, 40)
 
     def test_a_short_job_counts_in_full_but_no_new_metric_with_an_old_start(self):
         for pid, total in ((1, 5), (2, 7)):
