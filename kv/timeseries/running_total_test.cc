@@ -606,10 +606,12 @@ TEST_P(KeptPointsTest, AStreamThatPartsTakesBackWhatOthersHaveCountedFromIt) {
 
 TEST_P(KeptPointsTest, ALatePointBeforeACutDoesNotPartTheStreamBehindIt) {
   lineage_ = 5;
-  // The fourth point is late. Then the stream is renamed for one point.
-  for (const auto& [stream, second, value] :
-       {std::tuple(2, 1, 10), {4, 3, 9010}, {2, 4, 11}, {4, 2, 9000}, {6, 5, 9020}, {4, 6, 9030}})
+  for (const auto& [stream, second, value] : {std::tuple(2, 1, 10), {4, 3, 9010}, {2, 4, 11}})
     Send(stream, second, value, /*may_be_counted=*/true);
+  EXPECT_EQ(Offer(4, 2000, TotalOf("sum: 9000 lineage: 5"), /*may_be_counted=*/true),
+            CellFate::kLeftOut);
+  Send(6, 5, 9020, /*may_be_counted=*/true);  // It is renamed for one point.
+  Send(4, 6, 9030, /*may_be_counted=*/true);
   EXPECT_EQ(Sum(), 1 + 20);
 }
 

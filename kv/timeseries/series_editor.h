@@ -155,7 +155,7 @@ class SeriesEditor {
   // Returns false, and does nothing, if the sum at its time is unknown.
   bool AddShare(const storage::v1::RecordedCell& point);
 
-  // [C-24] Returns false if there is no room for the point.
+  // [C-24] Returns false if there is no room for the point, or no chain that it fits.
   bool KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell);
   // Returns the stream in whose chain a point belongs, and notes in `total` if that is another's.
   uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);

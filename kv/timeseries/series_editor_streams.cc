@@ -197,8 +197,12 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   };
   PointPlacer::Neighbours around = locate();
   if (IsOneOfMany(point) || !FitsIn(point, around)) {
-    // If it parted now, the stream would count again what its later points have counted.
-    if (HasLaterPoint(chain, point)) return true;
+    // If it parted now, the stream would count again what its later points have counted. They have
+    // surely counted this point only if they count from zero, or if it is repeated.
+    if (HasLaterPoint(chain, point)) {
+      return point.role == PointRole::kFromZero ||
+             (around.same.has_value() && around.same->total.guest() == point.total.guest());
+    }
     std::optional<TotalPoint> own = Disentangle(chain, point);
     chain = PartFromRelatives(cell.stream(), &point.total);
     around = locate();
