@@ -46,6 +46,7 @@ constexpr const char* kMetricNames[] = {"counter", "explicit", "exponential",
 constexpr char kRestarted[] = "senders: a series got points of several processes";
 constexpr char kOvertaken[] = "senders: a point came after a newer one";
 constexpr char kSentAgain[] = "senders: a point was acknowledged again";
+constexpr char kRenamed[] = "senders: a Collector changed the resource of a point";
 constexpr char kSeriesDeleted[] = "senders: a series was deleted";
 constexpr char kTotalRead[] = "senders: a total had several gauges";
 constexpr char kSamplesRead[] = "senders: samples were read back";
@@ -110,9 +111,11 @@ void AddExponentialPoint(const SentPoint& sent, otlp::ExponentialHistogram* hist
     ++counts->at(index_of(value) - offset);
 }
 
-void AddToExport(const SentPoint& sent, otlp::ExportMetricsServiceRequest* request) {
+void AddToExport(const SentPoint& sent, bool is_renamed,
+                 otlp::ExportMetricsServiceRequest* request) {
   otlp::ResourceMetrics* const resource = request->add_resource_metrics();
   resource->mutable_resource()->add_attributes()->set_key("telemetry.sdk.name");
+  if (is_renamed) resource->mutable_resource()->add_attributes()->set_key("os.type");
   otlp::Metric* const metric = resource->add_scope_metrics()->add_metrics();
   metric->set_name(kMetricNames[sent.instrument]);
   if (sent.instrument == kExplicit) return AddExplicitPoint(sent, metric->mutable_histogram());
@@ -166,7 +169,8 @@ class Senders final : public Workload {
         hosts_(stage->Setting("senders.hosts", 1, 3)),
         repeats_(stage->Setting("senders.repeats", 0, 5)),
         deletions_(stage->Setting("senders.deletions", 0, 2)),
-        late_(stage->Setting("senders.late", 0, 5)) {}
+        late_(stage->Setting("senders.late", 0, 5)),
+        renames_(stage->Setting("senders.renames", 0, 5)) {}
 
   void Prepare() override {
     type::v1::CollectionOptions options;
@@ -271,7 +275,9 @@ class Senders final : public Workload {
     for (const size_t index : chosen) {
       const SentPoint& point = points_[index];
       if (point.instrument < kGauge) totals.push_back(values.BeginTotal(point.values, ++moment_));
-      has_samples ? AddToWrite(point, &write) : AddToExport(point, &request);
+      const bool is_renamed = point.instrument < kGauge && random_.Between(0, 9) < renames_;
+      if (is_renamed) stage_->Hit(kRenamed);
+      has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
       const auto overtakes = [&point](const SentPoint& other) {
         return other.acknowledged && other.start_ns == point.start_ns &&
                other.values > point.values;
@@ -434,6 +440,7 @@ class Senders final : public Workload {
   const int64_t repeats_;    // So many tenths of the points are earlier ones.
   const int64_t deletions_;  // This is the weight of an action.
   const int64_t late_;       // So many tenths of the points may be old.
+  const int64_t renames_;    // So many tenths of the totals pass a Collector that renames them.
   std::array<Instrument, 2> instruments_{};
   uint64_t moment_ = 0;
   std::array<SentValues, kInstruments> values_;
@@ -447,9 +454,9 @@ class Senders final : public Workload {
 
 // It runs with the limits that the workload `timeseries` draws.
 WorkloadKind SendersWorkload() {
-  WorkloadKind kind{
-      "senders",
-      {kRestarted, kOvertaken, kSentAgain, kSeriesDeleted, kTotalRead, kSamplesRead, kNativesRead}};
+  WorkloadKind kind{"senders",
+                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kSeriesDeleted, kTotalRead,
+                     kSamplesRead, kNativesRead}};
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Senders>(stage);
   };
