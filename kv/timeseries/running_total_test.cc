@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <random>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -399,16 +400,20 @@ TEST_P(KeptPointsTest, AnyOrderWithRepeatsAndRollUpsGivesEachCellItsOwnGrowth) {
     now_ms_ = kStartMs;
     std::mt19937 random(seed);
     std::vector<std::pair<uint64_t, uint64_t>> points;  // Each has its offset and its count.
+    std::set<std::pair<uint64_t, uint64_t>> around_resets;
     std::multimap<uint64_t, std::string> natives;
     std::map<uint64_t, double> wanted;
     for (uint64_t at_ms = 0, count = 0; at_ms < 60'000; at_ms += 1 + random() % 4000) {
       const uint64_t before = count;
       count = random() % 8 == 0 && count > 1 ? 1 : count + random() % 5 + 1;
       wanted[at_ms / 10'000 * 10] += count > before ? count - before : count;
+      if (count < before) around_resets.insert({points.back(), {at_ms, count}});
       points.insert(points.end(), 1 + random() % 2, {at_ms, count});
       natives.emplace(at_ms, Native(count).SerializeAsString());
     }
     std::shuffle(points.begin(), points.end(), random);
+    // Only a native histogram may bring a reset late.
+    if (seed % 2 == 0) points.insert(points.begin(), around_resets.begin(), around_resets.end());
     for (const auto& [at_ms, count] : points) {
       storage::v1::RunningTotal total = Native(count);
       if (seed % 2 == 0) total.clear_native();
@@ -425,6 +430,24 @@ TEST_P(KeptPointsTest, AnyOrderWithRepeatsAndRollUpsGivesEachCellItsOwnGrowth) {
 TEST_P(KeptPointsTest, AnOlderPointBecomesTheBaseline) {
   for (const uint64_t second : {9, 5, 1}) Send(7, second, 1000 + second, /*may_be_counted=*/true);
   EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 0}, {5, 4}, {9, 4}}));
+}
+
+TEST_P(KeptPointsTest, AnOlderPointLeavesAFirstTotalCountedInFull) {
+  Send(7, 5, 700);
+  Send(7, 1, 690, /*may_be_counted=*/true);
+  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 690}, {5, 10}}));
+}
+
+TEST_P(KeptPointsTest, AClockThatIsSetBackDoesNotCountThePastAgain) {
+  for (const uint64_t second : {2, 4, 6}) Send(7, second, 1000 + second, /*may_be_counted=*/true);
+  for (const auto& [at_ms, total] : {std::pair(1000, "sum: 1007"),
+                                     {3000, "sum: 1008"},
+                                     {4000, "sum: 1009"},
+                                     {5000, "sum: 1003"}})
+    EXPECT_EQ(Offer(7, at_ms, TotalOf(total), /*may_be_counted=*/true), CellFate::kLeftOut)
+        << at_ms;
+  Send(7, 7, 1010, /*may_be_counted=*/true);
+  EXPECT_EQ(Sum(), 8);
 }
 
 TEST_P(KeptPointsTest, APointThatComesAgainThroughARelativeIsARepeat) {
@@ -608,8 +631,8 @@ TEST_P(KeptPointsTest, ALatePointBeforeACutDoesNotPartTheStreamBehindIt) {
   lineage_ = 5;
   for (const auto& [stream, second, value] : {std::tuple(2, 1, 10), {4, 3, 9010}, {2, 4, 11}})
     Send(stream, second, value, /*may_be_counted=*/true);
-  EXPECT_EQ(Offer(4, 2000, TotalOf("sum: 9000 lineage: 5"), /*may_be_counted=*/true),
-            CellFate::kLeftOut);
+  for (const bool is_old : {false, true})
+    EXPECT_EQ(Offer(4, 2000, TotalOf("sum: 9000 lineage: 5"), is_old), CellFate::kLeftOut);
   Send(6, 5, 9020, /*may_be_counted=*/true);  // It is renamed for one point.
   Send(4, 6, 9030, /*may_be_counted=*/true);
   EXPECT_EQ(Sum(), 1 + 20);

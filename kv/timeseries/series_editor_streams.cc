@@ -52,6 +52,17 @@ bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
          (!is_other(around.after) || CanFollow(around.after->total, point.total));
 }
 
+// A sender whose clock was set back puts a high total before lower ones. If that were taken for a
+// reset, its whole past would count again.
+bool BringsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
+  if (!around.after.has_value()) return false;
+  const storage::v1::RunningTotal& after = around.after->total;
+  if (!around.before.has_value()) return !CanFollow(after, point.total);
+  const storage::v1::RunningTotal& before = around.before->total;
+  return CanFollow(after, before) &&
+         !(CanFollow(point.total, before) && CanFollow(after, point.total));
+}
+
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
                         const storage::v1::RunningTotal& total) {
   return cell.may_be_counted() && total.native().empty() &&
@@ -198,11 +209,9 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   PointPlacer::Neighbours around = locate();
   if (IsOneOfMany(point) || !FitsIn(point, around)) {
     // If it parted now, the stream would count again what its later points have counted. They have
-    // surely counted this point only if they count from zero, or if it is repeated.
-    if (HasLaterPoint(chain, point)) {
-      return point.role == PointRole::kFromZero ||
-             (around.same.has_value() && around.same->total.guest() == point.total.guest());
-    }
+    // surely counted this point only if it is repeated.
+    if (HasLaterPoint(chain, point))
+      return around.same.has_value() && around.same->total.guest() == point.total.guest();
     std::optional<TotalPoint> own = Disentangle(chain, point);
     chain = PartFromRelatives(cell.stream(), &point.total);
     around = locate();
@@ -218,7 +227,11 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
     ++point.time_ns;
     around = locate();
   }
+  if (!is_native && BringsReset(point, around)) return false;
   // A first total that was counted in full has included all earlier ones.
+  if (!around.before.has_value() && around.after.has_value() &&
+      around.after->role == PointRole::kFromZero && CanFollow(around.after->total, point.total))
+    point.role = PointRole::kFromZero;
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
     if (!is_native) return true;
     point.role = PointRole::kUncounted;

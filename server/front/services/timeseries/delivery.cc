@@ -45,8 +45,9 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
   if (fate == kv::CellFate::kLeftOut) {
     return command.keeps_points()
                ? "the series has too many totals or native histograms in one interval of the first "
-                 "level, or several senders share it and this point came late: give its senders "
-                 "different labels, such as service.instance.id, or use fewer buckets"
+                 "level, or this point came late and does not fit the later ones: use fewer "
+                 "buckets, check the sender's clock, and give each sender its own "
+                 "service.instance.id"
                : "a total or a native histogram came after a newer one of its series, which needs "
                  "cluster version 14: upgrade all nodes, then run `rasputin cluster upgrade "
                  "--finish`, and send it again";

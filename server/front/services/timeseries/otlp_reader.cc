@@ -278,9 +278,11 @@ bool OtlpReader::MayHavePast() const {
   if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
-  if (is_scraped_) return time_ms > start_ms + kYoungStreamMs;
+  // A start that lies far ahead is wrong, and says nothing about the age.
+  const uint64_t apart_ms = std::max(time_ms, start_ms) - std::min(time_ms, start_ms);
+  if (is_scraped_) return apart_ms > kYoungStreamMs;
   if (point_.total.counts_first_total()) return false;
-  return time_ms > start_ms + (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
+  return apart_ms > (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
 }
 
 // A Collector's version or a further attribute must not make a second process of one.

@@ -134,6 +134,13 @@ TEST(OtlpReader, AFirstTotalCountsInFullOnlyIfItIsYoung) {
   }
 }
 
+TEST(OtlpReader, AStartFarAheadDoesNotMakeAStreamYoung) {
+  for (const uint64_t second : {10, 3600}) {
+    const std::string start = absl::StrCat("start_time_unix_nano: ", second * 1'000'000'000);
+    EXPECT_EQ(ReadExport("", CounterOf(start)).cells.at(0).may_be_counted(), second == 3600);
+  }
+}
+
 TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
   const auto lineage = [](const std::string& resource, const std::string& scope,
                           const std::string& start = "1", bool packs = true) {
