@@ -349,7 +349,8 @@ class Senders final : public Workload {
       return ReadBack(instrument, std::move(done));
     stage_->Call(Rpc::kTimeseriesQuery, QueryOf(instrument),
                  [this, instrument, asked = ++moment_, done = std::move(done)](const Reply& reply) {
-                   CheckAnswer(instrument, reply, asked);
+                   if (!values_[instrument].MayHaveSeenTwice(asked))
+                     CheckAnswer(instrument, reply, asked);
                    done();
                  });
   }

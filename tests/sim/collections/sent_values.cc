@@ -3,6 +3,7 @@
 #include "tests/sim/collections/sent_values.h"
 
 #include <algorithm>
+#include <bit>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -56,6 +57,17 @@ bool SentValues::MayComeBack(Set value, const Deletion& deletion) const {
 size_t SentValues::BeginDeletion(int host, uint64_t moment) {
   deletions_.push_back({host, moment});
   return deletions_.size() - 1;
+}
+
+bool SentValues::MayHaveSeenTwice(uint64_t asked) const {
+  for (const Deletion& deletion : deletions_) {
+    const auto comes_again = [&](const Total& total) {
+      return values_[std::countr_zero(total.set)].host == deletion.host &&
+             total.ended > std::max(asked, deletion.begun);
+    };
+    if (deletion.ended > asked && std::ranges::any_of(totals_, comes_again)) return true;
+  }
+  return false;
 }
 
 std::string SentValues::CheckSet(Set found, uint64_t asked) const {

@@ -36,6 +36,9 @@ class SentValues {
   size_t BeginDeletion(int host, uint64_t moment);
   void EndDeletion(size_t deletion, uint64_t moment) { deletions_[deletion].ended = moment; }
 
+  // Returns whether a read that began at `asked` may have seen a total both before its deletion and
+  // after it came again.
+  bool MayHaveSeenTwice(uint64_t asked) const;
   // These return a problem or "". The read of all hosts began at `asked`, and ends now.
   std::string CheckSet(Set found, uint64_t asked) const;
   // The point must have the median. Its count is that of the values, unless `is_counter`.

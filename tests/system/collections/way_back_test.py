@@ -56,7 +56,9 @@ class Cluster(nodes.Nodes):
             self.kill(node)
         for node in self.seeds:
             self.start(node)
-        self.await_page(self.count - 1, "readyz")
+        # A store is not ready while it is the only full one.
+        until(lambda: (page := self.http(self.count - 1, "readyz"))[0] == 200
+              or b"its disk is full" in page[1], self.describe)
         self.caller = Caller(self.endpoint(self.count - 1))
 
     def json(self, *words):
