@@ -432,10 +432,11 @@ TEST_P(KeptPointsTest, AnOlderPointBecomesTheBaseline) {
   EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 0}, {5, 4}, {9, 4}}));
 }
 
-TEST_P(KeptPointsTest, AnOlderPointLeavesAFirstTotalCountedInFull) {
+TEST_P(KeptPointsTest, AnOlderPointWithAPastTakesAFirstTotalBackAndIsReported) {
   Send(7, 5, 700);
   Send(7, 1, 690, /*may_be_counted=*/true);
-  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 690}, {5, 10}}));
+  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 0}, {5, 10}}));
+  EXPECT_EQ(baselines_, 1u);
 }
 
 TEST_P(KeptPointsTest, AClockThatIsSetBackDoesNotCountThePastAgain) {
@@ -448,6 +449,9 @@ TEST_P(KeptPointsTest, AClockThatIsSetBackDoesNotCountThePastAgain) {
         << at_ms;
   Send(7, 7, 1010, /*may_be_counted=*/true);
   EXPECT_EQ(Sum(), 8);
+  Send(7, 9, 5, /*may_be_counted=*/true);  // This is a real reset.
+  EXPECT_EQ(Offer(7, 8000, TotalOf("sum: 900"), /*may_be_counted=*/true), CellFate::kLeftOut);
+  EXPECT_EQ(Sum(), 13);
 }
 
 TEST_P(KeptPointsTest, APointThatComesAgainThroughARelativeIsARepeat) {

@@ -56,11 +56,11 @@ bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
 // reset, its whole past would count again.
 bool BringsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
   if (!around.after.has_value()) return false;
-  const storage::v1::RunningTotal& after = around.after->total;
-  if (!around.before.has_value()) return !CanFollow(after, point.total);
-  const storage::v1::RunningTotal& before = around.before->total;
-  return CanFollow(after, before) &&
-         !(CanFollow(point.total, before) && CanFollow(after, point.total));
+  const auto resets = [](const std::optional<TotalPoint>& from, const TotalPoint& to) {
+    return from.has_value() && !CanFollow(to.total, from->total) ? 1 : 0;
+  };
+  return resets(around.before, point) + resets(point, *around.after) >
+         resets(around.before, *around.after);
 }
 
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
@@ -229,9 +229,6 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   }
   if (!is_native && BringsReset(point, around)) return false;
   // A first total that was counted in full has included all earlier ones.
-  if (!around.before.has_value() && around.after.has_value() &&
-      around.after->role == PointRole::kFromZero && CanFollow(around.after->total, point.total))
-    point.role = PointRole::kFromZero;
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
     if (!is_native) return true;
     point.role = PointRole::kUncounted;
@@ -242,7 +239,11 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   const bool may_lose_values = LosesValuesIfFirst(cell, point.total);
   const bool is_kept = Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
   const StreamMark* const mark = FindMark(chain);
-  if (mark == nullptr && is_kept && may_lose_values) baselines_.push_back(cell.place());
+  // The late point may know better that the stream has a past, so it takes a first total back.
+  const bool takes_back = !around.before.has_value() && around.after.has_value() &&
+                          around.after->role == PointRole::kFromZero;
+  if ((mark == nullptr || takes_back) && is_kept && may_lose_values)
+    baselines_.push_back(cell.place());
   if (mark != nullptr && mark->time_ns >= time_ns) return is_kept;
   if (is_kept) SetMark(mark, chain, time_ns, total);
   if (is_kept || is_native) return is_kept;

@@ -275,7 +275,8 @@ bool OtlpReader::MayHavePast() const {
   const uint64_t time_ms = point_.time_ns / kPointNanosecondsPerMs;
   // With equal times, a Collector says that it does not know the start, as after its own restart.
   // An SDK knows it, and gives equal times if its clock is coarse.
-  if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !resource_.is_sdk)) return true;
+  const bool knows_start = resource_.is_sdk && !is_scraped_;
+  if (point_.start_ns == 0 || (point_.start_ns == point_.time_ns && !knows_start)) return true;
   const uint64_t changed_ms = target_.options.resource_attributes_changed_ms();
   if (start_ms < changed_ms && time_ms < changed_ms + kRelabelledWithinMs) return true;
   // A start that lies far ahead is wrong, and says nothing about the age.

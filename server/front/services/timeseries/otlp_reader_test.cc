@@ -116,6 +116,9 @@ TEST(OtlpReader, APointWithoutDurationMayBeCountedUnlessAnSdkSendsIt) {
   EXPECT_TRUE(ReadExport("", counter).cells.at(0).may_be_counted());
   EXPECT_FALSE(
       ReadExport(Attribute("telemetry.sdk.name", "x"), counter).cells.at(0).may_be_counted());
+  const CellPortion scraped = ReadExport(Attribute("telemetry.sdk.name", "x"), counter, {{}, true},
+                                         "name: 'otelcol/prometheusreceiver'");
+  EXPECT_TRUE(scraped.cells.at(0).may_be_counted());
 }
 
 TEST(OtlpReader, AFirstTotalCountsInFullOnlyIfItIsYoung) {
