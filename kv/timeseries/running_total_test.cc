@@ -721,16 +721,18 @@ TEST_P(KeptPointsTest, NoPointCountsBeforeAFirstTotalThatAReleaseHasCountedInFul
   EXPECT_EQ(Sum(), 90);
 }
 
-TEST_P(KeptPointsTest, ADeletedSeriesTakesItsPointsAgain) {
+TEST_P(KeptPointsTest, ADelayedTotalDoesNotUndoADeletion) {
   for (const uint64_t second : {1, 2, 3}) Send(7, second, 10 * second);
   storage::v1::DeleteSeriesCommand deletion;
   deletion.add_series(series_);
   deletion.set_rows_max(100);
   EXPECT_TRUE(DeleteSeries(scope_, now_ms_ << 16, deletion, &batch_).ok());
+  EXPECT_EQ(Offer(7, 3000, TotalOf("sum: 30")), CellFate::kLeftOut);
+  EXPECT_TRUE(CellRows().empty());
+  Send(7, 5, 50);
+  EXPECT_EQ(Offer(7, 2000, TotalOf("sum: 20")), CellFate::kLeftOut);
   Send(7, 4, 40);
-  EXPECT_EQ(Sum(), 10);
-  for (const uint64_t second : {2, 3, 1, 4}) Send(7, second, 10 * second);
-  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{1, 10}, {2, 10}, {3, 10}, {4, 10}}));
+  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{4, 10}, {5, 10}}));
 }
 
 TEST_P(KeptPointsTest, WhatAReleasedCellHasCountedDoesNotCountAgain) {

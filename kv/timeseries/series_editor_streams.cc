@@ -63,6 +63,13 @@ bool BringsReset(const TotalPoint& point, const PointPlacer::Neighbours& around)
          resets(around.before, *around.after);
 }
 
+// [C-23] Only the mark is left of the points around it. They have counted what this one has.
+bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
+                    const StreamMark* newest) {
+  return newest != nullptr && point.time_ns <= newest->time_ns && !around.before.has_value() &&
+         !around.after.has_value() && !around.is_before_counted;
+}
+
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
                         const storage::v1::RunningTotal& total) {
   return cell.may_be_counted() && total.native().empty() &&
@@ -227,7 +234,8 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
     ++point.time_ns;
     around = locate();
   }
-  if (!is_native && BringsReset(point, around)) return false;
+  if (!is_native && (BringsReset(point, around) || IsAmongDeleted(point, around, FindMark(chain))))
+    return false;
   // A first total that was counted in full has included all earlier ones.
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
     if (!is_native) return true;

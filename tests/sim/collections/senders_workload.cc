@@ -219,7 +219,9 @@ class Senders final : public Workload {
   void Finish() override {
     QueryAll();
     for (const std::vector<size_t>& points : points_of_) {
-      const bool alone = !points.empty() && points_[points[0]].instrument == kGauge;
+      if (points.empty()) continue;
+      const Instrument instrument = points_[points[0]].instrument;
+      const bool alone = instrument == kGauge || values_[instrument].has_deletions();
       for (size_t i = 0; i < points.size(); i += alone ? 1 : points.size()) {
         stage_->Insist("an export", [&](const Stage::Tried& tried) {
           Send(alone ? std::vector<size_t>{points[i]} : points, tried);
@@ -265,16 +267,15 @@ class Senders final : public Workload {
     return points_.size() - 1;
   }
 
-  // Tells `answered` whether the answer is final. The limit of series may refuse points.
+  // Tells `answered` whether the answer is final. The limit of series may refuse points, and so may
+  // a deletion.
   void Send(const std::vector<size_t>& chosen, const Stage::Tried& answered) {
     otlp::ExportMetricsServiceRequest request;
     prometheus::WriteRequest write;
     const bool has_samples = points_[chosen[0]].instrument >= kSamples;
-    SentValues& values = values_[points_[chosen[0]].instrument];
-    std::vector<size_t> totals;
+    const SentValues& values = values_[points_[chosen[0]].instrument];
     for (const size_t index : chosen) {
       const SentPoint& point = points_[index];
-      if (point.instrument < kGauge) totals.push_back(values.BeginTotal(point.values, ++moment_));
       const bool is_renamed = point.instrument < kGauge && random_.Between(0, 9) < renames_;
       if (is_renamed) stage_->Hit(kRenamed);
       has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
@@ -284,17 +285,15 @@ class Senders final : public Workload {
       };
       if (std::any_of(points_.begin(), points_.end(), overtakes)) stage_->Hit(kOvertaken);
     }
-    const auto replied = [this, chosen, totals, &values, answered](const Reply& reply) {
+    const auto replied = [this, chosen, &values, answered](const Reply& reply) {
       std::string refusal = reply.code == absl::StatusCode::kInvalidArgument ? reply.message : "";
       if (reply.ok())
         refusal =
             Parse<otlp::ExportMetricsServiceResponse>(reply.body).partial_success().error_message();
-      if (!refusal.empty() && !absl::StrContains(refusal, "the series is new"))
+      const bool is_deleted = values.has_deletions() && absl::StrContains(refusal, "are deleted");
+      if (!refusal.empty() && !is_deleted && !absl::StrContains(refusal, "the series is new"))
         stage_->Violate("Errors", refusal);
-      if (reply.ok() && refusal.empty()) {
-        Acknowledge(chosen);
-        for (const size_t total : totals) values.EndTotal(total, ++moment_);
-      }
+      if (reply.ok() && refusal.empty()) Acknowledge(chosen);
       answered(reply.ok() || !refusal.empty());
     };
     if (has_samples) return stage_->Call(Rpc::kRemoteStorageWritePrometheus, write, replied);
@@ -349,8 +348,7 @@ class Senders final : public Workload {
       return ReadBack(instrument, std::move(done));
     stage_->Call(Rpc::kTimeseriesQuery, QueryOf(instrument),
                  [this, instrument, asked = ++moment_, done = std::move(done)](const Reply& reply) {
-                   if (!values_[instrument].MayHaveSeenTwice(asked))
-                     CheckAnswer(instrument, reply, asked);
+                   CheckAnswer(instrument, reply, asked);
                    done();
                  });
   }

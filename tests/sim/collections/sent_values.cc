@@ -3,7 +3,6 @@
 #include "tests/sim/collections/sent_values.h"
 
 #include <algorithm>
-#include <bit>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
@@ -32,42 +31,9 @@ void SentValues::Acknowledge(Set set, uint64_t moment) {
   }
 }
 
-size_t SentValues::BeginTotal(Set set, uint64_t moment) {
-  totals_.push_back({set, moment});
-  return totals_.size() - 1;
-}
-
-// The deletion that has covered the total may be another one.
-bool SentValues::MayComeBack(Set value, const Deletion& deletion) const {
-  for (const Total& late : totals_) {
-    if ((late.set & value) == 0 || late.ended < deletion.begun) continue;
-    for (const Deletion& other : deletions_) {
-      const auto covers = [&](const Total& deleted) {
-        return (deleted.set & late.set) == late.set && deleted.begun < other.ended;
-      };
-      if (other.host == deletion.host && other.begun < late.ended &&
-          std::ranges::any_of(totals_, covers)) {
-        return true;
-      }
-    }
-  }
-  return false;
-}
-
 size_t SentValues::BeginDeletion(int host, uint64_t moment) {
   deletions_.push_back({host, moment});
   return deletions_.size() - 1;
-}
-
-bool SentValues::MayHaveSeenTwice(uint64_t asked) const {
-  for (const Deletion& deletion : deletions_) {
-    const auto comes_again = [&](const Total& total) {
-      return values_[std::countr_zero(total.set)].host == deletion.host &&
-             total.ended > std::max(asked, deletion.begun);
-    };
-    if (deletion.ended > asked && std::ranges::any_of(totals_, comes_again)) return true;
-  }
-  return false;
 }
 
 std::string SentValues::CheckSet(Set found, uint64_t asked) const {
@@ -79,8 +45,7 @@ std::string SentValues::CheckSet(Set found, uint64_t asked) const {
     for (const Deletion& deletion : deletions_) {
       if (deletion.host != value.host) continue;
       may_be_gone |= deletion.ended > value.made;
-      must_be_gone |= value.acknowledged < deletion.begun && deletion.ended < asked &&
-                      !MayComeBack(Set{1} << i, deletion);
+      must_be_gone |= value.acknowledged < deletion.begun && deletion.ended < asked;
     }
     const bool counts = (found >> i & 1) != 0;
     if (counts && must_be_gone) return absl::StrCat("the value 2^", i, " was deleted, but counts");

@@ -25,20 +25,14 @@ class SentValues {
   static std::vector<double> ValuesOf(Set set);
 
   bool full() const { return values_.size() == kValuesMax; }
+  bool has_deletions() const { return !deletions_.empty(); }
   // Returns the set of the new value.
   Set Add(int host, uint64_t moment);
   void Acknowledge(Set set, uint64_t moment);
-  // A total that a deletion has covered is stored again, with all its values, if it comes again.
-  // Returns a number for EndTotal. A call that fails never ends.
-  size_t BeginTotal(Set set, uint64_t moment);
-  void EndTotal(size_t total, uint64_t moment) { totals_[total].ended = moment; }
   // Returns a number for EndDeletion. A deletion that fails never ends.
   size_t BeginDeletion(int host, uint64_t moment);
   void EndDeletion(size_t deletion, uint64_t moment) { deletions_[deletion].ended = moment; }
 
-  // Returns whether a read that began at `asked` may have seen a total both before its deletion and
-  // after it came again.
-  bool MayHaveSeenTwice(uint64_t asked) const;
   // These return a problem or "". The read of all hosts began at `asked`, and ends now.
   std::string CheckSet(Set found, uint64_t asked) const;
   // The point must have the median. Its count is that of the values, unless `is_counter`.
@@ -59,16 +53,8 @@ class SentValues {
     uint64_t begun;
     uint64_t ended = kNever;
   };
-  struct Total {
-    Set set;
-    uint64_t begun;
-    uint64_t ended = kNever;
-  };
-
-  bool MayComeBack(Set value, const Deletion& deletion) const;
 
   std::vector<Value> values_;
-  std::vector<Total> totals_;
   std::vector<Deletion> deletions_;
 };
 
