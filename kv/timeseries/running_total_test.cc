@@ -733,6 +733,9 @@ TEST_P(KeptPointsTest, ADelayedTotalDoesNotUndoADeletion) {
   EXPECT_EQ(Offer(7, 2000, TotalOf("sum: 20")), CellFate::kLeftOut);
   Send(7, 4, 40);
   EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{4, 10}, {5, 10}}));
+  command_.mutable_levels(1)->set_keep_ms(0);
+  now_ms_ += 25 * 3600 * 1000;
+  EXPECT_EQ(Offer(7, 2000, TotalOf("sum: 20")), CellFate::kRecorded);
 }
 
 TEST_P(KeptPointsTest, WhatAReleasedCellHasCountedDoesNotCountAgain) {

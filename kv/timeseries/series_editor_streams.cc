@@ -18,6 +18,7 @@
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
 #include "kv/timeseries/running_total.h"
+#include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_editor.h"
 #include "kv/timeseries/series_end.h"
 
@@ -63,11 +64,13 @@ bool BringsReset(const TotalPoint& point, const PointPlacer::Neighbours& around)
          resets(around.before, *around.after);
 }
 
-// [C-23] Only the mark is left of the points around it. They have counted what this one has.
+// [C-23] Only the mark is left of the points around it. They have counted what this one has. An
+// old point is no delayed copy but a backfill.
 bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
-                    const StreamMark* newest) {
+                    const StreamMark* newest, uint64_t now_ms) {
   return newest != nullptr && point.time_ns <= newest->time_ns && !around.before.has_value() &&
-         !around.after.has_value() && !around.is_before_counted;
+         !around.after.has_value() && !around.is_before_counted &&
+         point.time_ms() + kSeriesLiveMs > now_ms;
 }
 
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
@@ -234,7 +237,8 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
     ++point.time_ns;
     around = locate();
   }
-  if (!is_native && (BringsReset(point, around) || IsAmongDeleted(point, around, FindMark(chain))))
+  if (!is_native &&
+      (BringsReset(point, around) || IsAmongDeleted(point, around, FindMark(chain), now_ms())))
     return false;
   // A first total that was counted in full has included all earlier ones.
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {

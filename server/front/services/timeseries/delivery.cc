@@ -46,7 +46,8 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
     return command.keeps_points()
                ? "the series has too many totals or native histograms in one interval of the first "
                  "level, or this point came late, and the later ones are deleted or do not fit it: "
-                 "use fewer buckets, check the sender's clock, and give each sender its own "
+                 "unless you have deleted the series, use fewer buckets, check the sender's clock, "
+                 "and give each sender its own "
                  "service.instance.id"
                : "a total or a native histogram came after a newer one of its series, which needs "
                  "cluster version 14: upgrade all nodes, then run `rasputin cluster upgrade "
