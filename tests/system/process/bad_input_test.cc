@@ -453,9 +453,11 @@ class BadStartTest : public ::testing::Test {
                      const std::vector<std::string>& texts) {
     auto [exit_code, said] = RunToEnd(arguments);
     Say(input, absl::StrCat("exit code ", exit_code, ": ", said));
-    // A running node of the test may greet the process before it ends.
-    const std::string first_line = said.substr(0, said.find('\n') + 1);
-    if (first_line.ends_with("event=store-expected\n")) said.erase(0, first_line.size());
+    // A running node of the test may greet the process, before or after its refusal.
+    if (const size_t event = said.find("event=store-expected\n"); event != std::string::npos) {
+      const size_t line = said.rfind('\n', event) + 1;
+      said.erase(line, said.find('\n', event) + 1 - line);
+    }
     EXPECT_EQ(exit_code, code) << input;
     EXPECT_THAT(said, ::testing::StartsWith("rasputind: "));
     EXPECT_EQ(std::count(said.begin(), said.end(), '\n'), 1) << input;
