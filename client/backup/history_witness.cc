@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/types/span.h"
+#include "client/archive/reader_lease.h"
 #include "client/versions.h"
 
 namespace rasputin::client::backup {

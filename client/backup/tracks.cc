@@ -12,6 +12,7 @@
 #include "client/archive/pruning.h"
 #include "client/archive/reader_lease.h"
 #include "client/archive/threads.h"
+#include "client/versions.h"
 
 namespace rasputin::client::backup {
 namespace {

@@ -15,6 +15,7 @@
 #include "client/backup/keyspace_client.h"
 #include "client/backup/restore.h"
 #include "client/cli/backup/backup_commands.h"
+#include "client/cli/context/exit_code.h"
 
 namespace rasputin::client {
 namespace {

@@ -11,6 +11,7 @@
 
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/changes/poll_reader.h"
 #include "server/front/history/holds.h"

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
 #include "range/types/formats.h"
+#include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/offered_calls.h"
 #include "server/front/directory/cluster_version.h"
