@@ -78,12 +78,14 @@ class StoresTest(unittest.TestCase):
     def test_a_cluster_gains_stores_and_gives_them_up(self):
         cluster = self.start(3, 1)
         cluster.stores = 2
+        # Otherwise ranges may move to the first new store before the others have started, and could
+        # only go back after ten minutes.
+        cluster.check("plan", "pause")
         for node in range(3):
             self.restart(node)
+        cluster.check("plan", "resume")
         first, second = ({self.ids(node)[number] for node in range(3)} for number in (1, 2))
-        # The meta range may have moved to the first new store before the others started. Its leader
-        # stays, so it can only go back, after ten minutes. The vacant last range follows it.
-        until(lambda: second in (now := self.voters()[1:-1])
+        until(lambda: second in (now := self.voters())
               and all(voters in (first, second) for voters in now), lambda: str(self.voters()))
         absent = min((first | second) - self.voters()[0])  # Range 1 may be among those that moved.
         refused = cluster.check("range", "replicas", 1, "add", absent, code=None)
