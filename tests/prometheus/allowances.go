@@ -177,7 +177,8 @@ func (c comparison) isInterpolated() bool {
 
 // A total differs from that of Prometheus from a restart in any cell that the query reads.
 func (c comparison) hasRestart() bool {
-	points := c.held.within(c.q.span.from-c.l.window()-c.q.epoch.cell-pause, c.t)
+	cellOf := func(t int64) int64 { return t - t%c.q.epoch.cell }
+	points := c.held.within(cellOf(cellOf(c.q.span.from-c.l.window())-pause), c.t)
 	return slices.ContainsFunc(points, func(p point) bool {
 		// The first point of a series is no restart, but PromQL extrapolates a native histogram to it
 		// in another way than a float.

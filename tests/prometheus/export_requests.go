@@ -42,7 +42,7 @@ func exportsInOrder(all []export) (messages []message) {
 
 // only returns a copy with the chosen metrics.
 func (e export) only(isChosen func(pmetric.Metric) bool) export {
-	part := export{e.t, pmetric.NewResourceMetrics(), e.processes}
+	part := export{e.t, pmetric.NewResourceMetrics(), e.processes, e.falls}
 	e.resource.CopyTo(part.resource)
 	part.metrics().RemoveIf(func(m pmetric.Metric) bool { return !isChosen(m) })
 	return part
@@ -117,18 +117,22 @@ func isUpDown(m pmetric.Metric) bool {
 	return m.Type() == pmetric.MetricTypeSum && !m.Sum().IsMonotonic()
 }
 
-// sendShares sends the points of UpDownCounters that several processes add to, and returns the
-// rest. These points keep their order, because Rasputin refuses a late one.
-func (c *collection) sendShares(v *verdict, exports []export) (rest []export) {
-	var shares []export
+// sendOrdered sends the points of which Rasputin may refuse a late one, and returns the rest. These
+// are UpDownCounters that several processes add to, and the exports of a sender whose totals fall.
+func (c *collection) sendOrdered(v *verdict, exports []export) (rest []export) {
+	var ordered []export
 	for _, e := range exports {
+		if *e.falls && !*control {
+			ordered = append(ordered, e)
+			continue
+		}
 		if *e.processes > 1 && !*control {
-			shares = append(shares, e.only(isUpDown))
+			ordered = append(ordered, e.only(isUpDown))
 			e = e.only(func(m pmetric.Metric) bool { return !isUpDown(m) })
 		}
 		rest = append(rest, e)
 	}
-	c.sendInOrder(v, exportsInOrder(slices.DeleteFunc(shares, export.isEmpty)))
+	c.sendInOrder(v, exportsInOrder(slices.DeleteFunc(ordered, export.isEmpty)))
 	return rest
 }
 

@@ -64,7 +64,7 @@ func (w *world) deliverExports(v *verdict, d dice, all []export) {
 	for _, in := range w.instruments {
 		w.addSplitKey(in.name)
 	}
-	messages := drawExports(d, w.sendShares(v, all))
+	messages := drawExports(d, w.sendOrdered(v, all))
 	levels := []string{unrolledLevels, "10s:6h:1,5m:0:2,1h:0:4", defaultLevels}
 	for i, one := range levels {
 		w.update("--levels=" + one)

@@ -57,7 +57,8 @@ const (
 type export struct {
 	t         int64
 	resource  pmetric.ResourceMetrics
-	processes *int // So many have its labels, one after another or at once.
+	processes *int  // So many have its labels, one after another or at once.
+	falls     *bool // Its sender's totals fall at some time without a new start time.
 }
 
 type sender struct {
@@ -69,6 +70,7 @@ type sender struct {
 	previous  int64 // This is the time of the export before.
 	restarts  int
 	processes *int
+	falls     bool
 	exports   []export
 }
 
@@ -142,6 +144,7 @@ func (s *sender) restart(t, interval int64) event {
 	case s.mode == ownStart:
 		return s.begin(t, interval-1)
 	case s.mode == zeroStart && change == "": // What it reads has begun anew.
+		s.falls = true
 		for _, one := range s.streams {
 			one.reset()
 		}
@@ -172,7 +175,7 @@ func (s *sender) export(t int64, isStale func() bool) {
 		}
 	}
 	s.previous = t
-	s.exports = append(s.exports, export{t, resource, s.processes})
+	s.exports = append(s.exports, export{t, resource, s.processes, &s.falls})
 }
 
 // live makes all exports of the sender. Their times end in `digit`, so that each names its sender.

@@ -44,7 +44,7 @@ func judgeWorkers(v *verdict, number int) {
 	for _, m := range exportsInOrder(apart) {
 		theirs.take(m)
 	}
-	c.deliver(v, d, drawExports(d, c.sendShares(v, same)))
+	c.deliver(v, d, drawExports(d, c.sendOrdered(v, same)))
 	if !*control {
 		judgeLateShare(v, number, c, same[len(same)/2])
 	}
