@@ -16,8 +16,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/flat_hash_set.h"
-#include "absl/hash/hash.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -72,10 +70,6 @@ constexpr char kPointWord[] = " at-";
 constexpr char kReplacingWord[] = " replacing";
 constexpr uint32_t kKeepsRecordedClusterVersion = 15;
 
-size_t HashOfRow(absl::string_view key, absl::string_view value) {
-  return absl::HashOf(key, value);
-}
-
 bool RollsUp(const type::v1::CollectionOptions& options) {
   return std::any_of(options.levels().begin(), options.levels().end(),
                      [](const type::v1::Level& level) { return level.keep_ms() != 0; });
@@ -102,13 +96,13 @@ class CollectionFill {
         admin_(cluster->admin) {}
 
   // Reads the files. Returns false if the collection was dropped after the loss.
-  absl::StatusOr<bool> Check(const LossReport& loss) {
+  absl::StatusOr<bool> Check() {
     const auto found = admin_.GetCollection(name_);
     if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
     if (!found.ok() || found->collection().id() != saved_.collection().id()) return false;
     present_ = found->collection().options();
     if (saved_.collection().type() == type::v1::COLLECTION_TYPE_KV) {
-      if (absl::Status recalled = RecallFillOfKeys(loss); !recalled.ok()) return recalled;
+      if (absl::Status recalled = RecallFillOfKeys(); !recalled.ok()) return recalled;
     }
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
@@ -131,9 +125,6 @@ class CollectionFill {
         return absl::OkStatus();
       }
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
-      if (!live_rows_.empty() && !record->deleted() &&
-          live_rows_.contains(HashOfRow(record->key(), record->value())))
-        RefuseAsRepeat("have values of this backup");
       forecast.Add(*record);
       shown.Add(*record);
       if (has_series) recounted_.Survey(*record);
@@ -154,7 +145,6 @@ class CollectionFill {
         status = absl::OkStatus();
       }
     }
-    live_rows_ = {};
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
       options_.on_aged(name_, aged);
@@ -249,8 +239,8 @@ class CollectionFill {
   std::string ListedPrefix() const { return name_ + ": "; }
 
   // A cluster without the list remembers no fill. If the backup is from before the upgrade, version
-  // 0.4.0 may have filled without a note. Clients may have deleted all that it wrote.
-  absl::Status RecallFillOfKeys(const LossReport& loss) {
+  // 0.4.0 may have filled without a note. A repeat does harm only after a deletion.
+  absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
     has_list_ =
         !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
@@ -264,10 +254,36 @@ class CollectionFill {
         is_listed_as_begun_ || absl::StartsWith(present_.restore_note(), Note("restoring"));
     const bool may_be_unnoted = !has_list_ || (reader_->manifest().history().empty() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
-    if (has_list_ && loss.notes_fills()) return ReadLiveRows();
-    RefuseAsRepeat(has_list_ ? "were made anew by version 0.4.0 or an older one"
-                             : "are in a cluster below version 10");
+    const absl::StatusOr<bool> is_whole = IsWholeSinceLoss();
+    if (is_whole.value_or(true)) return is_whole.status();
+    refusal_ = absl::FailedPreconditionError(absl::StrCat(
+        "nothing is restored into ", name_, ", because its lost ranges may have been filled ",
+        "before, and clients may have deleted keys there since; if this is the first fill, or no ",
+        "client has deleted a key, give --senders-stopped"));
     return absl::OkStatus();
+  }
+
+  // Nodes of version 0.4.0 never say so.
+  absl::StatusOr<bool> IsWholeSinceLoss() {
+    for (const LostRange& lost : ranges_) {
+      const std::string& end = lost.range().end_key();
+      for (std::string key = lost.range().start_key();;) {
+        admin::v1::LookupRangeRequest request;
+        request.set_collection(name_);
+        request.set_key(std::string(UserKeyOf(key)));
+        const auto found = admin_.LookupRange(request);
+        if (!found.ok()) return found.status();
+        const auto state = admin_.DescribeRange(found->route().range().range_id());
+        if (!state.ok()) return state.status();
+        const auto& range = state->range();
+        const bool has_key =
+            range.start_key() <= key && (range.end_key().empty() || key < range.end_key());
+        if (!has_key || !state->serving() || !state->is_whole_since_loss()) return false;
+        key = range.end_key();
+        if (key.size() <= kKeyPrefixBytes || (!end.empty() && key >= end)) break;
+      }
+    }
+    return true;
   }
 
   // A fill skips the cells that are gone at its restore point, so it would leave those that another
@@ -312,34 +328,11 @@ class CollectionFill {
     rows_.TakeAllCells();
   }
 
-  absl::Status ReadLiveRows() {
-    for (const LostRange& lost : ranges_) {
-      kv::v1::ScanRequest scan;
-      scan.set_collection(name_);
-      scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
-      if (lost.range().end_key().size() > kKeyPrefixBytes)
-        scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
-      absl::Status status = client_.Scan(scan, [this](const kv::v1::KeyValue& row) {
-        live_rows_.insert(HashOfRow(row.key(), row.value()));
-        return true;
-      });
-      if (!status.ok()) return status;
-    }
-    return absl::OkStatus();
-  }
-
   absl::Status NoteInList(const std::string& note) {
     service::Backup entry;
     entry.set_name(ListedPrefix() + note);
     entry.set_overdue_after_ms(kCenturyMs);
     return cluster_->backups.Report(entry);
-  }
-
-  void RefuseAsRepeat(const char* trace) {
-    refusal_ = absl::FailedPreconditionError(
-        absl::StrCat("nothing is restored into ", name_, ", because its lost ranges ", trace,
-                     ", and may have been filled before; if this is the first fill, or no client "
-                     "has deleted a key since, give --senders-stopped"));
   }
 
   absl::Status FillKeys() {
@@ -490,9 +483,8 @@ class CollectionFill {
   bool is_listed_as_begun_ = false;
   bool is_replacing_ = false;  // It fills time series without regard to recorded values.
   std::set<std::string> left_out_;
-  std::string point_;  // The note of an unfinished fill of time series ends with this.
-  absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
-  absl::Status refusal_;                   // It leaves out only this collection.
+  std::string point_;     // The note of an unfinished fill of time series ends with this.
+  absl::Status refusal_;  // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;
@@ -600,7 +592,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
     }
     auto fill = std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges,
                                                  state->upgrade().cluster_version(), result);
-    const absl::StatusOr<bool> exists = fill->Check(*loss);
+    const absl::StatusOr<bool> exists = fill->Check();
     if (!exists.ok()) return exists.status();
     if (!*exists) {
       result->left_out.push_back(absl::StrCat(name, " was dropped after the loss"));

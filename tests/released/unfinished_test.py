@@ -9,12 +9,14 @@ import shutil
 import signal
 import tempfile
 import time
+from contextlib import closing
 
 from google.protobuf import json_format
 
 from tests.harness import network, nodes
 from tests.harness.callers import Caller, insist
 from tests.harness.gateway import Gateway
+from tests.harness.programs import RASPUTIND
 from tests.harness.waiting import until
 from tests.system.backup.harness import Test, await_mark
 
@@ -31,13 +33,12 @@ def put_back(folder):
     shutil.copytree(f"{folder}.old", folder)
 
 
-def write_loss(caller, collection, folder, notes_fills=True):
+def write_loss(caller, collection, folder):
     """Returns a report which says that all ranges of the collection are lost."""
     routes = insist([caller], "DirectoryService/ListRanges", 20, collection=collection)[0].routes
     lost = folder / "LOST.json"
     lost.write_text(json.dumps(dict(
         cluster_id=str(insist([caller], "ClusterService/GetStatus", 20)[0].cluster_id),
-        notes_fills=notes_fills,
         ranges=[dict(range=json_format.MessageToDict(route.range), collection=collection,
                      version=str(1 << 62)) for route in routes])))
     return lost
@@ -63,6 +64,36 @@ class UnfinishedUpgradeTest(Test):
         for node in range(3):
             self.nodes.await_page(node, "readyz")
 
+    def back_up_and_lose(self, *names):
+        """Makes collections with the key `job`, and returns the command that fills them."""
+        self.run_cli("plan", "pause")
+        with closing(Caller(self.nodes.endpoint(2))) as last:
+            store = insist([last], "ClusterService/GetStatus", 20)[0].store_id
+            for name in names:
+                self.run_cli("collection", "create", name)
+                self.set("job", "1", name)
+                (route,) = insist([last], "DirectoryService/ListRanges", 20,
+                                  collection=name)[0].routes
+                for other in {replica.store_id for replica in route.range.replicas} - {store}:
+                    self.run_cli("range", "replicas", route.range.range_id, "remove", other)
+        only = "--collection=" + ",".join(names)
+        self.run_cli("backup", self.backup, only)
+        for node in range(3):
+            self.nodes.kill(node)
+        reports = [str(self.folder / f"report{node}.json") for node in range(2)]
+        for words in (lambda node: ["inspect", f"--report={reports[node]}"],
+                      lambda node: ["lost-majority", f"--lost-stores={store}",
+                                    "--reports=" + ",".join(reports),
+                                    "--accept-loss-of-acknowledged-writes"]):
+            for node in range(2):
+                self.ends(self.spawn([RASPUTIND, "recover", *words(node),
+                                      f"--storage-dir={self.nodes.storage(node)}"]))
+        for node in range(2):
+            self.nodes.start(node, flags=[f"--etcd-ports={27630 + node}"])
+        for node in range(2):
+            self.nodes.await_page(node, "readyz")
+        return "restore", self.backup, only, "--lost", self.nodes.storage(0) / "LOST.json"
+
     def start(self, *words):
         return self.spawn(self.nodes.command_line("--output=json", "--timeout=60s", *words))
 
@@ -82,21 +113,27 @@ class UnfinishedUpgradeTest(Test):
         caller = Caller(self.nodes.endpoint(0))
         self.addCleanup(caller.close)
         fill = ("restore", self.backup, "--lost", write_loss(caller, "fast", self.folder))
-        for flags in ([], ["--dry-run"]):
-            self.run_cli(*fill, *flags, code=1, message="values of this backup")
         keys = self.nodes.check("kv", "scan", "--keys-only", "--collection=fast").stdout.decode()
         for first in {key[0] for key in keys.splitlines()}:
             self.run_cli("kv", "del", "--prefix", first, "--yes", "--collection=fast")
-        self.set("new", "1", "fast")
-        write_loss(caller, "fast", self.folder, notes_fills=False)
-        self.run_cli(*fill, code=1, message="made anew by version 0.4.0")
-        write_loss(caller, "fast", self.folder)
-        self.run_cli(*fill)
+        for flags in ([], ["--dry-run"]):
+            self.run_cli(*fill, *flags, code=1, message="may have been filled before")
+        self.run_cli(*fill, "--senders-stopped")
         listed = self.nodes.check("backups", "ls", "--output=json").stdout.decode()
         self.assertNotIn("restoring", listed)
         (note,) = re.findall('"(fast: restored [^"]*)"', listed)
         self.run_cli("backups", "forget", note, code=2, message="--yes")
         self.run_cli("backups", "forget", note, "--yes")
+
+    def test_a_fill_of_keys_needs_no_flag_unless_one_was_deleted_since_the_loss(self):
+        names = ("untouched", "written", "emptied")
+        fill = self.back_up_and_lose(*names)
+        for name in names[1:]:
+            self.set("job", "2", name)
+        self.run_cli("kv", "del", "job", "--collection=emptied")
+        self.run_cli(*fill, code=1, message="into emptied, because")
+        self.assertEqual([self.get("job", name) for name in names[:2]], [b"1", b"2"])
+        self.run_cli("kv", "get", "job", "--collection=emptied", code=1)
 
     def test_a_fill_of_series_cannot_spare_senders_yet(self):
         self.run_cli("collection", "create", "fresh", "--type=timeseries")
@@ -150,20 +187,16 @@ class UnfinishedUpgradeTest(Test):
         self.assertEqual(sums("interrupted"), [30, 20])
 
     def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
-        self.run_cli("collection", "create", "fresh")
-        self.set("gone", "1", "fresh")
-        self.run_cli("backup", self.backup, "--collection=fresh")
-        self.run_cli("kv", "del", "gone", "--collection=fresh")
+        fill = self.back_up_and_lose("fresh")
         caller = Caller(self.nodes.endpoint(0))
         self.addCleanup(caller.close)
         for number in range(1001):
             caller.call("BackupService/ReportBackup",
                         backup=dict(name=str(number), overdue_after_ms=86_400_000))
-        done = self.nodes.cli("restore", self.backup, "--lost",
-                              write_loss(caller, "fresh", self.folder))
+        done = self.nodes.cli(*fill)
         self.assertNotEqual(done.returncode, 0)
         self.assertIn(b"backups forget", done.stderr)
-        self.run_cli("kv", "get", "gone", "--collection=fresh", code=1)
+        self.run_cli("kv", "get", "job", "--collection=fresh", code=1)
 
     def test_a_follower_outlasts_restarts_and_the_upgrade_but_ends_on_older_disks(self):
         follow = ("backup", self.backup, ONLY, "--follow")

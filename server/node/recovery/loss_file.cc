@@ -66,7 +66,6 @@ LossFile::LossFile(std::string node_dir, uint64_t cluster_id,
                    const std::vector<consensus::StoreId>& lost)
     : node_dir_(std::move(node_dir)) {
   empty_.set_cluster_id(cluster_id);
-  empty_.set_notes_fills(true);
   for (const consensus::StoreId store : lost) empty_.add_lost_store_ids(store.value());
 }
 

@@ -112,7 +112,7 @@ class RightsTest(harness.Test):
         (route,) = root.ok("DirectoryService/ListRanges", collection="default").routes
         lost = self.folder / "LOST.json"
         lost.write_text(json.dumps(dict(
-            cluster_id=str(root.ok("ClusterService/GetStatus").cluster_id), notes_fills=True,
+            cluster_id=str(root.ok("ClusterService/GetStatus").cluster_id),
             ranges=[dict(range=json_format.MessageToDict(route.range), collection="default",
                          version=str(int(time.time() * 1000 + 1000) << 16))])))
         fill = ("restore", self.backup, "--lost", lost)
