@@ -26,7 +26,7 @@ void InsertPoint(TotalPoint point, PointChain* chain) {
   });
   if (place == chain->end() || place->time_ns != point.time_ns) {
     chain->insert(place, std::move(point));
-  } else if (place->role == PointRole::kCopy) {
+  } else if (place->role == PointRole::kCopy || point.is_void()) {
     *place = std::move(point);
   }
 }

@@ -29,14 +29,14 @@ class CellChains {
   bool ok() const { return ok_; }
   // It is exact after Encode. Put keeps it an upper bound, but Add does not.
   size_t load() const { return load_; }
-  // Adds all points of a cell. Of two with one time, the earlier stays unless it is a copy.
+  // Adds all points of a cell. Of two with one time, the earlier stays, unless it is a copy or the
+  // later is void.
   void Add(absl::string_view points);
   // Returns null if the cell has no point of the stream. The chain is valid until it is changed.
   const PointChain* Find(uint64_t stream);
   // Returns whether the cell can take so much more load within the limit.
   bool HasRoom(size_t load, size_t load_max);
-  // Adds the point, unless the cell has one of that time that is no copy. The load may rise so
-  // much.
+  // Adds the point in the same way. The load may rise so much.
   void Put(uint64_t stream, TotalPoint point, size_t load);
   // Makes a copy of the point of that time, because another cell has got it.
   void GiveAway(uint64_t stream, uint64_t time_ns);

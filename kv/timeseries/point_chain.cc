@@ -129,6 +129,7 @@ bool IsStep(const RunningTotal& before, const RunningTotal& total) {
          total.guest() == before.guest() && total.is_summary() == before.is_summary() &&
          total.is_superseded() == before.is_superseded() &&
          total.counts_first_total() == before.counts_first_total() &&
+         total.born_after_ms() == before.born_after_ms() &&
          total.is_native_layout() == before.is_native_layout() &&
          total.native() == before.native() && std::ranges::equal(total.bounds(), before.bounds()) &&
          HasNotFallen(before.counts(), total.counts()) &&

@@ -29,12 +29,14 @@ enum class PointRole : uint8_t {
   kCopy = 0,       // Another cell has the point, or had it.
   kOwn = 1,        // It adds what it has beyond the point before. Without one, it is a baseline.
   kFromZero = 2,   // Likewise, but without a point before it adds its whole total.
-  kUncounted = 3,  // It adds nothing, because it is a gauge or a released cell has counted it.
+  kUncounted = 3,  // It adds nothing: it is a gauge, or another cell or chain has counted it.
 };
 
 struct TotalPoint {
   uint64_t time_ms() const { return time_ns / kPointNsPerMs; }
   bool counts() const { return role == PointRole::kOwn || role == PointRole::kFromZero; }
+  // [C-58] It has moved from a shared chain to that of its stream.
+  bool is_void() const { return role == PointRole::kUncounted && total.is_superseded(); }
 
   uint64_t time_ns = 0;
   PointRole role = PointRole::kOwn;

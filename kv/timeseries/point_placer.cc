@@ -78,11 +78,7 @@ bool FindInChain(const PointChain* chain, CellPlace place, uint64_t time_ns,
                  PointPlacer::Neighbours* around) {
   if (chain == nullptr) return false;
   const auto next = FirstFrom(*chain, time_ns);
-  if (next == chain->end()) return false;
-  if (next->role == PointRole::kCopy) {
-    around->is_before_cut |= next + 1 != chain->end() && next[1].time_ns == next->time_ns + 1;
-    return false;
-  }
+  if (next == chain->end() || next->role == PointRole::kCopy) return false;
   if (next->time_ns == time_ns) {
     around->same = *next;
     return true;
@@ -167,6 +163,13 @@ PointPlacer::Neighbours PointPlacer::Locate(uint64_t stream, uint64_t time_ns,
     around.before = PointOfMark(newest->time_ns, newest->total);
     return around;
   }
+  around = FindNext(stream, time_ns);
+  if (!around.same.has_value() && !around.after.has_value()) FindBefore(stream, time_ns, &around);
+  return around;
+}
+
+PointPlacer::Neighbours PointPlacer::FindNext(uint64_t stream, uint64_t time_ns) {
+  Neighbours around;
   // The points of one request mostly share their neighbour, however far away that is.
   const uint64_t block_ms = levels_.StartOf(levels_.last(), time_ns / kPointNsPerMs);
   for (auto cell = cells_.lower_bound({block_ms, 0}); cell != cells_.end(); ++cell) {
@@ -174,8 +177,21 @@ PointPlacer::Neighbours PointPlacer::Locate(uint64_t stream, uint64_t time_ns,
     if (FindInChain(cell->second.chains.Find(stream), place, time_ns, &around)) return around;
   }
   FindAfter(stream, time_ns, kNeverMs, &around);
-  if (!around.same.has_value() && !around.after.has_value()) FindBefore(stream, time_ns, &around);
   return around;
+}
+
+std::optional<PointPlacer::Found> PointPlacer::Find(uint64_t stream, uint64_t time_ns) {
+  for (int level = 0; level < levels_.size(); ++level) {
+    const CellPlace place{levels_.StartOf(level, time_ns / kPointNsPerMs), level};
+    const PointChain* const chain = Open(place).chains.Find(stream);
+    if (chain == nullptr) continue;
+    const auto point = FirstFrom(*chain, time_ns);
+    if (point == chain->end() || point->time_ns != time_ns || !point->counts()) continue;
+    Found found{*point, std::nullopt, place};
+    if (point != chain->begin()) found.before = *std::prev(point);
+    return found;
+  }
+  return std::nullopt;
 }
 
 PointPlacer::Neighbours PointPlacer::FindSame(uint64_t stream, uint64_t time_ns) {
@@ -290,10 +306,17 @@ bool PointPlacer::Link(uint64_t stream, const TotalPoint& point, const Neighbour
   return false;
 }
 
-void PointPlacer::Cut(uint64_t stream, const Neighbours& around) {
-  TotalPoint start = *around.after;
-  --start.time_ns;
-  Link(stream, start, around);
+bool PointPlacer::Void(uint64_t stream, const Found& found) {
+  TotalPoint point = {found.point.time_ns, PointRole::kUncounted, false, found.point.total};
+  point.total.clear_guest();
+  point.total.set_is_superseded(true);
+  Cell& cell = Open(found.place);
+  // The next point may no longer be a step either.
+  const size_t load = 2 * LoadOfPoint(point.total);
+  if (!cell.chains.HasRoom(load, CellChains::kLoadMax)) return false;
+  cell.chains.Put(stream, std::move(point), load);
+  cell.is_changed = true;
+  return true;
 }
 
 absl::Status PointPlacer::Finish(std::vector<PlacedCell>* changed) {

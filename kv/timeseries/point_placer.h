@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -39,7 +40,13 @@ class PointPlacer {
     // A cell without points has counted the stream beyond this time, but maybe not from before it.
     bool is_before_counted = false;
     bool is_counted = false;
-    bool is_before_cut = false;  // The next point does not count from any earlier one.
+  };
+
+  // A point that counts.
+  struct Found {
+    TotalPoint point;
+    std::optional<TotalPoint> before;
+    CellPlace place;
   };
 
   // All arguments must outlive the placer. `head` is null if the series has no cell.
@@ -59,6 +66,9 @@ class PointPlacer {
   Neighbours Locate(uint64_t stream, uint64_t time_ns, const StreamMark* newest);
   // Works like Locate for a point that counts nothing, and so needs no neighbours.
   Neighbours FindSame(uint64_t stream, uint64_t time_ns);
+  // Works like Locate, but finds a point before the time only together with one after it.
+  Neighbours FindNext(uint64_t stream, uint64_t time_ns);
+  std::optional<Found> Find(uint64_t stream, uint64_t time_ns);
   // Puts the point into the cell of this level, or else of a finer one. Returns false, and does
   // nothing, if they are all full.
   bool Insert(uint64_t stream, TotalPoint point, const Neighbours& around, int level,
@@ -66,9 +76,9 @@ class PointPlacer {
   // Gives a copy of the point to the one after it, which moves to a finer level if its cell is
   // full. Returns false if they are all full.
   bool Link(uint64_t stream, const TotalPoint& point, const Neighbours& around);
-  // Makes a baseline of `around.after`, unless its cells are full. It gets a copy of itself that is
-  // a nanosecond older.
-  void Cut(uint64_t stream, const Neighbours& around);
+  // [C-58] Makes the point void. Returns false, and does nothing, if its cell is full.
+  bool Void(uint64_t stream, const Found& found);
+  std::string UnitOf(CellPlace place) { return Open(place).rest.unit(); }
   // Adds the changed cells. An error means an engine failure or damage [H-18].
   absl::Status Finish(std::vector<PlacedCell>* changed);
   // [C-57] Returns the header that the row of a changed cell had.

@@ -439,6 +439,27 @@ TEST_P(KeptPointsTest, AnOlderPointWithAPastTakesAFirstTotalBackAndIsReported) {
   EXPECT_EQ(baselines_, 1u);
 }
 
+TEST_P(KeptPointsTest, AnOlderPointOfAStreamThatHadJustBegunCountsInFull) {
+  Offer(7, 5000, TotalOf(absl::StrCat("sum: 700 born_after_ms: ", kStartMs + 2000)));
+  for (const uint64_t second : {4, 3}) Send(7, second, 680 + second, /*may_be_counted=*/true);
+  EXPECT_EQ(Sums(), (std::map<uint64_t, double>{{3, 683}, {4, 1}, {5, 16}}));
+  EXPECT_EQ(baselines_, 0u);
+  Send(7, 1, 600, /*may_be_counted=*/true);  // This proves that the stream is older.
+  EXPECT_EQ(Sum(), 100);
+  EXPECT_EQ(baselines_, 1u);
+}
+
+TEST_P(KeptPointsTest, AFillLeavesOutWhatARenamedStreamWithoutALineageHasCountedAgain) {
+  keeps_points_ = false;
+  for (uint64_t second = 1; second <= 3; ++second) Send(1, second, 10 * second);
+  const auto saved = CellRows();
+  keeps_points_ = true;
+  scope_ = {/*range_id=*/6, /*collection_id=*/12};
+  SendRelated(4, 5, 50);
+  EXPECT_EQ(WriteBack(saved, /*fills=*/true), 0u);
+  EXPECT_EQ(Sum(), 50);
+}
+
 TEST_P(KeptPointsTest, AClockThatIsSetBackDoesNotCountThePastAgain) {
   for (const uint64_t second : {2, 4, 6}) Send(7, second, 1000 + second, /*may_be_counted=*/true);
   for (const auto& [at_ms, total] : {std::pair(1000, "sum: 1007"),
@@ -546,7 +567,7 @@ TEST_P(KeptPointsTest, AFilledStreamOfAnOlderVersionJoinsTheChainInWhichItHasGon
   for (const uint64_t stream : {1, 4}) {  // It may have got another id since the loss.
     scope_ = {/*range_id=*/6 + stream, /*collection_id=*/12 + stream};
     for (uint64_t second = 5; second <= 6; ++second) SendRelated(stream, second, 10 * second);
-    EXPECT_EQ(WriteBack(saved, /*fills=*/true), stream == 1 ? saved.size() : 0);
+    EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
     EXPECT_EQ(Sum(), 60);
     SendRelated(stream, 7, 70);
     EXPECT_EQ(Sum(), 70);
@@ -558,7 +579,7 @@ TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
   for (const uint32_t saved_lineage : {0, 5}) {
     scope_ = {/*range_id=*/20 + saved_lineage, /*collection_id=*/20 + saved_lineage};
     keeps_points_ = false;
-    for (uint64_t stream = 100; stream < 200; ++stream) Send(stream, 1, 1);
+    for (uint64_t stream = 100; stream < 200; ++stream) Send(stream, 1, 100);
     lineage_ = saved_lineage;
     Send(7, 2, 20);
     const auto saved = CellRows();
@@ -567,7 +588,7 @@ TEST_P(KeptPointsTest, AFillFindsTheLiveChainAmongManyStreams) {
     SendRelated(7, 5, 50);
     EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
     SendRelated(7, 6, 60);
-    EXPECT_EQ(Sum(), 160);
+    EXPECT_EQ(Sum(), 10060);
   }
 }
 
@@ -607,91 +628,6 @@ TEST_P(KeptPointsTest, APageSaysIfALatePointHasMovedGrowthIntoAnEarlierOne) {
   EXPECT_TRUE(is_torn());
   read.set_series_floor(now_ms_ << 16);
   EXPECT_FALSE(is_torn());
-}
-
-TEST_P(KeptPointsTest, TwoProcessesOfOneLineagePartForGood) {
-  for (uint64_t second = 1; second <= 8; second += 2) {
-    SendRelated(1, second, second);
-    SendRelated(2, second + 1, 1000 + second);
-  }
-  EXPECT_EQ(Sum(), 1014);
-}
-
-TEST_P(KeptPointsTest, AStreamThatPartsTakesBackWhatOthersHaveCountedFromIt) {
-  lineage_ = 5;
-  Send(2, 1, 10, /*may_be_counted=*/true);
-  Send(4, 3, 500, /*may_be_counted=*/true);
-  for (const uint64_t second : {4, 5}) Send(6, second, 9000 + second, /*may_be_counted=*/true);
-  Send(2, 6, 12, /*may_be_counted=*/true);
-  Send(4, 7, 504, /*may_be_counted=*/true);
-  EXPECT_EQ(Sum(), 1 + 2 + 4);
-  Send(8, 2, 400, /*may_be_counted=*/true);  // It is late, and lies before a cut.
-  EXPECT_EQ(Sum(), 7);
-  RollUpAt(50);
-  EXPECT_EQ(Sum(), 7);
-}
-
-TEST_P(KeptPointsTest, ALatePointBeforeACutDoesNotPartTheStreamBehindIt) {
-  lineage_ = 5;
-  for (const auto& [stream, second, value] : {std::tuple(2, 1, 10), {4, 3, 9010}, {2, 4, 11}})
-    Send(stream, second, value, /*may_be_counted=*/true);
-  for (const bool is_old : {false, true})
-    EXPECT_EQ(Offer(4, 2000, TotalOf("sum: 9000 lineage: 5"), is_old), CellFate::kLeftOut);
-  Send(6, 5, 9020, /*may_be_counted=*/true);  // It is renamed for one point.
-  Send(4, 6, 9030, /*may_be_counted=*/true);
-  EXPECT_EQ(Sum(), 1 + 20);
-}
-
-TEST_P(KeptPointsTest, AStreamThatReturnsBehindTheCutOfAFillCountsNoDifference) {
-  lineage_ = 5;
-  for (const uint64_t second : {1, 2}) {
-    Send(4, second, 9000 + second, /*may_be_counted=*/true);
-    Send(2, second, 10 + second, /*may_be_counted=*/true);
-  }
-  const auto saved = CellRows();
-  scope_ = {/*range_id=*/6, /*collection_id=*/12};
-  Send(2, 5, 15, /*may_be_counted=*/true);
-  EXPECT_EQ(WriteBack(saved, /*fills=*/true), saved.size());
-  Send(4, 6, 9006, /*may_be_counted=*/true);
-  Send(2, 6, 16, /*may_be_counted=*/true);
-  EXPECT_EQ(Sum(), 2 + 1);
-}
-
-TEST_P(KeptPointsTest, AStreamThatPartsLeavesTheGrowthOfAnEarlierOneAlone) {
-  lineage_ = 5;
-  uint64_t second = 0;
-  for (const auto& [stream, value] : {std::pair(2, 10), {4, 1000}, {2, 2000}, {4, 1000}})
-    Send(stream, ++second, value, /*may_be_counted=*/true);
-  EXPECT_EQ(Sum(), 1990);
-}
-
-TEST_P(KeptPointsTest, RelativesThatAreRenamedAtOnceDoNotCountTheirDifference) {
-  lineage_ = 5;
-  Send(2, 1, 10, /*may_be_counted=*/true);
-  Send(4, 1, 9000, /*may_be_counted=*/true);
-  for (const uint64_t second : {2, 3}) {
-    Send(14, second, 9000 + second, /*may_be_counted=*/true);
-    Send(12, second, 10 + second, /*may_be_counted=*/true);
-  }
-  EXPECT_EQ(Sum(), 2);
-}
-
-TEST_P(KeptPointsTest, AFillTellsRelativesApartThatReturnInAnotherOrder) {
-  lineage_ = 5;
-  for (const bool is_old : {false, true}) {
-    scope_ = {/*range_id=*/20u + is_old, /*collection_id=*/20u + is_old};
-    for (const uint64_t second : {1, 2}) {
-      Send(2, second, 10 + second, is_old);
-      Send(4, second, 9000 + second, is_old);
-    }
-    const auto saved = CellRows();
-    scope_ = {/*range_id=*/30u + is_old, /*collection_id=*/30u + is_old};
-    Send(4, 5, 9005, is_old);
-    EXPECT_EQ(WriteBack(saved, /*fills=*/true), is_old ? saved.size() : 0);
-    Send(2, 6, 16, is_old);
-    Send(4, 6, 9006, is_old);
-    EXPECT_EQ(Sum(), is_old ? 2 + 1 + 4 : 9006 + 16);
-  }
 }
 
 TEST_P(KeptPointsTest, ACellThatARestoreWillDeleteLeavesARolledUpOneAlone) {

@@ -65,7 +65,7 @@ void SeriesEditor::Select(absl::string_view series) {
   series_ = series;
   head_ = SeriesHead();
   saved_head_.clear();
-  guests_.reset();
+  first_points_.reset();
   const std::optional<OwnedRow> row = Read(series);
   exists_ = row.has_value();
   if (!exists_) return;
@@ -102,7 +102,11 @@ CellFate SeriesEditor::Record(const RecordCommand& command, const RecordedCell& 
   const uint64_t time_ms = cell.time_ms() == 0 ? now_ms() + scope_.lead_ms : cell.time_ms();
   const int level = levels_.LevelFor(time_ms, now_ms());
   const CellPlace place{levels_.StartOf(level, time_ms), level};
-  if (is_total) return fate(keeps_points_ ? KeepPoint(place, cell) : CountPoint(place, cell));
+  if (is_total && (keeps_points_ || HasSharedChain(cell))) return fate(KeepPoint(place, cell));
+  if (is_total) {
+    FlushPoints();
+    return fate(CountPoint(place, cell, /*may_continue=*/true));
+  }
   if (cell.stream() != 0) return fate(AddShare(cell));
   if (Packs() && HasSamples(cell.histogram())) {
     scratch_.Clear();
@@ -343,13 +347,15 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
   scratch_.Clear();
   if (!Expect(scratch_.Join(levels_.BucketsJoined(place.level)) && scratch_.AddEncoded(histogram)))
     return true;
+  const std::vector<api::Mark> marks = ListMarks();
+  std::vector<SavedPoint> saved;
+  if (keeps_points_ && keeps_samples) saved = DecodeSaved(marks);
   if (chains.load() > 0) {
     chains.Add(scratch_.points());
     scratch_.set_points(chains.Encode());
     if (!Expect(chains.ok()) || chains.load() > api::kPointsBytesMax) return false;
   }
-  const std::vector<api::Mark> marks = ListMarks();
-  if (MayBeCountedAgain(marks)) return false;
+  if (fills_ && !PlanFill(&saved)) return false;
   if (scratch_.is_packed() || (fills_ && !kept.empty())) {
     api::MergeSamples(scratch_.samples(), &kept);
     if (fills_ && kept.size() > api::kPackedSamplesMax) return false;
@@ -357,8 +363,14 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
     head_.packed_until_ms = std::max(head_.packed_until_ms, scratch_.samples().back().time_ms);
   }
   Write(key, place, scratch_.Encode(), *origin);
-  if (head_.newest_ms != kNeverMs) RestoreMarks(marks, /*links=*/keeps_points_ && keeps_samples);
-  return true;
+  if (head_.newest_ms == kNeverMs) return true;
+  for (const api::Mark& mark : marks) {
+    if (mark.stream != 0) RestoreMark({mark.stream, mark.time_ns, mark.state});
+  }
+  bool is_joined = true;
+  for (const SavedPoint& point : saved) is_joined &= JoinLiveStreams(point);
+  FlushPoints();
+  return is_joined;
 }
 
 void SeriesEditor::AddSamples(int level, std::vector<api::Sample> samples) {

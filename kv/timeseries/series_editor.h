@@ -31,6 +31,7 @@
 #include "kv/timeseries/receipt.h"
 #include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_rows.h"
+#include "kv/timeseries/shared_chain.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
 namespace rasputin::kv {
@@ -73,22 +74,22 @@ class SeriesEditor {
     bool is_shared = false;
   };
 
-  // The chain in which a saved stream may have gone on since the loss.
-  struct Successor {
-    StreamMark newest;
-    // The saved point for that chain. A relative has none, because it may be another process.
-    std::optional<api::Mark> link;
+  // [C-57] The newest point of a chain in a saved cell. Its total names its stream as the guest.
+  struct SavedPoint {
+    bool is_shared() const { return chain == ChainOfLineage(point.total.lineage()); }
+
+    uint64_t chain;
+    TotalPoint point;
+    bool has_relative = false;     // The cell counts another stream of its lineage apart.
+    uint64_t shared = 0;           // The stream may have gone on in this chain since the loss.
+    bool leads_on = false;         // The next point of that chain counts from this one.
+    bool is_contradicted = false;  // That chain must be dissolved.
   };
 
-  struct GuestPoint {
-    uint32_t guest;
-    uint64_t time_ns;
-    bool follows_cut = false;
-  };
-
-  struct Guests {
-    std::map<uint32_t, uint64_t> chains;  // The shared chains, by the guest of their newest point.
-    std::set<uint32_t> parted;            // These may have left such a chain.
+  // These describe the first live point of each shared chain.
+  struct FirstPoints {
+    std::map<uint64_t, uint64_t> chains;  // By the stream of that point.
+    std::vector<TotalPoint> from_zero;
   };
 
   // Most relatives are in the head. A series of short-lived processes has very many rows.
@@ -132,7 +133,7 @@ class SeriesEditor {
   // Works like Add for a cell of a later level, but leaves out samples that a due cell still has.
   void AddLate(CellPlace place, const storage::v1::RecordedCell& cell);
   // [C-21] Counts the point without keeping it. Returns false if its stream has a newer one.
-  bool CountPoint(CellPlace place, const storage::v1::RecordedCell& point);
+  bool CountPoint(CellPlace place, const storage::v1::RecordedCell& point, bool may_continue);
   // Returns false, and does nothing, if the stored cell cannot keep what the command asks for.
   bool Replace(CellPlace place, absl::string_view histogram,
                const storage::v1::RecordCommand& command);
@@ -157,17 +158,26 @@ class SeriesEditor {
 
   // [C-24] Returns false if there is no room for the point, or no chain that it fits.
   bool KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell);
-  // Returns the stream in whose chain a point belongs, and notes in `total` if that is another's.
-  uint64_t ChooseChain(uint64_t stream, storage::v1::RunningTotal* total);
-  // Returns whether the command has had points of two other streams of this lineage and moment.
+  // Takes a point that is new to its chain.
+  bool PutPoint(CellPlace place, const storage::v1::RecordedCell& cell, uint64_t chain,
+                TotalPoint point, const PointPlacer::Neighbours& around);
+  // A shared chain proves the cluster version, of which the command's sender may not have heard.
+  bool HasSharedChain(const storage::v1::RecordedCell& cell);
+  // [C-58] Returns the chain in which a point belongs, or nothing if it must be refused. Its total
+  // names its stream as the guest.
+  std::optional<uint64_t> ChooseChain(const TotalPoint& point,
+                                      const storage::v1::RecordedCell& cell);
+  // These work like ChooseChain, if the lineage has no shared chain, a dissolved one, or one that
+  // the point contradicts.
+  std::optional<uint64_t> ChooseFirstChain(const TotalPoint& point);
+  std::optional<uint64_t> ChooseBesideClosed(const TotalPoint& point);
+  std::optional<uint64_t> Part(const TotalPoint& point, const PointPlacer::Neighbours& around,
+                               bool is_one_of_many, uint32_t place);
+  // Returns whether the command has had points of too many streams of this lineage and moment.
   bool IsOneOfMany(const TotalPoint& point);
-  // Returns whether the point's stream has a later one among the last points of a shared chain.
-  bool HasLaterPoint(uint64_t chain, const TotalPoint& point);
-  // Returns the last points of a chain, beginning with the newest.
-  const std::vector<GuestPoint>& ListRecentPoints(const StreamMark& newest);
-  // Takes the point with which a stream leaves a shared chain. If another stream has counted from
-  // its last point there, it takes that back and returns that last point.
-  std::optional<TotalPoint> Disentangle(uint64_t chain, const TotalPoint& point);
+  bool IsClosed(const StreamMark& shared);
+  // The placer must have no changes. Returns nothing, and does nothing, if cells lack the room.
+  std::optional<SharedChain::Dissolved> Dissolve(const SharedChain& chain);
   // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
   std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted,
                                         size_t rows_max);
@@ -175,23 +185,22 @@ class SeriesEditor {
   // Writes the cells that have got points. All other changes of the series must follow this.
   void FlushPoints();
 
-  // Takes the newest points of a restored cell. With `links`, later points count from them.
-  void RestoreMarks(const std::vector<api::Mark>& marks, bool links);
-  // Gives the newest point of a restored cell to a later one of a live sender.
-  void LinkRestored(const api::Mark& restored, const StreamMark& newest);
-  // It reads all marks of the series once.
-  const Guests& ListGuests();
-  // Returns the shared chain whose newest point is of this guest, or 0.
-  uint64_t ChainOfGuest(uint32_t guest);
-  // [C-57] If there is one, a fill must not restore the mark, or the stream's next point would
-  // count all that has grown since the loss again.
-  std::optional<Successor> FindSuccessor(const api::Mark& restored);
-  // Finds the next point of a shared chain if it is surely of another process than `restored`,
-  // which is one of the cell's `marks`.
-  std::optional<PointPlacer::Neighbours> FindUsurper(const api::Mark& restored,
-                                                     const std::vector<api::Mark>& marks);
-  // Returns whether a relative of one of a cell's streams has counted from zero since the loss.
-  bool MayBeCountedAgain(const std::vector<api::Mark>& marks);
+  static std::vector<SavedPoint> DecodeSaved(const std::vector<api::Mark>& marks);
+  // [C-57] Notes how the saved points of the cell in `scratch_` are joined to live ones. Returns
+  // false if something would count twice.
+  bool PlanFill(std::vector<SavedPoint>* all);
+  // Returns the shared chain that the saved stream may have gone on in, or 0.
+  uint64_t FindSharedChain(const SavedPoint& saved);
+  // It reads the cells from this time on, once for each series.
+  const FirstPoints& ListFirstPoints(uint64_t from_ns);
+  bool MayBeCountedAgain(const SavedPoint& saved, const std::vector<SavedPoint>& all);
+  bool HasLivingRelative(const SavedPoint& saved, const std::vector<SavedPoint>& all);
+  // Lets live points count from a saved one whose cell is written. Returns false if the cells lack
+  // the room for that.
+  bool JoinLiveStreams(const SavedPoint& saved);
+  // Gives a copy of the point to the next one of the chain. Returns false if there is no room.
+  bool LinkRestored(uint64_t chain, TotalPoint point);
+  void RestoreMark(const StreamMark& mark);
 
   // Removes the oldest due cells of a level. The first start is always finished, so that each
   // command gets further, unless it meets a fill.
@@ -222,17 +231,18 @@ class SeriesEditor {
   storage::v1::RunningTotal total_;
   storage::v1::RunningTotal total_before_;
   StreamMark row_mark_;
-  // These are the lineage, the series, the time and the guest of each point of the command.
-  std::set<std::tuple<uint32_t, absl::string_view, uint64_t, uint32_t>> offered_;
-  // The keys have the series and the chain.
-  std::map<std::pair<absl::string_view, uint64_t>, std::vector<GuestPoint>> recent_points_;
+  // These are the lineage, the series, the time and the stream of each point of the command.
+  std::set<std::tuple<uint32_t, absl::string_view, uint64_t, uint64_t>> offered_;
+  // The command has begun these shared chains, and has found that those cannot be dissolved.
+  std::set<std::pair<absl::string_view, uint32_t>> begun_;
+  std::set<std::pair<absl::string_view, uint32_t>> indissoluble_;
   // These describe the selected series.
   absl::string_view series_;
   bool exists_ = false;
   bool has_deleted_ = false;  // The series may have lost its last cell.
   SeriesHead head_;
   std::optional<PointPlacer> placer_;
-  std::optional<Guests> guests_;
+  std::optional<FirstPoints> first_points_;
   std::string saved_head_;  // The payload of its row, if it has one.
 };
 

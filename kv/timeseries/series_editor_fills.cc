@@ -1,147 +1,188 @@
 // See series_editor.h. This part joins restored streams to those of live senders [C-57].
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
+#include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
-#include "kv/timeseries/chain_ids.h"
+#include "api/timeseries/cell_reader.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
 #include "kv/timeseries/running_total.h"
 #include "kv/timeseries/series_editor.h"
+#include "kv/timeseries/shared_chain.h"
 
 namespace rasputin::kv {
+namespace {
 
-const SeriesEditor::Guests& SeriesEditor::ListGuests() {
-  if (guests_.has_value()) return *guests_;
-  guests_.emplace();
-  storage::v1::RunningTotal total;
-  const auto add = [&](const StreamMark& mark) {
-    if (mark.stream != ChainOfLineage(static_cast<uint32_t>(mark.stream >> 32))) {
-      guests_->parted.insert(GuestOf(ApartFromRelatives(mark.stream)));
-    } else if (DecodeTotal(mark.total, &total)) {
-      guests_->chains.emplace(total.guest(), mark.stream);
+// No older stream counts from zero, unless its totals say so.
+constexpr uint64_t kYoungStreamNs = uint64_t{3'600'000} * kPointNsPerMs;
+
+}  // namespace
+
+std::vector<SeriesEditor::SavedPoint> SeriesEditor::DecodeSaved(
+    const std::vector<api::Mark>& marks) {
+  std::vector<SavedPoint> saved;
+  std::multiset<uint32_t> lineages;
+  for (const api::Mark& mark : marks) {
+    SavedPoint one{mark.stream, {mark.time_ns, PointRole::kOwn, false, {}}};
+    if (mark.stream == 0 || mark.time_ns == 0 || !DecodeTotal(mark.state, &one.point.total))
+      continue;
+    if (!one.is_shared()) {
+      if (one.point.total.is_superseded()) continue;
+      one.point.total.set_guest(mark.stream);
     }
-    return false;
-  };
-  SearchMarks(add, /*rows_max=*/~size_t{0});
-  return *guests_;
+    lineages.insert(one.point.total.lineage());
+    saved.push_back(std::move(one));
+  }
+  for (SavedPoint& one : saved) {
+    const auto [first, end] = lineages.equal_range(one.point.total.lineage());
+    one.has_relative = !one.is_shared() && std::next(first) != end;
+  }
+  return saved;
 }
 
-uint64_t SeriesEditor::ChainOfGuest(uint32_t guest) {
-  const auto& chains = ListGuests().chains;
-  const auto found = chains.find(guest);
+const SeriesEditor::FirstPoints& SeriesEditor::ListFirstPoints(uint64_t from_ns) {
+  if (first_points_.has_value()) return *first_points_;
+  FirstPoints& firsts = first_points_.emplace();
+  std::set<uint64_t> seen;
+  const auto add = [&](const EncodedChain& chain) {
+    if (chain.stream != ChainOfLineage(static_cast<uint32_t>(chain.stream >> 32)) ||
+        !seen.insert(chain.stream).second)
+      return true;
+    ChainReader reader(chain);
+    const TotalPoint& point = reader.point();
+    if (reader.Next() && point.role == PointRole::kFromZero) firsts.from_zero.push_back(point);
+    while (!point.counts() && reader.Next()) continue;
+    if (point.counts()) firsts.chains.emplace(point.total.guest(), chain.stream);
+    return reader.ok();
+  };
+  if (!exists_) return firsts;
+  ForEachCell(levels_.StartOf(levels_.last(), from_ns / kPointNsPerMs),
+              [&](absl::string_view, const RowView& row) {
+                api::EncodedCell cell;
+                return Expect(api::SplitCell(row.payload, &cell) && ForEachChain(cell.points, add));
+              });
+  return firsts;
+}
+
+uint64_t SeriesEditor::FindSharedChain(const SavedPoint& saved) {
+  const uint32_t lineage = saved.point.total.lineage();
+  if (lineage != 0) return ChainOfLineage(lineage);
+  const StreamMark* const own = FindMark(saved.chain);
+  if (own != nullptr && own->time_ns > saved.point.time_ns) return 0;
+  const auto& chains = ListFirstPoints(saved.point.time_ns).chains;
+  const auto found = chains.find(saved.chain);
   return found == chains.end() ? 0 : found->second;
 }
 
-std::optional<SeriesEditor::Successor> SeriesEditor::FindSuccessor(const api::Mark& restored) {
-  storage::v1::RunningTotal saved;
-  if (!fills_ || restored.stream == 0 || restored.time_ns == 0 ||
-      FindMark(restored.stream) != nullptr || !DecodeTotal(restored.state, &saved) ||
-      saved.is_superseded())
-    return std::nullopt;
-  const uint64_t apart = ApartFromRelatives(restored.stream);
-  storage::v1::RunningTotal live;
-  std::optional<StreamMark> relative;
-  const auto is_own = [&](const StreamMark& mark) {
-    if (mark.time_ns <= restored.time_ns || !DecodeTotal(mark.total, &live)) return false;
-    if (live.guest() == 0) return saved.guest() == 0 && mark.stream == apart;
-    if (mark.stream == ChainOfLineage(saved.lineage()) && CanFollow(live, saved)) relative = mark;
-    return saved.guest() != 0
-               ? live.guest() == saved.guest()
-               : live.guest() == GuestOf(restored.stream) || live.guest() == GuestOf(apart);
-  };
-  std::optional<StreamMark> own;
-  // A stream has no lineage once it has parted, and had none below cluster version 11.
-  const bool has_lineage = saved.lineage() != 0;
-  for (const uint64_t chain :
-       {has_lineage ? ChainOfLineage(saved.lineage()) : ChainOfGuest(GuestOf(restored.stream)),
-        has_lineage ? 0 : ChainOfGuest(GuestOf(apart)), apart}) {
-    const StreamMark* const mark = chain == 0 || own.has_value() ? nullptr : FindMark(chain);
-    if (mark != nullptr && is_own(*mark)) own = *mark;
-  }
-  if (!own.has_value()) own = SearchMarks(is_own, kRelativeRowsMax);
-  if (own.has_value()) {
-    saved.set_guest(live.guest());
-    return Successor{*own, api::Mark{own->stream, restored.time_ns, saved.SerializeAsString()}};
-  }
-  if (!relative.has_value()) return std::nullopt;
-  return Successor{*std::move(relative), std::nullopt};
+// Below cluster version 11, a mark had no lineage, so nothing relates it to a renamed stream.
+bool SeriesEditor::MayBeCountedAgain(const SavedPoint& saved, const std::vector<SavedPoint>& all) {
+  const TotalPoint& point = saved.point;
+  const StreamMark* const own = FindMark(saved.chain);
+  if ((own != nullptr && own->time_ns > point.time_ns) ||
+      std::ranges::find(scratch_.marks(), saved.chain, &api::Mark::stream) ==
+          scratch_.marks().end() ||
+      !HasGrown(point.total, storage::v1::RunningTotal::default_instance()))
+    return false;
+  return std::ranges::any_of(ListFirstPoints(point.time_ns).from_zero, [&](const TotalPoint& live) {
+    const uint64_t stream = live.total.guest();
+    return live.time_ns > point.time_ns &&
+           (live.time_ns <= point.time_ns + kYoungStreamNs || live.total.counts_first_total()) &&
+           CanFollow(live.total, point.total) && FindMark(stream) == nullptr &&
+           std::ranges::find(all, stream, &SavedPoint::chain) == all.end();
+  });
 }
 
-// The first sender of a lineage gets the shared chain, and after a loss that may be another one.
-std::optional<PointPlacer::Neighbours> SeriesEditor::FindUsurper(
-    const api::Mark& restored, const std::vector<api::Mark>& marks) {
-  storage::v1::RunningTotal saved;
-  if (!fills_ || !DecodeTotal(restored.state, &saved) || saved.guest() == 0) return std::nullopt;
-  const StreamMark* const newest = FindMark(restored.stream);
-  if (newest == nullptr || newest->time_ns <= restored.time_ns) return std::nullopt;
-  PointPlacer::Neighbours around = Placer().Locate(restored.stream, restored.time_ns + 1, newest);
-  if (!around.after.has_value() || around.after->total.guest() == saved.guest())
-    return std::nullopt;
-  const bool is_linked = around.before.has_value() && around.before->time_ns >= restored.time_ns &&
-                         around.before->total.guest() == saved.guest();
-  if (is_linked) return std::nullopt;
-  const auto was_apart = [&](const api::Mark& mark) {
-    return GuestOf(ApartFromRelatives(mark.stream)) == around.after->total.guest();
-  };
-  if (CanFollow(around.after->total, saved) && std::ranges::none_of(marks, was_apart) &&
-      !ListGuests().parted.contains(saved.guest()))
-    return std::nullopt;
-  return around;
-}
-
-bool SeriesEditor::MayBeCountedAgain(const std::vector<api::Mark>& marks) {
-  const auto is_counted_again = [&](const api::Mark& restored) {
+bool SeriesEditor::PlanFill(std::vector<SavedPoint>* all) {
+  const auto fits = [&](SavedPoint& saved) {
     if (placer_.has_value() && placer_->is_full()) FlushPoints();
-    std::optional<PointPlacer::Neighbours> around = FindUsurper(restored, marks);
-    const std::optional<Successor> successor = FindSuccessor(restored);
-    if (successor.has_value() && !successor->link.has_value())
-      around = Placer().Locate(successor->newest.stream, restored.time_ns + 1, &successor->newest);
-    return around.has_value() && around->after.has_value() &&
-           around->after->role == PointRole::kFromZero;
+    const TotalPoint& point = saved.point;
+    saved.shared = FindSharedChain(saved);
+    if (saved.shared == 0) return !MayBeCountedAgain(saved, *all);
+    const StreamMark* const found = FindMark(saved.shared);
+    if (found == nullptr || found->time_ns <= point.time_ns) return true;
+    const StreamMark newest = *found;
+    const std::optional<TotalPoint> next = Placer().FindNext(saved.shared, point.time_ns + 1).after;
+    if (!next.has_value()) return true;
+    saved.leads_on = next->total.guest() == point.total.guest();
+    if (saved.leads_on) return true;
+    if (!saved.is_shared() && (IsClosed(newest) || HasLivingRelative(saved, *all))) return true;
+    saved.leads_on = !point.total.is_superseded();
+    saved.is_contradicted = !saved.leads_on || !CanFollow(next->total, point.total);
+    if (!saved.is_contradicted) return true;
+    if (IsClosed(newest)) return point.total.is_superseded();
+    return SharedChain(&Placer(), newest, point.time_ns).Reaches(next->time_ns);
   };
-  const bool is_found = fills_ && std::ranges::any_of(marks, is_counted_again);
+  const bool is_possible = std::ranges::all_of(*all, fits);
   FlushPoints();
-  return is_found;
+  return is_possible;
 }
 
-// Without room, the later point counts from the one before, which it has done so far.
-void SeriesEditor::LinkRestored(const api::Mark& restored, const StreamMark& newest) {
-  TotalPoint point;
-  point.time_ns = restored.time_ns;
-  if (point.time_ns == 0 || !DecodeTotal(restored.state, &point.total)) return;
-  const auto around = Placer().Locate(restored.stream, point.time_ns + 1, &newest);
+// A mark of the series may be that of an earlier cell, whose stream this cell has superseded.
+bool SeriesEditor::HasLivingRelative(const SavedPoint& saved, const std::vector<SavedPoint>& all) {
+  const auto is_living = [&](const StreamMark& mark) {
+    return mark.stream != saved.shared && mark.stream != saved.chain &&
+           DecodeTotal(mark.total, &total_before_) && !total_before_.is_superseded() &&
+           total_before_.lineage() == saved.point.total.lineage() &&
+           std::ranges::find(scratch_.marks(), mark.stream, &api::Mark::stream) ==
+               scratch_.marks().end() &&
+           std::ranges::find(all, mark.stream, &SavedPoint::chain) == all.end();
+  };
+  return saved.has_relative || SearchMarks(is_living, kRelativeRowsMax).has_value();
+}
+
+bool SeriesEditor::LinkRestored(uint64_t chain, TotalPoint point) {
+  if (placer_.has_value() && placer_->is_full()) FlushPoints();
+  const StreamMark* const newest = FindMark(chain);
+  if (newest == nullptr || newest->time_ns <= point.time_ns) return true;
+  const auto around = Placer().FindNext(chain, point.time_ns + 1);
   // A roll-up has dropped that point, and the restored cell is about to be deleted.
-  const bool is_rolled_up = around.after.has_value() && around.after->follows_thinned;
-  const bool is_foreign = fills_ && around.after.has_value() &&
-                          around.after->total.guest() != point.total.guest() &&
-                          !CanFollow(around.after->total, point.total);
-  if (!is_rolled_up && !is_foreign &&
-      (!around.before.has_value() || around.before->time_ns < point.time_ns))
-    Placer().Link(restored.stream, point, around);
+  if (!around.after.has_value() || around.after->follows_thinned) return true;
+  if (around.after->total.guest() == 0) point.total.clear_guest();
+  return (around.before.has_value() && around.before->time_ns >= point.time_ns) ||
+         Placer().Link(chain, point, around);
 }
 
-void SeriesEditor::RestoreMarks(const std::vector<api::Mark>& marks, bool links) {
-  for (const api::Mark& mark : marks) {
-    if (mark.stream == 0) continue;
-    if (placer_.has_value() && placer_->is_full()) FlushPoints();
-    if (const auto usurper = FindUsurper(mark, marks)) {
-      Placer().Cut(mark.stream, *usurper);
-    } else if (const std::optional<Successor> successor = FindSuccessor(mark)) {
-      if (successor->link.has_value()) LinkRestored(*successor->link, successor->newest);
-    } else if (const StreamMark* const found = FindMark(mark.stream);
-               found == nullptr || found->time_ns < mark.time_ns) {
-      SetMark(found, mark.stream, mark.time_ns, mark.state);
-    } else if (links && found->time_ns > mark.time_ns) {
-      LinkRestored(mark, *found);
-    }
+// A void point has the time of the one that it replaces.
+void SeriesEditor::RestoreMark(const StreamMark& mark) {
+  const StreamMark* const found = FindMark(mark.stream);
+  if (found == nullptr || found->time_ns < mark.time_ns ||
+      (found->time_ns == mark.time_ns && keeps_points_ && IsClosed(mark)))
+    SetMark(found, mark.stream, mark.time_ns, mark.total);
+}
+
+bool SeriesEditor::JoinLiveStreams(const SavedPoint& saved) {
+  const TotalPoint& point = saved.point;
+  const bool is_void = point.total.is_superseded();
+  if (!is_void && !(saved.is_shared() && fills_) && !LinkRestored(saved.chain, point)) return false;
+  if (saved.leads_on && !LinkRestored(saved.shared, point)) return false;
+  const StreamMark* const found = saved.shared == 0 ? nullptr : FindMark(saved.shared);
+  if (found == nullptr) return true;
+  const StreamMark newest = *found;
+  const auto dissolve = [this](StreamMark last, uint64_t from_ns) {
+    FlushPoints();
+    return Dissolve(SharedChain(&Placer(), std::move(last), from_ns)).has_value();
+  };
+  if (!IsClosed(newest)) {
+    return !saved.is_contradicted ||
+           dissolve(newest, is_void ? point.time_ns : FinalBefore(point.time_ns));
   }
-  FlushPoints();
+  if (!saved.is_shared() || is_void) return true;
+  // The live senders have dissolved the chain, which would have taken such recent points with it.
+  if (const uint64_t from_ns = FinalBefore(newest.time_ns); point.time_ns >= from_ns)
+    return dissolve({saved.shared, point.time_ns, point.total.SerializeAsString()}, from_ns);
+  const uint64_t stream = point.total.guest();
+  if (stream == 0) return true;
+  TotalPoint own = point;
+  own.total.clear_guest();
+  RestoreMark({stream, own.time_ns, own.total.SerializeAsString()});
+  return LinkRestored(stream, std::move(own));
 }
 
 }  // namespace rasputin::kv

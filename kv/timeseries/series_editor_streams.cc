@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -13,7 +12,6 @@
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
 #include "api/timeseries/cell_reader.h"
-#include "kv/timeseries/chain_ids.h"
 #include "kv/timeseries/gauge_shares.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
@@ -21,6 +19,7 @@
 #include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_editor.h"
 #include "kv/timeseries/series_end.h"
+#include "kv/timeseries/shared_chain.h"
 
 namespace rasputin::kv {
 namespace {
@@ -30,39 +29,6 @@ namespace {
 constexpr uint64_t kEqualTimesMax = 1000;
 // The times of the things in one scrape differ by less.
 constexpr uint64_t kOneScrapeNs = 5 * kPointNsPerMs;
-// A stream that leaves a shared chain is looked for among so many of its newest points.
-constexpr size_t kRecentPointsMax = 128;
-
-// Without a lineage, its chain takes no guests.
-uint64_t PartFromRelatives(uint64_t stream, storage::v1::RunningTotal* total) {
-  total->clear_guest();
-  total->clear_lineage();
-  return ApartFromRelatives(stream);
-}
-
-// Returns whether the points of other streams around it could be those of the same process.
-bool FitsIn(const TotalPoint& point, const PointPlacer::Neighbours& around) {
-  const auto is_other = [&point](const std::optional<TotalPoint>& neighbour) {
-    return neighbour.has_value() && neighbour->total.guest() != point.total.guest();
-  };
-  if (is_other(around.same)) {
-    return CanFollow(point.total, around.same->total) && CanFollow(around.same->total, point.total);
-  }
-  if (around.is_before_cut && !around.after.has_value() && is_other(around.before)) return false;
-  return (!is_other(around.before) || CanFollow(point.total, around.before->total)) &&
-         (!is_other(around.after) || CanFollow(around.after->total, point.total));
-}
-
-// A sender whose clock was set back puts a high total before lower ones. If that were taken for a
-// reset, its whole past would count again.
-bool BringsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
-  if (!around.after.has_value()) return false;
-  const auto resets = [](const std::optional<TotalPoint>& from, const TotalPoint& to) {
-    return from.has_value() && !CanFollow(to.total, from->total) ? 1 : 0;
-  };
-  return resets(around.before, point) + resets(point, *around.after) >
-         resets(around.before, *around.after);
-}
 
 // [C-23] Only the mark is left of the points around it. They have counted what this one has. An
 // old point is no delayed copy but a backfill.
@@ -100,106 +66,142 @@ void SeriesEditor::FlushPoints() {
   placer_.reset();
 }
 
-uint64_t SeriesEditor::ChooseChain(uint64_t stream, storage::v1::RunningTotal* total) {
-  if (total->lineage() == 0) return stream;
-  const uint64_t shared = ChainOfLineage(total->lineage());
-  const uint32_t guest = GuestOf(stream);
-  uint64_t chain = shared;
-  const StreamMark* const last = FindMark(shared);
-  const bool is_last_guest =
-      last != nullptr && DecodeTotal(last->total, &total_before_) && total_before_.guest() == guest;
-  if (!is_last_guest || last != &head_.mark) {
-    // A fill may have restored an older mark of the stream.
-    const uint64_t shared_ns = is_last_guest ? last->time_ns : 0;
-    const StreamMark* const apart = FindMark(ApartFromRelatives(stream));
-    if (apart != nullptr && apart->time_ns >= shared_ns) return PartFromRelatives(stream, total);
-    // Below cluster version 14, each stream had a mark of its own.
-    const StreamMark* const own = FindMark(stream);
-    if (own != nullptr && own->time_ns >= shared_ns && DecodeTotal(own->total, &total_before_) &&
-        !total_before_.is_superseded())
-      return stream;
-    if (!is_last_guest) {
-      if (const auto host = FindRelative(stream, total->lineage(), &total_before_))
-        chain = host->stream;
-    }
-  }
-  total->set_guest(guest);
-  return chain;
+bool SeriesEditor::HasSharedChain(const storage::v1::RecordedCell& cell) {
+  return DecodeTotal(cell.total(), &total_) && total_.lineage() != 0 &&
+         FindMark(ChainOfLineage(total_.lineage())) != nullptr;
 }
 
-// A receiver gives one start and nearly one time to all things that it scrapes, such as tables. Two
-// streams alone may be one export that was repeated through another Collector.
+bool SeriesEditor::IsClosed(const StreamMark& shared) {
+  return DecodeTotal(shared.total, &total_before_) && total_before_.is_superseded();
+}
+
+std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
+                                                  const storage::v1::RecordedCell& cell) {
+  const uint64_t stream = point.total.guest();
+  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  if (shared == 0) return stream;
+  const StreamMark* newest = FindMark(shared);
+  if (newest == nullptr) return ChooseFirstChain(point);
+  const bool is_late = point.time_ns <= newest->time_ns;
+  if (IsClosed(*newest)) return is_late ? ChooseBesideClosed(point) : stream;
+  const bool is_last_guest = total_before_.guest() == stream;
+  const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
+  if (!is_late && is_last_guest && !is_one_of_many) return shared;
+  const PointPlacer::Neighbours around = Placer().Locate(shared, point.time_ns, newest);
+  if (is_late && !around.same.has_value() && !around.after.has_value()) {
+    // Below cluster version 14, each stream had a mark of its own.
+    const StreamMark* const own = FindMark(stream);
+    if (own != nullptr && own->time_ns >= point.time_ns && !IsClosed(*own)) return stream;
+    const std::optional<StreamMark> earlier =
+        FindRelative(shared, point.total.lineage(), &total_before_);
+    if (earlier.has_value() && earlier->time_ns >= point.time_ns) return std::nullopt;
+  }
+  if (!is_one_of_many && !Contradicts(point, around)) return shared;
+  return Part(point, around, is_one_of_many, cell.place());
+}
+
+// A stream from below cluster version 14 keeps its own chain until a relative continues it.
+std::optional<uint64_t> SeriesEditor::ChooseFirstChain(const TotalPoint& point) {
+  const uint64_t stream = point.total.guest();
+  const uint32_t lineage = point.total.lineage();
+  const StreamMark* const own = FindMark(stream);
+  const bool is_known = own != nullptr;
+  if (is_known && !IsClosed(*own)) return stream;
+  storage::v1::RunningTotal other;
+  const std::optional<StreamMark> relative = FindRelative(stream, lineage, &other);
+  if (!relative.has_value() && is_known) return stream;
+  if (!relative.has_value()) {
+    begun_.emplace(series_, lineage);
+  } else if (point.time_ns <= relative->time_ns) {
+    const bool may_be_counted = point.time_ns < relative->time_ns && CanFollow(other, point.total);
+    return is_known || may_be_counted ? std::nullopt : std::optional(stream);
+  } else if (CanFollow(point.total, other)) {
+    other.set_guest(relative->stream);
+    SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
+  } else {
+    return stream;
+  }
+  static_cast<void>(IsOneOfMany(point));
+  return ChainOfLineage(lineage);
+}
+
+// The points that have stayed in the shared chain have counted all growth between them.
+std::optional<uint64_t> SeriesEditor::ChooseBesideClosed(const TotalPoint& point) {
+  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  const PointPlacer::Neighbours around = Placer().FindNext(shared, point.time_ns);
+  const std::optional<TotalPoint>& next = around.same.has_value() ? around.same : around.after;
+  if (!next.has_value() || !next->counts()) return point.total.guest();
+  const bool fits = !Contradicts(point, around);
+  if (next->total.guest() == point.total.guest() && fits) return shared;
+  const bool may_be_counted = fits && (around.before.has_value() || around.same.has_value());
+  return may_be_counted || next->total.guest() == point.total.guest()
+             ? std::nullopt
+             : std::optional(point.total.guest());
+}
+
+std::optional<uint64_t> SeriesEditor::Part(const TotalPoint& point,
+                                           const PointPlacer::Neighbours& around,
+                                           bool is_one_of_many, uint32_t place) {
+  const uint64_t stream = point.total.guest();
+  const uint32_t lineage = point.total.lineage();
+  if (indissoluble_.contains({series_, lineage})) return std::nullopt;
+  FlushPoints();
+  const StreamMark* const found = FindMark(ChainOfLineage(lineage));
+  if (found == nullptr) return std::nullopt;
+  const StreamMark newest = *found;
+  const uint64_t time_ns = std::min(point.time_ns, newest.time_ns);
+  const SharedChain chain(&Placer(), newest, FinalBefore(time_ns));
+  const bool is_between = !is_one_of_many && !around.same.has_value();
+  if (is_between && chain.IsOwnReset(point)) return newest.stream;
+  // A clock that was set back puts a high total before lower ones.
+  const bool is_too_high =
+      is_between && (!around.before.has_value() || CanFollow(point.total, around.before->total));
+  const bool may_be_one_sender =
+      is_one_of_many || !chain.Has(stream) ? chain.Alternates() : is_too_high;
+  std::optional<SharedChain::Dissolved> dissolved;
+  if (!may_be_one_sender && !chain.AlternatesForLong() && chain.Reaches(time_ns))
+    dissolved = Dissolve(chain);
+  if (!dissolved.has_value()) {
+    if (!is_too_high) indissoluble_.emplace(series_, lineage);
+    return std::nullopt;
+  }
+  if (dissolved->has_baseline) baselines_.push_back(place);
+  return point.time_ns <= newest.time_ns ? ChooseBesideClosed(point) : stream;
+}
+
+std::optional<SharedChain::Dissolved> SeriesEditor::Dissolve(const SharedChain& chain) {
+  const auto find_mark = [this](uint64_t stream) { return FindMark(stream); };
+  std::optional<SharedChain::Dissolved> dissolved = chain.Dissolve(find_mark);
+  if (!dissolved.has_value()) {
+    dissolved = chain.DissolveMarks(find_mark);
+    std::vector<PlacedCell> discarded;
+    status_.Update(Placer().Finish(&discarded));
+    placer_.reset();
+  }
+  if (!dissolved.has_value()) return dissolved;
+  for (const auto& [stream, mark] : dissolved->marks)
+    SetMark(FindMark(stream), stream, mark.time_ns, mark.total);
+  return dissolved;
+}
+
+// A receiver gives one start and nearly one time to all things that it scrapes, such as tables. In
+// a chain with a past, two streams may be one export that was repeated through another Collector.
 bool SeriesEditor::IsOneOfMany(const TotalPoint& point) {
-  const uint32_t guest = point.total.guest();
-  if (guest == 0) return false;
-  const auto key = [&](uint64_t time_ns, uint32_t one) {
-    return std::tuple(point.total.lineage(), series_, time_ns, one);
+  const uint32_t lineage = point.total.lineage();
+  const auto key = [&](uint64_t time_ns, uint64_t stream) {
+    return std::tuple(lineage, series_, time_ns, stream);
   };
-  offered_.insert(key(point.time_ns, guest));
+  const uint64_t own = point.total.guest();
+  offered_.insert(key(point.time_ns, own));
   const auto end = offered_.lower_bound(key(point.time_ns + kOneScrapeNs, 0));
   auto offered =
       offered_.lower_bound(key(point.time_ns - std::min(point.time_ns, kOneScrapeNs), 0));
-  for (uint32_t second = guest; offered != end; ++offered) {
-    const uint32_t one = std::get<3>(*offered);
-    if (one != guest && one != second && std::exchange(second, one) != guest) return true;
+  for (uint64_t second = own; offered != end; ++offered) {
+    const uint64_t one = std::get<3>(*offered);
+    if (one == own || one == second) continue;
+    if (std::exchange(second, one) != own || begun_.contains({series_, lineage})) return true;
   }
   return false;
-}
-
-const std::vector<SeriesEditor::GuestPoint>& SeriesEditor::ListRecentPoints(
-    const StreamMark& newest) {
-  const auto [entry, is_new] = recent_points_.try_emplace({series_, newest.stream});
-  std::vector<GuestPoint>& points = entry->second;
-  if (!is_new || !DecodeTotal(newest.total, &total_before_)) return points;
-  points.push_back({total_before_.guest(), newest.time_ns});
-  while (points.size() < kRecentPointsMax && points.back().time_ns > 1) {
-    const auto around = Placer().Locate(newest.stream, points.back().time_ns - 1, &newest);
-    const std::optional<TotalPoint>& before = around.same.has_value() ? around.same : around.before;
-    if (!before.has_value()) break;
-    points.back().follows_cut = around.is_before_cut && !around.after.has_value();
-    points.push_back({before->total.guest(), before->time_ns});
-    if (Placer().is_full()) FlushPoints();
-  }
-  return points;
-}
-
-bool SeriesEditor::HasLaterPoint(uint64_t chain, const TotalPoint& point) {
-  const StreamMark* const found = FindMark(chain);
-  if (found == nullptr || found->time_ns <= point.time_ns) return false;
-  return std::ranges::any_of(ListRecentPoints(StreamMark(*found)), [&](const GuestPoint& one) {
-    return one.guest == point.total.guest() && one.time_ns > point.time_ns;
-  });
-}
-
-// The steps of a chain add up to its last total less its first. So if the other stream was there
-// earlier, the chain has just its growth. A chain that began at zero has its whole total.
-std::optional<TotalPoint> SeriesEditor::Disentangle(uint64_t chain, const TotalPoint& point) {
-  const StreamMark* const found = FindMark(chain);
-  if (found == nullptr || point.role != PointRole::kOwn) return std::nullopt;
-  const StreamMark newest = *found;
-  const std::vector<GuestPoint>& recent = ListRecentPoints(newest);
-  auto last = std::ranges::find(recent, point.total.guest(), &GuestPoint::guest);
-  const bool is_known = last != recent.end();
-  // If all relatives were renamed at once, the wrong one may have continued the chain.
-  if (!is_known) {
-    last = std::ranges::find_if(
-        recent, [&recent](const GuestPoint& one) { return one.guest != recent.front().guest; });
-  }
-  if (last == recent.begin() || last == recent.end() || last->time_ns >= point.time_ns)
-    return std::nullopt;
-  for (auto earlier = last; earlier != recent.end(); ++earlier) {
-    if (earlier->guest == std::prev(last)->guest) return std::nullopt;
-    if (earlier->follows_cut) break;
-  }
-  PointPlacer::Neighbours around = Placer().Locate(chain, last->time_ns + 1, &newest);
-  if (!around.before.has_value() || around.before->time_ns != last->time_ns ||
-      !CanFollow(point.total, around.before->total))
-    return std::nullopt;
-  if (around.after.has_value()) {
-    if (around.after->role != PointRole::kOwn) return std::nullopt;
-    if (is_known || !CanFollow(point.total, around.after->total)) Placer().Cut(chain, around);
-  }
-  return is_known ? std::move(around.before) : std::nullopt;
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
@@ -208,37 +210,29 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   if (!DecodeTotal(cell.total(), &point.total)) return true;
   point.time_ns = cell.time_ms() * kPointNsPerMs + cell.nanoseconds();
   point.role = cell.may_be_counted() ? PointRole::kOwn : PointRole::kFromZero;
+  point.total.set_guest(cell.stream());
+  const std::optional<uint64_t> chain = ChooseChain(point, cell);
+  if (!chain.has_value()) return false;
+  if (*chain == cell.stream()) point.total.clear_guest();
   const bool is_native = !point.total.native().empty();
-  uint64_t chain = ChooseChain(cell.stream(), &point.total);
   const auto locate = [&] {
-    const StreamMark* const newest = FindMark(chain);
+    const StreamMark* const newest = FindMark(*chain);
     return cell.is_gauge() && newest != nullptr && point.time_ns <= newest->time_ns
-               ? Placer().FindSame(chain, point.time_ns)
-               : Placer().Locate(chain, point.time_ns, newest);
+               ? Placer().FindSame(*chain, point.time_ns)
+               : Placer().Locate(*chain, point.time_ns, newest);
   };
   PointPlacer::Neighbours around = locate();
-  if (IsOneOfMany(point) || !FitsIn(point, around)) {
-    // If it parted now, the stream would count again what its later points have counted. They have
-    // surely counted this point only if it is repeated.
-    if (HasLaterPoint(chain, point))
-      return around.same.has_value() && around.same->total.guest() == point.total.guest();
-    std::optional<TotalPoint> own = Disentangle(chain, point);
-    chain = PartFromRelatives(cell.stream(), &point.total);
-    around = locate();
-    if (own.has_value() && FindMark(chain) == nullptr) {
-      PartFromRelatives(cell.stream(), &own->total);
-      around.before = std::move(own);
-    }
-  }
-  recent_points_.erase({series_, chain});
   for (uint64_t tries = 1; around.same.has_value(); ++tries) {
-    if (is_native || !HasGrown(point.total, around.same->total)) return true;
+    // An equal point of another stream is kept, in case that the chain is dissolved.
+    const bool is_of_other = around.same->total.guest() != point.total.guest();
+    if (is_native || !(is_of_other || HasGrown(point.total, around.same->total))) return true;
     if (tries == kEqualTimesMax) return false;
     ++point.time_ns;
     around = locate();
   }
-  if (!is_native &&
-      (BringsReset(point, around) || IsAmongDeleted(point, around, FindMark(chain), now_ms())))
+  // If a late total were taken for a reset, the sender's whole past would count again.
+  if (!is_native && ((around.after.has_value() && AddsReset(point, around)) ||
+                     IsAmongDeleted(point, around, FindMark(*chain), now_ms())))
     return false;
   // A first total that was counted in full has included all earlier ones.
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
@@ -246,28 +240,45 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
     point.role = PointRole::kUncounted;
   }
   if (cell.is_gauge()) point.role = PointRole::kUncounted;
+  return PutPoint(place, cell, *chain, std::move(point), around);
+}
+
+bool SeriesEditor::PutPoint(CellPlace place, const storage::v1::RecordedCell& cell, uint64_t chain,
+                            TotalPoint point, const PointPlacer::Neighbours& around) {
+  // A late point may know better that the stream has a past, so it takes a first total back.
+  const bool precedes_first = !around.before.has_value() && around.after.has_value() &&
+                              around.after->role == PointRole::kFromZero;
+  const uint64_t born_ms = precedes_first ? around.after->total.born_after_ms() : 0;
+  if (born_ms != 0 && point.time_ms() > born_ms && point.role == PointRole::kOwn &&
+      around.after->total.guest() == point.total.guest()) {
+    point.role = PointRole::kFromZero;
+    point.total.set_born_after_ms(born_ms);
+  }
   const uint64_t time_ns = point.time_ns;
   const std::string total = chain == cell.stream() ? cell.total() : point.total.SerializeAsString();
-  const bool may_lose_values = LosesValuesIfFirst(cell, point.total);
+  const bool is_native = !point.total.native().empty();
+  const bool is_join =
+      around.before.has_value() && around.before->total.guest() != point.total.guest();
+  const bool may_lose_values = point.role != PointRole::kFromZero &&
+                               LosesValuesIfFirst(cell, point.total) && !around.before.has_value();
   const bool is_kept = Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
   const StreamMark* const mark = FindMark(chain);
-  // The late point may know better that the stream has a past, so it takes a first total back.
-  const bool takes_back = !around.before.has_value() && around.after.has_value() &&
-                          around.after->role == PointRole::kFromZero;
-  if ((mark == nullptr || takes_back) && is_kept && may_lose_values)
+  if ((mark == nullptr || precedes_first) && is_kept && may_lose_values)
     baselines_.push_back(cell.place());
   if (mark != nullptr && mark->time_ns >= time_ns) return is_kept;
   if (is_kept) SetMark(mark, chain, time_ns, total);
-  if (is_kept || is_native) return is_kept;
+  // A step that is only counted could not be taken back.
+  if (is_kept || is_native || is_join) return is_kept;
   FlushPoints();
   storage::v1::RecordedCell of_chain = cell;
   of_chain.set_stream(chain);
   of_chain.set_total(total);
-  return CountPoint(place, of_chain);
+  return CountPoint(place, of_chain, /*may_continue=*/false);
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
-bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& point) {
+bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& point,
+                              bool may_continue) {
   if (!DecodeTotal(point.total(), &total_)) return true;
   const StreamMark* const mark = FindMark(point.stream());
   const bool goes_on = mark != nullptr && DecodeTotal(mark->total, &total_before_);
@@ -278,7 +289,8 @@ bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
     time_ns = mark->time_ns + 1;
   }
   const bool begins = mark == nullptr || (goes_on && total_before_.is_superseded());
-  if (begins && total_.lineage() != 0 && ContinueRelative(place, point, time_ns)) return true;
+  if (may_continue && begins && total_.lineage() != 0 && ContinueRelative(place, point, time_ns))
+    return true;
   const std::string key = CellKey(series_, place.start_ms, place.level);
   Load(key, place);
   scratch_.Describe(KindOf(total_), point.unit());

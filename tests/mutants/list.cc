@@ -335,6 +335,7 @@ constexpr MutantInfo kMutants[] = {
     {330, "a late cumulative point counts as the newest", {kTypes, "senders", 300, false}},
     {331, "a new stream drops the mark of another", {kTypes, "senders", 300, false}},
     {688, "a renamed sender counts from zero", {kTypes, "senders", 300, false}},
+    {689, "a dissolved chain goes on counting its points", {kTypes, "senders", 1000, false}},
     {332, "a deletion forgets a stream's mark", {kTypes, "senders", 300, false}},
     {333, "a repeated sample counts again", {kTypes, "handovers", 300, false}},
     {334, "an overtaken native histogram is left out", {kTypes, "senders", 300, false}},

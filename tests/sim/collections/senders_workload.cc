@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -47,6 +48,7 @@ constexpr char kRestarted[] = "senders: a series got points of several processes
 constexpr char kOvertaken[] = "senders: a point came after a newer one";
 constexpr char kSentAgain[] = "senders: a point was acknowledged again";
 constexpr char kRenamed[] = "senders: a Collector changed the resource of a point";
+constexpr char kTwinsParted[] = "senders: two processes had one start time";
 constexpr char kSeriesDeleted[] = "senders: a series was deleted";
 constexpr char kTotalRead[] = "senders: a total had several gauges";
 constexpr char kSamplesRead[] = "senders: samples were read back";
@@ -59,6 +61,9 @@ struct SentPoint {
   uint64_t time_ms;
   SentValues::Set values;  // A cumulative point has those of the earlier ones too.
   bool acknowledged = false;
+  int twin = 0;  // If this is not 0, it tells the resources of two processes with one start apart.
+  // These two points first show that there are two processes, so they are always sent together.
+  std::optional<size_t> companion = std::nullopt;
 };
 
 template <typename Point>
@@ -116,6 +121,8 @@ void AddToExport(const SentPoint& sent, bool is_renamed,
   otlp::ResourceMetrics* const resource = request->add_resource_metrics();
   resource->mutable_resource()->add_attributes()->set_key("telemetry.sdk.name");
   if (is_renamed) resource->mutable_resource()->add_attributes()->set_key("os.type");
+  if (sent.twin != 0)
+    resource->mutable_resource()->add_attributes()->set_key(absl::StrCat("twin", sent.twin));
   otlp::Metric* const metric = resource->add_scope_metrics()->add_metrics();
   metric->set_name(kMetricNames[sent.instrument]);
   if (sent.instrument == kExplicit) return AddExplicitPoint(sent, metric->mutable_histogram());
@@ -170,7 +177,8 @@ class Senders final : public Workload {
         repeats_(stage->Setting("senders.repeats", 0, 5)),
         deletions_(stage->Setting("senders.deletions", 0, 2)),
         late_(stage->Setting("senders.late", 0, 5)),
-        renames_(stage->Setting("senders.renames", 0, 5)) {}
+        renames_(stage->Setting("senders.renames", 0, 5)),
+        twins_(stage->Setting("senders.twins", 0, 5)) {}
 
   void Prepare() override {
     type::v1::CollectionOptions options;
@@ -201,6 +209,8 @@ class Senders final : public Workload {
       const std::vector<size_t>& earlier = points_of_[instrument];
       if (!earlier.empty() && (values_[instrument].full() || random_.Between(0, 9) < repeats_)) {
         chosen.push_back(earlier[random_.Below(earlier.size())]);
+      } else if (instrument == kCounter && random_.Between(0, 9) < twins_) {
+        chosen.push_back(MakePointOfTwin());
       } else if (const size_t point = MakePoint(instrument); random_.Chance(0.85)) {
         chosen.push_back(point);
       }
@@ -267,16 +277,55 @@ class Senders final : public Workload {
     return points_.size() - 1;
   }
 
+  size_t ContinueTwin(SentPoint point, uint64_t time_ms) {
+    point.time_ms = std::max(time_ms, point.time_ms + 1);
+    point.values |= values_[kCounter].Add(point.host, ++moment_);
+    point.acknowledged = false;
+    point.companion.reset();
+    points_of_[kCounter].push_back(points_.size());
+    points_.push_back(point);
+    return newest_of_twins_[point.twin] = points_.size() - 1;
+  }
+
+  // [C-58] The second process begins with a higher total, which looks like the first one's growth.
+  size_t MakePointOfTwin() {
+    const uint64_t now_ms = stage_->clocks.TrueMs();
+    if (newest_of_twins_.empty()) {
+      const uint64_t start_ns = (now_ms - 2000) * 1'000'000 + points_.size();
+      return ContinueTwin({kCounter, 0, start_ns, 0, 0, false, 1}, now_ms - random_.Below(1500));
+    }
+    SentPoint first = points_[newest_of_twins_[1]];
+    if (newest_of_twins_.size() == 1) {
+      const size_t low = ContinueTwin(first, std::max(now_ms, first.time_ms + 2));
+      if (values_[kCounter].full()) return low;
+      first.twin = 2;
+      first.values = 0;
+      const size_t high = ContinueTwin(first, points_[low].time_ms - 1);
+      points_[low].companion = high;
+      points_[high].companion = low;
+      return high;
+    }
+    const size_t second = newest_of_twins_[2];
+    if (points_[second].companion.has_value() && !points_[second].acknowledged) return second;
+    stage_->Hit(kTwinsParted);
+    return ContinueTwin(random_.Chance(0.5) ? first : points_[second], now_ms - random_.Below(60));
+  }
+
   // Tells `answered` whether the answer is final. The limit of series may refuse points, and so may
   // a deletion.
-  void Send(const std::vector<size_t>& chosen, const Stage::Tried& answered) {
+  void Send(std::vector<size_t> chosen, const Stage::Tried& answered) {
+    for (size_t i = chosen.size(); i-- > 0;) {
+      if (const std::optional<size_t> other = points_[chosen[i]].companion)
+        chosen.push_back(*other);
+    }
     otlp::ExportMetricsServiceRequest request;
     prometheus::WriteRequest write;
     const bool has_samples = points_[chosen[0]].instrument >= kSamples;
     const SentValues& values = values_[points_[chosen[0]].instrument];
     for (const size_t index : chosen) {
       const SentPoint& point = points_[index];
-      const bool is_renamed = point.instrument < kGauge && random_.Between(0, 9) < renames_;
+      const bool is_renamed =
+          point.instrument < kGauge && point.twin == 0 && random_.Between(0, 9) < renames_;
       if (is_renamed) stage_->Hit(kRenamed);
       has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
       const auto overtakes = [&point](const SentPoint& other) {
@@ -440,6 +489,7 @@ class Senders final : public Workload {
   const int64_t deletions_;  // This is the weight of an action.
   const int64_t late_;       // So many tenths of the points may be old.
   const int64_t renames_;    // So many tenths of the totals pass a Collector that renames them.
+  const int64_t twins_;      // So many tenths of a counter's points are those of the twins.
   std::array<Instrument, 2> instruments_{};
   uint64_t moment_ = 0;
   std::array<SentValues, kInstruments> values_;
@@ -447,6 +497,7 @@ class Senders final : public Workload {
   std::array<std::vector<size_t>, kInstruments> points_of_;
   // The newest point of each instrument, host, and one of the host's two processes.
   std::map<std::tuple<Instrument, int, bool>, size_t> newest_;
+  std::map<int, size_t> newest_of_twins_;
 };
 
 }  // namespace
@@ -454,8 +505,8 @@ class Senders final : public Workload {
 // It runs with the limits that the workload `timeseries` draws.
 WorkloadKind SendersWorkload() {
   WorkloadKind kind{"senders",
-                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kSeriesDeleted, kTotalRead,
-                     kSamplesRead, kNativesRead}};
+                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwinsParted, kSeriesDeleted,
+                     kTotalRead, kSamplesRead, kNativesRead}};
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Senders>(stage);
   };

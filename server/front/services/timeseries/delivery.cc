@@ -44,11 +44,11 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
   }
   if (fate == kv::CellFate::kLeftOut) {
     return command.keeps_points()
-               ? "the series has too many totals or native histograms in one interval of the first "
-                 "level, or this point came late, and the later ones are deleted or do not fit it: "
-                 "unless you have deleted the series, use fewer buckets, check the sender's clock, "
-                 "and give each sender its own "
-                 "service.instance.id"
+               ? "this total does not fit the stored ones of its series, or came late and the "
+                 "later ones are deleted, or the series has too many totals or native histograms "
+                 "in one interval of the first level: unless you have deleted the series, check "
+                 "the sender's clock, give each sender its own service.instance.id, and use fewer "
+                 "buckets"
                : "a total or a native histogram came after a newer one of its series, which needs "
                  "cluster version 14: upgrade all nodes, then run `rasputin cluster upgrade "
                  "--finish`, and send it again";

@@ -256,8 +256,8 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
   point_.total.set_counts_first_total(resource_.counts_first_totals && target_.keeps_points);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
-  constexpr size_t kGuestFieldBytes = 5;  // A range may add that field.
-  if (cell->total().size() + kGuestFieldBytes > api::kMarkStateBytesMax) {
+  constexpr size_t kAddedBytes = 18;  // The fields `guest` and `born_after_ms` may be added.
+  if (cell->total().size() + kAddedBytes > api::kMarkStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");
   }
@@ -267,6 +267,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   cell->set_nanoseconds(static_cast<uint32_t>(point_.time_ns % kPointNanosecondsPerMs));
   if (!list.unit.empty()) cell->set_unit(list.unit.data(), list.unit.size());
   cell->set_may_be_counted(MayHavePast());
+  cell->set_is_of_sdk(target_.keeps_points && resource_.is_sdk && !is_scraped_);
   return absl::OkStatus();
 }
 

@@ -2,6 +2,8 @@
 
 #include "server/front/services/timeseries/stream_births.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -41,38 +43,44 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
   for (const StartedPoint& point : points) {
     next.time_ms = std::max(next.time_ms, portion->cells[point.cell].time_ms());
     const uint64_t stream = portion->cells[point.cell].stream();
-    if (next.born_ms.emplace(stream, 0).second) known += last.born_ms.count(stream);
+    if (next.births.emplace(stream, Birth()).second) known += last.births.count(stream);
   }
   const bool is_later = next.time_ms >= last.time_ms + kExportSpreadMs;
-  const bool goes_on = known > 0 && known == last.born_ms.size() && is_later &&
+  const bool goes_on = known > 0 && known == last.births.size() && is_later &&
                        next.time_ms <= last.time_ms + kYoungStreamMs;
   for (const StartedPoint& point : points) {
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
-    uint64_t& born_ms = next.born_ms[cell.stream()];
-    if (const auto old = last.born_ms.find(cell.stream()); old != last.born_ms.end()) {
-      born_ms = old->second;
+    Birth& birth = next.births[cell.stream()];
+    if (const auto old = last.births.find(cell.stream()); old != last.births.end()) {
+      birth = old->second;
     } else if (goes_on) {
-      born_ms = next.time_ms;
+      birth = {last.time_ms + kExportSpreadMs - 1, next.time_ms};
     }
-    if (born_ms != 0 && cell.time_ms() <= born_ms + kYoungStreamMs) cell.set_may_be_counted(false);
+    if (birth.after_ms == 0 || cell.time_ms() > birth.first_point_ms + kYoungStreamMs ||
+        !cell.may_be_counted())
+      continue;
+    cell.set_may_be_counted(false);
+    storage::v1::RunningTotal more;
+    more.set_born_after_ms(birth.after_ms);
+    CHECK(more.AppendToString(cell.mutable_total()));
   }
   if (next.time_ms + kExportSpreadMs <= last.time_ms) return;
-  streams_ -= last.born_ms.size();
+  streams_ -= last.births.size();
   if (is_later) {
     last = std::move(next);
-  } else if (streams_ + last.born_ms.size() < kRememberedStreamsMax) {
-    last.born_ms.merge(next.born_ms);  // It is a further part of the same export.
+  } else if (streams_ + last.births.size() < kRememberedStreamsMax) {
+    last.births.merge(next.births);  // It is a further part of the same export.
   } else {
-    last.born_ms.clear();
+    last.births.clear();
   }
-  streams_ += last.born_ms.size();
+  streams_ += last.births.size();
 }
 
 void StreamBirths::ForgetSilent(Instant now) {
   forgets_at_ = now + kSilentSenderKept;
   std::erase_if(families_, [&](const auto& one) {
     if (now < one.second.seen_at + kSilentSenderKept) return false;
-    streams_ -= one.second.born_ms.size();
+    streams_ -= one.second.births.size();
     return true;
   });
 }

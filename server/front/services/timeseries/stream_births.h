@@ -21,15 +21,20 @@ namespace rasputin::server {
 
 class StreamBirths {
  public:
-  // Clears `may_be_counted` in the cells of streams that have just begun. Each `target` has
-  // series of its own.
+  // Clears `may_be_counted` in the cells of streams that have just begun, and sets `born_after_ms`
+  // in their totals. Each `target` has series of its own.
   void Judge(Instant now, uint64_t target, CellPortion* portion);
 
  private:
+  // Both times are 0 if the stream may be older.
+  struct Birth {
+    uint64_t after_ms = 0;  // The last export without the stream had ended by then.
+    uint64_t first_point_ms = 0;
+  };
+
   // The newest export of a family.
   struct Family {
-    // Has the time of each stream's first point, or 0 if it may be older.
-    std::unordered_map<uint64_t, uint64_t> born_ms;
+    std::unordered_map<uint64_t, Birth> births;  // By their streams.
     uint64_t time_ms = 0;
     Instant seen_at;
   };

@@ -1,0 +1,86 @@
+// Reads the end of the chain that the streams of one lineage share, and dissolves it [C-58].
+//
+// It changes cells only through the placer, and leaves the marks to its caller. The class is
+// deterministic, and not thread-safe.
+
+#ifndef RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
+#define RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "kv/timeseries/point_chain.h"
+#include "kv/timeseries/point_placer.h"
+#include "kv/timeseries/series_rows.h"
+
+namespace rasputin::kv {
+
+// A contradiction at `time_ns` takes back no step that is older than the result.
+inline uint64_t FinalBefore(uint64_t time_ns) {
+  return time_ns - std::min(time_ns, 3'600'000 * kPointNsPerMs);
+}
+
+// The id is stored. It does not depend on which stream came first, so restored and new points meet
+// in one chain.
+inline uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
+
+// Returns whether the point would make a total fall more often than it does without it.
+bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around);
+// Returns whether the point and those of other streams around it cannot be of one sender.
+bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around);
+
+class SharedChain {
+ public:
+  // Returns the mark of a chain, or null. It is valid until the next call.
+  using FindMark = absl::FunctionRef<const StreamMark*(uint64_t chain)>;
+
+  struct Dissolved {
+    std::map<uint64_t, StreamMark> marks;  // These are to be set, by their chains.
+    bool has_baseline = false;             // A total with values has lost its predecessor.
+  };
+
+  // Reads from the point that `last` names back to the first one before `from_ns`, as far as time
+  // and memory allow. The placer must outlive the object.
+  SharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns);
+
+  // Returns whether all points from this time on were read.
+  bool Reaches(uint64_t time_ns) const;
+  bool Has(uint64_t stream) const;
+  // Returns whether the point lies below the previous one of its own stream.
+  bool IsOwnReset(const TotalPoint& point) const;
+  // Returns whether a stream has come back after another one, with growth on the way.
+  bool Alternates() const { return AlternatesAmong(points_.size()); }
+  // Returns whether that has probably begun before the points that were read.
+  bool AlternatesForLong() const { return !is_whole_ && AlternatesAmong(points_.size() / 2); }
+
+  // Moves the points to the chains of their streams. Returns nothing if a cell lacks the room. The
+  // placer's changes must then be discarded.
+  std::optional<Dissolved> Dissolve(FindMark find_mark) const;
+  // Works like Dissolve, but changes only marks. Returns nothing if any step would stay wrong.
+  std::optional<Dissolved> DissolveMarks(FindMark find_mark) const;
+
+ private:
+  // Returns the last point before this time, unless it or the point of this time is void.
+  std::optional<TotalPoint> SkipCounted(uint64_t time_ns) const;
+  bool AlternatesAmong(size_t oldest) const;
+  // Returns the index of the first point that another stream's follows, or else of the last point.
+  size_t FindFirstJoin() const;
+  // With `keeps_before`, the point goes on counting from its predecessor, whoever's that is.
+  bool Move(const PointPlacer::Found& found, bool keeps_before, FindMark find_mark,
+            Dissolved* result) const;
+  void Close(FindMark find_mark, Dissolved* result) const;
+
+  PointPlacer* const placer_;
+  const StreamMark last_;
+  std::vector<PointPlacer::Found> points_;  // They ascend.
+  bool is_whole_ = false;                   // No earlier point counts in the chain.
+};
+
+}  // namespace rasputin::kv
+
+#endif  // RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
