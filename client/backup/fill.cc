@@ -16,6 +16,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_set.h"
+#include "absl/hash/hash.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
@@ -69,6 +71,10 @@ constexpr char kPointWord[] = " at-";
 // [C-57] The fill began below this cluster version, so its cells look like those of senders.
 constexpr char kReplacingWord[] = " replacing";
 constexpr uint32_t kKeepsRecordedClusterVersion = 15;
+
+size_t HashOfRow(absl::string_view key, absl::string_view value) {
+  return absl::HashOf(key, value);
+}
 
 bool RollsUp(const type::v1::CollectionOptions& options) {
   return std::any_of(options.levels().begin(), options.levels().end(),
@@ -125,6 +131,9 @@ class CollectionFill {
         return absl::OkStatus();
       }
       if (!rows_.MayBeLost(*record)) return absl::OkStatus();
+      if (!live_rows_.empty() && !record->deleted() &&
+          live_rows_.contains(HashOfRow(record->key(), record->value())))
+        RefuseAsRepeat("have values of this backup");
       forecast.Add(*record);
       shown.Add(*record);
       if (has_series) recounted_.Survey(*record);
@@ -145,6 +154,8 @@ class CollectionFill {
         status = absl::OkStatus();
       }
     }
+    live_rows_ = {};
+    if (status.ok() && has_series) status = RefuseBesideCountedTotals();
     if (!status.ok()) return status;
     if (const std::string aged = forecast.Describe(lacks_samples_); !aged.empty())
       options_.on_aged(name_, aged);
@@ -224,10 +235,28 @@ class CollectionFill {
                     "backup, restore a copy with --collection and --into"));
   }
 
+  absl::Status ScanLiveStreams() {
+    return recounted_.Scan(&cluster_->timeseries, name_,
+                           [this](absl::string_view series) { return rows_.LacksSeries(series); });
+  }
+
+  // Senders may have resumed before the upgrade was finished. After its first attempt, a fill would
+  // find its own cells.
+  absl::Status RefuseBesideCountedTotals() {
+    if (options_.senders_are_stopped || !reader_->manifest().history().empty() || WasFilled() ||
+        absl::StartsWith(present_.restore_note(), Note("restoring")))
+      return absl::OkStatus();
+    absl::Status status = ScanLiveStreams();
+    if (!recounted_.has_counted_totals()) return status;
+    refusal_ = absl::FailedPreconditionError(absl::StrCat(
+        "nothing is restored into ", name_, ", because senders of OTLP have resumed before the ",
+        "upgrade was finished, so totals that they have repeated could count twice; accept that ",
+        "with --senders-stopped, or restore a copy with --collection and --into"));
+    return status;
+  }
+
   absl::Status FindRecountedStreams() {
-    absl::Status status =
-        recounted_.Scan(&cluster_->timeseries, name_,
-                        [this](absl::string_view series) { return rows_.LacksSeries(series); });
+    absl::Status status = ScanLiveStreams();
     if (!status.ok() || recounted_.empty()) return status;
     return Read([this](const Record* record) {
       recounted_.Compare(*record);
@@ -239,7 +268,7 @@ class CollectionFill {
   std::string ListedPrefix() const { return name_ + ": "; }
 
   // A cluster without the list remembers no fill. If the backup is from before the upgrade, version
-  // 0.4.0 may have filled without a note. A repeat does harm only after a deletion.
+  // 0.4.0 may have filled without a note. What it wrote is still there, or was replaced or deleted.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
     has_list_ =
@@ -255,11 +284,9 @@ class CollectionFill {
     const bool may_be_unnoted = !has_list_ || (reader_->manifest().history().empty() && !is_begun);
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
     const absl::StatusOr<bool> is_whole = IsWholeSinceLoss();
-    if (is_whole.value_or(true)) return is_whole.status();
-    refusal_ = absl::FailedPreconditionError(absl::StrCat(
-        "nothing is restored into ", name_, ", because its lost ranges may have been filled ",
-        "before, and clients may have deleted keys there since; if this is the first fill, or no ",
-        "client has deleted a key, give --senders-stopped"));
+    if (!is_whole.ok()) return is_whole.status();
+    if (*is_whole) return ReadLiveRows();
+    RefuseAsRepeat("cannot rule out that keys were deleted since the recovery");
     return absl::OkStatus();
   }
 
@@ -276,9 +303,10 @@ class CollectionFill {
         const auto state = admin_.DescribeRange(found->route().range().range_id());
         if (!state.ok()) return state.status();
         const auto& range = state->range();
-        const bool has_key =
-            range.start_key() <= key && (range.end_key().empty() || key < range.end_key());
-        if (!has_key || !state->serving() || !state->is_whole_since_loss()) return false;
+        // A merged range may have the later start of its two histories.
+        const bool is_part = range.start_key() == key &&
+                             (end.empty() || (!range.end_key().empty() && range.end_key() <= end));
+        if (!is_part || !state->serving() || !state->is_whole_since_loss()) return false;
         key = range.end_key();
         if (key.size() <= kKeyPrefixBytes || (!end.empty() && key >= end)) break;
       }
@@ -328,11 +356,34 @@ class CollectionFill {
     rows_.TakeAllCells();
   }
 
+  absl::Status ReadLiveRows() {
+    for (const LostRange& lost : ranges_) {
+      kv::v1::ScanRequest scan;
+      scan.set_collection(name_);
+      scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
+      if (lost.range().end_key().size() > kKeyPrefixBytes)
+        scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
+      absl::Status status = client_.Scan(scan, [this](const kv::v1::KeyValue& row) {
+        live_rows_.insert(HashOfRow(row.key(), row.value()));
+        return true;
+      });
+      if (!status.ok()) return status;
+    }
+    return absl::OkStatus();
+  }
+
   absl::Status NoteInList(const std::string& note) {
     service::Backup entry;
     entry.set_name(ListedPrefix() + note);
     entry.set_overdue_after_ms(kCenturyMs);
     return cluster_->backups.Report(entry);
+  }
+
+  void RefuseAsRepeat(const char* trace) {
+    refusal_ = absl::FailedPreconditionError(
+        absl::StrCat("nothing is restored into ", name_, ", because its lost ranges ", trace,
+                     ", and may have been filled before; if this is the first fill, or no client "
+                     "has deleted a key since, give --senders-stopped"));
   }
 
   absl::Status FillKeys() {
@@ -483,8 +534,9 @@ class CollectionFill {
   bool is_listed_as_begun_ = false;
   bool is_replacing_ = false;  // It fills time series without regard to recorded values.
   std::set<std::string> left_out_;
-  std::string point_;     // The note of an unfinished fill of time series ends with this.
-  absl::Status refusal_;  // It leaves out only this collection.
+  std::string point_;  // The note of an unfinished fill of time series ends with this.
+  absl::flat_hash_set<size_t> live_rows_;  // Hashes of what the lost ranges have again.
+  absl::Status refusal_;                   // It leaves out only this collection.
   type::v1::CollectionOptions present_;
   uint64_t cluster_ms_ = 0;
   std::chrono::steady_clock::time_point cluster_ms_at_;

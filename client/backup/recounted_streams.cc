@@ -77,6 +77,7 @@ void RecountedStreams::Survey(const Record& record) {
 
 absl::Status RecountedStreams::Scan(Timeseries* timeseries, const std::string& collection,
                                     const ItemCopier::KeyTest& is_lost) {
+  counted_.clear();
   for (const std::string& metric : metrics_) {
     timeseries::v1::ScanRequest request;
     request.set_collection(collection);
@@ -91,9 +92,11 @@ absl::Status RecountedStreams::Scan(Timeseries* timeseries, const std::string& c
           break;
         }
         for (const Trace& trace : StreamsOf(cell)) {
-          if (!trace.is_whole) continue;
+          if (!trace.total.has_value()) continue;
           const std::string series = api::SeriesKey(cell).value_or("");
           if (!is_lost(series)) break;
+          has_counted_totals_ = true;
+          if (!trace.is_whole) continue;
           const uint64_t young_ms = cell.time_ms() - std::min(cell.time_ms(), kYoungMs);
           counted_.insert({{series, trace.stream},
                            {trace.time_ns, *trace.total, trace.counts_at_any_age ? 0 : young_ms}});

@@ -24,9 +24,12 @@ class RecountedStreams {
  public:
   // Takes each record that may be lost.
   void Survey(const Record& record);
-  // Reads the live cells of the lost series whose metrics have streams. Roll-ups must be paused.
+  // Reads the live cells of the lost series whose metrics have streams. Compare needs a scan during
+  // which roll-ups were paused.
   absl::Status Scan(Timeseries* timeseries, const std::string& collection,
                     const ItemCopier::KeyTest& is_lost);
+  // Returns whether a live cell has counted totals without keeping them.
+  bool has_counted_totals() const { return has_counted_totals_; }
   // Unless this is true after Scan, the same records must be passed to Compare. It clears the
   // streams whose live values have another cause.
   bool empty() const { return counted_.empty(); }
@@ -46,6 +49,7 @@ class RecountedStreams {
 
   std::set<std::string> metrics_;
   std::multimap<std::pair<std::string, uint64_t>, Count> counted_;  // By series and stream.
+  bool has_counted_totals_ = false;
   uint64_t left_out_ = 0;
   std::string example_;
 };

@@ -125,13 +125,14 @@ class UnfinishedUpgradeTest(Test):
         self.run_cli("backups", "forget", note, code=2, message="--yes")
         self.run_cli("backups", "forget", note, "--yes")
 
-    def test_a_fill_of_keys_needs_no_flag_unless_one_was_deleted_since_the_loss(self):
-        names = ("untouched", "written", "emptied")
+    def test_a_fill_of_keys_needs_no_flag_unless_there_may_have_been_one(self):
+        names = ("untouched", "written", "emptied", "filled")
         fill = self.back_up_and_lose(*names)
-        for name in names[1:]:
-            self.set("job", "2", name)
+        for name, value in zip(names[1:], "211"):
+            self.set("job", value, name)
         self.run_cli("kv", "del", "job", "--collection=emptied")
-        self.run_cli(*fill, code=1, message="into emptied, because")
+        self.run_cli(*fill, "--dry-run", code=1, message="filled, because its lost ranges have")
+        self.run_cli(*fill, code=1, message="into emptied, because its lost ranges cannot")
         self.assertEqual([self.get("job", name) for name in names[:2]], [b"1", b"2"])
         self.run_cli("kv", "get", "job", "--collection=emptied", code=1)
 
@@ -169,11 +170,11 @@ class UnfinishedUpgradeTest(Test):
             return [sum(cell.histogram.sum for cell in cells if cell.metric == name)
                     for name in ("young", "old")]
 
-        for name in ("resumed", "interrupted"):
+        for name in ("resumed", "interrupted", "upgraded"):
             self.run_cli("collection", "create", name, "--type=timeseries")
             for total, age in ((10, 45), (20, 30), (30, 15)):
                 export(name, total, age)
-        self.run_cli("backup", self.backup, "--collection=resumed,interrupted")
+        self.run_cli("backup", self.backup, "--collection=resumed,interrupted,upgraded")
         call("Record", collection="resumed", replace=True, cells=[
             dict(metric=cell.metric, time_ms=cell.time_ms, level=cell.level)
             for cell in call("Scan", collection="resumed").cells])
@@ -185,6 +186,9 @@ class UnfinishedUpgradeTest(Test):
         self.assertEqual(sums("resumed"), [35, 20])
         self.run_cli(*fill, write_loss(caller, "interrupted", self.folder))
         self.assertEqual(sums("interrupted"), [30, 20])
+        self.run_cli("cluster", "upgrade", "--finish")
+        self.run_cli("restore", self.backup, "--lost", write_loss(caller, "upgraded", self.folder),
+                     code=1, message="resumed before the upgrade")
 
     def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
         fill = self.back_up_and_lose("fresh")
