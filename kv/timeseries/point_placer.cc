@@ -194,6 +194,29 @@ std::optional<PointPlacer::Found> PointPlacer::Find(uint64_t stream, uint64_t ti
   return std::nullopt;
 }
 
+std::optional<TotalPoint> PointPlacer::FindLive(uint64_t stream, uint64_t from_ns, uint64_t to_ns,
+                                                std::optional<CellPlace> except) {
+  std::optional<TotalPoint> last;
+  const auto offer = [&](const TotalPoint& point) {
+    if (point.time_ns > (last.has_value() ? last->time_ns : from_ns) && point.time_ns <= to_ns)
+      last = point;
+  };
+  const uint64_t until_ms = to_ns / kPointNsPerMs;
+  ForEachCell(stream, from_ns / kPointNsPerMs, &until_ms, [&](CellPlace place, Cell* cell) {
+    if ((cell->header.is_filled && !cell->header.is_shared) ||
+        (except.has_value() && place.start_ms == except->start_ms && place.level == except->level))
+      return true;
+    if (const auto counted = CountedPointOf(cell->rest, stream)) offer(*counted);
+    const PointChain* const chain = cell->chains.Find(stream);
+    if (chain == nullptr) return true;
+    for (const TotalPoint& point : *chain) {
+      if (point.counts() || point.is_void()) offer(point);
+    }
+    return true;
+  });
+  return last;
+}
+
 PointPlacer::Neighbours PointPlacer::FindSame(uint64_t stream, uint64_t time_ns) {
   Neighbours around;
   FindAfter(stream, time_ns, time_ns / kPointNsPerMs, &around);

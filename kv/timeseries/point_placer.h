@@ -62,6 +62,8 @@ class PointPlacer {
   // Returns whether Finish should be called to free memory. The cells that were read before the
   // first call do not count, because the next point may need them again.
   bool is_full();
+  // Returns the load of the cells that it has read.
+  size_t load() const { return load_; }
   // `newest` is the stream's mark, or null. Nothing has to be read for a point behind it.
   Neighbours Locate(uint64_t stream, uint64_t time_ns, const StreamMark* newest);
   // Works like Locate for a point that counts nothing, and so needs no neighbours.
@@ -69,6 +71,10 @@ class PointPlacer {
   // Works like Locate, but finds a point before the time only together with one after it.
   Neighbours FindNext(uint64_t stream, uint64_t time_ns);
   std::optional<Found> Find(uint64_t stream, uint64_t time_ns);
+  // [C-57] Returns the stream's last point after `from_ns` and up to `to_ns` that counts or
+  // has counted, in a cell that a sender has written. It leaves out the cell `except`.
+  std::optional<TotalPoint> FindLive(uint64_t stream, uint64_t from_ns, uint64_t to_ns,
+                                     std::optional<CellPlace> except);
   // Puts the point into the cell of this level, or else of a finer one. Returns false, and does
   // nothing, if they are all full.
   bool Insert(uint64_t stream, TotalPoint point, const Neighbours& around, int level,

@@ -233,7 +233,9 @@ void SeriesEditor::DropMarks(absl::string_view histogram) {
   if (head_.newest_ms == kNeverMs) return;
   scratch_.Clear();
   if (!Expect(scratch_.AddEncoded(histogram))) return;
-  for (const api::Mark& mark : ListMarks()) {
+  std::vector<api::Mark> marks = ListMarks();
+  Expect(ListGuests(scratch_.points(), &marks));
+  for (const api::Mark& mark : marks) {
     const StreamMark* const found = FindMark(mark.stream);
     if (found == nullptr || found->time_ns > mark.time_ns) continue;
     if (found == &head_.mark) {
@@ -329,6 +331,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
                            const RecordCommand& command) {
   const bool keeps_samples = command.keeps_samples();
   fills_ = command.keeps_recorded();
+  if (fills_ && !PartSavedSenders(histogram)) return false;
   const std::string key = CellKey(series_, place.start_ms, place.level);
   const std::optional<Origin> origin = fills_ ? OriginAfterFill(key, histogram) : Origin();
   if (!origin.has_value()) return false;
@@ -349,13 +352,13 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
     return true;
   const std::vector<api::Mark> marks = ListMarks();
   std::vector<SavedPoint> saved;
-  if (keeps_points_ && keeps_samples) saved = DecodeSaved(marks);
+  if (keeps_points_ && keeps_samples) saved = ListSaved();
   if (chains.load() > 0) {
     chains.Add(scratch_.points());
     scratch_.set_points(chains.Encode());
     if (!Expect(chains.ok()) || chains.load() > api::kPointsBytesMax) return false;
   }
-  if (fills_ && !PlanFill(&saved)) return false;
+  if (fills_ && !PlanFill(place, &saved)) return false;
   if (scratch_.is_packed() || (fills_ && !kept.empty())) {
     api::MergeSamples(scratch_.samples(), &kept);
     if (fills_ && kept.size() > api::kPackedSamplesMax) return false;

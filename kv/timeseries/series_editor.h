@@ -78,12 +78,17 @@ class SeriesEditor {
   struct SavedPoint {
     bool is_shared() const { return chain == ChainOfLineage(point.total.lineage()); }
 
-    uint64_t chain;
+    uint64_t chain = 0;
     TotalPoint point;
-    bool has_relative = false;     // The cell counts another stream of its lineage apart.
-    uint64_t shared = 0;           // The stream may have gone on in this chain since the loss.
-    bool leads_on = false;         // The next point of that chain counts from this one.
-    bool is_contradicted = false;  // That chain must be dissolved.
+    uint64_t counted_ns = 0;  // The cell's plain values have counted the stream up to this time.
+    std::optional<TotalPoint> first = std::nullopt;  // The first point that counts.
+    uint64_t counts_from_ns = 0;                     // The time of the one before that.
+    bool has_relative = false;  // The cell counts several streams of its lineage apart.
+    // The rest is the plan of a fill.
+    uint64_t shared = 0;  // The stream may have gone on in this chain since the loss.
+    std::optional<TotalPoint> late = std::nullopt;  // `first` must count from this live point.
+    std::optional<TotalPoint> link = std::nullopt;  // The next point of `shared` counts from this.
+    bool dissolves = false;
   };
 
   // These describe the first live point of each shared chain.
@@ -116,7 +121,7 @@ class SeriesEditor {
 
   // Returns the newest mark of a stream, or null. It is valid until the next call.
   const StreamMark* FindMark(uint64_t stream);
-  // `found` is the result of FindMark.
+  // `found` is the result of FindMark. With `&row_mark_` instead of null, a new mark gets a row.
   void SetMark(const StreamMark* found, uint64_t stream, uint64_t time_ns, absl::string_view total);
   // Forgets the streams whose newest marks are in a cell that has expired.
   void DropMarks(absl::string_view histogram);
@@ -167,17 +172,25 @@ class SeriesEditor {
   // names its stream as the guest.
   std::optional<uint64_t> ChooseChain(const TotalPoint& point,
                                       const storage::v1::RecordedCell& cell);
-  // These work like ChooseChain, if the lineage has no shared chain, a dissolved one, or one that
-  // the point contradicts.
+  // These work like ChooseChain. The first is for a lineage without a shared chain, the second for
+  // one whose chain is dissolved, and the third for a point from before the end of that chain.
   std::optional<uint64_t> ChooseFirstChain(const TotalPoint& point);
+  std::optional<uint64_t> GoApart(const TotalPoint& point, uint64_t closed_ns, uint32_t place);
   std::optional<uint64_t> ChooseBesideClosed(const TotalPoint& point);
-  std::optional<uint64_t> Part(const TotalPoint& point, const PointPlacer::Neighbours& around,
-                               bool is_one_of_many, uint32_t place);
-  // Returns whether the command has had points of too many streams of this lineage and moment.
+  // Works like Dissolve for the point at `place` of the command, unless that has worked too long.
+  bool Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place);
+  // Takes a late point that is too high for the shared chain. Returns whether to refuse it.
+  bool Doubt(const TotalPoint& point, const StreamMark& newest);
+  // Takes a new point of a shared chain. Each stream but that of the newest point has a mark.
+  void NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total);
+  void NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total);
+  // Returns whether the command has had a point of another stream of this lineage and moment.
   bool IsOneOfMany(const TotalPoint& point);
-  bool IsClosed(const StreamMark& shared);
-  // The placer must have no changes. Returns nothing, and does nothing, if cells lack the room.
-  std::optional<SharedChain::Dissolved> Dissolve(const SharedChain& chain);
+  bool IsClosed(const StreamMark& mark);
+  // Dissolves a shared chain from `from_ns` up to its point `last`. Returns nothing, and does
+  // nothing, if cells lack the room, or it cannot go back even to `needed_ns`.
+  std::optional<SharedChain::Dissolved> Dissolve(StreamMark last, uint64_t from_ns,
+                                                 uint64_t needed_ns);
   // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
   std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted,
                                         size_t rows_max);
@@ -185,16 +198,22 @@ class SeriesEditor {
   // Writes the cells that have got points. All other changes of the series must follow this.
   void FlushPoints();
 
-  static std::vector<SavedPoint> DecodeSaved(const std::vector<api::Mark>& marks);
-  // [C-57] Notes how the saved points of the cell in `scratch_` are joined to live ones. Returns
-  // false if something would count twice.
-  bool PlanFill(std::vector<SavedPoint>* all);
+  // [C-58] Dissolves the live chains that a saved cell has void. Returns false if that fails.
+  bool PartSavedSenders(absl::string_view histogram);
+  // Lists the streams of the cell in `scratch_`.
+  std::vector<SavedPoint> ListSaved();
+  // [C-57] These plan how the saved points of that cell are joined to live ones. They return false
+  // if something would count twice.
+  bool PlanFill(CellPlace place, std::vector<SavedPoint>* all);
+  bool PlanBesideLate(CellPlace place, SavedPoint* saved);
+  bool PlanLink(CellPlace place, const std::vector<SavedPoint>& all, SavedPoint* saved);
   // Returns the shared chain that the saved stream may have gone on in, or 0.
   uint64_t FindSharedChain(const SavedPoint& saved);
   // It reads the cells from this time on, once for each series.
   const FirstPoints& ListFirstPoints(uint64_t from_ns);
   bool MayBeCountedAgain(const SavedPoint& saved, const std::vector<SavedPoint>& all);
   bool HasLivingRelative(const SavedPoint& saved, const std::vector<SavedPoint>& all);
+  void SupersedeIfContinued(const SavedPoint& saved);
   // Lets live points count from a saved one whose cell is written. Returns false if the cells lack
   // the room for that.
   bool JoinLiveStreams(const SavedPoint& saved);
@@ -233,9 +252,7 @@ class SeriesEditor {
   StreamMark row_mark_;
   // These are the lineage, the series, the time and the stream of each point of the command.
   std::set<std::tuple<uint32_t, absl::string_view, uint64_t, uint64_t>> offered_;
-  // The command has begun these shared chains, and has found that those cannot be dissolved.
-  std::set<std::pair<absl::string_view, uint32_t>> begun_;
-  std::set<std::pair<absl::string_view, uint32_t>> indissoluble_;
+  size_t dissolving_work_ = 0;
   // These describe the selected series.
   absl::string_view series_;
   bool exists_ = false;

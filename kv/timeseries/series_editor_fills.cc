@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <iterator>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -25,25 +25,36 @@ constexpr uint64_t kYoungStreamNs = uint64_t{3'600'000} * kPointNsPerMs;
 
 }  // namespace
 
-std::vector<SeriesEditor::SavedPoint> SeriesEditor::DecodeSaved(
-    const std::vector<api::Mark>& marks) {
-  std::vector<SavedPoint> saved;
-  std::multiset<uint32_t> lineages;
-  for (const api::Mark& mark : marks) {
-    SavedPoint one{mark.stream, {mark.time_ns, PointRole::kOwn, false, {}}};
-    if (mark.stream == 0 || mark.time_ns == 0 || !DecodeTotal(mark.state, &one.point.total))
-      continue;
-    if (!one.is_shared()) {
-      if (one.point.total.is_superseded()) continue;
-      one.point.total.set_guest(mark.stream);
+std::vector<SeriesEditor::SavedPoint> SeriesEditor::ListSaved() {
+  std::map<uint64_t, SavedPoint> chains;
+  for (const api::Mark& mark : scratch_.marks()) {
+    SavedPoint one{mark.stream, {mark.time_ns, PointRole::kOwn, false, {}}, mark.time_ns};
+    if (mark.stream != 0 && mark.time_ns != 0 && DecodeTotal(mark.state, &one.point.total))
+      chains.emplace(mark.stream, std::move(one));
+  }
+  Expect(ForEachChain(scratch_.points(), [&chains](const EncodedChain& chain) {
+    SavedPoint& one = chains[chain.stream];
+    one.chain = chain.stream;
+    ChainReader reader(chain);
+    for (const TotalPoint& point = reader.point(); reader.Next();) {
+      if (one.first.has_value()) continue;
+      if (point.counts()) one.first = point;
+      if (!point.counts()) one.counts_from_ns = point.time_ns;
     }
-    lineages.insert(one.point.total.lineage());
+    if (reader.point().time_ns >= one.point.time_ns) one.point = reader.point();
+    return reader.ok();
+  }));
+  std::vector<SavedPoint> saved;
+  std::map<uint32_t, int> living;
+  for (auto& [chain, one] : chains) {
+    if (!one.is_shared() && one.point.total.is_superseded()) continue;
+    if (!one.is_shared()) {
+      one.point.total.set_guest(chain);
+      ++living[one.point.total.lineage()];
+    }
     saved.push_back(std::move(one));
   }
-  for (SavedPoint& one : saved) {
-    const auto [first, end] = lineages.equal_range(one.point.total.lineage());
-    one.has_relative = !one.is_shared() && std::next(first) != end;
-  }
+  for (SavedPoint& one : saved) one.has_relative = living[one.point.total.lineage()] > 1;
   return saved;
 }
 
@@ -52,9 +63,7 @@ const SeriesEditor::FirstPoints& SeriesEditor::ListFirstPoints(uint64_t from_ns)
   FirstPoints& firsts = first_points_.emplace();
   std::set<uint64_t> seen;
   const auto add = [&](const EncodedChain& chain) {
-    if (chain.stream != ChainOfLineage(static_cast<uint32_t>(chain.stream >> 32)) ||
-        !seen.insert(chain.stream).second)
-      return true;
+    if (!IsSharedChain(chain.stream) || !seen.insert(chain.stream).second) return true;
     ChainReader reader(chain);
     const TotalPoint& point = reader.point();
     if (reader.Next() && point.role == PointRole::kFromZero) firsts.from_zero.push_back(point);
@@ -75,7 +84,7 @@ uint64_t SeriesEditor::FindSharedChain(const SavedPoint& saved) {
   const uint32_t lineage = saved.point.total.lineage();
   if (lineage != 0) return ChainOfLineage(lineage);
   const StreamMark* const own = FindMark(saved.chain);
-  if (own != nullptr && own->time_ns > saved.point.time_ns) return 0;
+  if (own != nullptr && own->time_ns > saved.point.time_ns && !IsClosed(*own)) return 0;
   const auto& chains = ListFirstPoints(saved.point.time_ns).chains;
   const auto found = chains.find(saved.chain);
   return found == chains.end() ? 0 : found->second;
@@ -85,56 +94,146 @@ uint64_t SeriesEditor::FindSharedChain(const SavedPoint& saved) {
 bool SeriesEditor::MayBeCountedAgain(const SavedPoint& saved, const std::vector<SavedPoint>& all) {
   const TotalPoint& point = saved.point;
   const StreamMark* const own = FindMark(saved.chain);
-  if ((own != nullptr && own->time_ns > point.time_ns) ||
-      std::ranges::find(scratch_.marks(), saved.chain, &api::Mark::stream) ==
-          scratch_.marks().end() ||
+  if ((own != nullptr && own->time_ns > point.time_ns) || saved.counted_ns == 0 ||
       !HasGrown(point.total, storage::v1::RunningTotal::default_instance()))
     return false;
   return std::ranges::any_of(ListFirstPoints(point.time_ns).from_zero, [&](const TotalPoint& live) {
     const uint64_t stream = live.total.guest();
+    const auto is_saved = [&] {
+      const StreamMark* const mark = FindMark(stream);
+      return mark != nullptr && !IsClosed(*mark);
+    };
     return live.time_ns > point.time_ns &&
            (live.time_ns <= point.time_ns + kYoungStreamNs || live.total.counts_first_total()) &&
-           CanFollow(live.total, point.total) && FindMark(stream) == nullptr &&
+           CanFollow(live.total, point.total) && !is_saved() &&
            std::ranges::find(all, stream, &SavedPoint::chain) == all.end();
   });
 }
 
-bool SeriesEditor::PlanFill(std::vector<SavedPoint>* all) {
-  const auto fits = [&](SavedPoint& saved) {
+// A void point proves that there are several senders, even if its cell is then refused.
+bool SeriesEditor::PartSavedSenders(absl::string_view histogram) {
+  api::EncodedCell cell;
+  return histogram.empty() || !Expect(api::SplitCell(histogram, &cell)) ||
+         ForEachChain(cell.points, [this](const EncodedChain& chain) {
+           const StreamMark* const live =
+               IsSharedChain(chain.stream) ? FindMark(chain.stream) : nullptr;
+           if (live == nullptr || IsClosed(*live)) return true;
+           ChainReader reader(chain);
+           const TotalPoint& point = reader.point();
+           while (reader.Next()) continue;
+           return !point.is_void() || live->time_ns <= point.time_ns ||
+                  Dissolve(*live, point.time_ns, point.time_ns).has_value();
+         });
+}
+
+bool SeriesEditor::PlanFill(CellPlace place, std::vector<SavedPoint>* all) {
+  const bool is_possible = std::ranges::all_of(*all, [&](SavedPoint& saved) {
     if (placer_.has_value() && placer_->is_full()) FlushPoints();
-    const TotalPoint& point = saved.point;
     saved.shared = FindSharedChain(saved);
-    if (saved.shared == 0) return !MayBeCountedAgain(saved, *all);
-    const StreamMark* const found = FindMark(saved.shared);
-    if (found == nullptr || found->time_ns <= point.time_ns) return true;
-    const StreamMark newest = *found;
-    const std::optional<TotalPoint> next = Placer().FindNext(saved.shared, point.time_ns + 1).after;
-    if (!next.has_value()) return true;
-    saved.leads_on = next->total.guest() == point.total.guest();
-    if (saved.leads_on) return true;
-    if (!saved.is_shared() && (IsClosed(newest) || HasLivingRelative(saved, *all))) return true;
-    saved.leads_on = !point.total.is_superseded();
-    saved.is_contradicted = !saved.leads_on || !CanFollow(next->total, point.total);
-    if (!saved.is_contradicted) return true;
-    if (IsClosed(newest)) return point.total.is_superseded();
-    return SharedChain(&Placer(), newest, point.time_ns).Reaches(next->time_ns);
-  };
-  const bool is_possible = std::ranges::all_of(*all, fits);
+    if (!PlanBesideLate(place, &saved)) return false;
+    return saved.shared == 0 ? !MayBeCountedAgain(saved, *all) : PlanLink(place, *all, &saved);
+  });
   FlushPoints();
   return is_possible;
 }
 
-// A mark of the series may be that of an earlier cell, whose stream this cell has superseded.
+// A sender's queue may have held points that are older than the saved ones.
+bool SeriesEditor::PlanBesideLate(CellPlace place, SavedPoint* saved) {
+  if (saved->counted_ns != 0) {
+    const auto own = Placer().Locate(saved->chain, saved->counted_ns - 1, FindMark(saved->chain));
+    const uint64_t from_ns = own.before.has_value() ? own.before->time_ns - 1 : 0;
+    for (const uint64_t chain : {saved->chain, saved->shared}) {
+      if (chain == 0 || FindMark(chain) == nullptr) continue;
+      const auto live = Placer().FindLive(chain, from_ns, saved->counted_ns, std::nullopt);
+      if (live.has_value() &&
+          (live->counts() || live->is_void() || live->time_ns < saved->counted_ns))
+        return false;
+    }
+  }
+  if (!saved->first.has_value()) return true;
+  if (saved->shared != 0 && !saved->is_shared() && FindMark(saved->shared) != nullptr &&
+      Placer().FindLive(saved->shared, saved->counts_from_ns, saved->point.time_ns, std::nullopt))
+    return false;
+  if (FindMark(saved->chain) == nullptr) return true;
+  // Those that have moved to another chain no longer show how they lie among the saved ones.
+  if (saved->is_shared() && !saved->point.is_void() && IsClosed(*FindMark(saved->chain))) {
+    return !Placer().FindLive(saved->chain, saved->counts_from_ns, saved->point.time_ns,
+                              std::nullopt);
+  }
+  saved->late = Placer().FindLive(saved->chain, saved->counts_from_ns, saved->point.time_ns, place);
+  return !saved->late.has_value() || (saved->late->time_ns < saved->first->time_ns &&
+                                      CanFollow(saved->first->total, saved->late->total));
+}
+
+bool SeriesEditor::PlanLink(CellPlace place, const std::vector<SavedPoint>& all,
+                            SavedPoint* saved) {
+  const TotalPoint& point = saved->point;
+  const StreamMark* const found = FindMark(saved->shared);
+  if (found == nullptr || found->time_ns <= point.time_ns || point.is_void()) return true;
+  const StreamMark newest = *found;
+  const PointPlacer::Neighbours around = Placer().FindNext(saved->shared, point.time_ns + 1);
+  if (!around.after.has_value()) return true;
+  const TotalPoint& next = *around.after;
+  const bool is_closed = IsClosed(newest);
+  const bool is_own = next.total.guest() == point.total.guest();
+  const auto goes_on_from = [&next](const std::optional<TotalPoint>& earlier) {
+    return earlier.has_value() && earlier->total.guest() == next.total.guest() &&
+           !earlier->total.is_superseded() && CanFollow(next.total, earlier->total);
+  };
+  if (is_own) saved->link = point;
+  if (!saved->is_shared() && !is_closed && HasLivingRelative(*saved, all)) {
+    saved->dissolves = true;
+  } else if (is_own || (is_closed && !saved->is_shared())) {
+    return true;
+  } else if (CanFollow(next.total, point.total)) {
+    saved->link = point;
+  } else if (saved->is_shared() && around.after_place.start_ms == place.start_ms &&
+             around.after_place.level == place.level) {
+    if (is_closed) return false;
+    saved->dissolves = true;
+  } else if (saved->is_shared() && (goes_on_from(around.before) || goes_on_from(saved->first))) {
+    return false;  // Only a later cell could show whether this one has the step to a second sender.
+  } else {
+    // A later cell may show that the total was reset. Until then, `next` is a first one again.
+    saved->link = {point.time_ns, PointRole::kOwn, false, next.total};
+    if (next.role == PointRole::kFromZero) {
+      saved->link->total.Clear();
+      saved->link->total.set_sum(0);
+      saved->link->total.set_guest(next.total.guest());
+    }
+    saved->link->total.set_is_superseded(true);  // No sender has had this total at that time.
+  }
+  return !saved->dissolves || SharedChain(&Placer(), newest, point.time_ns).Reaches(next.time_ns);
+}
+
+// A mark of the series may be that of an earlier cell, whose stream was superseded in this cell or
+// in one that is left out.
 bool SeriesEditor::HasLivingRelative(const SavedPoint& saved, const std::vector<SavedPoint>& all) {
   const auto is_living = [&](const StreamMark& mark) {
-    return mark.stream != saved.shared && mark.stream != saved.chain &&
+    return !IsSharedChain(mark.stream) && mark.time_ns < saved.point.time_ns &&
            DecodeTotal(mark.total, &total_before_) && !total_before_.is_superseded() &&
            total_before_.lineage() == saved.point.total.lineage() &&
+           !CanFollow(saved.point.total, total_before_) &&
            std::ranges::find(scratch_.marks(), mark.stream, &api::Mark::stream) ==
                scratch_.marks().end() &&
            std::ranges::find(all, mark.stream, &SavedPoint::chain) == all.end();
   };
-  return saved.has_relative || SearchMarks(is_living, kRelativeRowsMax).has_value();
+  return saved.point.total.lineage() != 0 &&
+         (saved.has_relative || SearchMarks(is_living, kRelativeRowsMax).has_value());
+}
+
+// Below cluster version 14, a live relative has gone on under a mark of its own.
+void SeriesEditor::SupersedeIfContinued(const SavedPoint& saved) {
+  const auto continues = [&](const StreamMark& mark) {
+    return mark.time_ns > saved.point.time_ns && DecodeTotal(mark.total, &total_before_) &&
+           !total_before_.is_superseded() &&
+           total_before_.lineage() == saved.point.total.lineage() &&
+           CanFollow(total_before_, saved.point.total);
+  };
+  if (saved.is_shared() || saved.has_relative || saved.point.total.lineage() == 0 ||
+      !SearchMarks(continues, kRelativeRowsMax).has_value())
+    return;
+  NoteLeaving(saved.point.time_ns, saved.point.total);
 }
 
 bool SeriesEditor::LinkRestored(uint64_t chain, TotalPoint point) {
@@ -149,29 +248,41 @@ bool SeriesEditor::LinkRestored(uint64_t chain, TotalPoint point) {
          Placer().Link(chain, point, around);
 }
 
-// A void point has the time of the one that it replaces.
+// A void point has the time of the one that it replaces, and no saved point opens its chain again.
 void SeriesEditor::RestoreMark(const StreamMark& mark) {
   const StreamMark* const found = FindMark(mark.stream);
+  const bool may_close = found != nullptr && keeps_points_ && IsSharedChain(mark.stream);
+  if (may_close && fills_ && IsClosed(*found) && !IsClosed(mark)) return;
   if (found == nullptr || found->time_ns < mark.time_ns ||
-      (found->time_ns == mark.time_ns && keeps_points_ && IsClosed(mark)))
+      (found->time_ns == mark.time_ns && may_close && IsClosed(mark)))
     SetMark(found, mark.stream, mark.time_ns, mark.total);
 }
 
 bool SeriesEditor::JoinLiveStreams(const SavedPoint& saved) {
   const TotalPoint& point = saved.point;
   const bool is_void = point.total.is_superseded();
+  if (saved.late.has_value() && !LinkRestored(saved.chain, *saved.late)) return false;
   if (!is_void && !(saved.is_shared() && fills_) && !LinkRestored(saved.chain, point)) return false;
-  if (saved.leads_on && !LinkRestored(saved.shared, point)) return false;
-  const StreamMark* const found = saved.shared == 0 ? nullptr : FindMark(saved.shared);
-  if (found == nullptr) return true;
+  if (saved.link.has_value() && !LinkRestored(saved.shared, *saved.link)) return false;
+  if (saved.shared == 0) return true;
+  const StreamMark* const found = FindMark(saved.shared);
+  if (found == nullptr) {
+    SupersedeIfContinued(saved);
+    return true;
+  }
   const StreamMark newest = *found;
-  const auto dissolve = [this](StreamMark last, uint64_t from_ns) {
-    FlushPoints();
-    return Dissolve(SharedChain(&Placer(), std::move(last), from_ns)).has_value();
+  const auto dissolve = [this](const StreamMark& last, uint64_t from_ns) {
+    return Dissolve(last, from_ns, last.time_ns).has_value();
   };
+  if (saved.dissolves && !IsClosed(newest)) return dissolve(newest, FinalBefore(point.time_ns));
   if (!IsClosed(newest)) {
-    return !saved.is_contradicted ||
-           dissolve(newest, is_void ? point.time_ns : FinalBefore(point.time_ns));
+    if (saved.is_shared() && total_before_.guest() != point.total.guest())
+      NoteLeaving(point.time_ns, point.total);
+    // The live points are all delayed ones, so the next must count from the saved one.
+    if (!saved.is_shared() && newest.time_ns < point.time_ns &&
+        CanFollow(point.total, total_before_))
+      SetMark(FindMark(saved.shared), saved.shared, point.time_ns, point.total.SerializeAsString());
+    return true;
   }
   if (!saved.is_shared() || is_void) return true;
   // The live senders have dissolved the chain, which would have taken such recent points with it.

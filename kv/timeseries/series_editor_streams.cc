@@ -29,6 +29,9 @@ namespace {
 constexpr uint64_t kEqualTimesMax = 1000;
 // The times of the things in one scrape differ by less.
 constexpr uint64_t kOneScrapeNs = 5 * kPointNsPerMs;
+// A command that has read so many points, in some tenths of a second, leaves further chains to the
+// senders' next exports.
+constexpr size_t kDissolvingWorkMax = 20'000;
 
 // [C-23] Only the mark is left of the points around it. They have counted what this one has. An
 // old point is no delayed copy but a backfill.
@@ -71,8 +74,8 @@ bool SeriesEditor::HasSharedChain(const storage::v1::RecordedCell& cell) {
          FindMark(ChainOfLineage(total_.lineage())) != nullptr;
 }
 
-bool SeriesEditor::IsClosed(const StreamMark& shared) {
-  return DecodeTotal(shared.total, &total_before_) && total_before_.is_superseded();
+bool SeriesEditor::IsClosed(const StreamMark& mark) {
+  return DecodeTotal(mark.total, &total_before_) && total_before_.is_superseded();
 }
 
 std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
@@ -80,14 +83,15 @@ std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
   const uint64_t stream = point.total.guest();
   const uint64_t shared = ChainOfLineage(point.total.lineage());
   if (shared == 0) return stream;
-  const StreamMark* newest = FindMark(shared);
+  const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
+  const StreamMark* const newest = FindMark(shared);
   if (newest == nullptr) return ChooseFirstChain(point);
   const bool is_late = point.time_ns <= newest->time_ns;
-  if (IsClosed(*newest)) return is_late ? ChooseBesideClosed(point) : stream;
+  if (IsClosed(*newest)) return GoApart(point, newest->time_ns, cell.place());
   const bool is_last_guest = total_before_.guest() == stream;
-  const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
   if (!is_late && is_last_guest && !is_one_of_many) return shared;
-  const PointPlacer::Neighbours around = Placer().Locate(shared, point.time_ns, newest);
+  const StreamMark last = *newest;
+  const PointPlacer::Neighbours around = Placer().Locate(shared, point.time_ns, &last);
   if (is_late && !around.same.has_value() && !around.after.has_value()) {
     // Below cluster version 14, each stream had a mark of its own.
     const StreamMark* const own = FindMark(stream);
@@ -97,7 +101,18 @@ std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
     if (earlier.has_value() && earlier->time_ns >= point.time_ns) return std::nullopt;
   }
   if (!is_one_of_many && !Contradicts(point, around)) return shared;
-  return Part(point, around, is_one_of_many, cell.place());
+  if (!is_one_of_many && !around.same.has_value()) {
+    const bool is_too_high =
+        !around.before.has_value() || CanFollow(point.total, around.before->total);
+    if (is_too_high && Doubt(point, last)) return std::nullopt;
+    const StreamMark* const own = is_late ? nullptr : FindMark(stream);
+    const bool is_reset =
+        own != nullptr && DecodeTotal(own->total, &total_) && !CanFollow(point.total, total_);
+    if (is_reset) return shared;
+  }
+  const uint64_t time_ns = std::min(point.time_ns, last.time_ns);
+  if (!Part(last, FinalBefore(time_ns), time_ns, cell.place())) return std::nullopt;
+  return GoApart(point, last.time_ns, cell.place());
 }
 
 // A stream from below cluster version 14 keeps its own chain until a relative continues it.
@@ -109,19 +124,14 @@ std::optional<uint64_t> SeriesEditor::ChooseFirstChain(const TotalPoint& point) 
   if (is_known && !IsClosed(*own)) return stream;
   storage::v1::RunningTotal other;
   const std::optional<StreamMark> relative = FindRelative(stream, lineage, &other);
-  if (!relative.has_value() && is_known) return stream;
-  if (!relative.has_value()) {
-    begun_.emplace(series_, lineage);
-  } else if (point.time_ns <= relative->time_ns) {
+  if (!relative.has_value()) return is_known ? stream : ChainOfLineage(lineage);
+  if (point.time_ns <= relative->time_ns) {
     const bool may_be_counted = point.time_ns < relative->time_ns && CanFollow(other, point.total);
     return is_known || may_be_counted ? std::nullopt : std::optional(stream);
-  } else if (CanFollow(point.total, other)) {
-    other.set_guest(relative->stream);
-    SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
-  } else {
-    return stream;
   }
-  static_cast<void>(IsOneOfMany(point));
+  if (!CanFollow(point.total, other)) return stream;
+  other.set_guest(relative->stream);
+  SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
   return ChainOfLineage(lineage);
 }
 
@@ -139,69 +149,99 @@ std::optional<uint64_t> SeriesEditor::ChooseBesideClosed(const TotalPoint& point
              : std::optional(point.total.guest());
 }
 
-std::optional<uint64_t> SeriesEditor::Part(const TotalPoint& point,
-                                           const PointPlacer::Neighbours& around,
-                                           bool is_one_of_many, uint32_t place) {
+// A clock that was set back puts high totals before lower ones, but only until it has caught up.
+bool SeriesEditor::Doubt(const TotalPoint& point, const StreamMark& newest) {
   const uint64_t stream = point.total.guest();
-  const uint32_t lineage = point.total.lineage();
-  if (indissoluble_.contains({series_, lineage})) return std::nullopt;
-  FlushPoints();
-  const StreamMark* const found = FindMark(ChainOfLineage(lineage));
-  if (found == nullptr) return std::nullopt;
-  const StreamMark newest = *found;
-  const uint64_t time_ns = std::min(point.time_ns, newest.time_ns);
-  const SharedChain chain(&Placer(), newest, FinalBefore(time_ns));
-  const bool is_between = !is_one_of_many && !around.same.has_value();
-  if (is_between && chain.IsOwnReset(point)) return newest.stream;
-  // A clock that was set back puts a high total before lower ones.
-  const bool is_too_high =
-      is_between && (!around.before.has_value() || CanFollow(point.total, around.before->total));
-  const bool may_be_one_sender =
-      is_one_of_many || !chain.Has(stream) ? chain.Alternates() : is_too_high;
-  std::optional<SharedChain::Dissolved> dissolved;
-  if (!may_be_one_sender && !chain.AlternatesForLong() && chain.Reaches(time_ns))
-    dissolved = Dissolve(chain);
-  if (!dissolved.has_value()) {
-    if (!is_too_high) indissoluble_.emplace(series_, lineage);
-    return std::nullopt;
-  }
-  if (dissolved->has_baseline) baselines_.push_back(place);
-  return point.time_ns <= newest.time_ns ? ChooseBesideClosed(point) : stream;
+  if (DecodeTotal(newest.total, &total_) && total_.guest() == stream) return true;
+  const StreamMark* const own = FindMark(stream);
+  if (own == nullptr || !DecodeTotal(own->total, &total_)) return false;
+  if (total_.doubted_until_ms() != 0 || own->time_ns >= point.time_ns)
+    return point.time_ms() <= std::max(total_.doubted_until_ms(), own->time_ns / kPointNsPerMs);
+  total_.set_doubted_until_ms(newest.time_ns / kPointNsPerMs);
+  SetMark(own, stream, own->time_ns, total_.SerializeAsString());
+  return true;
 }
 
-std::optional<SharedChain::Dissolved> SeriesEditor::Dissolve(const SharedChain& chain) {
+// However long the stream was away, the one that has followed it was another sender.
+std::optional<uint64_t> SeriesEditor::GoApart(const TotalPoint& point, uint64_t closed_ns,
+                                              uint32_t place) {
+  const uint64_t stream = point.total.guest();
+  const uint64_t shared = ChainOfLineage(point.total.lineage());
+  const StreamMark* const own = FindMark(stream);
+  if (own != nullptr && own->time_ns < point.time_ns && IsClosed(*own)) {
+    const std::optional<TotalPoint> next = Placer().FindNext(shared, own->time_ns + 1).after;
+    if (next.has_value() && next->total.guest() != stream && next->time_ns < point.time_ns &&
+        !Part({shared, next->time_ns, next->total.SerializeAsString()}, next->time_ns,
+              next->time_ns, place))
+      return std::nullopt;
+  }
+  return point.time_ns <= closed_ns ? ChooseBesideClosed(point) : stream;
+}
+
+bool SeriesEditor::Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place) {
+  if (dissolving_work_ > kDissolvingWorkMax) return false;
+  const std::optional<SharedChain::Dissolved> dissolved =
+      Dissolve(std::move(last), from_ns, needed_ns);
+  if (dissolved.has_value() && dissolved->has_baseline) baselines_.push_back(place);
+  return dissolved.has_value();
+}
+
+void SeriesEditor::NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total) {
+  const StreamMark* const newest = FindMark(chain);
+  storage::v1::RunningTotal last;
+  storage::v1::RunningTotal added;
+  if (newest == nullptr || !DecodeTotal(newest->total, &last) || !DecodeTotal(total, &added) ||
+      last.guest() == added.guest() || last.is_superseded())
+    return;
+  const bool is_late = time_ns < newest->time_ns;
+  NoteLeaving(is_late ? time_ns : newest->time_ns, std::move(is_late ? added : last));
+}
+
+// Such marks stay out of the head, which the shared chain needs for each point.
+void SeriesEditor::NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total) {
+  const uint64_t stream = total.guest();
+  const StreamMark* const own = FindMark(stream);
+  if (stream == 0 || (own != nullptr && own->time_ns > time_ns)) return;
+  const bool has_left =
+      own != nullptr && DecodeTotal(own->total, &total_) && total_.first_left_ms() != 0;
+  total.set_first_left_ms(has_left ? total_.first_left_ms() : time_ns / kPointNsPerMs);
+  total.clear_guest();
+  total.set_is_superseded(true);
+  SetMark(own == nullptr ? &row_mark_ : own, stream, time_ns, total.SerializeAsString());
+}
+
+std::optional<SharedChain::Dissolved> SeriesEditor::Dissolve(StreamMark last, uint64_t from_ns,
+                                                             uint64_t needed_ns) {
+  FlushPoints();
+  const SharedChain chain(&Placer(), std::move(last), from_ns);
+  dissolving_work_ += chain.work();
   const auto find_mark = [this](uint64_t stream) { return FindMark(stream); };
-  std::optional<SharedChain::Dissolved> dissolved = chain.Dissolve(find_mark);
+  std::optional<SharedChain::Dissolved> dissolved;
+  if (chain.Reaches(needed_ns)) dissolved = chain.Dissolve(find_mark);
   if (!dissolved.has_value()) {
-    dissolved = chain.DissolveMarks(find_mark);
+    if (chain.Reaches(needed_ns)) dissolved = chain.DissolveMarks(find_mark);
     std::vector<PlacedCell> discarded;
     status_.Update(Placer().Finish(&discarded));
     placer_.reset();
   }
+  FlushPoints();
   if (!dissolved.has_value()) return dissolved;
   for (const auto& [stream, mark] : dissolved->marks)
     SetMark(FindMark(stream), stream, mark.time_ns, mark.total);
   return dissolved;
 }
 
-// A receiver gives one start and nearly one time to all things that it scrapes, such as tables. In
-// a chain with a past, two streams may be one export that was repeated through another Collector.
+// A receiver gives one start and nearly one time to all things that it scrapes, such as tables.
 bool SeriesEditor::IsOneOfMany(const TotalPoint& point) {
-  const uint32_t lineage = point.total.lineage();
   const auto key = [&](uint64_t time_ns, uint64_t stream) {
-    return std::tuple(lineage, series_, time_ns, stream);
+    return std::tuple(point.total.lineage(), series_, time_ns, stream);
   };
   const uint64_t own = point.total.guest();
   offered_.insert(key(point.time_ns, own));
-  const auto end = offered_.lower_bound(key(point.time_ns + kOneScrapeNs, 0));
-  auto offered =
-      offered_.lower_bound(key(point.time_ns - std::min(point.time_ns, kOneScrapeNs), 0));
-  for (uint64_t second = own; offered != end; ++offered) {
-    const uint64_t one = std::get<3>(*offered);
-    if (one == own || one == second) continue;
-    if (std::exchange(second, one) != own || begun_.contains({series_, lineage})) return true;
-  }
-  return false;
+  return std::any_of(
+      offered_.lower_bound(key(point.time_ns - std::min(point.time_ns, kOneScrapeNs), 0)),
+      offered_.lower_bound(key(point.time_ns + kOneScrapeNs, 0)),
+      [own](const auto& other) { return std::get<3>(other) != own; });
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
@@ -224,7 +264,8 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   PointPlacer::Neighbours around = locate();
   for (uint64_t tries = 1; around.same.has_value(); ++tries) {
     // An equal point of another stream is kept, in case that the chain is dissolved.
-    const bool is_of_other = around.same->total.guest() != point.total.guest();
+    const bool is_of_other = around.same->total.guest() != point.total.guest() &&
+                             CanFollow(point.total, around.same->total);
     if (is_native || !(is_of_other || HasGrown(point.total, around.same->total))) return true;
     if (tries == kEqualTimesMax) return false;
     ++point.time_ns;
@@ -261,7 +302,10 @@ bool SeriesEditor::PutPoint(CellPlace place, const storage::v1::RecordedCell& ce
       around.before.has_value() && around.before->total.guest() != point.total.guest();
   const bool may_lose_values = point.role != PointRole::kFromZero &&
                                LosesValuesIfFirst(cell, point.total) && !around.before.has_value();
+  const bool is_guest = point.total.guest() != 0;
   const bool is_kept = Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
+  if (is_kept && is_guest && (is_join || around.after.has_value()))
+    NoteGuests(chain, time_ns, total);
   const StreamMark* const mark = FindMark(chain);
   if ((mark == nullptr || precedes_first) && is_kept && may_lose_values)
     baselines_.push_back(cell.place());

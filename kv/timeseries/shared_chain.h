@@ -14,6 +14,8 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/string_view.h"
+#include "api/timeseries/cell_parts.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
 #include "kv/timeseries/series_rows.h"
@@ -28,7 +30,11 @@ inline uint64_t FinalBefore(uint64_t time_ns) {
 // The id is stored. It does not depend on which stream came first, so restored and new points meet
 // in one chain.
 inline uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
+inline bool IsSharedChain(uint64_t chain) { return static_cast<uint32_t>(chain) == 0; }
 
+// Adds each stream that has points in the shared chains of a cell, with its newest time and without
+// a state. Returns false if the points are malformed.
+bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks);
 // Returns whether the point would make a total fall more often than it does without it.
 bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around);
 // Returns whether the point and those of other streams around it cannot be of one sender.
@@ -50,13 +56,8 @@ class SharedChain {
 
   // Returns whether all points from this time on were read.
   bool Reaches(uint64_t time_ns) const;
-  bool Has(uint64_t stream) const;
-  // Returns whether the point lies below the previous one of its own stream.
-  bool IsOwnReset(const TotalPoint& point) const;
-  // Returns whether a stream has come back after another one, with growth on the way.
-  bool Alternates() const { return AlternatesAmong(points_.size()); }
-  // Returns whether that has probably begun before the points that were read.
-  bool AlternatesForLong() const { return !is_whole_ && AlternatesAmong(points_.size() / 2); }
+  // Returns how much work the reading was, in points.
+  size_t work() const { return work_; }
 
   // Moves the points to the chains of their streams. Returns nothing if a cell lacks the room. The
   // placer's changes must then be discarded.
@@ -67,18 +68,19 @@ class SharedChain {
  private:
   // Returns the last point before this time, unless it or the point of this time is void.
   std::optional<TotalPoint> SkipCounted(uint64_t time_ns) const;
-  bool AlternatesAmong(size_t oldest) const;
   // Returns the index of the first point that another stream's follows, or else of the last point.
   size_t FindFirstJoin() const;
-  // With `keeps_before`, the point goes on counting from its predecessor, whoever's that is.
-  bool Move(const PointPlacer::Found& found, bool keeps_before, FindMark find_mark,
+  // `boundary` is the first point that moves, if earlier ones stay, and else null.
+  bool Move(const PointPlacer::Found& found, const PointPlacer::Found* boundary, FindMark find_mark,
             Dissolved* result) const;
+  void OfferOwnMark(TotalPoint point, FindMark find_mark, Dissolved* result) const;
   void Close(FindMark find_mark, Dissolved* result) const;
 
   PointPlacer* const placer_;
   const StreamMark last_;
   std::vector<PointPlacer::Found> points_;  // They ascend.
-  bool is_whole_ = false;                   // No earlier point counts in the chain.
+  size_t work_ = 0;
+  bool is_whole_ = false;  // No earlier point counts in the chain.
 };
 
 }  // namespace rasputin::kv

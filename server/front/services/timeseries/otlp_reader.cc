@@ -206,6 +206,8 @@ size_t OtlpReader::EnterList(uint32_t index) {
     scope_status_ = point_.attributes.Read(list.scope, Scope::kAttributesFieldNumber);
     const absl::string_view name = api::FindBytes(list.scope, Scope::kNameFieldNumber);
     is_scraped_ = IsCollectorsReceiver(name);
+    // Such a component, as spanmetricsconnector, copies the resource of the SDK's spans.
+    is_derived_ = absl::EndsWith(name, "connector") || absl::EndsWith(name, "processor");
     library_hash_ = MixIntoHash(point_.attributes.hash(), name);
     scope_hash_ =
         MixIntoHash(library_hash_, api::FindBytes(list.scope, Scope::kVersionFieldNumber));
@@ -267,7 +269,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   cell->set_nanoseconds(static_cast<uint32_t>(point_.time_ns % kPointNanosecondsPerMs));
   if (!list.unit.empty()) cell->set_unit(list.unit.data(), list.unit.size());
   cell->set_may_be_counted(MayHavePast());
-  cell->set_is_of_sdk(target_.keeps_points && resource_.is_sdk && !is_scraped_);
+  cell->set_is_of_sdk(target_.keeps_points && resource_.is_sdk && !is_scraped_ && !is_derived_);
   return absl::OkStatus();
 }
 

@@ -103,6 +103,7 @@ class OtlpReader final : public CellSource {
   uint64_t scope_hash_ = 0;
   uint64_t library_hash_ = 0;  // It leaves out the scope's version.
   bool is_scraped_ = false;    // The scope is a receiver of the Collector.
+  bool is_derived_ = false;    // A Collector has made the metrics from other data.
   std::optional<uint32_t> list_;
   uint64_t list_hash_ = 0;
   // These keep their memory from point to point.
