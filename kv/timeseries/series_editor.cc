@@ -370,6 +370,7 @@ bool SeriesEditor::Replace(CellPlace place, absl::string_view histogram,
   for (const api::Mark& mark : marks) {
     if (mark.stream != 0) RestoreMark({mark.stream, mark.time_ns, mark.state});
   }
+  if (keeps_points_) RestoreGuests(scratch_.points());
   bool is_joined = true;
   for (const SavedPoint& point : saved) is_joined &= JoinLiveStreams(point);
   FlushPoints();

@@ -207,6 +207,8 @@ class SeriesEditor {
   bool PlanFill(CellPlace place, std::vector<SavedPoint>* all);
   bool PlanBesideLate(CellPlace place, SavedPoint* saved);
   bool PlanLink(CellPlace place, const std::vector<SavedPoint>& all, SavedPoint* saved);
+  // Returns whether the chain seems to have had a saved cell with these times already.
+  bool WasSeen(uint64_t chain, uint64_t first_ns, uint64_t last_ns);
   // Returns the shared chain that the saved stream may have gone on in, or 0.
   uint64_t FindSharedChain(const SavedPoint& saved);
   // It reads the cells from this time on, once for each series.
@@ -220,6 +222,8 @@ class SeriesEditor {
   // Gives a copy of the point to the next one of the chain. Returns false if there is no room.
   bool LinkRestored(uint64_t chain, TotalPoint point);
   void RestoreMark(const StreamMark& mark);
+  // Gives a mark to each stream that another follows in the shared chains of a restored cell.
+  void RestoreGuests(absl::string_view points);
 
   // Removes the oldest due cells of a level. The first start is always finished, so that each
   // command gets further, unless it meets a fill.

@@ -137,11 +137,21 @@ bool SeriesEditor::PlanFill(CellPlace place, std::vector<SavedPoint>* all) {
   return is_possible;
 }
 
+// An earlier state of the cell has had the long search, which is too slow for many short streams.
+bool SeriesEditor::WasSeen(uint64_t chain, uint64_t first_ns, uint64_t last_ns) {
+  const StreamMark* const mark = FindMark(chain);
+  return mark != nullptr && mark->time_ns >= first_ns &&
+         (mark->time_ns <= last_ns || Placer().FindSame(chain, first_ns).same.has_value());
+}
+
 // A sender's queue may have held points that are older than the saved ones.
 bool SeriesEditor::PlanBesideLate(CellPlace place, SavedPoint* saved) {
   if (saved->counted_ns != 0) {
-    const auto own = Placer().Locate(saved->chain, saved->counted_ns - 1, FindMark(saved->chain));
-    const uint64_t from_ns = own.before.has_value() ? own.before->time_ns - 1 : 0;
+    uint64_t from_ns = FinalBefore(saved->counted_ns);
+    if (!WasSeen(saved->chain, saved->counted_ns, saved->counted_ns)) {
+      const auto own = Placer().Locate(saved->chain, saved->counted_ns - 1, FindMark(saved->chain));
+      from_ns = own.before.has_value() ? own.before->time_ns - 1 : 0;
+    }
     for (const uint64_t chain : {saved->chain, saved->shared}) {
       if (chain == 0 || FindMark(chain) == nullptr) continue;
       const auto live = Placer().FindLive(chain, from_ns, saved->counted_ns, std::nullopt);
@@ -151,6 +161,9 @@ bool SeriesEditor::PlanBesideLate(CellPlace place, SavedPoint* saved) {
     }
   }
   if (!saved->first.has_value()) return true;
+  if (saved->counts_from_ns == 0 &&
+      WasSeen(saved->chain, saved->first->time_ns, saved->point.time_ns))
+    saved->counts_from_ns = FinalBefore(saved->first->time_ns);
   if (saved->shared != 0 && !saved->is_shared() && FindMark(saved->shared) != nullptr &&
       Placer().FindLive(saved->shared, saved->counts_from_ns, saved->point.time_ns, std::nullopt))
     return false;
@@ -258,6 +271,24 @@ void SeriesEditor::RestoreMark(const StreamMark& mark) {
     SetMark(found, mark.stream, mark.time_ns, mark.total);
 }
 
+void SeriesEditor::RestoreGuests(absl::string_view points) {
+  Expect(ForEachChain(points, [this](const EncodedChain& chain) {
+    const StreamMark* const mark = IsSharedChain(chain.stream) ? FindMark(chain.stream) : nullptr;
+    if (mark == nullptr || IsClosed(*mark)) return true;
+    std::map<uint64_t, TotalPoint> left;
+    ChainReader reader(chain);
+    for (TotalPoint before; reader.Next(); before = reader.point()) {
+      const uint64_t stream = before.total.guest();
+      if (stream != reader.point().total.guest() && !before.total.is_superseded())
+        left[stream] = before;
+    }
+    for (const auto& [stream, point] : left) {
+      if (stream != 0) NoteLeaving(point.time_ns, point.total);
+    }
+    return reader.ok();
+  }));
+}
+
 bool SeriesEditor::JoinLiveStreams(const SavedPoint& saved) {
   const TotalPoint& point = saved.point;
   const bool is_void = point.total.is_superseded();
@@ -276,11 +307,11 @@ bool SeriesEditor::JoinLiveStreams(const SavedPoint& saved) {
   };
   if (saved.dissolves && !IsClosed(newest)) return dissolve(newest, FinalBefore(point.time_ns));
   if (!IsClosed(newest)) {
-    if (saved.is_shared() && total_before_.guest() != point.total.guest())
+    const storage::v1::RunningTotal last = total_before_;
+    if (saved.is_shared() && last.guest() != point.total.guest())
       NoteLeaving(point.time_ns, point.total);
     // The live points are all delayed ones, so the next must count from the saved one.
-    if (!saved.is_shared() && newest.time_ns < point.time_ns &&
-        CanFollow(point.total, total_before_))
+    if (!saved.is_shared() && newest.time_ns < point.time_ns && CanFollow(point.total, last))
       SetMark(FindMark(saved.shared), saved.shared, point.time_ns, point.total.SerializeAsString());
     return true;
   }

@@ -105,9 +105,9 @@ std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
     const bool is_too_high =
         !around.before.has_value() || CanFollow(point.total, around.before->total);
     if (is_too_high && Doubt(point, last)) return std::nullopt;
-    const StreamMark* const own = is_late ? nullptr : FindMark(stream);
-    const bool is_reset =
-        own != nullptr && DecodeTotal(own->total, &total_) && !CanFollow(point.total, total_);
+    const StreamMark* const own = FindMark(stream);
+    const bool is_reset = own != nullptr && own->time_ns < point.time_ns &&
+                          DecodeTotal(own->total, &total_) && !CanFollow(point.total, total_);
     if (is_reset) return shared;
   }
   const uint64_t time_ns = std::min(point.time_ns, last.time_ns);

@@ -445,6 +445,21 @@ TEST_F(SharedChainTest, AResetBehindGatewaysCountsOnce) {
   EXPECT_EQ(Sum(), 20 + 4);
 }
 
+TEST_F(SharedChainTest, AResetBehindGatewaysCountsOnceAfterARestoreToo) {
+  Send({{1, 10, 10}, {2, 20, 20}, {3, 21, 30}, {1, 30, 40}});
+  const Cells saved = Save();
+  LoseAll();
+  WriteBack(saved, /*fills=*/false);
+  EXPECT_EQ(Send({{2, 50, 2}, {3, 60, 3}, {1, 70, 4}, {2, 80, 5}}), 0);
+  EXPECT_EQ(Sum(), 30 + 5);
+}
+
+TEST_F(SharedChainTest, ALateResetBehindGatewaysIsRefused) {
+  EXPECT_EQ(Send({{1, 1, 10}, {2, 60, 20}, {1, 120, 30}, {1, 240, 40}, {2, 180, 5}}), 1);
+  EXPECT_EQ(Send({{2, 300, 50}, {1, 360, 60}}), 0);
+  EXPECT_EQ(Sum(), 50);
+}
+
 TEST_F(SharedChainTest, ACopyOfTheFirstOfTwoPointsWithOneTimeIsNoReset) {
   EXPECT_EQ(Send({{1, 1, 900}, {1, 10, 910}, {1, 10, 911}, {2, 10, 910}, {1, 20, 912}}), 0);
   EXPECT_EQ(Sum(), 12);
