@@ -37,6 +37,8 @@ class TimeChooser {
   void AddCell(size_t index, const CellTimes& cell, uint64_t alive_ms, bool goes_on) {
     const bool is_coarse = cell.interval_ms > spacing_ms_;
     const bool begins = index == 0 || has_ended_ || alive_ms > newest_ms_ + kSeriesPauseMs;
+    // The value of a gauge before a pause says nothing about the time after it.
+    const bool is_level = begins && course_ == Course::kGauge;
     uint64_t from_ms = newest_ms_;
     if (begins) {
       // A long cell has many points, whose growth would be missing without a sample before them.
@@ -51,9 +53,9 @@ class TimeChooser {
         if (index > 0) StandStillAfter(index - 1, from_ms);
         StandStillBefore(index, from_ms);
       }
-      Add({from_ms, index, 0});
+      Add({from_ms, index, is_level ? 1.0 : 0.0});
     }
-    stretches_.push_back({index, from_ms, cell.newest_ms});
+    stretches_.push_back({index, from_ms, cell.newest_ms, is_level});
     newest_ms_ = cell.newest_ms;
     if (cell.is_inner && goes_on && !begins) return;
     if (is_coarse || course_ != Course::kGauge) Spread();
@@ -78,6 +80,7 @@ class TimeChooser {
     size_t index;
     uint64_t from_ms;
     uint64_t to_ms;
+    bool is_level;  // The line has that value all the time.
   };
 
   // Of two samples with one time, the later holds.
@@ -116,8 +119,9 @@ class TimeChooser {
       const uint64_t time_ms = from_ms + at_ms;
       while (one->to_ms < time_ms) ++one;
       Add({time_ms, one->index,
-           static_cast<double>(time_ms - one->from_ms) /
-               static_cast<double>(one->to_ms - one->from_ms)});
+           one->is_level ? 1
+                         : static_cast<double>(time_ms - one->from_ms) /
+                               static_cast<double>(one->to_ms - one->from_ms)});
     }
   }
 

@@ -43,6 +43,11 @@ TEST(SampleTimes, ALongCellIsSpreadFromTheCellBeforeIt) {
   EXPECT_EQ(ShowTimes(cells, Course::kGauge, 8900, 9100, 0), "8940=1.5 9090=1.54167");
 }
 
+TEST(SampleTimes, AGaugeDoesNotShowItsOldValueInALongCellAfterAPause) {
+  EXPECT_EQ(ShowTimes({{0, 300, 240}, {3600, 300, 3880}}, Course::kGauge, 3000, 4000, 0),
+            "3600=2 3740=2 3880=2");
+}
+
 TEST(SampleTimes, TheGrowthInAFirstLongCellShowsAlsoInLongBrackets) {
   EXPECT_EQ(ShowTimes({{3600, 3600, 6600}}, Course::kCumulative, 0, 30000, 21600), "3600=0 6600=1");
 }
