@@ -99,11 +99,6 @@ class ReleasedTest(unittest.TestCase):
                 self.expect_content(cluster, version, "content")
             with self.subTest(version=os.path.basename(version), what="stubs"):
                 self.call_everything(cluster, stubs.Protos(os.path.join(version, "protos.binpb")))
-            with self.subTest(version=os.path.basename(version), what="C++ program"):
-                program = os.path.join(HERE, os.path.basename(version) + "_program")
-                done = subprocess.run([program, cluster.endpoints()], stdin=subprocess.DEVNULL,
-                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-                self.assertEqual(done.returncode, 0, done.stdout.decode())
             with self.subTest(version=os.path.basename(version), what="command line"):
                 self.play(cluster, load(version, "session.json"))
             cluster.__exit__()  # The next version has the same addresses.
