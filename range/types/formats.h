@@ -38,7 +38,9 @@ inline constexpr uint32_t kPointsClusterVersion = 14;
 // It allows groups of commits, idempotency keys, sets that keep an expiry, fingerprints of
 // requests, and fills that keep recorded values.
 inline constexpr uint32_t kGroupsClusterVersion = 15;
-inline constexpr uint32_t kNewestClusterVersion = kGroupsClusterVersion;
+// Nodes use all that this version allows, whatever their directories say.
+inline constexpr uint32_t kOldestClusterVersion = 15;
+inline constexpr uint32_t kNewestClusterVersion = 15;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {
