@@ -7,18 +7,6 @@
 
 namespace rasputin::client {
 
-const char* NameOf(BenchOperation operation) {
-  switch (operation) {
-    case BenchOperation::kGet:
-      return "get";
-    case BenchOperation::kSet:
-      return "set";
-    case BenchOperation::kCas:
-      return "cas";
-  }
-  return "?";
-}
-
 std::string BenchKey(uint64_t index) { return absl::StrFormat("bench-%010d", index); }
 
 std::string BenchValue(uint64_t index, size_t bytes) {

@@ -166,13 +166,10 @@ class _Run:
     def _diagnostics(self, units: list[str], as_batch: bool) -> list[str]:
         """Runs clang-tidy once. The paths in the result are relative to the root."""
         checked = self._paths & set().union(*(self._closures[unit] for unit in units))
-        pattern = "|".join(map(re.escape, sorted(checked))).replace("/compat/", "/(compat/)?")
+        pattern = "|".join(map(re.escape, sorted(checked)))
         with tempfile.TemporaryDirectory() as scratch:
-            # The build offers the headers of client/compat under client/, and users of librasputin
-            # include its headers as installed.
-            os.symlink(self._root / "client/compat", f"{scratch}/client")
-            flags = [*_flags(self._headers), f"-I{self._root}", f"-I{scratch}",
-                     f"-I{self._root}/client/c/include"]
+            # Users of librasputin include its headers as installed.
+            flags = [*_flags(self._headers), f"-I{self._root}", f"-I{self._root}/client/c/include"]
             main = self._root / units[0]
             if as_batch:
                 main = self._write_batch(units, pathlib.Path(scratch))
@@ -185,7 +182,7 @@ class _Run:
                  f"--header-filter=/({pattern})$", main, "--", "-xc++", "-ferror-limit=0", *flags],
                 capture_output=True, text=True, check=False)
         text = re.sub(rf"{_SUFFIX}\d+", "", run.stdout).replace(f"{scratch}/copies/", "")
-        text = text.replace(f"{scratch}/client/", "client/compat/").replace(f"{self._root}/", "")
+        text = text.replace(f"{self._root}/", "")
         found = [part for part in _DIAGNOSTIC_START.split(text) if part]
         if run.returncode not in (0, 1) or (run.returncode and not found):
             found.append(f"clang-tidy ended with {run.returncode}: {run.stderr}\n")

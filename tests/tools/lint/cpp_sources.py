@@ -31,8 +31,7 @@ class Sources:
     def _find_own_includes(self, path: str) -> list[str]:
         found = []
         for name in self.includes(path):
-            places = (name, os.path.join(os.path.dirname(path), name), f"client/c/include/{name}",
-                      name.replace("client/", "client/compat/", 1))
+            places = (name, os.path.join(os.path.dirname(path), name), f"client/c/include/{name}")
             found += [os.path.normpath(one) for one in places if (self.root / one).is_file()][:1]
         return found
 

@@ -32,7 +32,7 @@ ORDER = {
     "server/loop": "direct|passwords turn runtime|intake",
     "server/status": "health|inspection",
     "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair supervisor",
-    "client": "route|identity|output|storage tls internal streams . compat|recipes|console "
+    "client": "route|identity|output|storage tls internal streams . recipes|console "
               "archive c|examples|bench|backup|kubernetes etcd cli",
     "client/route": ". hosts",
     "client/storage": "s3",

@@ -52,7 +52,7 @@ _SYSTEM_HEADERS = (
     ("rocksdb", re.compile(r"rocksdb/")),
 )
 # Other projects may depend on targets of these packages.
-_MAY_BE_PUBLIC = re.compile(r"api(/|$)|client(/bench|/route|/compat|/recipes)?$")
+_MAY_BE_PUBLIC = re.compile(r"api(/|$)|client(/recipes)?$")
 _GENERATED = re.compile(r"(rasputin|google/rpc)/.*\.pb\.h$")
 _INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)[">]')
 _DEPENDENCY = re.compile(r'"((?://|@)[^"]*)"')

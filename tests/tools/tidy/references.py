@@ -38,8 +38,7 @@ def check_references(sources: list[SourceFile]) -> list[Finding]:
     """Finds citations that lead nowhere. A file may be cited by the last parts of its path."""
     names = {source.path.split("/", skipped)[-1]
              for source in sources for skipped in range(source.path.count("/") + 1)}
-    # The build offers the headers of client/compat under client/, and a test writes table.md.
-    names |= {name.replace("client/compat/", "client/") for name in names} | {"table.md"}
+    names.add("table.md")  # A test writes it.
     documents = [source for source in sources if source.language == "markdown"]
     rules = {rule for document in documents for rule in RULE_DEFINITION.findall(document.text)}
     anchors = {document.path: _anchors(document) for document in documents}
