@@ -22,7 +22,6 @@ absl::StatusOr<Response> CallBackups(const Caller& caller,
                                      grpc::Status (BackupStub::*method)(grpc::ClientContext*,
                                                                         const Request&, Response*),
                                      const Request& request, CallPlan plan = {}) {
-  plan.recent_method = true;
   Response response;
   const absl::Status status =
       caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {

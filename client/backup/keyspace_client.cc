@@ -30,7 +30,6 @@ absl::StatusOr<Response> CallKeyspace(const Caller& caller, const std::string& n
   request.set_collection(name);
   CallPlan plan;
   plan.mutation = mutation;
-  plan.recent_method = true;
   Response response;
   const absl::Status status =
       caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
