@@ -11,7 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/identity/ascii_text.h"
+#include "api/text/decoding.h"
 #include "client/identity/openssl_scope.h"
 
 namespace rasputin::client {
@@ -38,7 +38,7 @@ absl::Status Encrypted() {
 
 // Explains why a file holds no `what`.
 absl::Status Lacks(absl::string_view what, absl::string_view bytes) {
-  const std::string text = AsciiText(bytes);
+  const std::string text = api::DecodeText(bytes).value_or("");
   const char* hint = "put one there, in PEM (`openssl pkcs12` and `openssl pkcs7` unpack bundles)";
   if (absl::StripAsciiWhitespace(text).empty()) {
     hint = "it is empty, so copy it again";
@@ -54,7 +54,13 @@ absl::Status Lacks(absl::string_view what, absl::string_view bytes) {
 
 // OpenSSL's own reader silently skips a block that is indented or follows a byte order mark. An
 // authority would then be missing from ca.crt.
-absl::StatusOr<std::vector<Block>> SplitBlocks(absl::string_view text) {
+absl::StatusOr<std::vector<Block>> SplitBlocks(absl::string_view bytes) {
+  const absl::StatusOr<std::string> decoded = api::DecodeText(bytes);
+  if (!decoded.ok()) return decoded.status();
+  // Behind a part in UTF-16, a block in ASCII would pass for a comment in Chinese.
+  if (absl::StrContains(bytes, '\0') && absl::StrContains(bytes, kBegin))
+    return absl::InvalidArgumentError("has parts in different encodings; save each as UTF-8");
+  absl::string_view text = *decoded;
   std::vector<Block> blocks;
   while (true) {
     const absl::string_view before = text.substr(0, text.find(kBegin));
@@ -117,7 +123,7 @@ absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(absl::string_view 
         "holds other bytes behind a certificate in DER; convert each part with `openssl x509` "
         "before you join them");
   }
-  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(AsciiText(bytes));
+  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(bytes);
   if (!blocks.ok()) return blocks.status();
   for (const Block& block : *blocks) {
     if (!absl::EndsWith(block.label, "CERTIFICATE")) continue;
@@ -130,13 +136,11 @@ absl::StatusOr<std::vector<CertificatePtr>> ParseCertificates(absl::string_view 
 
 absl::StatusOr<KeyPtr> ParseKey(absl::string_view bytes) {
   const ErrorQueueCleaner cleaner;
-  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(AsciiText(bytes));
+  if (Own(TakeDer(d2i_X509_SIG, &bytes), X509_SIG_free) != nullptr) return Encrypted();
+  KeyPtr key = KeyOfDer(bytes);
+  if (key != nullptr) return key;
+  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(bytes);
   if (!blocks.ok()) return blocks.status();
-  KeyPtr key;
-  if (blocks->empty()) {
-    if (Own(TakeDer(d2i_X509_SIG, &bytes), X509_SIG_free) != nullptr) return Encrypted();
-    key = KeyOfDer(bytes);
-  }
   for (const Block& block : *blocks) {
     if (!absl::EndsWith(block.label, "PRIVATE KEY") || block.label == "OPENSSH PRIVATE KEY")
       continue;
@@ -161,7 +165,7 @@ absl::StatusOr<std::vector<RevocationsPtr>> ParseRevocations(absl::string_view b
   };
   if (append(bytes)) return lists;
   lists.clear();
-  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(AsciiText(bytes));
+  const absl::StatusOr<std::vector<Block>> blocks = SplitBlocks(bytes);
   if (!blocks.ok()) return blocks.status();
   for (const Block& block : *blocks) {
     if (block.label != "X509 CRL") continue;

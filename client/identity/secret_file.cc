@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "api/base/files/durable_file.h"
-#include "client/identity/ascii_text.h"
+#include "api/text/decoding.h"
 #include "client/identity/file_rights.h"
 #include "client/identity/token.h"
 
@@ -140,7 +140,10 @@ absl::StatusOr<std::string> ReadSecretFile(const std::string& path) {
 absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
   const absl::StatusOr<std::string> bytes = ReadSecretFile(path);
   if (!bytes.ok()) return bytes.status();
-  const std::string text = absl::AsciiStrToLower(AsciiText(*bytes));
+  const absl::StatusOr<std::string> decoded = api::DecodeText(*bytes);
+  if (!decoded.ok())
+    return absl::InvalidArgumentError(absl::StrCat(path, " ", decoded.status().message()));
+  const std::string text = absl::AsciiStrToLower(*decoded);
   absl::string_view token = absl::StripAsciiWhitespace(text);
   for (const char* quote : {"\"", "'"})
     token = absl::StripSuffix(absl::StripPrefix(token, quote), quote);

@@ -51,7 +51,7 @@ set(rare_messages rasputin/admin/v1/admin.pb.cc rasputin/type/v1/load.pb.cc)
 list(REMOVE_ITEM messages ${rare_messages})
 rasputin_add_unit(messages SOURCES ${messages})
 rasputin_add_unit(route FOLDER client/route
-  SOURCES api/checksum/crc32c.cc api/text/utf8.cc api/timeseries/series.cc
+  SOURCES api/checksum/crc32c.cc api/text/decoding.cc api/text/utf8.cc api/timeseries/series.cc
           client/route/hosts/shared_aliases.cc)
 rasputin_add_unit(identity FOLDER client/identity
   WITHOUT authority certificate certificate_report certificate_tree secret_file)

@@ -82,6 +82,11 @@ absl::Status ReadValues(const Context& context, api::ValueCounter* values) {
   LineReader lines(input->get(), kLineBytesMax);
   for (std::string text; lines.Next(&text);) {
     if (!lines.too_long() && absl::StripAsciiWhitespace(text).empty()) continue;
+    if (text.find('\0') != std::string::npos) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "line ", lines.number(),
+          ": it has a zero byte: say --encoding UTF-16LE for such text; nothing was recorded"));
+    }
     if (const absl::Status status = AddValue(lines.too_long() ? "" : text, values); !status.ok()) {
       return absl::InvalidArgumentError(
           absl::StrCat("line ", lines.number(), ": ", status.message(), "; nothing was recorded"));

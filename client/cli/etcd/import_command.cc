@@ -36,9 +36,10 @@ absl::StatusOr<std::string> ReadPassword(const Context& context) {
   if (!text.ok()) return text.status();
   std::istringstream file(*text);
   const auto input = TextInput::Open(path == "-" ? context.streams.in : &file, "");
-  if (!input.ok()) return absl::InvalidArgumentError("save --password-file as text in UTF-8");
   std::string password;
-  LineReader(input->get(), kPasswordBytesMax).Next(&password);
+  if (input.ok()) LineReader(input->get(), kPasswordBytesMax).Next(&password);
+  if (!input.ok() || password.find('\0') != std::string::npos)
+    return absl::InvalidArgumentError("save --password-file as text in UTF-8");
   return password;
 }
 

@@ -15,22 +15,6 @@ namespace {
 
 constexpr size_t kLeadingBlanksMax = 64 << 10;
 
-constexpr char kSaveAsCsv[] = "a workbook or an archive: save the sheet as CSV, or unpack the file";
-// The first bytes of files that people take for tables, and what these files are.
-constexpr std::pair<const char*, const char*> kOtherFiles[] = {
-    {"PK\x03\x04", kSaveAsCsv},
-    {"\xD0\xCF\x11\xE0", kSaveAsCsv},
-    {"\x1F\x8B", "compressed: send it through `gunzip -c`"},
-    {"\x28\xB5\x2F\xFD", "compressed: send it through `zstd -dc`"},
-    {"\xFD\x37zXZ", "compressed: send it through `xz -dc`"},
-    {"BZh91AY", "compressed: send it through `bunzip2 -c`"},
-    {"PAR1\x15", "Parquet: convert it to CSV or JSON"},
-    {"SQLite format 3", "a database of SQLite: export a table with `sqlite3 -csv -header`"},
-    {"```", "in a fence of Markdown: remove the lines with backticks"},
-    {"<?xml", "XML: convert it to CSV or JSON"},
-    {"{\\rtf", "rich text: save it as plain text"},
-};
-
 // Returns the text from its first character that is no blank.
 absl::string_view BeginningOf(TextInput* text) {
   for (size_t wanted = 16;; wanted *= 2) {
@@ -63,11 +47,6 @@ bool LooksLikeJson(TextInput* text) {
 
 absl::StatusOr<std::unique_ptr<RowInput>> RowInput::Open(const RowInputOptions& options,
                                                          TextInput* text) {
-  const absl::string_view beginning = BeginningOf(text);
-  for (const auto& [magic, kind] : kOtherFiles) {
-    if (absl::StartsWith(beginning, magic))
-      return absl::InvalidArgumentError(absl::StrCat("the file is ", kind));
-  }
   const bool is_json = options.format.empty() ? LooksLikeJson(text) : options.format == "jsonl";
   if (is_json) return OpenJsonRows(options, text);
   if (options.needs_lives) {
@@ -80,7 +59,8 @@ absl::StatusOr<std::unique_ptr<RowInput>> RowInput::Open(const RowInputOptions& 
 absl::Status NotUtf8Error() {
   return absl::InvalidArgumentError(
       "it has bytes that are no text in the file's encoding: say with --encoding in which one it "
-      "was saved, for example windows-1252");
+      "was saved, for example windows-1252 or UTF-16LE. If the file is a workbook, compressed or "
+      "otherwise binary, save the sheet as CSV, or unpack the file");
 }
 
 absl::Status EndlessError() {

@@ -223,7 +223,6 @@ TEST(RowInput, NamesTheCauseOfWrongJson) {
            {R"({"key":"a","key":"b","value":"1"})", "twice"},
            {R"({"rows":[{"key":"a","value":"1"}]})", "jq .FIELD"},
            {"// rows\n[\n]", "no comments"},
-           {"```json\n[]\n```", "Markdown"},
            {R"({"a":"1","b":"2"})", "jq to_entries"},
            {R"({"key":"a","value":"1)", "not closed"},
        }) {
@@ -237,8 +236,8 @@ TEST(RowInput, SaysWhatIsWrongWithCsvAndGoesOn) {
   EXPECT_THAT(Read("'key','value'\n"), ElementsAre(HasSubstr("other quotes")));
   EXPECT_THAT(Read("a,1\nkey,value\nb,2\n"), ElementsAre(HasSubstr("2: the names of the")));
   EXPECT_THAT(Read("key,value\n\"a\";\"1\"\n"), ElementsAre(HasSubstr("a separator that differs")));
-  EXPECT_THAT(Read("PK\x03\x04rest"), ElementsAre(HasSubstr("save the sheet as CSV")));
-  EXPECT_THAT(Read("\x1F\x8Brest"), ElementsAre(HasSubstr("gunzip")));
+  EXPECT_THAT(Read(std::string("PK\x03\x04\x14\0rest", 10)), ElementsAre(HasSubstr("save the sheet as CSV")));
+  EXPECT_THAT(Read("\x1F\x8Brest"), ElementsAre(HasSubstr("unpack the file")));
   EXPECT_THAT(Read("id,name\na,1\n"), ElementsAre(HasSubstr("--key-column")));
   EXPECT_THAT(Read("key,key,value\na,b,1\n"), ElementsAre(HasSubstr("two columns")));
   EXPECT_THAT(

@@ -276,7 +276,8 @@ absl::StatusOr<TxnText> ReadTxnText(TextInput* input, const std::string& collect
       words.Fail("the text is far longer than the 16 MiB of a commit");
     if (!words.AtEnd() && (!IsUtf8(line) || absl::StrContains(line, '\0'))) {
       words.Fail(
-          "it is not text in this encoding; name the right one, like --encoding windows-1252");
+          "it is not text in this encoding; name the right one, like --encoding windows-1252 "
+          "or UTF-16LE");
     }
     if (!words.AtEnd()) statements.Read(&words, number);
     if (!words.status().ok()) {

@@ -191,8 +191,8 @@ class FoldersTest(CertsCase):
         other = issue("other", None, AUTHORITY).decode()
         texts = {CA: [other, CA.read_text()], CERTIFICATE: [CERTIFICATE.read_text()],
                  KEY: [KEY.read_text()]}
-        for encoding, newline in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-be", "\n"),
-                                  ("utf-32", "\r"), ("ascii", "\n  "), ("ascii", " ")):
+        for encoding, newline in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-32", "\r"),
+                                  ("ascii", "\n  "), ("ascii", " ")):
             for path, parts in texts.items():
                 path.write_bytes(b"".join(part.strip().replace("\n", newline).encode(encoding)
                                           for part in parts))
@@ -277,6 +277,8 @@ class FoldersTest(CertsCase):
                 (CA, base64.b64encode(CA.read_bytes()), "holds no certificate; it is wrapped"),
                 (CA, CERTIFICATE.read_bytes(), "holds the certificate"),
                 (CA, (CA.read_bytes() * 2)[:-40], "is damaged"),
+                (CA, CA.read_text().encode("utf-16-be"), "has zero bytes"),
+                (CA, CA.read_text().encode("utf-16") + CA.read_bytes() * 2, "has parts in differ"),
                 (CA, b"# " + CA.read_bytes(), "is damaged")):
             right = path.read_bytes()
             path.write_bytes(content)

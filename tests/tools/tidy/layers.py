@@ -34,7 +34,7 @@ LAYERS = (
     Layer("server/front", _FRONT, ("protobuf",)),
     Layer("server", _FRONT + ("server", "client/console"), ("protobuf", "grpc", "rocksdb")),
     Layer("client/route", _API + ("client/route",), ("protobuf",)),
-    Layer("client/identity", _BASE + ("client/identity",), ()),
+    Layer("client/identity", _API + ("client/identity",), ()),
     Layer("client/console", _API + ("client/console",), ("protobuf",)),
     Layer("client", _API + _PURE_CLIENT + ("client/console", "client"), ("protobuf", "grpc")),
     Layer("third_party", ("api", "third_party"), ("protobuf", "grpc", "rocksdb")),
