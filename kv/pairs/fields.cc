@@ -31,9 +31,7 @@ absl::StatusOr<RequestFields> ScanFields(const absl::Cord& request) {
   fields.at = scan.at;
   fields.staleness_max_ms = scan.staleness_max_ms;
   fields.snapshot = scan.snapshot;
-  fields.needs_version_3 = scan.needs_version_3;
   fields.at_least_version = scan.at_least_version;
-  fields.needs_version_4 = scan.needs_version_4;
   fields.first_key = Copy(bytes, scan.start);
   fields.last_key = Copy(bytes, scan.end);
   fields.request_bytes = request.size();
@@ -91,7 +89,6 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
   fields.at = parsed.at;
   fields.staleness_max_ms = parsed.staleness_max_ms;
   fields.at_least_version = parsed.at_least_version;
-  fields.needs_version_4 = parsed.needs_version_4;
   fields.may_be_early = !parsed.wants_quorum;
   fields.lease_id = parsed.operations[0].lease_id;
   fields.operations = static_cast<uint32_t>(parsed.operations.size());
@@ -99,7 +96,6 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
   for (const ParsedOperation& one : parsed.operations) {
     if (one.kind != Operation::kGet) fields.mutates = true;
     if (one.kind != Operation::kSet) fields.may_be_early = false;
-    if (one.needs_version_3) fields.needs_version_3 = true;
     fields.key_bytes_max = std::max(fields.key_bytes_max, one.key.size);
     fields.value_bytes_max =
         std::max({fields.value_bytes_max, one.value.size, one.expected_value.size});

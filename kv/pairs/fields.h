@@ -30,17 +30,12 @@ struct RequestFields {
   std::string last_key;
   uint32_t operations = 1;  // The number of operations, if the request is a batch.
 
-  // These fields of a get, a scan or a single set are 0 or false if they are not given.
+  // These fields of a get, a scan or a single write are 0 or false if they are not given.
   uint64_t at = 0;
   uint64_t staleness_max_ms = 0;
   bool snapshot = false;  // The front end must replace it by `at`.
-  uint64_t lease_id = 0;  // The front end must turn such a set into a transaction.
-  // The request has one of those fields or `expires_after_ms`, perhaps with the value 0. Older
-  // stores refuse these, so it needs cluster version 3.
-  bool needs_version_3 = false;
+  uint64_t lease_id = 0;  // The front end must turn such a write into a transaction.
   uint64_t at_least_version = 0;
-  // The request has `at_least_version` or `durability`, and so needs cluster version 4.
-  bool needs_version_4 = false;
   // The request holds only sets, and does not ask for DURABILITY_QUORUM [C-15].
   bool may_be_early = false;
 

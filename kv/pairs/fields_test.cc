@@ -153,15 +153,6 @@ TEST(Fields, SayWhatOlderStoresDoNotKnow) {
   EXPECT_TRUE(read(Operation::kScan, "\x58\x01").snapshot);
   EXPECT_EQ(read(Operation::kSet, key + "\x30\x07").lease_id, 7u);
   EXPECT_EQ(read(Operation::kCas, key + "\x38\x01\x48\x07").lease_id, 7u);
-  for (const Operation operation : {Operation::kGet, Operation::kSet, Operation::kScan}) {
-    const char tag = operation == Operation::kScan ? '\x48' : '\x28';
-    EXPECT_FALSE(read(operation, key).needs_version_3);
-    EXPECT_TRUE(read(operation, key + tag + '\0').needs_version_3);
-  }
-  v1::BatchRequest batch = SampleBatch();
-  EXPECT_FALSE(read(Operation::kBatch, batch.SerializeAsString()).needs_version_3);
-  batch.mutable_operations(1)->mutable_cas()->set_expires_after_ms(1);
-  EXPECT_TRUE(read(Operation::kBatch, batch.SerializeAsString()).needs_version_3);
 }
 
 struct Refusal {

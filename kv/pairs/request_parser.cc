@@ -58,7 +58,6 @@ absl::Status ParseDurability(const WireReader& reader, ParsedRequest* parsed) {
         absl::StrCat("durability ", reader.number(), " is unknown to this server"));
   }
   parsed->wants_quorum = reader.number() == 1;
-  parsed->needs_version_4 = true;
   return absl::OkStatus();
 }
 
@@ -96,7 +95,6 @@ bool ParseOperationField(const WireReader& reader, ParsedOperation* operation, i
   const bool compares = operation->kind == Operation::kCas;
   if (uint64_t* const life = LifeField(reader.field(), operation)) {
     *life = reader.number();
-    operation->needs_version_3 = true;
     return IsNumber(reader);
   }
   switch (reader.field()) {
@@ -188,10 +186,8 @@ absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parse
       if (!status.ok()) return status;
     } else if ((field == 4 || field == 5) && kind == Operation::kGet && IsNumber(reader)) {
       (field == 4 ? parsed->at : parsed->staleness_max_ms) = reader.number();
-      operation.needs_version_3 = true;
     } else if (field == 6 && kind == Operation::kGet && IsNumber(reader)) {
       parsed->at_least_version = reader.number();
-      parsed->needs_version_4 = true;
     } else if (field == 7 && kind == Operation::kSet && IsNumber(reader)) {
       if (absl::Status status = ParseDurability(reader, parsed); !status.ok()) return status;
     } else if (!ParseOperationField(reader, &operation, &expectations)) {
@@ -422,13 +418,11 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
         break;
       case 12:
         parsed->at_least_version = reader.number();
-        parsed->needs_version_4 = true;
         break;
       case 13:
         parsed->reverse = reader.number() != 0;
         break;
     }
-    if (field >= 9) parsed->needs_version_3 = true;
   }
   if (!reader.ok()) return Malformed("ScanRequest");
   return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index,

@@ -27,7 +27,7 @@ inline constexpr uint64_t kExpiresAfterMsMax = uint64_t{36'525} * 24 * 60 * 60 *
 // The following operations without one add their positions to that id. No client may send it.
 inline constexpr uint32_t kOwnIdField = 85;
 // [T-29] With this field of a ScanRequest, a node has a range leave out the waiters of locks. No
-// client may send it. Like `reverse`, it needs cluster version 8.
+// client may send it.
 inline constexpr uint32_t kWithoutWaitersField = 85;
 
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
@@ -41,8 +41,7 @@ struct ParsedOperation {
   ByteSpan expected_value;
   uint64_t expected_version = 0;
   uint64_t expires_after_ms = 0;  // Used by kSet and kCas.
-  uint64_t lease_id = 0;          // Used by kSet, but not in a batch.
-  bool needs_version_3 = false;   // See RequestFields.
+  uint64_t lease_id = 0;          // Used by kSet and kCas, but not in a batch.
   // The operation's position in the client's batch, which is added to RequestId.sequence.
   uint32_t position = 0;
   uint32_t own_ids = 0;  // So many of ParsedRequest::own_ids have begun. The last one applies.
@@ -56,8 +55,7 @@ struct ParsedRequest {
   uint64_t at = 0;  // Only a single get has this and the next two.
   uint64_t staleness_max_ms = 0;
   uint64_t at_least_version = 0;
-  bool wants_quorum = false;     // The request asks for DURABILITY_QUORUM.
-  bool needs_version_4 = false;  // See RequestFields.
+  bool wants_quorum = false;  // The request asks for DURABILITY_QUORUM.
   absl::InlinedVector<ParsedOperation, 1> operations;
   std::vector<RequestId> own_ids;
 };
@@ -77,8 +75,6 @@ struct ParsedScan {
   uint64_t staleness_max_ms = 0;
   bool snapshot = false;
   uint64_t at_least_version = 0;
-  bool needs_version_4 = false;  // See RequestFields.
-  bool needs_version_3 = false;  // See RequestFields.
 };
 
 // `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.

@@ -241,10 +241,6 @@ absl::Status CheckUnchanged(const CollectionOptions& before, const CollectionOpt
 
 }  // namespace
 
-bool AllowsLargeRequests(const KeyspaceOptions& keyspace) {
-  return keyspace.request_bytes_max() > (4 << 20) || keyspace.operations_max() > 1024;
-}
-
 absl::Status SettleOptions(type::v1::CollectionType type, const CollectionOptions* before,
                            CollectionOptions* options) {
   if (absl::Status status = CheckFitsType(type, *options); !status.ok()) return status;

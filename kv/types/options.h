@@ -19,9 +19,6 @@ inline constexpr uint32_t kKeyspaceSlotsMax = 1024;
 inline constexpr uint64_t kKeyspaceRequestBytesMax = 32 << 20;
 inline constexpr uint32_t kKeyspaceOperationsMax = 131'072;
 
-// Returns whether the options allow requests that need cluster version 9.
-bool AllowsLargeRequests(const type::v1::KeyspaceOptions& keyspace);
-
 // Completes the options of a collection. `before` is null for a new one. Returns INVALID_ARGUMENT
 // if an option belongs to another type, is out of its limits or cannot change. The slot of a new
 // keyspace may stay unset, because the meta range chooses it.

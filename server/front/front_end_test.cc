@@ -142,7 +142,7 @@ TEST(FrontEnd, AsksItsOwnFollowerFirstForAStaleReadAndLearnsNoLeaderFromIt) {
 }
 
 TEST(FrontEnd, RepeatsAnAgeingStaleReadAtTheLeaderButNotEachOne) {
-  FakeCluster cluster(3, {}, 0, /*cluster_version=*/3);
+  FakeCluster cluster;
   cluster.SetLeader(kDefaultRange, 3);
   Value(&cluster, 1, "k");
   cluster.now.wall_us = 10'000'000;

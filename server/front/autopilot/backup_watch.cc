@@ -5,9 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/backups/backup_list_calls.h"
 
@@ -23,7 +21,7 @@ std::vector<backup::v1::Backup> BackupWatch::List(const ClockReading& now) const
 Task<> BackupWatch::Lead() {
   backups_.clear();
   while (options_->backups_period > Duration::zero()) {
-    if (version_->in_force() >= range::kBackupsClusterVersion) co_await Refresh();
+    co_await Refresh();
     co_await Sleep(options_->backups_period);
   }
 }

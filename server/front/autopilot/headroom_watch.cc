@@ -99,7 +99,6 @@ void HeadroomWatch::AskSoon(StoreId store) {
   if (store != self_) to_ask_.insert(store);
 }
 
-// An older version ignores the body, and answers with a status that has no load.
 Task<> HeadroomWatch::Ask(StoreId store) {
   RangeCall call;
   call.kind = ForwardKind::kStoreStatus;
@@ -157,7 +156,7 @@ range::StoreStrain HeadroomWatch::Strain() const {
     }
   }
   if (peers_.empty()) {
-    return {true, false, level + " and no other store reports its room; add, start or upgrade one"};
+    return {true, false, level + " and no other store reports its room; add or start one"};
   }
   const std::string shared =
       one_machine ? absl::StrCat(" (they share its machine, where ",

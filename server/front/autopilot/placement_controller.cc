@@ -8,8 +8,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "range/placement/reasons.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/admin/cluster_placement_calls.h"
 
@@ -245,7 +243,6 @@ bool PlacementController::Plan(bool needs_fresh_loads) {
 
 void PlacementController::KeepEndVacant(range::PlacementSnapshot* snapshot) {
   if (paused_ || now().boot < splits_end_again_) return;
-  if (version_->in_force() < range::kIntegrityClusterVersion) return;
   const auto* last = view_.FindExposedEnd(options_->placement_rules.replication_factor);
   if (last == nullptr) return;
   for (range::PlacementRange& one : snapshot->ranges)

@@ -1,9 +1,8 @@
 // What the calls of logs, objects and time series share: their collection and the way to its
 // ranges.
 //
-// Keys are user keys (kv/format/item_key.h). A collection of these types proves that cluster
-// version 4 is in force, and its options name their defaults. The class knows no type's messages,
-// and is not thread-safe.
+// Keys are user keys (kv/format/item_key.h). The options of such a collection name their defaults.
+// The class knows no type's messages, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_ITEMS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_ITEMS_H_

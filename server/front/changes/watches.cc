@@ -207,7 +207,7 @@ RangeAnswer Watches::Encode(uint64_t collection, bool changed, uint64_t version)
   change::v1::WatchResponse response;
   response.set_changed(changed);
   response.set_version(version);
-  if (holds_->GivesNames()) response.set_history(holds_->NameOf(collection).ToString());
+  response.set_history(holds_->NameOf(collection).ToString());
   RangeAnswer answer;
   answer.response.body = absl::Cord(response.SerializeAsString());
   return answer;

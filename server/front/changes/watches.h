@@ -1,7 +1,7 @@
 // Serves the watches of a node [T-23].
 //
 // It asks the leaders of an interval again and again, until one reports a change or the time is
-// over. It needs cluster version 3 and no history. The class is not thread-safe.
+// over. It needs no history. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CHANGES_WATCHES_H_
 #define RASPUTIN_SERVER_FRONT_CHANGES_WATCHES_H_

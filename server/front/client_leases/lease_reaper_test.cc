@@ -15,8 +15,6 @@
 #include "kv/format/key.h"
 #include "kv/range_state/range_scope.h"
 #include "range/client_leases/client_lease_keeper.h"
-#include "range/meta/meta_version.h"
-#include "range/types/formats.h"
 #include "rasputin/lease/v1/lease.pb.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -34,9 +32,6 @@ constexpr uint64_t kLeases = kKeys + 1;
 class Reaper : public testing::Test {
  protected:
   Reaper() {
-    kv::IndexedBatch batch(cluster_.engine());
-    range::meta::WriteClusterVersion(range::kTransactionsClusterVersion, &batch);
-    EXPECT_TRUE(batch.Commit().ok());
     cluster_.intercept = [this](StoreId store, const range::Request& request) {
       return Serve(store, request);
     };

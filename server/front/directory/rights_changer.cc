@@ -62,11 +62,7 @@ Task<RangeAnswer> RightsChanger::Prepare(Request* request) {
   query.mutable_access();
   const auto head = co_await meta_->Query(std::move(query), request->deadline);
   if (!request->wanted()) co_return NoLongerWanted();
-  // A leader of the old version calls the query invalid.
-  if (!head.ok() && head.outcome() != Outcome::kInvalidArgument) co_return head;
-  if (!head->access().changeable()) {
-    co_return RefusedAnswer(Outcome::kFailedPrecondition, range::kRightsNeedUpgrade);
-  }
+  if (!head.ok()) co_return head;
   *request->command.mutable_seen() = head->access().head();
   if (!request->administrator.has_value()) co_return RangeAnswer();
 

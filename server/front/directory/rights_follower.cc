@@ -55,10 +55,7 @@ Task<bool> RightsFollower::ReadPage() {
   *query.mutable_access()->mutable_changes() = next_;
   query.set_limit(entries_.empty() ? kFirstPageEntries : kPageEntries);
   auto result = co_await meta_->Query(std::move(query), asked_at.boot + kRightsReadDuration);
-  // A leader that does not know the query proves that the cluster has no rights yet.
-  const bool old_leader =
-      result.outcome() == range::Outcome::kInvalidArgument && next_.after().revision() == 0;
-  if (!result.ok() && !old_leader) co_return false;
+  if (!result.ok()) co_return false;
   TakePage(asked_at, std::move(*result->mutable_access()));
   co_return true;
 }

@@ -13,8 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "range/placement/demands.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -76,7 +74,6 @@ void SettingsFollower::Apply() {
 }
 
 SettingValues SettingsFollower::ListWishes() const {
-  if (version_->in_force() < range::kSettingsClusterVersion) return {};
   SettingValues wishes = options_->settings.flags;
   std::erase_if(wishes, [this](const auto& flag) {
     const auto found = stored_.find(flag.first);

@@ -10,8 +10,6 @@
 #include <string>
 #include <utility>
 
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -61,8 +59,6 @@ Task<> StoreWatch::Watch() {
 Task<> StoreWatch::Register(std::vector<StoreDescriptor> stores) {
   StoreDescriptor own = options_->own_store;
   if (own.store_id() == 0) co_return;
-  // No row has a field that the programs of the cluster's version do not know.
-  if (version_->in_force() < range::kKeyspacesClusterVersion) own.clear_etcd_port();
   const auto row = std::find_if(stores.begin(), stores.end(), [&own](const auto& store) {
     return store.store_id() == own.store_id();
   });

@@ -69,8 +69,19 @@ void ExpectError(const FakeCall& call, StatusCode code, const std::string& text)
   EXPECT_NE(call.result->message.find(text), std::string::npos) << call.result->message;
 }
 
-class BeforeUpgradeTest : public ::testing::Test {
+class HistoryTest : public ::testing::Test {
  protected:
+  HistoryTest() {
+    cluster_.now.wall_us = 1'700'000'000'000'000;
+    admin::v1::SplitRangeRequest split;
+    split.set_split_key("m");
+    EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
+    right_ = cluster_.RangeOf(client::FullKey(2, "m"))->range_id();
+    cluster_.intercept = [this](StoreId store, const range::Request& request) {
+      return Play(store, request);
+    };
+  }
+
   FakeCall Update(uint64_t retention_ms, bool real_time_order) {
     admin::v1::UpdateCollectionRequest request;
     request.mutable_options()->set_history_retention_ms(retention_ms);
@@ -85,61 +96,6 @@ class BeforeUpgradeTest : public ::testing::Test {
     return request;
   }
   FakeCall Prolong(uint64_t at) { return cluster_.Call(3, Rpc::kTxnSnapshot, SnapshotOf(at)); }
-
-  FakeCluster cluster_{3, Options()};
-};
-
-TEST_F(BeforeUpgradeTest, NothingNewReachesARange) {
-  cluster_.intercept = [](StoreId, const range::Request& request) {
-    EXPECT_EQ(request.operation, Operation::kMetaRead);
-    return std::nullopt;
-  };
-  kv::v1::PipelineRequest pipeline;
-  kv::v1::SetRequest* set = pipeline.add_operations()->mutable_set();
-  set->set_key("k");
-  set->set_expires_after_ms(1);
-  kv::v1::GetRequest* get = pipeline.add_operations()->mutable_get();
-  get->set_key("k");
-  get->set_staleness_max_ms(1);
-  kv::v1::BatchRequest batch;
-  kv::v1::CasOperation* cas = batch.add_operations()->mutable_cas();
-  cas->set_key("k");
-  cas->set_expected_absent(true);
-  cas->set_expires_after_ms(1);
-  kv::v1::ScanRequest scan;
-  scan.set_at(1);
-  admin::v1::CreateCollectionRequest create;
-  create.set_name("new");
-  create.set_type(type::v1::COLLECTION_TYPE_KV);
-  create.mutable_options()->set_real_time_order(true);
-  for (const FakeCall& call :
-       {cluster_.Call(1, Rpc::kKvSet, *set), cluster_.Call(1, Rpc::kKvGet, *get),
-        cluster_.Call(1, Rpc::kKvBatch, batch), cluster_.Call(1, Rpc::kKvScan, scan),
-        cluster_.Call(1, Rpc::kCollectionCreateCollection, create), Update(1, false), Prolong(0)}) {
-    ExpectError(call, StatusCode::kFailedPrecondition, "cluster upgrade --finish");
-  }
-  const FakeCall piped = cluster_.Call(1, Rpc::kKvPipeline, pipeline);
-  EXPECT_NE(piped.encoded_pages.at(0).find("cluster upgrade --finish"), std::string::npos);
-}
-
-class HistoryTest : public BeforeUpgradeTest {
- protected:
-  HistoryTest() {
-    cluster_.now.wall_us = 1'700'000'000'000'000;
-    storage::v1::MetaCommand raise;
-    raise.mutable_raise_version()->set_version(3);
-    for (const uint64_t store : {1, 2, 3}) {
-      raise.mutable_raise_version()->add_prepared_store_ids(store);
-    }
-    cluster_.ApplyToMeta(raise);
-    admin::v1::SplitRangeRequest split;
-    split.set_split_key("m");
-    EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
-    right_ = cluster_.RangeOf(client::FullKey(2, "m"))->range_id();
-    cluster_.intercept = [this](StoreId store, const range::Request& request) {
-      return Play(store, request);
-    };
-  }
 
   uint64_t Clock() { return cluster_.store_port(1)->ClockVersion(cluster_.now); }
   bool Keeps(uint64_t range, uint64_t version) {
@@ -226,6 +182,7 @@ class HistoryTest : public BeforeUpgradeTest {
     return cluster_.Call(3, Rpc::kClusterMergeRanges, request);
   }
 
+  FakeCluster cluster_{3, Options()};
   uint64_t right_ = 0;
   std::map<uint64_t, PlayedWindow> windows_;
   std::map<Operation, range::Response> answers_;

@@ -13,8 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/wire/big_endian.h"
 #include "kv/history/history_start.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/history/version_time.h"
 
 namespace rasputin::server {
@@ -113,8 +111,6 @@ bool Holds::IsTooOld(const ClockReading& now, uint64_t version) const {
 }
 
 Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline) {
-  RangeAnswer answer = co_await version_->Require(range::kTransactionsClusterVersion, deadline);
-  if (!answer.ok()) co_return answer;
   CHECK(!hold->renewal_.has_value()) << "only a hold that has failed is taken again";
   const bool is_snapshot = from == 0;
   hold->from_ = is_snapshot ? store_->ClockVersion(now()) : from;
@@ -128,7 +124,7 @@ Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline
     round_moved_.NotifyAll();
   }
 
-  answer = co_await Place(hold, is_snapshot, deadline);
+  const RangeAnswer answer = co_await Place(hold, is_snapshot, deadline);
   if (!answer.ok()) {
     Release(hold);
     co_return answer;
@@ -295,18 +291,14 @@ storage::v1::HoldRequest Holds::JointHold(uint64_t collection) {
   request.set_sequence(next_sequence_++);
   request.set_from(from);
   request.set_duration_ms(WholeMs(duration));
-  if (version_->in_force() < range::kIntegrityClusterVersion) return request;
   storage::v1::HoldReaders& readers = *request.mutable_readers();
   readers.set_store_id(self_.value());
   for (const auto& [reader, count] : book.running) {
     if (reader == HoldFor::kScan) readers.set_scans(count);
     if (reader == HoldFor::kSubscription) readers.set_subscriptions(count);
   }
-  if (version_->in_force() >= range::kBackupsClusterVersion) {
-    readers.set_backup(book.running.contains(HoldFor::kBackup) || book.backup_until > present);
-  }
-  request.set_late_samples(version_->in_force() >= range::kJournalClusterVersion &&
-                           book.prompt_wishes == 0 && book.prompt_until <= present);
+  readers.set_backup(book.running.contains(HoldFor::kBackup) || book.backup_until > present);
+  request.set_late_samples(book.prompt_wishes == 0 && book.prompt_until <= present);
   const Duration expected = std::max({book.snapshot_until, book.backup_until, present}) - present;
   request.set_in_use_ms(WholeMs(book.running.empty() ? expected : UseDuration()));
   return request;
@@ -372,9 +364,7 @@ Task<> Holds::KeepReportingReleases() {
     while (released_.empty()) co_await has_released_.Wait();
     co_await SleepUntil(next_report);
     next_report = now().boot + kReleasePause;
-    if (version_->in_force() >= range::kIntegrityClusterVersion) {
-      tasks_.Spawn(Send(std::move(released_)));
-    }
+    tasks_.Spawn(Send(std::move(released_)));
     released_.clear();
   }
 }
@@ -416,8 +406,6 @@ Task<RangeAnswer> Holds::CheckPosition(CollectionInterval interval, uint64_t aft
 HistoryName Holds::NameOf(uint64_t collection) const {
   return {store_->manifest().cluster_id(), collection};
 }
-
-bool Holds::GivesNames() const { return version_->in_force() >= range::kRecoveryClusterVersion; }
 
 RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
                                    uint64_t retention_ms) const {

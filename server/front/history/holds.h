@@ -36,8 +36,8 @@ class Holds : public FrontPart {
     ~Hold() { holds_->Release(this); }
 
     // Holds `from` and above, and returns that version. With `from` 0 it takes a snapshot and holds
-    // that. Among the failures are kHistoryGone and that of ClusterVersion::Require. Only a hold
-    // that has failed may be taken again. The hold must outlive the task.
+    // that. Among the failures is kHistoryGone. Only a hold that has failed may be taken again. The
+    // hold must outlive the task.
     Task<AnswerOr<uint64_t>> Take(uint64_t from, Instant deadline) {
       return holds_->Take(this, from, deadline);
     }
@@ -70,12 +70,11 @@ class Holds : public FrontPart {
   Holds(const FrontContext& context, RangeCloser* closer);
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
-  // It needs cluster version 3, which a successful Take proves.
   Task<RangeAnswer> Close(CollectionInterval interval, uint64_t at, Instant deadline);
 
   // [T-90] Holds a collection from `after` on for `lasts`, closes it at `until` or above, and
   // awaits its locks, with one command for each range. With `after` 0 it holds the result's floor.
-  // Only the next poll renews the hold. It needs cluster version 3, and fails like Hold::Take.
+  // Only the next poll renews the hold. It fails like Hold::Take.
   Task<AnswerOr<RangeCloser::Result>> Poll(uint64_t collection, uint64_t after, uint64_t until,
                                            Duration lasts, Instant deadline);
 
@@ -85,12 +84,10 @@ class Holds : public FrontPart {
   // so the code is UNAVAILABLE. It is INVALID_ARGUMENT only if no clock shows such a time.
   absl::Status CheckNotAhead(const ClockReading& now, uint64_t version) const;
   // Answers kInvalidArgument if the position `after` lies far ahead of the store's clock and of all
-  // ranges of the interval. It needs cluster version 3.
+  // ranges of the interval.
   Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
   // Returns the name of a collection's present history [T-41].
   HistoryName NameOf(uint64_t collection) const;
-  // Returns whether clients may get such names. Older programs refuse a request that has one.
-  bool GivesNames() const;
   // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
   RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
                               uint64_t retention_ms) const;

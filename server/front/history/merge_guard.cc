@@ -8,8 +8,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/history/version_time.h"
 #include "server/front/tasks/waits.h"
@@ -67,7 +65,6 @@ RangeCall GuardCall(const range::RangeDescriptor& range, uint64_t floor, uint64_
 
 Task<RangeAnswer> MergeGuard::Check(range::RangeDescriptor left, range::RangeDescriptor right,
                                     Instant deadline) {
-  if (version_->in_force() < range::kTransactionsClusterVersion) co_return RangeAnswer();
   if (left.dropped() || right.dropped()) co_return RangeAnswer();
   const Pair<range::RangeDescriptor> ranges = {std::move(left), std::move(right)};
   while (true) {

@@ -7,8 +7,6 @@
 #include <utility>
 #include <vector>
 
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
 #include "server/front/tasks/waits.h"
@@ -30,9 +28,7 @@ constexpr Duration kTellPause = std::chrono::milliseconds(20);
 }  // namespace
 
 RealTimeOrder::RealTimeOrder(const FrontContext& context)
-    : FrontPart(context),
-      default_unknown_(options_->directory_period > Duration::zero() &&
-                       version_->in_force() >= range::kTransactionsClusterVersion) {
+    : FrontPart(context), default_unknown_(options_->directory_period > Duration::zero()) {
   if (default_unknown_) tasks_.Spawn(ReadDefault());
 }
 

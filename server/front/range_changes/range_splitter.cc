@@ -80,7 +80,6 @@ Task<AnswerOr<SplitRanges>> RangeSplitter::Split(std::string full_key, uint64_t 
 Task<AnswerOr<SplitRanges>> RangeSplitter::BeginCollection(const type::v1::Collection& collection,
                                                            Instant deadline) {
   SplitCommand split = NewSplit(range::CollectionPrefix(collection.id()), collection.id());
-  // Older programs would leave the type out of their descriptors.
   if (kv::HasItems(collection.type())) split.set_child_collection_type(collection.type());
   return Shield(&tasks_, Drive(std::move(split), /*claims=*/true, deadline));
 }

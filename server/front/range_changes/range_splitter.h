@@ -36,7 +36,6 @@ class RangeSplitter : public FrontPart {
   Task<AnswerOr<SplitRanges>> BeginCollection(const type::v1::Collection& collection,
                                               Instant deadline);
   // Works like Split at the prefix of a collection that need not exist yet. A new range is vacant.
-  // kIntegrityClusterVersion must be in force.
   Task<AnswerOr<SplitRanges>> SplitOffVacant(uint64_t collection_id, Instant deadline);
 
  private:

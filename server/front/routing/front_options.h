@@ -147,8 +147,7 @@ struct ObjectOptions {
 
 // Settings for time series; see server/front/services/timeseries/README.md.
 struct TimeseriesOptions {
-  // A metric gets no new series while it has so many live ones. Before cluster version 7, the
-  // limit is that of a range.
+  // A metric gets no new series while it has so many live ones.
   uint64_t metric_series_max = 1'000'000;
   // A query is refused if its points need more memory. Only its deadline bounds series and cells.
   uint64_t query_bytes_max = 64 << 20;

@@ -18,6 +18,7 @@
 #include "range/meta/meta_state.h"
 #include "range/replica/refusals.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "range/types/merge.h"
 
 namespace rasputin::server {
@@ -214,12 +215,11 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   std::unique_ptr<FrontEnd> front;
 };
 
-FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members,
-                         uint32_t cluster_version)
+FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members)
     : options_(options), members_(members == 0 ? stores : members) {
   now.boot = Instant(std::chrono::seconds(1));
   record_.set_cluster_id(99);
-  record_.set_cluster_version(cluster_version);
+  record_.set_cluster_version(range::kNewestClusterVersion);
   for (uint64_t id = 1; id <= 2; ++id) {
     RangeDescriptor range;
     range.set_range_id(id);
@@ -262,13 +262,10 @@ StorePort* FakeCluster::store_port(uint64_t store) { return nodes_.at(store).get
 
 storage::v1::StoreManifest FakeCluster::ManifestOf(uint64_t store) const {
   storage::v1::StoreManifest manifest;
-  manifest.set_format(1);
+  manifest.set_format(record_.cluster_version());
   manifest.set_cluster_id(record_.cluster_id());
   manifest.set_store_id(store);
-  if (record_.cluster_version() != 0) {
-    manifest.set_format(record_.cluster_version());
-    manifest.set_cluster_version(record_.cluster_version());
-  }
+  manifest.set_cluster_version(record_.cluster_version());
   *manifest.mutable_bootstrap() = record_;
   return manifest;
 }

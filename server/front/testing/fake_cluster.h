@@ -75,10 +75,8 @@ class FakeCluster {
   using Interceptor =
       std::function<std::optional<range::Response>(StoreId store, const range::Request& request)>;
 
-  // The ranges have replicas on the first `members` stores, or on all if that is 0. The cluster
-  // begins with `cluster_version`, or with the first one if that is 0.
-  explicit FakeCluster(uint64_t stores = 3, FrontOptions options = {}, uint64_t members = 0,
-                       uint32_t cluster_version = 0);
+  // The ranges have replicas on the first `members` stores, or on all if that is 0.
+  explicit FakeCluster(uint64_t stores = 3, FrontOptions options = {}, uint64_t members = 0);
   ~FakeCluster();
 
   FrontEnd& front(uint64_t store);
@@ -95,7 +93,7 @@ class FakeCluster {
     RunUntilDone(call);
     return call;
   }
-  // Creates a keyspace of etcd and sets `keyspace` to it. It needs kKeyspacesClusterVersion. The
+  // Creates a keyspace of etcd and sets `keyspace` to it. The
   // fake stores count no time for leases.
   type::v1::Collection CreateKeyspace(const std::string& name,
                                       const type::v1::CollectionOptions& options = {});

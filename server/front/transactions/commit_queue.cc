@@ -18,8 +18,6 @@
 #include "kv/txn/answer.h"
 #include "kv/txn/computed_writes.h"
 #include "kv/txn/group_judge.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
@@ -156,8 +154,7 @@ CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
   Demand demand;
   demand.lane = ballot.lane;
   demand.may_wait = ballot.contention.conflicts > 0;
-  demand.is_solitary = ballot.goes_alone || ballot.contention.reads_much ||
-                       version_->in_force() < range::kGroupsClusterVersion;
+  demand.is_solitary = ballot.goes_alone || ballot.contention.reads_much;
   const auto& failed = ballot.branch.failed;
   const auto note = [&](const storage::v1::TxnComparison& comparison) {
     demand.is_solitary |= comparison.has_interval();

@@ -116,7 +116,9 @@ class Transactions : public ::testing::Test {
           {static_cast<int>(to.value()), id, std::move(request), std::move(reply)});
     }
     void Record(uint32_t, uint32_t) override {}
-    RecordedVersions recorded() const override { return {test->version_, test->version_, ""}; }
+    RecordedVersions recorded() const override {
+      return {range::kNewestClusterVersion, range::kNewestClusterVersion, ""};
+    }
 
     Transactions* const test;
     const int id;
@@ -223,7 +225,6 @@ class Transactions : public ::testing::Test {
   std::map<int, std::unique_ptr<Node>> nodes_;
   range::TestCluster stores_;
   FrontOptions options_;
-  uint32_t version_ = range::kTransactionsClusterVersion;
   const Caller* caller_ = nullptr;
   std::vector<Message> network_;
   std::map<uint64_t, ForwardRequest> asked_;
@@ -697,17 +698,9 @@ TEST_F(Transactions, AreUndoneIfACollectionIsDroppedBeforeItVotes) {
   EXPECT_EQ(Commit(3, Txn("a")), "ok 1");
 }
 
-TEST_F(Transactions, NeedTheClusterVersion) {
-  version_ = range::kFirstClusterVersion;
-  Restart(2);
-  EXPECT_EQ(Commit(2, Txn("a=1")), "FAILED_PRECONDITION");
-  EXPECT_EQ(sent_[Operation::kCommit], 0);
-}
-
 class Groups : public Transactions {
  protected:
   Groups() {
-    version_ = range::kGroupsClusterVersion;
     options_.transactions.summary_reads_min = 2;
     for (const int id : {1, 2, 3}) Restart(id);
     for (const int id : {2, 3}) LearnRoutes(id);

@@ -11,8 +11,6 @@
 
 #include "absl/algorithm/container.h"
 #include "kv/txn/answer.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
@@ -191,10 +189,7 @@ VoteOrder GroupAttempt::OrderFor(const Members& members, const Plan& plan,
   const bool suits_key_order = !contention.lost_in_key_order &&
                                plan.parts.size() <= kPartsInKeyOrderMax &&
                                time_in_order <= options.attempt_duration / kKeyOrderTimeDivisor;
-  // The leaders of older programs would let attempts wait for each other in a circle.
-  if (suits_key_order || version_->in_force() < range::kRecoveryClusterVersion) {
-    return {VoteOrder::Kind::kByKey, 0, "", false};
-  }
+  if (suits_key_order) return {VoteOrder::Kind::kByKey, 0, "", false};
   return {VoteOrder::Kind::kByRank, contention.rank, contention.contested, contention.reads_much};
 }
 

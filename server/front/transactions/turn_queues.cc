@@ -39,7 +39,7 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
   const Duration lasts = request.reserves()
                              ? kWaitMax + KeyReservations::DurationFor(request.ran_ms())
                              : kTurnDuration;
-  queue->second.waiters.emplace(place, Waiter{completion, lasts, request.reserves()});
+  queue->second.waiters.emplace(place, Waiter{completion, lasts});
   by_waiter_.emplace(place, queue);
   if (is_new) return PassOn(now, queue);
   const milliseconds wait(std::min<uint64_t>(request.wait_ms(), kWaitMax.count()));
@@ -64,7 +64,6 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   storage::v1::TxnTurn given;
   given.set_store(self_.value());
   given.set_number(turn);
-  given.set_reserves(oldest.mapped().reserves);  // An older keeper would not say so.
   range::Response response;
   response.body = given.SerializeAsString();
   oldest.mapped().completion->Done(std::move(response));
@@ -72,14 +71,12 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
 
 range::Response TurnQueues::Change(const ClockReading& now, const storage::v1::TxnTurn& request) {
   range::Response response;
-  // An older node ends a turn by sending it back as the client has got it.
-  const bool is_about_keys = request.reserves() && request.given_at_ms() == 0;
-  if (is_about_keys && !request.key().empty()) {
+  if (request.reserves() && !request.key().empty()) {
     response.retry_after = reservations_.Reserve(now.boot, request).value_or(Duration());
     return response;
   }
   reservations_.Release(now.boot, request.number());
-  if (!is_about_keys) End(now, request.number());
+  if (!request.reserves()) End(now, request.number());
   return response;
 }
 

@@ -37,7 +37,6 @@ class TurnQueues : public FrontPart {
   struct Waiter {
     range::Completion* completion = nullptr;
     Duration turn_duration{};
-    bool reserves = false;
   };
   struct Queue {
     uint64_t turn = 0;

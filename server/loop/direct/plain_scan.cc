@@ -68,11 +68,11 @@ std::optional<ScannedRows> EncodeScannedRows(const PlainScan& scan, uint64_t flo
 std::optional<PlainScan> ParsePlainScan(absl::Cord* request) {
   const absl::string_view bytes = request->Flatten();
   kv::ParsedScan parsed;
-  // All fields that name a version, and `reverse`, came with cluster version 3 or later.
-  if (!kv::ParseScan(*request, &parsed).ok() || parsed.needs_version_3 || parsed.read_index ||
-      parsed.without_waiters) {
+  if (!kv::ParseScan(*request, &parsed).ok()) return std::nullopt;
+  const bool names_version = parsed.at != 0 || parsed.staleness_max_ms != 0 || parsed.snapshot ||
+                             parsed.at_least_version != 0;
+  if (names_version || parsed.reverse || parsed.read_index || parsed.without_waiters)
     return std::nullopt;
-  }
   PlainScan scan;
   scan.collection = bytes.substr(parsed.collection.offset, parsed.collection.size);
   scan.start = bytes.substr(parsed.start.offset, parsed.start.size);

@@ -83,58 +83,26 @@ std::string SecondOpinion::ObjectToGivingUp(const std::vector<uint64_t>& stores,
   request.mutable_store_ids()->Add(stores.begin(), stores.end());
   std::string why;
   for (const auto& [address, member] : *members) {
-    absl::StatusOr<admin::v1::CheckStopResponse> verdict = admin::v1::CheckStopResponse();
+    admin::v1::CheckStopResponse verdict;
     const absl::Status asked =
-        call_peer_(address, kCheckStopPath, request, &*verdict, kOpinionTimeout);
-    if (!asked.ok())
-      verdict = absl::IsUnimplemented(asked) ? AskOlderProgram(member, stores) : asked;
-    if (!verdict.ok() || verdict->cluster_id() != member.cluster_id()) {
-      why = absl::StrCat(
-          address, " cannot say whether other stores have the data: ",
-          verdict.ok() ? "it serves no store of this cluster" : verdict.status().message());
+        call_peer_(address, kCheckStopPath, request, &verdict, kOpinionTimeout);
+    if (!asked.ok() || verdict.cluster_id() != member.cluster_id()) {
+      why = absl::StrCat(address, " cannot say whether other stores have the data: ",
+                         asked.ok() ? "it serves no store of this cluster" : asked.message());
       continue;
     }
-    if (!verdict->running_store_ids().empty()) {
-      return absl::StrCat("store ", verdict->running_store_ids(0),
+    if (!verdict.running_store_ids().empty()) {
+      return absl::StrCat("store ", verdict.running_store_ids(0),
                           " runs at another node: delete this copy of it");
     }
-    if (verdict->may_stop() || (is_ordered && verdict->keeps_quorums())) return "";
+    if (verdict.may_stop() || (is_ordered && verdict.keeps_quorums())) return "";
     return absl::StrCat(
-        "the store may hold the only copy of some data, because ", verdict->obstacle(),
-        verdict->keeps_quorums()
+        "the store may hold the only copy of some data, because ", verdict.obstacle(),
+        verdict.keeps_quorums()
             ? "; to have it replaced all the same, empty the file DAMAGED and restart the node"
             : "");
   }
   return why;
-}
-
-// The stores are stopped already, so their ranges have a quorum without them if they have leaders.
-absl::StatusOr<admin::v1::CheckStopResponse> SecondOpinion::AskOlderProgram(
-    const peer::v1::ProbeResponse& member, const std::vector<uint64_t>& stores) const {
-  admin::v1::ListStoresResponse list;
-  admin::v1::ListProblemsResponse found;
-  absl::Status status = ListStoresOf(call_peer_, member, &list, kOpinionTimeout);
-  if (status.ok())
-    status = call_peer_(member.client_address(), kListProblemsPath,
-                        admin::v1::ListProblemsRequest(), &found, kOpinionTimeout);
-  if (!status.ok()) return status;
-  const auto is_meant = [&](uint64_t id) {
-    return std::count(stores.begin(), stores.end(), id) > 0;
-  };
-  admin::v1::CheckStopResponse verdict;
-  verdict.set_cluster_id(list.cluster_id());
-  for (const admin::v1::StoreStatus& one : list.statuses()) {
-    if (one.reachable() && is_meant(one.store().store_id()))
-      verdict.add_running_store_ids(one.store().store_id());
-  }
-  for (const admin::v1::Problem& problem : found.problems()) {
-    if (problem.id() == "range-without-leader" ||
-        (problem.id() == "replica-damaged" && !is_meant(problem.store_id()))) {
-      verdict.set_obstacle("`rasputin doctor` finds " + problem.id());
-    }
-  }
-  verdict.set_may_stop(verdict.obstacle().empty());
-  return verdict;
 }
 
 std::optional<admin::v1::ListProblemsResponse> SecondOpinion::ListProblems() const {

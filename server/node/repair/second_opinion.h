@@ -40,8 +40,6 @@ class SecondOpinion {
   storage::v1::StoreBook ReadBook() const;
   // Returns the nodes that have an open store of this cluster, or says why there is none.
   absl::StatusOr<Probes> FindMembers() const;
-  absl::StatusOr<admin::v1::CheckStopResponse> AskOlderProgram(
-      const peer::v1::ProbeResponse& member, const std::vector<uint64_t>& stores) const;
 
   const NodeInfo node_;
   const LocalStore* const store_;

@@ -85,9 +85,6 @@ bool ComparePrograms(const Survey& survey, Problems* problems) {
   StoresByValue programs;
   for (const SurveyedStore& store : survey.stores) {
     if (store.answered()) programs[store.answer.program()].insert(store.id());
-    if (store.contact == SurveyedStore::Contact::kOldProgram) {
-      programs["an older program"].insert(store.id());
-    }
   }
   if (programs.size() < 2) return false;
   problems->push_back(

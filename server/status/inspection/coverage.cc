@@ -14,8 +14,6 @@
 namespace rasputin::server {
 
 Coverage FindCoverage(const Survey& survey) {
-  std::map<uint64_t, const range::RangeDescriptor*> listed;
-  for (const range::RangeDescriptor& range : survey.directory) listed[range.range_id()] = &range;
   Coverage coverage;
   std::set<uint64_t> told;
   for (const SurveyedStore& store : survey.stores) {
@@ -23,10 +21,6 @@ Coverage FindCoverage(const Survey& survey) {
     for (const range::RangeDescriptor& range : health.led_ranges()) {
       coverage.led[range.range_id()] = &range;
       if (!range::IsFrozen(range)) told.insert(range.range_id());
-    }
-    // Older programs name only the ids.
-    for (const uint64_t id : health.led_range_ids()) {
-      if (listed.contains(id)) coverage.led.emplace(id, listed[id]);
     }
   }
   std::multimap<absl::string_view, const range::RangeDescriptor*> by_start;

@@ -97,15 +97,6 @@ TEST_F(ProblemFinderTest, BlamesTheNetworkIfAnotherStoreHearsTheSilentOne) {
   EXPECT_THAT(Text(), HasSubstr("store 2 still hears it"));
 }
 
-TEST_F(ProblemFinderTest, TrustsAnOldProgramToLeadUnlessTheMajorityIsGone) {
-  LoseContact(&survey_, 3, Contact::kOldProgram);
-  EXPECT_THAT(Ids(), ElementsAre("versions-differ"));
-  survey_.ranges.push_back({4, 3, {3, 4, 5}});
-  for (const uint64_t id : {4, 5}) survey_.stores.emplace_back().descriptor.set_store_id(id);
-  EXPECT_THAT(Ids(), ElementsAre("store-silent", "store-silent", "range-without-leader",
-                                 "versions-differ"));
-}
-
 TEST_F(ProblemFinderTest, IgnoresARangeThatOnlyTheDirectoryStillLists) {
   survey_.ranges.push_back({9, 3, {1, 2, 3}});
   EXPECT_THAT(Ids(), IsEmpty());

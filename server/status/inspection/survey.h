@@ -21,11 +21,10 @@ namespace rasputin::server {
 
 struct SurveyedStore {
   enum class Contact : uint8_t {
-    kAnswered,    // `answer` comes from this store.
-    kOldProgram,  // Its node answers, but does not know the question.
-    kAbsent,      // `answer` comes from a node at its address that does not have it open.
-    kSilent,      // `failure` says why no answer came.
-    kOtherSide,   // It runs, but a recovery has declared it lost, or the asking store.
+    kAnswered,   // `answer` comes from this store.
+    kAbsent,     // `answer` comes from a node at its address that does not have it open.
+    kSilent,     // `failure` says why no answer came.
+    kOtherSide,  // It runs, but a recovery has declared it lost, or the asking store.
   };
 
   uint64_t id() const { return descriptor.store_id(); }

@@ -71,7 +71,7 @@ void Surveyor::AskOther(const inspection::v1::InspectRequest& request, SurveyedS
                                                request, &store->answer, kAnswerTimeout);
   if (!status.ok()) {
     store->answer.Clear();
-    store->contact = absl::IsUnimplemented(status) ? Contact::kOldProgram : Contact::kSilent;
+    store->contact = Contact::kSilent;
     store->failure = ReasonOfSilence(status);
     return;
   }

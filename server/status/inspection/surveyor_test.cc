@@ -55,16 +55,14 @@ Survey AskStores(const std::vector<absl::StatusOr<InspectResponse>>& answers) {
   return Surveyor(ports).Ask(InspectRequest());
 }
 
-TEST(Surveyor, TellsAnOldProgramFromSilenceAndFromAStranger) {
-  const Survey survey =
-      AskStores({AnswerOf(7, 2), absl::UnimplementedError(""),
-                 absl::UnavailableError("refused \xff"), AnswerOf(8, 5), AnswerOf(0, 0)});
-  const std::vector<Contact> expected = {Contact::kAnswered,   Contact::kAnswered,
-                                         Contact::kOldProgram, Contact::kSilent,
-                                         Contact::kAbsent,     Contact::kAbsent};
+TEST(Surveyor, TellsSilenceFromAStranger) {
+  const Survey survey = AskStores(
+      {AnswerOf(7, 2), absl::UnavailableError("refused \xff"), AnswerOf(8, 4), AnswerOf(0, 0)});
+  const std::vector<Contact> expected = {Contact::kAnswered, Contact::kAnswered, Contact::kSilent,
+                                         Contact::kAbsent, Contact::kAbsent};
   for (size_t i = 0; i < expected.size(); ++i)
     EXPECT_EQ(survey.stores[i].contact, expected[i]) << i;
-  EXPECT_EQ(survey.stores[3].failure.find('\xff'), std::string::npos);
+  EXPECT_EQ(survey.stores[2].failure.find('\xff'), std::string::npos);
 }
 
 TEST(Surveyor, MeasuresClocksInBothDirections) {

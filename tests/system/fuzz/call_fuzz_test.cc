@@ -14,7 +14,6 @@
 
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
@@ -53,20 +52,11 @@ server::FrontOptions OptionsWithSecrets() {
   return options;
 }
 
-void RaiseVersion(server::FakeCluster* cluster, uint32_t version) {
-  storage::v1::MetaCommand command;
-  command.mutable_raise_version()->set_version(version);
-  for (const uint64_t store : {1, 2, 3, 4})
-    command.mutable_raise_version()->add_prepared_store_ids(store);
-  cluster->ApplyToMeta(command);
-}
-
-// Raises the cluster version, and lets an administrator make all further calls.
+// Lets an administrator make all further calls.
 void AllowChangesOfRights(server::FakeCluster* cluster) {
   static const server::Caller root{"root", "", 0, 0, true};
   static const server::Caller admin{"operator", "", 0, 0, true};
   cluster->caller = &root;
-  RaiseVersion(cluster, range::kRightsClusterVersion);
   auth::v1::PutRoleRequest role;
   role.mutable_role()->set_name("administrators");
   role.mutable_role()->add_grants()->set_action(type::v1::ACTION_ADMIN);
@@ -185,14 +175,11 @@ TEST(FuzzCalls, Scan) { Fuzz<kv::v1::ScanRequest, kv::v1::ScanResponse>(Rpc::kKv
 TEST(FuzzCalls, Batch) { Fuzz<kv::v1::BatchRequest, kv::v1::BatchResponse>(Rpc::kKvBatch); }
 
 TEST(FuzzCalls, VerifyRange) {
-  Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(
-      Rpc::kClusterVerifyRange,
-      [](server::FakeCluster* cluster) { RaiseVersion(cluster, range::kIntegrityClusterVersion); });
+  Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(Rpc::kClusterVerifyRange);
 }
 
 // The fake ranges have no windows, so they answer like a range without holds and changes.
 void AllowHolds(server::FakeCluster* cluster) {
-  RaiseVersion(cluster, range::kIntegrityClusterVersion);
   cluster->intercept = [](consensus::StoreId,
                           const range::Request& request) -> std::optional<range::Response> {
     range::Response response;
@@ -215,30 +202,25 @@ TEST(FuzzCalls, EndHolds) {
                                                                 AllowHolds);
 }
 
-void AllowBackups(server::FakeCluster* cluster) {
-  AllowHolds(cluster);
-  RaiseVersion(cluster, range::kBackupsClusterVersion);
-}
-
 TEST(FuzzCalls, ReadChanges) {
   Fuzz<backup::v1::ReadChangesRequest, backup::v1::ReadChangesResponse>(Rpc::kBackupReadChanges,
-                                                                        AllowBackups);
+                                                                        AllowHolds);
 }
 
 TEST(FuzzCalls, ReportBackup) {
   Fuzz<backup::v1::ReportBackupRequest, backup::v1::ReportBackupResponse>(Rpc::kBackupReportBackup,
-                                                                          AllowBackups);
+                                                                          AllowHolds);
 }
 
 TEST(FuzzCalls, ListBackups) {
   Fuzz<backup::v1::ListBackupsRequest, backup::v1::ListBackupsResponse>(Rpc::kBackupListBackups,
-                                                                        AllowBackups);
+                                                                        AllowHolds);
 }
 
 TEST(FuzzCalls, ReadJournal) {
   Fuzz<backup::v1::ReadJournalRequest, backup::v1::ReadJournalResponse>(
       Rpc::kBackupReadJournal, [](server::FakeCluster* cluster) {
-        AllowBackups(cluster);
+        AllowHolds(cluster);
         admin::v1::CreateCollectionRequest create;
         create.set_name("samples");
         create.set_type(type::v1::COLLECTION_TYPE_TIMESERIES);
@@ -251,7 +233,7 @@ TEST(FuzzCalls, ReadJournal) {
 
 TEST(FuzzCalls, ForgetBackup) {
   Fuzz<backup::v1::ForgetBackupRequest, backup::v1::ForgetBackupResponse>(Rpc::kBackupForgetBackup,
-                                                                          AllowBackups);
+                                                                          AllowHolds);
 }
 
 #define RASPUTIN_ADMIN_CALL(service, name)                                            \

@@ -16,7 +16,6 @@
 #include "etcd/rpc.pb.h"
 #include "kv/etcd/keyspace_type.h"
 #include "range/client_leases/client_lease_keeper.h"
-#include "range/types/formats.h"
 #include "server/front/rpc_table.h"
 #include "server/front/services/etcd/keys/key_checks.h"
 #include "server/front/testing/fake_cluster.h"
@@ -50,8 +49,7 @@ void KeepLeases(server::FakeCluster* cluster, range::ClientLeaseKeeper* keeper) 
 
 // It has the small leases and the short keys that Fill likes.
 std::unique_ptr<server::FakeCluster> NewKeyspace() {
-  auto cluster = std::make_unique<server::FakeCluster>(3, server::FrontOptions(), 0,
-                                                       range::kKeyspacesClusterVersion);
+  auto cluster = std::make_unique<server::FakeCluster>(3);
   cluster->CreateKeyspace("fuzzed");
   for (const int lease : {1, 2, 3}) {
     etcdserverpb::LeaseGrantRequest grant;

@@ -9,7 +9,6 @@
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "etcd/rpc.pb.h"
-#include "range/types/formats.h"
 #include "server/front/testing/fake_cluster.h"
 #include "server/front/testing/fake_passwords.h"
 #include "tests/system/fuzz/inputs.h"
@@ -23,7 +22,7 @@ using server::Rpc;
 // Its authentication is enabled. Beside root, it has the user and the role "a", whom Fill likes.
 class GuardedKeyspace {
  public:
-  GuardedKeyspace() : cluster_(3, Options(), 0, range::kKeyspaceUsersClusterVersion) {
+  GuardedKeyspace() : cluster_(3, Options()) {
     cluster_.CreateKeyspace("fuzzed");
     root.common_name = "root";
     etcdserverpb::AuthUserGrantRoleRequest names;  // All these calls take its two fields.

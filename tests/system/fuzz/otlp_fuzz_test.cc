@@ -56,9 +56,7 @@ TEST(FuzzOtlp, AnExportIsRefusedOrReadToItsEndAndItsAnswerCountsWhatWasLeftOut) 
               const bool damaged = (*random)() % 3 != 0;
               if (damaged) bytes = Mutated(random, std::move(bytes));
               server::OtlpReader reader;
-              const uint64_t age = (*random)() % 8;
-              const absl::Status opened = reader.Open(
-                  Fragmented(random, bytes), {{}, /*new_format=*/age > 0, /*packs=*/age > 1});
+              const absl::Status opened = reader.Open(Fragmented(random, bytes), {});
               *accepted = opened.ok();
               if (!opened.ok()) {
                 ASSERT_TRUE(damaged && absl::IsInvalidArgument(opened)) << opened;

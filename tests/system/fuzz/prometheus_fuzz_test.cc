@@ -111,10 +111,8 @@ TEST(FuzzPrometheus, AWriteOfVersion2IsRefusedOrItsNativeHistogramsArePossibleTo
               }
               std::string bytes = request.SerializeAsString();
               if ((*random)() % 2 == 0) bytes = Mutated(random, std::move(bytes));
-              server::IngestTarget target;
-              target.packs = true;
               server::WriteReader reader;
-              const absl::Status opened = reader.Open(Fragmented(random, bytes), target);
+              const absl::Status opened = reader.Open(Fragmented(random, bytes), {});
               *accepted = opened.ok();
               ASSERT_TRUE(opened.ok() || absl::IsInvalidArgument(opened)) << opened;
               while (!reader.AtEnd()) {

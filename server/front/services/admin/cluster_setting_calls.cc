@@ -9,10 +9,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -55,9 +53,6 @@ Task<CallResult> ClusterSettingCalls::ChangeSetting(OpenCall call,
                                                     admin::v1::ChangeSettingRequest request) {
   const absl::StatusOr<type::v1::Setting> setting = Parse(request);
   if (!setting.ok()) co_return RefuseInvalid(setting.status());
-  const RangeAnswer allowed =
-      co_await version_->Require(range::kSettingsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   storage::v1::MetaCommand command;
   *command.mutable_put_settings()->add_settings() = *setting;
   const auto result = co_await meta_->Command(command, /*repeatable=*/true, call.deadline);

@@ -5,20 +5,15 @@
 #include <string>
 #include <utility>
 
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/repair.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
 Task<CallResult> ClusterVerifyCalls::VerifyRange(OpenCall call,
                                                  admin::v1::VerifyRangeRequest request) {
-  const RangeAnswer allowed =
-      co_await version_->Require(range::kIntegrityClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   const auto range = co_await meta_->FindRangeById(request.range_id(), call.deadline);
   if (!range.ok()) co_return ToCallResult(range, *router_);
 

@@ -16,14 +16,11 @@
 #include "kv/client_leases/lease_keys.h"
 #include "kv/types/options.h"
 #include "kv/types/table.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/calls/items.h"
-#include "server/front/calls/offered_calls.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
 #include "server/front/services/admin/option_merge.h"
@@ -42,22 +39,6 @@ constexpr uint32_t kCollectionsListed = 1000;
 constexpr Duration kAfterDeadline = std::chrono::seconds(20);
 // A backup counts as running for at least this long after a report, which is time for three more.
 constexpr Duration kBackupSilenceMin = std::chrono::seconds(30);
-
-uint32_t ClusterVersionFor(type::v1::CollectionType type,
-                           const type::v1::CollectionOptions& options) {
-  if (options.no_record_isolation() || (!kv::HasItems(type) && !options.restore_note().empty()))
-    return range::kGroupsClusterVersion;
-  if (!options.placement().leader_labels().empty()) return range::kBackupsClusterVersion;
-  if (kv::AllowsLargeRequests(options.keyspace())) return range::kKeyspaceUsersClusterVersion;
-  if (!options.resource_attributes().empty()) return range::kSeriesClusterVersion;
-  if (type == type::v1::COLLECTION_TYPE_ETCD) return range::kKeyspacesClusterVersion;
-  if (kv::HasItems(type) || options.quota_bytes() != 0 ||
-      options.durability() != type::v1::DURABILITY_UNSPECIFIED) {
-    return range::kCollectionsClusterVersion;
-  }
-  const bool uses_history = options.history_retention_ms() != 0 || options.real_time_order();
-  return uses_history ? range::kTransactionsClusterVersion : range::kFirstClusterVersion;
-}
 
 std::set<std::string> ResourceAttributesOf(const type::v1::CollectionOptions& options) {
   if (options.resource_attributes().empty()) return {"default"};
@@ -115,9 +96,6 @@ Task<CallResult> CollectionCalls::CreateClosed(OpenCall call,
                 int{admin::v1::CreateCollectionResponse::kCollectionFieldNumber});
   if (request.token() == 0)
     co_return RefuseInvalid(absl::InvalidArgumentError("the token is 0: give a random number"));
-  const CallResult offered =
-      co_await OfferFrom(range::kRestoresClusterVersion, version_, router_, call.deadline);
-  if (offered.code != absl::StatusCode::kOk) co_return offered;
   co_return co_await Shield(&tasks_, Create(std::move(request), call.deadline));
 }
 
@@ -132,9 +110,6 @@ Task<CallResult> CollectionCalls::Create(backup::v1::CreateClosedCollectionReque
   }
   const absl::Status valid = kv::SettleOptions(request.type(), nullptr, request.mutable_options());
   if (!valid.ok()) co_return RefuseInvalid(valid);
-  const RangeAnswer allowed =
-      co_await version_->Require(ClusterVersionFor(request.type(), request.options()), deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
 
   const AnswerOr<Collection> registered = co_await Register(request, deadline);
   if (!registered.ok()) co_return ToCallResult(registered, *router_);
@@ -224,11 +199,9 @@ Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(uint64_t coll
   storage::v1::MetaCommand command;
   storage::v1::CollectionReady& ready = *command.mutable_collection_ready();
   ready.set_collection_id(collection);
-  if (version_->in_force() >= range::kBackupsClusterVersion) {
-    const uint64_t now_ms = now().wall_us / 1000;
-    const uint64_t silence_ms = WholeMs(std::max(lasts, kBackupSilenceMin));
-    ready.set_unless_backup_since_ms(now_ms > silence_ms ? now_ms - silence_ms : 1);
-  }
+  const uint64_t now_ms = now().wall_us / 1000;
+  const uint64_t silence_ms = WholeMs(std::max(lasts, kBackupSilenceMin));
+  ready.set_unless_backup_since_ms(now_ms > silence_ms ? now_ms - silence_ms : 1);
   const auto marked = co_await meta_->Command(command, /*repeatable=*/true, deadline);
   if (!marked.ok() || marked->collection().ready()) co_return marked;
 
@@ -253,7 +226,7 @@ Task<CallResult> CollectionCalls::GetCollection(OpenCall call,
   if (!found.ok() && found->id() == 0) co_return ToCallResult(found, *router_);
   admin::v1::GetCollectionResponse response;
   *response.mutable_collection() = *found;
-  if (version_->in_force() >= range::kGroupsClusterVersion) response.set_basis(BasisOf(*found));
+  response.set_basis(BasisOf(*found));
   co_return OkResult(response);
 }
 
@@ -272,8 +245,6 @@ Task<CallResult> CollectionCalls::ListCollections(OpenCall call,
     auto page = co_await meta_->Query(query, call.deadline);
     if (!page.ok()) co_return ToCallResult(page, *router_);
     for (Collection& collection : *page->mutable_collections()) {
-      // A store of an older version answers with the first page whatever it is asked for.
-      if (collection.id() <= last_id) continue;
       last_id = collection.id();
       if (sight != nullptr && !sight->ShowsCollection(collection.name())) continue;
       response.set_more(response.collections_size() == int{kCollectionsListed});
@@ -281,7 +252,7 @@ Task<CallResult> CollectionCalls::ListCollections(OpenCall call,
       *response.add_collections() = std::move(collection);
     }
     if (!page->more() && !response.more()) response.set_next_id(page->next_collection_id());
-    if (!page->more() || last_id < query.from_id()) break;
+    if (!page->more()) break;
     if (sight == nullptr) response.set_more(true);
   }
   co_return OkResult(response);
@@ -319,10 +290,6 @@ Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::StoreOptions(
     if (!options.ok()) co_return options;
     if (ResourceAttributesOf(*options) != ResourceAttributesOf(present.options()))
       options->set_resource_attributes_changed_ms(now().wall_us / 1000);
-    const uint32_t needed =
-        merges ? range::kGroupsClusterVersion : ClusterVersionFor(present.type(), *options);
-    const RangeAnswer allowed = co_await version_->Require(needed, deadline);
-    if (!allowed.ok()) co_return allowed;
 
     storage::v1::MetaCommand command;
     storage::v1::UpdateCollection& update = *command.mutable_update_collection();

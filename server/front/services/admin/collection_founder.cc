@@ -14,9 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "range/placement/demands.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 
@@ -133,7 +131,6 @@ range::PlacementCollection CollectionFounder::DemandsOf(const Founding& founding
 }
 
 bool CollectionFounder::NeedsVacantRange(const Founding& founding) const {
-  if (version_->in_force() < range::kIntegrityClusterVersion) return false;
   const std::string next = range::CollectionPrefix(founding.collection.id() + 1);
   if (!range::Contains(founding.first_range, next)) return false;
   // Without a controller, a collection that demands nothing stays with the first ranges.

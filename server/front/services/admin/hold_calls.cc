@@ -5,11 +5,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
 #include "server/front/tasks/waits.h"
@@ -22,8 +20,7 @@ constexpr uint64_t kSparingHolder = 2;
 
 // [T-63] Lets `end` leave the history of the last `spared` if a backup polls the collection. The
 // hold of the backup's node ends all the same, so another one stands in until the next poll is due.
-void SpareBackups(const RangeCloser::Result& ranges, Duration spared, bool late_samples,
-                  RangeCloser::Request* end) {
+void SpareBackups(const RangeCloser::Result& ranges, Duration spared, RangeCloser::Request* end) {
   storage::v1::HoldRequest stand_in;
   for (const auto& [holder, hold] : ranges.holds) {
     const uint64_t in_use_until = std::min(hold.in_use_until(), hold.until());
@@ -39,7 +36,7 @@ void SpareBackups(const RangeCloser::Result& ranges, Duration spared, bool late_
   stand_in.set_from(end->end_before);
   stand_in.set_duration_ms(stand_in.in_use_ms());
   stand_in.mutable_readers()->set_backup(true);
-  stand_in.set_late_samples(late_samples);
+  stand_in.set_late_samples(true);
   end->hold = [stand_in](uint64_t /*collection*/) { return stand_in; };
 }
 
@@ -68,20 +65,18 @@ CallResult ResultWithHolds(const RangeCloser::Result& ranges) {
 }  // namespace
 
 Task<CallResult> HoldCalls::ListHolds(OpenCall call, admin::v1::ListHoldsRequest request) {
-  const auto found =
-      co_await Find(request.name(), range::kTransactionsClusterVersion, call.deadline);
+  const auto found = co_await Find(request.name(), call.deadline);
   if (!found.ok()) co_return ToCallResult(found, *router_);
   co_return ResultWithHolds<admin::v1::ListHoldsResponse>(found->ranges);
 }
 
 Task<CallResult> HoldCalls::EndHolds(OpenCall call, admin::v1::EndHoldsRequest request) {
-  const auto found = co_await Find(request.name(), range::kIntegrityClusterVersion, call.deadline);
+  const auto found = co_await Find(request.name(), call.deadline);
   if (!found.ok()) co_return ToCallResult(found, *router_);
   // All ranges are closed there, so a command that comes twice ends no later snapshot.
   RangeCloser::Request end;
   end.at = end.end_before = found->ranges.floor;
-  SpareBackups(found->ranges, options_->history.renewal_period,
-               version_->in_force() >= range::kJournalClusterVersion, &end);
+  SpareBackups(found->ranges, options_->history.renewal_period, &end);
   // All ranges get the command, even if the operator stops waiting.
   const auto ended =
       co_await Shield(&tasks_, closer_->CloseCollection(found->collection, end, call.deadline));
@@ -89,10 +84,7 @@ Task<CallResult> HoldCalls::EndHolds(OpenCall call, admin::v1::EndHoldsRequest r
   co_return ResultWithHolds<admin::v1::EndHoldsResponse>(found->ranges);
 }
 
-Task<AnswerOr<HoldCalls::Found>> HoldCalls::Find(std::string name, uint32_t cluster_version,
-                                                 Instant deadline) {
-  const RangeAnswer allowed = co_await version_->Require(cluster_version, deadline);
-  if (!allowed.ok()) co_return allowed;
+Task<AnswerOr<HoldCalls::Found>> HoldCalls::Find(std::string name, Instant deadline) {
   const auto collection = co_await meta_->ReadCollection(std::move(name), deadline);
   if (!collection.ok()) co_return collection;
   const RangeCloser::Request only_ask;

@@ -30,8 +30,8 @@ class HoldCalls : public FrontPart {
     RangeCloser::Result ranges;
   };
 
-  // Asks all ranges of the collection, once `cluster_version` is in force.
-  Task<AnswerOr<Found>> Find(std::string name, uint32_t cluster_version, Instant deadline);
+  // Asks all ranges of the collection.
+  Task<AnswerOr<Found>> Find(std::string name, Instant deadline);
 
   RangeCloser* const closer_;
 };

@@ -15,12 +15,10 @@
 #include "api/base/random/splitmix64.h"
 #include "kv/history/history_start.h"
 #include "kv/timeseries/journal_rows.h"
-#include "range/types/formats.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
 #include "server/front/services/timeseries/journal_access.h"
@@ -74,9 +72,6 @@ Task<CallResult> BackupCalls::ReadChanges(OpenCall call, backup::v1::ReadChanges
   absl::Status valid = CheckPoll(request);
   valid.Update(holds_->CheckNotAhead(now(), request.until()));
   if (!valid.ok()) co_return RefuseChecked(valid);
-  const RangeAnswer allowed =
-      co_await version_->Require(range::kTransactionsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
 
   const uint64_t clock = store_->ClockVersion(now());
   if (const Duration ahead = TimeBetween(clock, request.until()); ahead > kPollAheadMax) {
@@ -123,14 +118,11 @@ Task<RefusalOr<std::string>> BackupCalls::ExtendHistory(std::string seen, Instan
   uint64_t count = 0;
   const std::pair<std::string, std::string> parts = absl::StrSplit(seen, absl::MaxSplits('/', 1));
   if (seen.empty()) {
-    if (version_->in_force() < range::kRestoresClusterVersion) co_return std::string();
     counter = ++backups_begun_;
   } else if (!absl::SimpleAtoi(parts.first, &counter) || !absl::SimpleAtoi(parts.second, &count)) {
     co_return RefuseInvalid(
         absl::InvalidArgumentError("`history` is malformed: pass that of a response, or none"));
   }
-  const RangeAnswer allowed = co_await version_->Require(range::kRestoresClusterVersion, deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
 
   storage::v1::MetaCommand command;
   storage::v1::ExtendHistory& extend = *command.mutable_extend_history();

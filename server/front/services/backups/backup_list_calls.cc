@@ -12,10 +12,8 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "google/protobuf/repeated_field.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -91,9 +89,6 @@ Task<CallResult> BackupListCalls::Report(OpenCall call, backup::v1::ReportBackup
 Task<CallResult> BackupListCalls::List(OpenCall call, backup::v1::ListBackupsRequest request) {
   const absl::Status valid = CheckBackupText("name", request.after(), 0);
   if (!valid.ok()) co_return RefuseInvalid(valid);
-  const RangeAnswer allowed =
-      co_await version_->Require(range::kBackupsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   storage::v1::MetaQuery query;
   query.set_backups_after(request.after());
   auto page = co_await meta_->Query(std::move(query), call.deadline);
@@ -122,8 +117,6 @@ Task<CallResult> BackupListCalls::Forget(OpenCall call, backup::v1::ForgetBackup
 }
 
 Task<CallResult> BackupListCalls::Change(storage::v1::MetaCommand command, Instant deadline) {
-  const RangeAnswer allowed = co_await version_->Require(range::kBackupsClusterVersion, deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   const auto changed = co_await meta_->Command(std::move(command), /*repeatable=*/true, deadline);
   if (changed.ok()) co_return CallResult();
   if (changed.outcome() != range::Outcome::kAlreadyExists)

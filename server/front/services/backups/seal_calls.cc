@@ -6,19 +6,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/offered_calls.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
 Task<CallResult> SealCalls::Seal(OpenCall call, backup::v1::SealCollectionRequest request) {
-  const CallResult offered =
-      co_await OfferFrom(range::kRestoresClusterVersion, version_, router_, call.deadline);
-  if (offered.code != absl::StatusCode::kOk) co_return offered;
   storage::v1::MetaCommand command;
   command.mutable_change_seal()->set_name(absl::StrCat(request.name(), "@", request.id()));
   const auto sealed = co_await meta_->Command(command, /*repeatable=*/true, call.deadline);
@@ -34,9 +28,7 @@ Task<CallResult> SealCalls::Seal(OpenCall call, backup::v1::SealCollectionReques
 }
 
 Task<CallResult> SealCalls::Open(OpenCall call, backup::v1::OpenCollectionsRequest request) {
-  const CallResult offered =
-      co_await OfferFrom(range::kRestoresClusterVersion, version_, router_, call.deadline);
-  if (offered.code != absl::StatusCode::kOk || request.names().empty()) co_return offered;
+  if (request.names().empty()) co_return CallResult();
   storage::v1::MetaCommand command;
   *command.mutable_open_collections() = std::move(request);
   const auto opened = co_await meta_->Command(command, /*repeatable=*/true, call.deadline);

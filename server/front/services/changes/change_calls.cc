@@ -8,9 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "server/front/calls/collection_checks.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/keyspace_rows.h"
@@ -89,7 +87,7 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
   wanted.keys_only = request.keys_only();
   wanted.late_samples = request.late_samples();
   wanted.retention_ms = collection->options().history_retention_ms();
-  if (holds_->GivesNames()) wanted.history = present.ToString();
+  wanted.history = present.ToString();
   RangeAnswer answer = co_await CheckPosition(wanted.interval, wanted.after, deadline);
   if (answer.ok()) answer = co_await subscriptions_.Add(id, std::move(wanted), deadline);
   co_return ToCallResult(answer, *router_);
@@ -128,9 +126,6 @@ Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
 
 Task<RefusalOr<Collection>> ChangeCalls::FindCollection(CallId id, std::string name,
                                                         Instant deadline) {
-  const RangeAnswer allowed =
-      co_await version_->Require(range::kTransactionsClusterVersion, deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   AnswerOr<Collection> collection = co_await meta_->FindCollection(std::move(name), deadline);
   if (!collection.ok()) co_return ToCallResult(collection, *router_);
   if (!IsOfUsers(collection->type())) {

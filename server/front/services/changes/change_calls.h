@@ -43,7 +43,7 @@ class ChangeCalls : public FrontPart {
                                      Instant deadline);
   Task<RefusalOr<WatchTarget>> FindTarget(CallId id, change::v1::WatchRequest request,
                                           Instant deadline);
-  // Checks the cluster version, and finds a collection whose rows the caller may see.
+  // Finds a collection whose rows the caller may see.
   Task<RefusalOr<type::v1::Collection>> FindCollection(CallId id, std::string name,
                                                        Instant deadline);
   // Answers kOk if the interval may have given the position `after`.

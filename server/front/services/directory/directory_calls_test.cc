@@ -8,7 +8,6 @@
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -375,7 +374,7 @@ admin::v1::UpdateCollectionRequest ReadForUpdate(FakeCluster* cluster) {
 }
 
 TEST(UpdateCollection, KeepsWhatOthersHaveChangedSinceItsBasis) {
-  FakeCluster cluster(3, {}, 0, range::kGroupsClusterVersion);
+  FakeCluster cluster;
   auto create = Create("orders");
   create.mutable_options()->mutable_split()->set_cpu_millicores(500);
   ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, create).ok());
@@ -401,7 +400,7 @@ TEST(UpdateCollection, KeepsWhatOthersHaveChangedSinceItsBasis) {
 }
 
 TEST(UpdateCollection, ALateAttemptChangesNeitherALaterUpdateNorALaterCollection) {
-  FakeCluster cluster(3, {}, 0, range::kGroupsClusterVersion);
+  FakeCluster cluster;
   ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   const auto code_of = [&](const admin::v1::UpdateCollectionRequest& request) {
     return cluster.Call(2, Rpc::kCollectionUpdateCollection, request).result->code;
@@ -421,12 +420,6 @@ TEST(UpdateCollection, ALateAttemptChangesNeitherALaterUpdateNorALaterCollection
   late.set_basis("?");
   EXPECT_EQ(code_of(late), absl::StatusCode::kInvalidArgument);
   EXPECT_EQ(ReadForUpdate(&cluster).options().quota_bytes(), 0u);
-}
-
-TEST(UpdateCollection, GetsNoBasisWhileOlderNodesMayRefuseIt) {
-  FakeCluster cluster(3, {}, 0, range::kPointsClusterVersion);
-  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders")).ok());
-  EXPECT_EQ(ReadForUpdate(&cluster).basis(), "");
 }
 
 TEST(DropCollection, EmptiesAllItsRangesAndNoNodeServesThemAnyMore) {
@@ -676,7 +669,7 @@ TEST_P(DropCrash, OfManyRangesIsFinishedByRepeatingTheCallAtAnotherNode) {
 INSTANTIATE_TEST_SUITE_P(AfterStep, DropCrash, ::testing::Range(1, 9));
 
 TEST(VacantRange, ADropDoesNotTrustARouteFromBeforeTheClaim) {
-  FakeCluster cluster(3, {}, 0, range::kIntegrityClusterVersion);
+  FakeCluster cluster;
   auto scratch = Create("scratch");
   scratch.mutable_options()->set_replication_factor(1);
   ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, scratch).ok());

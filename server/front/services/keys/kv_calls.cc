@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -11,10 +12,8 @@
 #include "kv/format/wire.h"
 #include "kv/pairs/limits.h"
 #include "kv/pairs/pairs_type.h"
-#include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"
@@ -23,14 +22,6 @@
 
 namespace rasputin::server {
 namespace {
-
-// Even a 0 counts. Older replicas do not know the field, so it must never reach the log.
-bool HasLeaseField(const absl::Cord& cas) {
-  for (kv::WireReader reader(cas); reader.Next();) {
-    if (reader.field() == kv::v1::CasRequest::kLeaseIdFieldNumber) return true;
-  }
-  return false;
-}
 
 kv::Operation OperationOf(Rpc rpc) {
   switch (rpc) {
@@ -78,20 +69,12 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
   if (!fields.ok()) return StartAsCommit(now, std::move(call), fields.status());
   const absl::Status within = kv::CheckLimits(*fields, options_->limits);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
-  if (call.rpc == Rpc::kKvCas && fields->needs_version_3 && HasLeaseField(call.request))
-    return calls_->Serve(id, txn_calls_->Cas(std::move(call), {}));
-  if (fields->needs_version_4) {
-    if (version_->in_force() < range::kCollectionsClusterVersion)
-      return StartAfterUpgrade(range::kCollectionsClusterVersion, std::move(call));
-    const absl::Status reached = holds_->CheckNotAhead(now, fields->at_least_version);
-    if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
+  if (fields->lease_id != 0) {
+    return calls_->Serve(id, call.rpc == Rpc::kKvCas ? txn_calls_->Cas(std::move(call), {})
+                                                     : txn_calls_->Set(std::move(call), {}));
   }
-  if (fields->needs_version_3) {
-    if (call.rpc == Rpc::kKvSet && fields->lease_id != 0)
-      return calls_->Serve(id, txn_calls_->Set(std::move(call), {}));
-    if (version_->in_force() < range::kTransactionsClusterVersion)
-      return StartAfterUpgrade(range::kTransactionsClusterVersion, std::move(call));
-    const absl::Status reached = holds_->CheckNotAhead(now, fields->at);
+  if (const uint64_t version = std::max(fields->at, fields->at_least_version); version != 0) {
+    const absl::Status reached = holds_->CheckNotAhead(now, version);
     if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
   }
   // Ranges take the id from the header of the command, so the body stays as it is.
@@ -116,17 +99,6 @@ void KvCalls::StartAsCommit(const ClockReading& now, OpenCall call, const absl::
   if (rpc == Rpc::kKvSet) return calls_->Serve(id, txn_calls_->Set(std::move(call), *more));
   if (rpc == Rpc::kKvCas) return calls_->Serve(id, txn_calls_->Cas(std::move(call), *more));
   calls_->Serve(id, txn_calls_->Delete(std::move(call), *more));
-}
-
-void KvCalls::StartAfterUpgrade(uint32_t version, OpenCall call) {
-  const CallId id = call.id;
-  calls_->Spawn(id, AwaitUpgrade(version, std::move(call)));
-}
-
-Task<> KvCalls::AwaitUpgrade(uint32_t version, OpenCall call) {
-  const RangeAnswer upgraded = co_await version_->Require(version, WaitUntil(call));
-  if (!upgraded.ok()) co_return calls_->Finish(call.id, ToCallResult(upgraded, *router_));
-  Start(now(), std::move(call));
 }
 
 Task<> KvCalls::AwaitCollection(OpenCall call, kv::RequestFields fields) {
@@ -188,8 +160,6 @@ void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {
     return calls_->Finish(
         id, RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded ScanRequest")));
   }
-  if (request.reverse() && version_->in_force() < range::kIntegrityClusterVersion)
-    return StartAfterUpgrade(range::kIntegrityClusterVersion, std::move(call));
   call.request.Clear();
   calls_->Serve(id, Scan(std::move(call), std::move(request), collection, read_index));
 }

@@ -2,7 +2,7 @@
 //
 // It reads only the fields that routing needs, checks the limits, and sends the request verbatim to
 // its range. Small sets go through SetCombiner, scans through KvScan and batches through KvBatch. A
-// call of a single key becomes a task only if it must wait for its collection or for an upgrade.
+// call of a single key becomes a task only if it must wait for its collection.
 // The class is not responsible for the meaning of operations (kv/) or for retries
 // (server/front/routing). It is not thread-safe.
 
@@ -39,9 +39,6 @@ class KvCalls : public FrontPart {
  private:
   // Serves a request that ranges would refuse with `refusal`, if a commit can carry it out.
   void StartAsCommit(const ClockReading& now, OpenCall call, const absl::Status& refusal);
-  // Starts the call again once the cluster version is known to be in force.
-  void StartAfterUpgrade(uint32_t version, OpenCall call);
-  Task<> AwaitUpgrade(uint32_t version, OpenCall call);
   // Begins the call once its collection is found.
   Task<> AwaitCollection(OpenCall call, kv::RequestFields fields);
   // Returns the deadline for a single answer that a call needs.

@@ -64,13 +64,6 @@ void AddId(kv::v1::BatchRequest* request) {
   request->mutable_request_id()->set_issued_at_ms(1000);
 }
 
-TEST_F(ThreeRanges, AReverseScanWaitsForTheUpgrade) {
-  kv::v1::ScanRequest request;
-  request.set_reverse(true);
-  EXPECT_EQ(cluster_.Call(1, Rpc::kKvScan, request).result->code,
-            absl::StatusCode::kFailedPrecondition);
-}
-
 TEST_F(ThreeRanges, AScanGoesThroughAllRangesInOrder) {
   for (uint64_t store = 1; store <= 3; ++store) {
     const FakeCall call = cluster_.Call(store, Rpc::kKvScan, kv::v1::ScanRequest());

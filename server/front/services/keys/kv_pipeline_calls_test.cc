@@ -12,7 +12,6 @@
 #include "gtest/gtest.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/services/keys/pipeline_message.h"
 #include "server/front/services/keys/range_hold.h"
@@ -92,7 +91,7 @@ struct Message final : CallCompletion {
 // Store 1 takes the calls and leads the keys below "m". Store 2 leads the others.
 class PipelineTest : public testing::Test {
  protected:
-  explicit PipelineTest(uint32_t version = 0) : cluster_(3, {}, 0, version) {
+  PipelineTest() {
     cluster_.SetVersionTime(kNowMs);
     cluster_.SplitSilently(client::FullKey(2, "m"), kRight);
     cluster_.SetLeader(kLeft, 1);
@@ -305,7 +304,7 @@ TEST_F(PipelineTest, NoValueIsOmittedWhereABatchWouldHaveNoRoom) {
 
 using CombinedSetsTest = PipelineTest;
 
-TEST_F(CombinedSetsTest, BecomeOneCommandForEachRangeAndClient) {
+TEST_F(CombinedSetsTest, BecomeOneCommandForEachRange) {
   SetRequest other = Set("c", 4);
   other.mutable_request_id()->set_client_id(8);
   const std::vector<SetRequest> sets = {Set("a", 1),
@@ -324,12 +323,7 @@ TEST_F(CombinedSetsTest, BecomeOneCommandForEachRangeAndClient) {
   }
 }
 
-class OwnIdsTest : public PipelineTest {
- protected:
-  OwnIdsTest() : PipelineTest(range::kIntegrityClusterVersion) {}
-};
-
-TEST_F(OwnIdsTest, SetsOfManyClientsShareACommandAndEachIdIsJudgedAlone) {
+TEST_F(CombinedSetsTest, OfManyClientsShareACommandAndEachIdIsJudgedAlone) {
   std::vector<SetRequest> sets = {Set("a", 1, kNowMs - 700'000),
                                   Set("b", 1),
                                   Set("c", 1, kNowMs + 61'000),
@@ -348,7 +342,7 @@ TEST_F(OwnIdsTest, SetsOfManyClientsShareACommandAndEachIdIsJudgedAlone) {
   }
 }
 
-TEST_F(OwnIdsTest, AreRefusedInTheBatchOfAClient) {
+TEST_F(CombinedSetsTest, HaveIdsThatAreRefusedInTheBatchOfAClient) {
   kv::v1::BatchRequest batch;
   std::string operation;
   kv::AppendBytesField(2, Set("a").SerializeAsString(), &operation);

@@ -12,9 +12,7 @@
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
-#include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
@@ -64,8 +62,7 @@ KvScan::KvScan(const FrontContext& context, KvSender* sender, Holds* holds, cons
       collection_(collection),
       read_index_(read_index),
       request_(std::move(request)),
-      without_waiters_(version_->in_force() >= range::kIntegrityClusterVersion &&
-                       !AsksForWaiters(request_)) {}
+      without_waiters_(!AsksForWaiters(request_)) {}
 
 Task<CallResult> KvScan::Run() {
   // From this time on, a page without rows is sent as well.

@@ -8,15 +8,14 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/container/flat_hash_map.h"
 #include "api/wire/flat_fields.h"
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
-#include "range/types/formats.h"
 #include "server/front/admission/admission.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
@@ -32,8 +31,6 @@ constexpr uint64_t kBatchesPerLimit = 4;
 // A set loses at most a hundredth of its time to the deadline of another, and at most this much.
 constexpr Duration kTimeLostMax = std::chrono::milliseconds(100);
 constexpr int kTimeLostDivisor = 100;
-// With more ranges than this, their times are forgotten and learnt again.
-constexpr size_t kRangeTimesMax = 1 << 16;
 
 uint64_t BatchLimit(uint64_t own, uint64_t range, uint64_t collection, uint64_t node) {
   return std::min(own, std::min({range, collection, node}) / kBatchesPerLimit);
@@ -66,13 +63,13 @@ void AppendSet(absl::string_view key, absl::string_view value, uint64_t expires_
 
 constexpr size_t kIdBytesMax = 4 * api::kFieldHeadBytesMax;
 
-void AppendRequestId(uint32_t field, const kv::RequestId& id, std::string* out) {
+void AppendOwnId(const kv::RequestId& id, std::string* out) {
   char encoded[kIdBytesMax];
   char* end = api::PutField(api::NumberTag(1), id.client_id, encoded);
   end = api::PutField(api::NumberTag(2), id.sequence, end);
   if (id.acked_below != 0) end = api::PutField(api::NumberTag(3), id.acked_below, end);
   end = api::PutField(api::NumberTag(4), id.issued_at_ms, end);
-  kv::AppendBytesField(field, {encoded, static_cast<size_t>(end - encoded)}, out);
+  kv::AppendBytesField(kv::kOwnIdField, {encoded, static_cast<size_t>(end - encoded)}, out);
 }
 
 // Returns whether a position after `base` says all about `id`.
@@ -102,8 +99,7 @@ struct SetCombiner::Set {
   RangeHold<Set>::Lane lane() const { return range; }
   // Only sets of one class may share a batch.
   auto Class() const {
-    return std::tie(range, collection, has_own_id, shared_client, exact_time_ms, maybe_executed,
-                    ordered, early);
+    return std::make_tuple(range, collection, has_id(), maybe_executed, ordered, early);
   }
   auto Order() const {
     return std::tuple_cat(Class(), std::tie(id.client_id, id.sequence, deadline, call));
@@ -125,19 +121,14 @@ struct SetCombiner::Set {
   kv::ByteSpan key_span;
   kv::ByteSpan value_span;
   uint64_t expires_after_ms = 0;
-  kv::RequestId id;  // All fields are 0 if the request has none.
+  kv::RequestId id;  // [H-24] The set brings it into a batch. All fields are 0 if it has none.
   uint64_t collection = 0;
   Instant deadline;
   // The router gave this when its ranges_changed() was `located_at`.
   const range::RangeDescriptor* route = nullptr;
   uint64_t located_at = 0;
   uint64_t range = 0;  // This is 0 if the route is not cached.
-  // [H-24] The set brings its own id into a batch. Before cluster version 8 a batch has only one,
-  // and the next two fields say which sets can share it.
-  bool has_own_id = false;
-  uint64_t shared_client = 0;
-  uint64_t exact_time_ms = 0;  // If not 0, the batch must have this `issued_at_ms`.
-  uint32_t round = 0;          // Counts the earlier sets of the same class and key.
+  uint32_t round = 0;  // Counts the earlier sets of the same class and key.
   bool maybe_executed = false;
   bool ordered = false;  // The answer waits for real-time order [T-26].
   bool early = false;    // The answer need not wait for the quorum [C-15].
@@ -170,13 +161,7 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   const kv::ParsedOperation& operation = parsed.operations[0];
   if (operation.key.size > limits.key_bytes_max) return false;
   if (operation.value.size > limits.value_bytes_max) return false;
-  if (operation.needs_version_3 &&
-      (operation.lease_id != 0 || version_->in_force() < range::kTransactionsClusterVersion)) {
-    return false;
-  }
-  if (parsed.needs_version_4 && version_->in_force() < range::kCollectionsClusterVersion) {
-    return false;
-  }
+  if (operation.lease_id != 0) return false;
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
@@ -224,15 +209,10 @@ bool SetCombiner::Run(const ClockReading& now) {
   return true;
 }
 
-// [H-17] A shared id has the earliest `issued_at_ms` of its sets. That must not hide a set which
-// the range would refuse as too far ahead of its time. Such a set would still look recent when its
-// outcome is forgotten, and a repeat would run again (see kv::kIdleDropMs).
 void SetCombiner::Classify(std::vector<Set>* sets) const {
-  const bool own_ids = version_->in_force() >= range::kIntegrityClusterVersion;
   std::string full_key;
   uint64_t collection = 0;
   const range::RangeDescriptor* range = nullptr;
-  uint64_t range_time_ms = 0;
   for (Set& set : *sets) {
     if (set.collection != collection) full_key = client::KeyPrefix(set.collection);
     collection = set.collection;
@@ -241,17 +221,10 @@ void SetCombiner::Classify(std::vector<Set>* sets) const {
     full_key.append(key.data(), key.size());
     if (range == nullptr || !client::KeyInBounds(full_key, range->start_key(), range->end_key())) {
       range = router_->Locate(full_key);
-      const auto time = range_time_ms_.find(range == nullptr ? 0 : range->range_id());
-      range_time_ms = time == range_time_ms_.end() ? 0 : time->second;
     }
     set.route = range;
     set.located_at = router_->ranges_changed();
     set.range = range == nullptr ? 0 : range->range_id();
-    set.has_own_id = own_ids && set.has_id();
-    set.shared_client = own_ids ? 0 : set.id.client_id;
-    const bool may_be_ahead =
-        !own_ids && set.id.issued_at_ms > range_time_ms + kv::kClockAheadMaxMs;
-    set.exact_time_ms = may_be_ahead ? set.id.issued_at_ms : 0;
   }
 }
 
@@ -309,9 +282,6 @@ size_t SetCombiner::CountFitting(const ClockReading& now, absl::Span<Set* const>
     earliest = std::min(earliest, set.deadline);
     latest = std::max(latest, set.deadline);
     if (latest - earliest > std::min((latest - now.boot) / kTimeLostDivisor, kTimeLostMax)) break;
-    // Only the first operation can have position 0, and two must not use one slot of the session.
-    const uint64_t position = set.id.sequence - first.id.sequence;
-    if (set.shared_client != 0 && (position == 0 || position >= kv::kSessionSlots)) break;
   }
   return count;
 }
@@ -329,7 +299,6 @@ void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   hold_.OnBatchSent(set.lane());
   auto done = [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
     hold_.OnBatchAnswered(lane);
-    if (answer.ok()) LearnTime(answer.range, answer.response.body.Flatten());
     calls_->Finish(id, ToCallResult(answer, *router_));
   };
   sender_->Send(now, std::move(call), set.ordered, done, RouteOf(set));
@@ -344,12 +313,10 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
     first_key = std::min(first_key, key);
     last_key = std::max(last_key, key);
     call.deadline = std::min(call.deadline, set.deadline);
-    if (set.shared_client != 0)
-      call.id->issued_at_ms = std::min(call.id->issued_at_ms, set.id.issued_at_ms);
   }
   call.operation = kv::Operation::kBatch;
   call.waits_once = true;
-  call.body = EncodeBatch(sets, call.id.value_or(kv::RequestId()));
+  call.body = EncodeBatch(sets);
   call.first_key = client::FullKey(sets[0].collection, first_key);
   call.last_key = client::FullKey(sets[0].collection, last_key);
   const bool ordered = sets[0].ordered;
@@ -362,13 +329,13 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
 }
 
 // A range knows its collection, so the batch does not name it.
-absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id) {
+absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets) {
   constexpr size_t kHeadBytesMax = 64;
   constexpr size_t kOperationHeadBytesMax = 18;
   size_t bytes = kHeadBytesMax;
   kv::RequestId base;
   for (const Set& set : sets) {
-    if (set.has_own_id && !FollowsId(base, set.id)) {
+    if (set.has_id() && !FollowsId(base, set.id)) {
       base = set.id;
       bytes += kIdBytesMax;
     }
@@ -377,14 +344,13 @@ absl::Cord SetCombiner::EncodeBatch(const std::vector<Set>& sets, const kv::Requ
   }
   std::string batch(kCombinedSetsMark);
   batch.reserve(bytes);
-  if (sets[0].shared_client != 0) AppendRequestId(2, id, &batch);
-  base = sets[0].has_own_id ? kv::RequestId() : id;
+  base = {};
   std::string own_id;
   for (const Set& set : sets) {
     own_id.clear();
-    if (set.has_own_id && !FollowsId(base, set.id)) {
+    if (set.has_id() && !FollowsId(base, set.id)) {
       base = set.id;
-      AppendRequestId(kv::kOwnIdField, base, &own_id);
+      AppendOwnId(base, &own_id);
     }
     const uint64_t position = set.id.sequence - base.sequence;
     AppendSet(set.key(), set.value(), set.expires_after_ms, position, own_id, &batch);
@@ -412,10 +378,9 @@ void SetCombiner::OnBatchAnswer(const ClockReading& now, std::vector<Set> sets,
 void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>& sets,
                                  RangeAnswer answer) {
   api::FlatFields results(answer.response.body.Flatten());
-  absl::string_view response;
   for (const Set& set : sets) {
     const absl::string_view result = results.Next() ? results.bytes() : absl::string_view();
-    response = api::FindBytes(result, 2);
+    const absl::string_view response = api::FindBytes(result, 2);
     if (!response.empty()) {
       CallResult done;
       done.body = response;
@@ -430,16 +395,6 @@ void SetCombiner::OnBatchResults(const ClockReading& now, const std::vector<Set>
                                           "may not have been executed"));
     }
   }
-  LearnTime(answer.range, response);
-}
-
-void SetCombiner::LearnTime(RangeId range, absl::string_view response) {
-  if (version_->in_force() >= range::kIntegrityClusterVersion) return;
-  api::FlatFields version(response);
-  if (!version.Next() || version.tag() != api::NumberTag(1)) return;
-  if (range_time_ms_.size() >= kRangeTimesMax) range_time_ms_.clear();
-  uint64_t& time_ms = range_time_ms_[range.value()];
-  time_ms = std::max(time_ms, version.number() >> 16);
 }
 
 }  // namespace rasputin::server

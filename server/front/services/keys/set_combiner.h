@@ -12,9 +12,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "absl/strings/cord.h"
-#include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/routing/front_part.h"
@@ -32,7 +30,7 @@ class SetCombiner : public FrontPart {
   ~SetCombiner() override;
 
   // Takes over a call of Set and moves from `request`. Returns false instead if the request is
-  // large or invalid, names a client lease or needs an upgrade, or if its collection is not cached.
+  // large or invalid or names a client lease, or if its collection is not cached.
   bool Add(CallId call, absl::Cord* request, Instant deadline);
   // Sends the sets that need not wait any longer. Returns true if there were any.
   bool Run(const ClockReading& now);
@@ -42,7 +40,7 @@ class SetCombiner : public FrontPart {
  private:
   struct Set;
 
-  // Finds the range of each set, and which others it may share a batch with.
+  // Finds the range of each set.
   void Classify(std::vector<Set>* sets) const;
   // Takes the sets that are to wait out of `added_`.
   void HoldSome(const ClockReading& now);
@@ -54,19 +52,15 @@ class SetCombiner : public FrontPart {
   const range::RangeDescriptor* RouteOf(const Set& set) const;
   void SendAlone(const ClockReading& now, const Set& set);
   void SendBatch(const ClockReading& now, std::vector<Set> sets);
-  static absl::Cord EncodeBatch(const std::vector<Set>& sets, const kv::RequestId& id);
+  static absl::Cord EncodeBatch(const std::vector<Set>& sets);
   void OnBatchAnswer(const ClockReading& now, std::vector<Set> sets, RangeAnswer answer);
   void OnBatchResults(const ClockReading& now, const std::vector<Set>& sets, RangeAnswer answer);
-  // Notes the time in the version of an encoded SetResponse.
-  void LearnTime(RangeId range, absl::string_view response);
 
   const uint64_t batch_sets_max_;
   const uint64_t batch_bytes_max_;
   KvSender* const sender_;
   std::vector<Set> added_;
   RangeHold<Set> hold_;
-  // The versions of each range have reached at least this time. This map is never iterated.
-  absl::flat_hash_map<uint64_t, uint64_t> range_time_ms_;
 };
 
 }  // namespace rasputin::server

@@ -16,13 +16,11 @@
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/types/table.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 
@@ -117,9 +115,6 @@ Task<CallResult> ClientLeaseCalls::Grant(OpenCall call, lease::v1::GrantRequest 
         absl::StrCat("ttl_ms is ", request.ttl_ms(), "; it must be from ", min_ms, " to ",
                      kTtlMaxMs, " milliseconds (365 days)")));
   }
-  const auto allowed =
-      co_await version_->Require(range::kTransactionsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   storage::v1::ClientLeaseGrant grant;
   grant.mutable_lease()->set_ttl_ms(request.ttl_ms());
   if (const Caller* caller = calls_->CallerOf(call.id))
@@ -280,9 +275,6 @@ Task<AnswerOr<type::v1::Collection>> ClientLeaseCalls::FindCollection(uint64_t c
 }
 
 Task<CallResult> ClientLeaseCalls::List(OpenCall call, lease::v1::ListRequest request) {
-  const auto allowed =
-      co_await version_->Require(range::kTransactionsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   const auto leases = co_await ranges_->FindCollection(call.deadline);
   if (!leases.ok()) co_return ToCallResult(leases, *router_);
   if (!leases->ready() || request.after() == ~uint64_t{0}) co_return CallResult();
@@ -306,9 +298,6 @@ Task<RefusalOr<ClientLeaseRead>> ClientLeaseCalls::PrepareRead(OpenCall call,
     co_return RefuseInvalid(
         absl::InvalidArgumentError("lease_id is 0; pass the id that Grant has returned"));
   }
-  const auto allowed =
-      co_await version_->Require(range::kTransactionsClusterVersion, call.deadline);
-  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   const Caller* const caller = calls_->CallerOf(call.id);
   const ClientLeaseRead read = LeaseRanges::ReadFor(caller, kind, lease_id);
   if (kind != ClientLeaseRead::KIND_DESCRIBE && !read.any_user() && caller->sight != nullptr) {

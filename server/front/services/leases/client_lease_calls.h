@@ -41,7 +41,7 @@ class ClientLeaseCalls : public FrontPart {
   // Says how far an attempt to revoke a lease has come.
   enum class Revocation : uint8_t { kFailed, kForeign, kKeysRemain, kComplete };
 
-  // Checks the id and the cluster version, and returns the caller's read about the lease.
+  // Checks the id, and returns the caller's read about the lease.
   Task<RefusalOr<storage::v1::ClientLeaseRead>> PrepareRead(OpenCall call,
                                                             storage::v1::ClientLeaseRead::Kind kind,
                                                             uint64_t lease_id);

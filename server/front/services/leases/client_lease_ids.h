@@ -22,7 +22,7 @@ class ClientLeaseIds : public FrontPart {
   ClientLeaseIds(const FrontContext& context, CollectionFounder* founder, LeaseRanges* ranges)
       : FrontPart(context), founder_(founder), ranges_(ranges) {}
 
-  // Answers at once, or within a few seconds. Cluster version 3 must be in force.
+  // Answers at once, or within a few seconds.
   Task<AnswerOr<uint64_t>> Take();
 
  private:

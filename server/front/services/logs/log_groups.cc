@@ -9,10 +9,8 @@
 #include "client/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/client_leases/lease_attachment.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/leases/client_lease_calls.h"
 #include "server/front/transactions/coordinator.h"
 #include "server/front/transactions/log_positions.h"
@@ -72,7 +70,7 @@ Task<CallResult> LogGroups::SetPosition(OpenCall open) {
   if (request.has_expected_offset()) position.set_expected_offset(request.expected_offset());
   Transaction transaction;
   AddLogPosition(call->collection, position, &transaction);
-  if (request.next_offset() == 0 && HasSuspicions()) {
+  if (request.next_offset() == 0) {
     TxnOperation& forget = *transaction.add_operations();
     forget = GroupOperation(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
     forget.set_hidden(true);
@@ -160,8 +158,7 @@ Task<RefusalOr<CommitResponse>> LogGroups::ChangePartitions(
           GroupOperation(TxnOperation::KIND_SET, claim, member.lease_id());
     if (change.releases)
       *transaction.add_operations() = GroupOperation(TxnOperation::KIND_DELETE, claim);
-    // A row proves the cluster version, even if this node has not heard of it yet.
-    if (change.suspicion.has_value() && (change.had_suspicion || HasSuspicions())) {
+    if (change.suspicion.has_value()) {
       TxnOperation& note = *transaction.add_operations();
       note = GroupOperation(TxnOperation::KIND_SET, suspicion);
       note.set_value(change.suspicion->SerializeAsString());
@@ -172,10 +169,6 @@ Task<RefusalOr<CommitResponse>> LogGroups::ChangePartitions(
   return Commit(call, std::move(transaction));
 }
 
-bool LogGroups::HasSuspicions() const {
-  return version_->in_force() >= range::kIntegrityClusterVersion;
-}
-
 Task<RefusalOr<CommitResponse>> LogGroups::Commit(LogCall call, Transaction transaction) {
   if (NamesClientLeases(transaction)) {
     const AttachAnswer attached =
@@ -183,8 +176,7 @@ Task<RefusalOr<CommitResponse>> LogGroups::Commit(LogCall call, Transaction tran
     if (attached.is_foreign) co_return RefuseForeignLease();
     if (!attached.ok()) co_return ToCallResult(attached, *router_);
   }
-  if (version_->in_force() >= range::kGroupsClusterVersion)
-    transaction.set_fingerprint(call.fingerprint);
+  transaction.set_fingerprint(call.fingerprint);
   CommitCall commit{std::make_shared<Transaction>(std::move(transaction)), call.request_id,
                     call.deadline};
   RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));

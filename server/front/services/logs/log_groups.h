@@ -49,7 +49,6 @@ class LogGroups : public FrontPart {
       const std::map<uint32_t, std::string>& suspicions);
 
  private:
-  bool HasSuspicions() const;
   Task<RefusalOr<txn::v1::CommitResponse>> Commit(LogCall call,
                                                   storage::v1::Transaction transaction);
   // The result has no body.

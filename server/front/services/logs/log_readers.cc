@@ -234,7 +234,6 @@ Task<CallResult> LogReaders::Read(OpenCall open) {
                          absl::StrCat("this node serves ", readers_.size(),
                                       " reads of streams, which is its limit: ask another node"));
   }
-  if (!holds_->GivesNames()) history = HistoryName();
   history.version = origin->version;
   Reader reader(this, *call, std::move(request), std::move(history));
   co_return co_await reader.Run();

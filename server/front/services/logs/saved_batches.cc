@@ -13,13 +13,10 @@
 #include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
-#include "range/types/formats.h"
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/calls/offered_calls.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/logs/record_check.h"
 #include "server/front/transactions/log_positions.h"
 
@@ -90,9 +87,6 @@ CallResult AnswerSavedBatches(bool success, uint64_t end) {
 }  // namespace
 
 Task<CallResult> SavedBatches::Append(OpenCall call, backup::v1::AppendBatchesRequest request) {
-  const CallResult offered =
-      co_await OfferFrom(range::kRestoresClusterVersion, version_, router_, call.deadline);
-  if (offered.code != absl::StatusCode::kOk) co_return offered;
   const auto collection = co_await items_->Resolve(
       request.collection(), type::v1::COLLECTION_TYPE_LOG, AddsData::kYes, call.deadline);
   if (!collection.ok()) co_return collection.refusal;

@@ -13,11 +13,9 @@
 #include "api/checksum/crc32c.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
-#include "range/types/formats.h"
 #include "rasputin/object/v1/object.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -157,12 +155,7 @@ Task<CallResult> ObjectCalls::List(OpenCall call) {
   query.set_prefix(request.prefix());
   query.set_limit(request.limit() == 0 ? kListLimitMax : std::min(request.limit(), kListLimitMax));
   query.set_steps_max(options_->objects.steps_max);
-  if (!request.delimiter().empty()) {
-    query.set_delimiter(request.delimiter());
-    const RangeAnswer in_force =
-        co_await version_->Require(range::kSeriesClusterVersion, call.deadline);
-    if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
-  }
+  if (!request.delimiter().empty()) query.set_delimiter(request.delimiter());
   const auto answer = co_await Read(&request, *target, std::move(query));
   if (!answer.ok()) co_return answer.refusal;
   co_return ToCallResult(*answer, *router_);
@@ -194,9 +187,7 @@ Task<CallResult> ObjectCalls::BeginUpload(OpenCall call) {
                                                 kResumeKeyBytesMax, " are allowed: hash it")));
   }
   if (!status.ok()) co_return RefuseInvalid(status);
-  Uploads::Terms terms;
-  if (version_->in_force() >= range::kSeriesClusterVersion)
-    terms = {request.size(), request.resume_key()};
+  const Uploads::Terms terms = {request.size(), request.resume_key()};
   const auto begun = co_await Shield(&tasks_, uploads_.Begin(*target, terms));
   if (!begun.ok()) co_return ToCallResult(begun, *router_);
   co_return OkResult(*begun);

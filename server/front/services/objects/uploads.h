@@ -28,7 +28,7 @@ class Uploads : public FrontContext {
     uint32_t crc32c = 0;
   };
 
-  // What a client declares when it begins. Both need cluster version 7, and may be left out.
+  // What a client declares when it begins. Both may be left out.
   struct Terms {
     uint64_t size = 0;
     std::string resume_key{};

@@ -75,15 +75,12 @@ void FillExplicitTotal(const NativeBuckets& native, RunningTotal* total) {
   }
 }
 
-// Below cluster version 14, every total is counted, so that of a gauge must be empty.
-RunningTotal TotalOfNative(const NativeBuckets& native, bool keeps_points) {
+RunningTotal TotalOfNative(const NativeBuckets& native) {
   RunningTotal total;
-  if (!native.is_gauge || keeps_points) {
-    native.schema == kCustomBucketsSchema ? FillExplicitTotal(native, &total)
-                                          : FillExponentialTotal(native, &total);
-    if (std::abs(native.sum) <= api::kSumMax) total.set_sum(native.sum);
-    if (kv::IsPossible(total)) return total;
-  }
+  native.schema == kCustomBucketsSchema ? FillExplicitTotal(native, &total)
+                                        : FillExponentialTotal(native, &total);
+  if (std::abs(native.sum) <= api::kSumMax) total.set_sum(native.sum);
+  if (kv::IsPossible(total)) return total;
   total.Clear();
   total.set_shape(RunningTotal::SHAPE_EXPONENTIAL);
   return total;
@@ -123,8 +120,7 @@ bool AddDeltas(const google::protobuf::RepeatedPtrField<prometheus::BucketSpan>&
   return true;
 }
 
-absl::Status MakeNativeCell(absl::string_view bytes, bool keeps_points,
-                            storage::v1::RecordedCell* cell) {
+absl::Status MakeNativeCell(absl::string_view bytes, storage::v1::RecordedCell* cell) {
   if (bytes.size() > api::kMarkStateBytesMax) return NativeTooLarge();
   prometheus::Histogram message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
@@ -148,9 +144,9 @@ absl::Status MakeNativeCell(absl::string_view bytes, bool keeps_points,
   if (!native->is_gauge) message.clear_reset_hint();
   // With this, even an empty histogram has bytes.
   if (message.count_case() == prometheus::Histogram::COUNT_NOT_SET) message.set_count_int(0);
-  RunningTotal total = TotalOfNative(*native, keeps_points);
-  total.set_is_native_layout(keeps_points && ReduceToLayout(total, &message));
-  cell->set_is_gauge(keeps_points && native->is_gauge);
+  RunningTotal total = TotalOfNative(*native);
+  total.set_is_native_layout(ReduceToLayout(total, &message));
+  cell->set_is_gauge(native->is_gauge);
   total.set_native(message.SerializeAsString());
   cell->set_total(total.SerializeAsString());
   cell->set_stream(native->is_gauge ? kNativeGaugeStream : kNativeCounterStream);
@@ -193,7 +189,7 @@ absl::Status NativeCells::AddNext(std::vector<storage::v1::RecordedCell>* cells,
   while (fields_.Next() && fields_.tag() != kTag) continue;
   --left_;
   storage::v1::RecordedCell cell;
-  const absl::Status status = MakeNativeCell(fields_.bytes(), keeps_points_, &cell);
+  const absl::Status status = MakeNativeCell(fields_.bytes(), &cell);
   *bytes += key_.size() + fields_.bytes().size() + cell.total().size();
   if (!status.ok()) return status;
   cell.set_series(key_);

@@ -29,8 +29,6 @@ std::optional<prometheus::Histogram> NativeOfTotal(const storage::v1::RunningTot
 
 class NativeCells {
  public:
-  // Cluster version 14 is in force.
-  void UsePoints() { keeps_points_ = true; }
   // `series` is a well-formed prometheus.TimeSeries with so many histograms. It must stay valid
   // until AtEnd.
   void Begin(const std::string& key, absl::string_view series, size_t histograms);
@@ -43,7 +41,6 @@ class NativeCells {
   std::string key_;
   api::FlatFields fields_{""};
   size_t left_ = 0;
-  bool keeps_points_ = false;
 };
 
 }  // namespace rasputin::server

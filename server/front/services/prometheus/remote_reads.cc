@@ -25,11 +25,9 @@
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/series_rows.h"
 #include "prometheus/remote.pb.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/prometheus/query_result.h"
 #include "server/front/services/prometheus/read_answer.h"
@@ -372,9 +370,6 @@ Task<CallResult> RemoteReads::ReadPrometheus(OpenCall call) {
   const auto collection = co_await items_->Resolve(name, type::v1::COLLECTION_TYPE_TIMESERIES,
                                                    AddsData::kNo, opened_by);
   if (collection.ok()) {
-    const RangeAnswer in_force =
-        co_await version_->Require(range::kSeriesClusterVersion, opened_by);
-    if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
     Reading reading(this, *collection, call, leader_wait, *std::move(answer));
     result = co_await reading.Run(std::move(request));
   } else {

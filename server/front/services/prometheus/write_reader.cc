@@ -70,11 +70,10 @@ bool ReadSample(absl::string_view bytes, api::Sample* sample) {
 absl::Status WriteReader::Open(absl::Cord message, IngestTarget target) {
   message_ = std::move(message);
   if (absl::Status status = TranslateWriteV2(&message_); !status.ok()) return status;
-  takes_natives_ = target.packs;
-  if (target.keeps_points) natives_.UsePoints();
-  if (!target.options.levels().empty()) interval_ms_ = target.options.levels(0).interval_ms();
-  if (target.packs && !target.options.levels().empty())
-    block_ms_ = target.options.levels().rbegin()->interval_ms();
+  if (const auto& levels = target.options.levels(); !levels.empty()) {
+    interval_ms_ = levels.begin()->interval_ms();
+    block_ms_ = levels.rbegin()->interval_ms();
+  }
   gate_ = target.gate;
   request_ = api::FlatFields(message_.Flatten());
   size_t series = 0;
@@ -164,14 +163,7 @@ void WriteReader::BeginSeries(absl::string_view series, CellPortion* portion) {
     return Refuse(status.message(), std::max<size_t>(counts.samples + counts.histograms, 1),
                   portion);
   taken_.samples += counts.samples;
-  if (counts.histograms != 0 && takes_natives_) {
-    natives_.Begin(key_, series, counts.histograms);
-  } else if (counts.histograms != 0) {
-    Refuse(
-        "native histograms need cluster version 11: upgrade all nodes, then run `rasputin "
-        "cluster upgrade --finish`, or let Prometheus scrape and send classic ones",
-        counts.histograms, portion);
-  }
+  if (counts.histograms != 0) natives_.Begin(key_, series, counts.histograms);
   if (counts.exemplars != 0) {
     taken_.exemplars += counts.exemplars;
     Refuse("exemplars are not stored: turn off send_exemplars", counts.exemplars, portion);

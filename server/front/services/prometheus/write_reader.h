@@ -26,7 +26,6 @@ namespace rasputin::server {
 
 class WriteReader final : public CellSource {
  public:
-  bool NeedsNewFormat() const override { return true; }
   absl::Status Open(absl::Cord message, IngestTarget target) override;
   std::optional<uint64_t> Fingerprint() const override { return std::nullopt; }
   bool AtEnd() const override {
@@ -61,7 +60,6 @@ class WriteReader final : public CellSource {
   api::FlatFields request_{""};
   size_t series_left_ = 0;
   KnownSeries::Cursor last_known_;
-  bool takes_natives_ = false;
   Counts taken_;  // Its exemplars are refused.
   api::Histogram cell_;
   api::LabelViews spelled_labels_;

@@ -38,9 +38,8 @@ class WriteReaderTest : public testing::Test {
     return series;
   }
 
-  void Read(const std::string& more = "", bool packs = false) {
+  void Read(const std::string& more = "") {
     IngestTarget target;
-    target.packs = packs;
     target.options.add_levels()->set_interval_ms(10'000);
     ASSERT_TRUE(reader_.Open(absl::Cord(request_.SerializeAsString() + more), target).ok());
     while (!reader_.AtEnd()) {
@@ -103,7 +102,7 @@ TEST_F(WriteReaderTest, ABadSeriesCostsOnlyItselfAndIsNamed) {
   AddSeries({{"__name__", "good"}}, {1000});
   Read();
   EXPECT_EQ(cells_.size(), 1u);
-  const std::vector<std::string> words = {"__name__", "only once", "UTF-8", "1970", "classic"};
+  const std::vector<std::string> words = {"__name__", "only once", "UTF-8", "1970", "1970"};
   ASSERT_EQ(refused_.size(), words.size());
   for (size_t i = 0; i < words.size(); ++i)
     EXPECT_TRUE(absl::StrContains(refused_[i].reason, words[i])) << refused_[i].reason;
@@ -138,7 +137,7 @@ TEST_F(WriteV2Test, GivesTheCellsOfVersion1AndCountsThem) {
   series_->add_samples()->set_timestamp(1000);
   series_->add_histograms()->set_timestamp(2000);
   series_->add_exemplars("\x08\x01");
-  Read(v2_.SerializeAsString(), /*packs=*/true);
+  Read(v2_.SerializeAsString());
   api::LabelViews labels = {{"job", "up"}};
   ASSERT_EQ(cells_.size(), 2u);
   EXPECT_EQ(cells_[0].series(), *api::SeriesKey("up", &labels));
@@ -170,7 +169,7 @@ class NativeWriteTest : public WriteReaderTest {
     refused_.clear();
     prometheus::Histogram* const sent = AddSeries({{"__name__", "x"}}, {})->add_histograms();
     EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString("timestamp: 5 " + text, sent));
-    Read("", /*packs=*/true);
+    Read();
     if (cells_.empty()) return refused_.at(0).reason;
     storage::v1::RunningTotal total;
     EXPECT_TRUE(kv::DecodeTotal(cells_[0].total(), &total));
@@ -194,7 +193,7 @@ TEST_F(NativeWriteTest, EachKindKeepsItsBytesAndCountsItsWholeValues) {
       TotalOf("count_int: 2 schema: -53 custom_values: [1, 2, 3] positive_deltas: [1, 0]" + spans),
       "2 at 0 from 0: 0 1 0 1");
   EXPECT_EQ(TotalOf("count_int: 2 reset_hint: GAUGE positive_deltas: [1, 0]" + spans),
-            "0 at 0 from 0: ");
+            "2 at 0 from 0: 1 0 1");
 }
 
 TEST_F(NativeWriteTest, WhatPrometheusCouldNotReadIsRefused) {
@@ -212,7 +211,7 @@ TEST_F(NativeWriteTest, AStaleMarkerIsNoPointOfTheStream) {
   prometheus::Histogram* const stale = AddSeries({{"__name__", "x"}}, {})->add_histograms();
   stale->set_timestamp(5);
   stale->set_sum(absl::bit_cast<double>(api::kStaleSampleBits));
-  Read("", /*packs=*/true);
+  Read();
   EXPECT_EQ(SamplesOf(0).at(0).bits, api::kStaleSampleBits);
 }
 

@@ -102,13 +102,7 @@ struct CellPortion {
 
 struct IngestTarget {
   type::v1::CollectionOptions options;
-  // Cluster version 7 is in force.
-  bool new_format = false;
-  // Cluster version 11 is in force.
-  bool packs = false;
   JournalGate gate{};
-  // Cluster version 14 is in force.
-  bool keeps_points = false;
 };
 
 struct IngestResult {
@@ -124,11 +118,8 @@ class CellSource {
  public:
   virtual ~CellSource() = default;
 
-  // If this is true, the call is refused until cluster version 7 is in force.
-  virtual bool NeedsNewFormat() const = 0;
-  // This is called once, before the functions below. The error is INVALID_ARGUMENT, or UNAVAILABLE
-  // if it will pass. If the call fails early, or here, one portion is still read unless AtEnd, to
-  // learn who sent what.
+  // This is called once, before the functions below. The error is INVALID_ARGUMENT. If the call
+  // fails early, or here, one portion is still read unless AtEnd, to learn who sent what.
   virtual absl::Status Open(absl::Cord message, IngestTarget target) = 0;
   // Returns a hash of the message, by which a repeat counts once if it gives the same portions.
   // Cells that never count twice, such as samples, need none.

@@ -19,11 +19,9 @@
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/series_filter.h"
-#include "range/types/formats.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/timeseries/erasure.h"
 #include "server/front/services/timeseries/journal_access.h"
 #include "server/front/services/timeseries/series_pages.h"
@@ -71,9 +69,6 @@ class DeleteCalls::Deletion : public FrontContext {
   }
 
   Task<CallResult> Run() {
-    const RangeAnswer in_force =
-        co_await version_->Require(range::kSeriesClusterVersion, deadline_);
-    if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
     const auto collection = co_await owner_->items_->Resolve(
         request_.collection(), type::v1::COLLECTION_TYPE_TIMESERIES, AddsData::kNo, deadline_);
     if (!collection.ok()) co_return collection.refusal;
@@ -92,7 +87,6 @@ class DeleteCalls::Deletion : public FrontContext {
       if (!answer.ok()) co_return Fail(answer);
       if (next_.empty() && read_.end() != kv::ItemEnd(request_.metric())) next_ = read_.end();
     }
-    // Nodes before cluster version 14 know no key behind the run.
     if (!*is_drained || (is_early_ && !next_.empty())) {
       std::string token = WaitingPrefix();
       kv::AppendFixed64(sealed_run_, &token);
@@ -116,8 +110,7 @@ class DeleteCalls::Deletion : public FrontContext {
       if (!sealed.ok()) co_return static_cast<const RangeAnswer&>(sealed);
       sealed_run_ = *sealed;
     }
-    const bool erases = version_->in_force() >= range::kPointsClusterVersion &&
-                        (sealed_run_ != 0 || request_.page_token().empty());
+    const bool erases = sealed_run_ != 0 || request_.page_token().empty();
     Erasure erasure(*this, std::move(collection), read_, deadline_);
     auto draining = erases ? erasure.Run(&sealed_run_, ends_)
                            : journal.AwaitHandover(sealed_run_, ends_, deadline_);
@@ -224,7 +217,7 @@ class DeleteCalls::Deletion : public FrontContext {
     storage::v1::DeleteSeriesCommand command;
     command.set_rows_max(options_->timeseries.roll_up_rows);
     command.mutable_drained()->Add(drained_.begin(), drained_.end());
-    command.set_is_early(version_->in_force() >= range::kPointsClusterVersion);
+    command.set_is_early(true);
     const int end = std::min(page.rows_size(), first_row + kDeletedPerCommand);
     for (int i = first_row; i < end; ++i) command.add_series(page.rows(i).key());
     RangeCall call = ItemWrite(kv::Operation::kDeleteSeries, collection_, command.series(0),

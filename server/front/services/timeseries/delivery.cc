@@ -43,18 +43,12 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
            "cannot be kept: record the values that it lacks without `replace`";
   }
   if (fate == kv::CellFate::kLeftOut) {
-    return command.keeps_points()
-               ? "this total does not fit the stored ones of its series, or came late and the "
-                 "later ones are deleted, or the series has too many totals or native histograms "
-                 "in one interval of the first level: unless you have deleted the series, check "
-                 "the sender's clock, give each sender its own service.instance.id, and use fewer "
-                 "buckets"
-               : "a total or a native histogram came after a newer one of its series, which needs "
-                 "cluster version 14: upgrade all nodes, then run `rasputin cluster upgrade "
-                 "--finish`, and send it again";
+    return "this total does not fit the stored ones of its series, or came late and the later ones "
+           "are deleted, or the series has too many totals or native histograms in one interval of "
+           "the first level: unless you have deleted the series, check the sender's clock, give "
+           "each sender its own service.instance.id, and use fewer buckets";
   }
-  return absl::StrCat("the series is new, and its ", command.new_format() ? "metric" : "range",
-                      " has ", command.series_max(),
+  return absl::StrCat("the series is new, and its metric has ", command.series_max(),
                       " live series already (--metric-series-max): `rasputin doctor` names the "
                       "label with too many values; drop it at the sender, and remove its series "
                       "with `rasputin metrics delete`");
@@ -78,11 +72,12 @@ class Delivery : public FrontContext {
     command_.set_replace(shipment.replace);
     command_.set_series_max(shipment.is_restored ? UINT64_MAX
                                                  : options_->timeseries.metric_series_max);
-    command_.set_new_format(shipment.new_format);
-    command_.set_packs(shipment.packs);
+    // Ranges apply a command without these in the ways that stored logs still need.
+    command_.set_new_format(true);
+    command_.set_packs(true);
+    command_.set_keeps_points(true);
     command_.set_keeps_samples(shipment.keeps_samples);
     command_.set_keeps_recorded(shipment.keeps_recorded);
-    command_.set_keeps_points(shipment.keeps_points);
     command_.set_serves_deletion(shipment.serves_deletion);
     command_.set_fingerprint(shipment.fingerprint);
     if (shipment.handover.has_value()) *command_.mutable_handover() = *shipment.handover;
@@ -176,9 +171,6 @@ class Delivery : public FrontContext {
       response_.set_early(response_.early() || result->early());
       for (size_t i = begin; i < end; ++i)
         fates_[sorted_[i]->place()] = kv::FateAt(result->receipt(), sorted_[i]->place());
-      for (const uint32_t place : result->left_out()) {
-        if (place < fates_.size()) fates_[place] = kv::CellFate::kLeftOut;
-      }
       for (const uint32_t place : result->baselines()) {
         if (place < fates_.size()) baselines_[place] = true;
       }

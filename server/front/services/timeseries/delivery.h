@@ -27,16 +27,11 @@ struct Shipment {
   bool wants_quorum = false;
   bool replace = false;
   bool is_restored = false;  // The limit of series does not apply.
-  bool new_format = false;   // Cluster version 7 is in force.
-  // These are the fields of storage::v1::RecordCommand that need cluster version 11.
-  bool packs = false;
+  // The others are fields of storage::v1::RecordCommand.
   bool keeps_samples = false;
   std::optional<storage::v1::LaneRun> handover;
   std::vector<storage::v1::LaneRun> drained;
-  // These need cluster version 14.
-  bool keeps_points = false;
   bool serves_deletion = false;
-  // These need cluster version 15.
   uint32_t fingerprint = 0;     // [H-26]
   bool keeps_recorded = false;  // [C-57]
 };

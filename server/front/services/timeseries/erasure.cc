@@ -69,7 +69,7 @@ Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::J
     command.add_erased(std::string(kv::SeriesOf(piece.key())));
   has_begun_ = true;
   for (Shipment& shipment : ShipmentsOf(run, page, /*is_frugal=*/false)) {
-    shipment.keeps_points = shipment.serves_deletion = true;
+    shipment.serves_deletion = true;
     shipment.drained = {run};
     const Delivered delivered =
         co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);

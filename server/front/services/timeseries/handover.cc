@@ -15,9 +15,7 @@
 #include "api/timeseries/series.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/journal_rows.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/journal.pb.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_access.h"
 #include "server/front/services/timeseries/series_requests.h"
@@ -40,7 +38,7 @@ std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::
   for (storage::v1::SamplePiece& piece : *page->mutable_pieces()) {
     if (shipments.empty() || shipments.back().cells.size() == pieces_max) {
       Shipment& shipment = shipments.emplace_back();
-      shipment.is_idempotent = shipment.wants_quorum = shipment.new_format = shipment.packs = true;
+      shipment.is_idempotent = shipment.wants_quorum = true;
       shipment.handover = run;
     }
     storage::v1::RecordedCell& cell = shipments.back().cells.emplace_back();
@@ -68,7 +66,6 @@ Task<bool> Handover::Step(Items::Collection collection) {
 
   std::vector<Task<Delivered>> deliveries;
   for (Shipment& shipment : ShipmentsOf(run_, &*page, is_frugal_)) {
-    shipment.keeps_points = version_->in_force() >= range::kPointsClusterVersion;
     deliveries.push_back(DeliverCells(*this, collection, std::move(shipment), deadline));
   }
   const std::vector<Delivered> results =

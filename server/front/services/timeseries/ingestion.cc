@@ -3,7 +3,6 @@
 #include "server/front/services/timeseries/ingestion.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -23,9 +22,7 @@
 #include "api/timeseries/cell_writer.h"
 #include "api/timeseries/packed_samples.h"
 #include "api/timeseries/series.h"
-#include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/otlp_labels.h"
@@ -37,9 +34,6 @@ namespace {
 // So many portions of a call are under way at a time. Their order does not matter [C-13] [C-24].
 constexpr size_t kPortionsInFlight = 4;
 constexpr size_t kAnsweredReasonBytes = 1024;
-// During an upgrade, writes wait at most so long for the cluster version, and ask at most so often.
-constexpr Duration kFormatWait = std::chrono::seconds(1);
-constexpr Duration kFormatAskedEvery = std::chrono::seconds(5);
 
 bool IsCollectionName(absl::string_view name) {
   return std::all_of(name.begin(), name.end(), [](char c) {
@@ -88,18 +82,10 @@ class Ingestion::Job : public FrontContext {
   Task<> Run() {
     if (!port_refusal_.empty())
       co_return RefuseUnopened(RefuseInvalid(absl::InvalidArgumentError(port_refusal_)));
-    new_format_ = co_await owner_->FindFormat(deadline_);
     if (!IsCollectionName(api::NameWithoutId(name_))) {
       co_return RefuseUnopened(
           RefuseInvalid(absl::InvalidArgumentError("the header rasputin-collection must hold just "
                                                    "the name of a collection, without quotes")));
-    }
-    // Senders keep their data, and try again, only after UNAVAILABLE.
-    if (!new_format_ && source_->NeedsNewFormat()) {
-      co_return RefuseUnopened(
-          RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                     "this needs cluster version 7: upgrade all nodes, then run `rasputin "
-                     "cluster upgrade --finish`"));
     }
     auto found = co_await owner_->items_->Resolve(name_, type::v1::COLLECTION_TYPE_TIMESERIES,
                                                   AddsData::kYes, deadline_);
@@ -107,17 +93,9 @@ class Ingestion::Job : public FrontContext {
     // The client id below needs the caller, whom only an open call has.
     if (!calls_->Contains(call_)) co_return;
     collection_ = std::move(*found);
-    IngestTarget target{collection_.options(), new_format_};
-    target.packs = packs_ = version_->in_force() >= range::kJournalClusterVersion;
-    target.keeps_points = keeps_points_ = version_->in_force() >= range::kPointsClusterVersion;
-    if (packs_) target.gate = owner_->journal_.GateOf(collection_);
-    is_bypassing_ = packs_ && target.gate.known == nullptr;
+    IngestTarget target{collection_.options(), owner_->journal_.GateOf(collection_)};
+    is_bypassing_ = target.gate.known == nullptr;
     const absl::Status opened = source_->Open(std::move(message_), std::move(target));
-    if (absl::IsUnavailable(opened)) {
-      co_return RefuseOpened(RefuseCall(opened.code(),
-                                        rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                                        std::string(opened.message())));
-    }
     if (!opened.ok()) co_return RefuseOpened(RefuseInvalid(opened));
     if (const std::optional<uint64_t> fingerprint = source_->Fingerprint()) {
       // The first range of a collection may have inherited the sessions of another collection.
@@ -130,9 +108,7 @@ class Ingestion::Job : public FrontContext {
  private:
   // The first portion tells who sent what.
   void RefuseUnopened(CallResult result) {
-    IngestTarget target;
-    target.new_format = target.packs = true;
-    static_cast<void>(source_->Open(std::move(message_), target));
+    static_cast<void>(source_->Open(std::move(message_), {}));
     RefuseOpened(std::move(result));
   }
 
@@ -184,14 +160,11 @@ class Ingestion::Job : public FrontContext {
     for (const RefusedPoints& refused : portion.refused) Refuse(refused);
     for (const StartlessPoint& point : portion.startless)
       owner_->refusals_.AddStartless(now().boot, name_, address_, point);
-    // [C-57] Without points, only a young stream may count from zero.
-    if (keeps_points_) {
-      // With other resource attributes, a stream goes on in a new series.
-      owner_->births_.Judge(
-          now().boot,
-          collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20),
-          &portion);
-    }
+    // With other resource attributes, a stream goes on in a new series.
+    owner_->births_.Judge(
+        now().boot,
+        collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20),
+        &portion);
     if (!portion.samples.empty()) deliveries_.Spawn(Append(std::move(portion.samples)));
     if (portion.cells.empty()) return;
     if (id_.has_value()) {
@@ -202,9 +175,6 @@ class Ingestion::Job : public FrontContext {
     shipment.cells = std::move(portion.cells);
     shipment.id = id_;
     shipment.is_idempotent = !id_.has_value();
-    shipment.new_format = new_format_;
-    shipment.packs = packs_;
-    shipment.keeps_points = keeps_points_;
     // The points of OTLP have no journal to bypass.
     if (is_bypassing_ && !id_.has_value()) {
       counters_->timeseries.samples_bypassed += shipment.cells.size();
@@ -261,8 +231,7 @@ class Ingestion::Job : public FrontContext {
         "a first total is only a baseline, because its values may have been counted under other "
         "labels: if such values are new, as those of a job that exports at its end, give the "
         "sender the resource attribute ",
-        kCountFirstTotals, "=true",
-        keeps_points_ ? "" : ", and run `rasputin cluster upgrade --finish`");
+        kCountFirstTotals, "=true");
     for (const StartedPoint& point : portion.started) {
       if (!delivered.baselines[point.cell]) continue;
       const std::string& series = delivered.cells[point.cell].series();
@@ -324,9 +293,6 @@ class Ingestion::Job : public FrontContext {
   const std::string port_refusal_;
   absl::Cord message_;
   const std::unique_ptr<CellSource> source_;
-  bool new_format_ = false;
-  bool packs_ = false;
-  bool keeps_points_ = false;
   bool is_bypassing_ = false;
   Items::Collection collection_;
   std::optional<kv::RequestId> id_;
@@ -350,18 +316,6 @@ std::vector<inspection::v1::RefusedMetrics> Ingestion::ListRefusals(const ClockR
   return refusals_.List(now.boot, [this](absl::string_view name) {
     return items_->Cached(name, type::v1::COLLECTION_TYPE_TIMESERIES, AddsData::kYes) != nullptr;
   });
-}
-
-Task<bool> Ingestion::FindFormat(Instant deadline) {
-  if (version_->in_force() >= range::kSeriesClusterVersion) co_return true;
-  if (old_format_until_.has_value() && now().boot < *old_format_until_) co_return false;
-  co_return co_await Shield(&tasks_, AskForFormat(std::min(deadline, now().boot + kFormatWait)));
-}
-
-Task<bool> Ingestion::AskForFormat(Instant deadline) {
-  const RangeAnswer in_force = co_await version_->Require(range::kSeriesClusterVersion, deadline);
-  if (!in_force.ok()) old_format_until_ = now().boot + kFormatAskedEvery;
-  co_return in_force.ok();
 }
 
 }  // namespace rasputin::server

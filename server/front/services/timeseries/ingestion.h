@@ -1,13 +1,12 @@
 // Records what senders of metrics push, in any protocol, and tallies all that it refuses.
 //
-// It finds the collection, chooses the format of cells, and delivers the portions of a source,
-// several at a time. The class is not thread-safe.
+// It finds the collection, and delivers the portions of a source, several at a time. The class is
+// not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_INGESTION_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_INGESTION_H_
 
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "rasputin/inspection/v1/inspection.pb.h"
@@ -27,8 +26,6 @@ class Ingestion : public FrontPart {
   // Serves and finishes a call whose request is that of server/front/ports/otlp_envelope.h. If the
   // client goes, no further portion begins, but those under way are delivered and tallied.
   void Start(OpenCall call, std::unique_ptr<CellSource> source);
-  // Tells whether cluster version 7 is known to be in force, usually at once.
-  Task<bool> FindFormat(Instant deadline);
 
   std::vector<inspection::v1::RefusedMetrics> ListRefusals(const ClockReading& now) const;
   const BypassTally& bypasses() const { return bypasses_; }
@@ -37,14 +34,12 @@ class Ingestion : public FrontPart {
   class Job;
 
   Task<> Ingest(OpenCall call, std::unique_ptr<CellSource> source);
-  Task<bool> AskForFormat(Instant deadline);
 
   Items* const items_;
   RefusalTally refusals_;
   BypassTally bypasses_;
   StreamBirths births_;
   JournalWriter journal_{*this};
-  std::optional<Instant> old_format_until_;
 };
 
 }  // namespace rasputin::server

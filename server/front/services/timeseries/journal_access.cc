@@ -11,9 +11,7 @@
 
 #include "absl/strings/cord.h"
 #include "kv/timeseries/journal_rows.h"
-#include "range/types/formats.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -66,12 +64,6 @@ DrainedRuns DrainedUpTo(const JournalPage& page, uint64_t last_run) {
   return drained;
 }
 
-// The version is raised only after all stores have prepared it, and they hear of the raise later.
-bool JournalAccess::MayExist() const {
-  return version_->in_force() >= range::kJournalClusterVersion ||
-         version_->Describe(now()).prepared() >= range::kJournalClusterVersion;
-}
-
 Task<AnswerOr<JournalPage>> JournalAccess::ReadRange(storage::v1::JournalRead request,
                                                      Instant deadline) {
   request.set_bytes_max(options_->timeseries.journal_page_bytes);
@@ -116,7 +108,6 @@ Task<AnswerOr<storage::v1::JournalLane>> JournalAccess::Send(storage::v1::Journa
 }
 
 Task<AnswerOr<bool>> JournalAccess::HasChanged(uint64_t after, Instant deadline) {
-  if (!MayExist()) co_return false;
   const auto page = co_await ReadAll(nullptr, deadline);
   if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
   for (const storage::v1::JournalLane& lane : page->lanes()) {
@@ -129,7 +120,6 @@ Task<AnswerOr<bool>> JournalAccess::HasChanged(uint64_t after, Instant deadline)
 
 Task<AnswerOr<JournalPage>> JournalAccess::ReadEntries(storage::v1::EntriesRead read,
                                                        Instant deadline) {
-  if (!MayExist()) co_return JournalPage();
   storage::v1::JournalRead request;
   request.set_first_lane(read.from().lane());
   *request.mutable_entries() = std::move(read);
@@ -144,7 +134,6 @@ Task<AnswerOr<JournalPage>> JournalAccess::ReadEntries(storage::v1::EntriesRead 
 Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read,
                                                 Instant deadline) {
   uint64_t highest = 0;
-  if (!MayExist()) co_return highest;
   while (true) {
     const auto page = co_await ReadAll(&read, deadline);
     if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);
@@ -168,7 +157,6 @@ Task<AnswerOr<uint64_t>> JournalAccess::SealFor(storage::v1::TimeseriesRead read
 
 Task<AnswerOr<std::optional<DrainedRuns>>> JournalAccess::AwaitHandover(uint64_t run, Instant until,
                                                                         Instant deadline) {
-  if (!MayExist()) co_return std::optional(DrainedRuns());
   Backoff backoff(scheduler_, kHandoverPoll, kHandoverPollMax);
   while (true) {
     const auto page = co_await ReadAll(nullptr, deadline);

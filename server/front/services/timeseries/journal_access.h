@@ -35,9 +35,6 @@ class JournalAccess : public FrontContext {
                 Instant patient_until = Instant::min())
       : FrontContext(context), collection_(collection), patient_until_(patient_until) {}
 
-  // Returns false if no node can have written a journal yet. Otherwise all nodes can read one.
-  bool MayExist() const;
-
   // Reads the range of `request.first_lane()`, as often as its views need.
   Task<AnswerOr<storage::v1::JournalPage>> ReadRange(storage::v1::JournalRead request,
                                                      Instant deadline);

@@ -195,10 +195,7 @@ class JournalJob::Tending : public FrontContext {
 };
 
 void JournalJob::Visit(const UpkeepRange& range) {
-  if ((!range.end.empty() && range.end <= kv::LaneStart(0)) ||
-      !JournalAccess(*this, range.collection.id()).MayExist()) {
-    return;
-  }
+  if (!range.end.empty() && range.end <= kv::LaneStart(0)) return;
   std::shared_ptr<Tending>& tending = tended_[range.descriptor.range_id()];
   if (tending == nullptr) {
     tending = std::make_shared<Tending>(this, range.collection.id());

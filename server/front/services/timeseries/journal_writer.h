@@ -21,7 +21,7 @@ class JournalWriter : public FrontPart {
  public:
   explicit JournalWriter(const FrontContext& context);
 
-  // Tells a source which samples it may give without cells. Cluster version 11 must be in force.
+  // Tells a source which samples it may give without cells.
   JournalGate GateOf(const Items::Collection& collection) const;
   // Notes a series that its range has accepted.
   void Learn(const SeriesHash& hash);

@@ -26,9 +26,8 @@ namespace {
 namespace otlp = ::opentelemetry::proto::collector::metrics::v1;
 
 // These say who sends, and where. Others, such as a command line, are long or change at each start.
-constexpr const char* kFirstAttributes[] = {"service.name", "service.namespace",
-                                            "service.instance.id", "host.name"};
-constexpr const char* kFurtherAttributes[] = {
+constexpr const char* kDefaultAttributes[] = {
+    "service.name",    "service.namespace",      "service.instance.id",         "host.name",
     "service.version", "deployment.environment", "deployment.environment.name", "container.name",
     "k8s.*.name",      "cloud.region",           "cloud.availability_zone"};
 
@@ -129,15 +128,13 @@ uint64_t MixIntoHash(uint64_t hash, absl::string_view bytes) {
   return MixIntoHash(hash, word);
 }
 
-ResourceChoice::ResourceChoice(const type::v1::CollectionOptions& options, bool new_format) {
+ResourceChoice::ResourceChoice(const type::v1::CollectionOptions& options) {
   const auto& given = options.resource_attributes();
   for (const std::string& pattern : given) {
     if (pattern != "default" && pattern != "none") patterns_.push_back(pattern);
   }
   if (!given.empty() && std::find(given.begin(), given.end(), "default") == given.end()) return;
-  patterns_.insert(patterns_.end(), std::begin(kFirstAttributes), std::end(kFirstAttributes));
-  if (!new_format) return;
-  patterns_.insert(patterns_.end(), std::begin(kFurtherAttributes), std::end(kFurtherAttributes));
+  patterns_.insert(patterns_.end(), std::begin(kDefaultAttributes), std::end(kDefaultAttributes));
 }
 
 bool ResourceChoice::Has(absl::string_view name) const {

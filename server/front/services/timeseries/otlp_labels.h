@@ -35,8 +35,7 @@ inline constexpr absl::string_view kCountFirstTotals = "rasputin.count_first_tot
 // Says which attributes of a resource become labels.
 class ResourceChoice {
  public:
-  // Before cluster version 7, all nodes choose the same four attributes.
-  ResourceChoice(const type::v1::CollectionOptions& options, bool new_format);
+  explicit ResourceChoice(const type::v1::CollectionOptions& options);
 
   bool Has(absl::string_view name) const;
 

@@ -102,13 +102,12 @@ void CoarsenExponential(storage::v1::RunningTotal* total) {
 absl::Status OtlpReader::Open(absl::Cord message, IngestTarget target) {
   message_ = std::move(message);
   target_ = std::move(target);
-  choice_.emplace(target_.options, target_.new_format);
-  if (!target_.new_format) histogram_ = api::Histogram(api::CellFormat::kShifted);
+  choice_.emplace(target_.options);
   if (message_.size() <= kExportBytesMax) {
     if (ForEachOtlpField(message_.Flatten(),
                          otlp::ExportMetricsServiceRequest::kResourceMetricsFieldNumber,
                          [this](absl::string_view field) { return FindInResource(field); })) {
-      return CheckNotRestoring();
+      return absl::OkStatus();
     }
     if (cells_max_ <= kExportPointsMax) {
       return absl::InvalidArgumentError(
@@ -118,16 +117,6 @@ absl::Status OtlpReader::Open(absl::Cord message, IngestTarget target) {
   return absl::InvalidArgumentError(absl::StrCat(
       "an export may have ", kExportBytesMax, " bytes and ", kExportPointsMax,
       " points: lower the exporter's batch size, such as send_batch_max_size in the Collector"));
-}
-
-// A first point would count wholly, and then the restore would add the stream's earlier cells.
-absl::Status OtlpReader::CheckNotRestoring() const {
-  if (target_.keeps_points || !absl::StartsWith(target_.options.restore_note(), "restoring") ||
-      std::ranges::none_of(lists_, &PointList::is_cumulative)) {
-    return absl::OkStatus();
-  }
-  return absl::UnavailableError(
-      "the collection is being restored: let `rasputin restore` finish, and send the export again");
 }
 
 bool OtlpReader::FindInResource(absl::string_view resource_metrics) {
@@ -162,7 +151,7 @@ bool OtlpReader::FindInMetric(absl::string_view metric, PointList list) {
                     (list.kind == otlp::Metric::kSum && !is_delta &&
                      api::FindNumber(points, otlp::Numbers::kIsMonotonicFieldNumber) == 0);
     list.is_cumulative = !list.is_gauge && !is_delta;
-    if (target_.packs && list.is_gauge && list.kind == otlp::Metric::kSum && list.unit == "1")
+    if (list.is_gauge && list.kind == otlp::Metric::kSum && list.unit == "1")
       list.unit = kCountedUnit;
     const size_t before = points_.size();
     const bool ok = ForEachOtlpField(points, otlp::Numbers::kDataPointsFieldNumber, add);
@@ -248,15 +237,15 @@ std::string OtlpReader::EncodeEnd(api::MetricKind kind, absl::string_view unit) 
 
 absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell) {
   CoarsenExponential(&point_.total);
-  if (target_.packs) point_.total.set_is_summary(list.kind == otlp::Metric::kSummary);
+  point_.total.set_is_summary(list.kind == otlp::Metric::kSummary);
   // This has what stays when a Collector describes the same counter in another way.
-  if (target_.packs && point_.start_ns != 0) {
+  if (point_.start_ns != 0) {
     uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
     lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
     point_.total.set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
   }
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
-  point_.total.set_counts_first_total(resource_.counts_first_totals && target_.keeps_points);
+  point_.total.set_counts_first_total(resource_.counts_first_totals);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
   constexpr size_t kAddedBytes = 18;  // The fields `guest` and `born_after_ms` may be added.
   if (cell->total().size() + kAddedBytes > api::kMarkStateBytesMax) {
@@ -269,7 +258,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   cell->set_nanoseconds(static_cast<uint32_t>(point_.time_ns % kPointNanosecondsPerMs));
   if (!list.unit.empty()) cell->set_unit(list.unit.data(), list.unit.size());
   cell->set_may_be_counted(MayHavePast());
-  cell->set_is_of_sdk(target_.keeps_points && resource_.is_sdk && !is_scraped_ && !is_derived_);
+  cell->set_is_of_sdk(resource_.is_sdk && !is_scraped_ && !is_derived_);
   return absl::OkStatus();
 }
 
@@ -291,7 +280,7 @@ bool OtlpReader::MayHavePast() const {
 
 // A Collector's version or a further attribute must not make a second process of one.
 bool OtlpReader::MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const {
-  if (!target_.packs || !list.is_gauge || list.kind != otlp::Metric::kSum) return false;
+  if (!list.is_gauge || list.kind != otlp::Metric::kSum) return false;
   uint64_t process = resource_.process_hash;
   if (resource_.pid_hash == 0 && (resource_.has_instance_label || is_scraped_)) return false;
   // Some SDKs say nothing of their process but its start.
@@ -325,11 +314,6 @@ absl::Status OtlpReader::AddQuantiles(const PointList& list, CellPortion* portio
 
 absl::Status OtlpReader::Convert(const PointList& list, absl::string_view bytes,
                                  CellPortion* portion) {
-  if (list.is_cumulative && !target_.new_format) {
-    return absl::InvalidArgumentError(
-        "cumulative points need cluster version 7: upgrade all nodes, then run `rasputin cluster "
-        "upgrade --finish`");
-  }
   absl::Status status = resource_.status;
   status.Update(scope_status_);
   if (status.ok()) status = point_.Read(list.kind, bytes);
@@ -344,9 +328,7 @@ absl::Status OtlpReader::Convert(const PointList& list, absl::string_view bytes,
   return status;
 }
 
-// Older nodes would take the note of an end for a point.
 absl::Status OtlpReader::AddEnd(const PointList& list, CellPortion* portion) {
-  if (!target_.packs) return absl::OkStatus();
   absl::StatusOr<std::string> series = SeriesOfPoint(list.name, "");
   if (!series.ok()) return series.status();
   storage::v1::RecordedCell& cell = portion->cells.emplace_back();
@@ -397,7 +379,7 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
 void OtlpReader::NoteReport(const PointList& list) {
   const uint64_t resource = resource_.attributes.hash();
   const uint64_t time_ms = point_.time_ns / kPointNanosecondsPerMs;
-  if (!target_.packs || resource_.labels.empty()) return;
+  if (resource_.labels.empty()) return;
   const std::pair key(resource, time_ms / kTargetInfoEveryMs);
   Report& report = reports_.try_emplace(key, Report{list.resource, time_ms}).first->second;
   report.time_ms = std::min(report.time_ms, time_ms);

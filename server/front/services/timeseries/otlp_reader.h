@@ -30,7 +30,6 @@ namespace rasputin::server {
 
 class OtlpReader final : public CellSource {
  public:
-  bool NeedsNewFormat() const override { return false; }
   // Finds the points without parsing them.
   absl::Status Open(absl::Cord message, IngestTarget target) override;
   std::optional<uint64_t> Fingerprint() const override;
@@ -60,7 +59,6 @@ class OtlpReader final : public CellSource {
     uint64_t time_ms = 0;
   };
 
-  absl::Status CheckNotRestoring() const;
   // These return false if the bytes are malformed or have too many points.
   bool FindInResource(absl::string_view resource_metrics);
   bool FindInMetric(absl::string_view metric, PointList list);

@@ -37,7 +37,7 @@ std::string CounterOf(const std::string& point = "") {
 }
 
 CellPortion ReadExport(const std::string& resource, const std::string& metric,
-                       const IngestTarget& target = {{}, true}, const std::string& scope = "") {
+                       const IngestTarget& target = {}, const std::string& scope = "") {
   Export request;
   EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(
       absl::StrCat("resource_metrics { resource { ", resource, " } scope_metrics { scope { ", scope,
@@ -71,7 +71,7 @@ TEST(OtlpReader, KeepsTheResourceAttributesThatTheCollectionChooses) {
       {{"k8s.*"}, "hits k8s.pod.name=p k8s.pod.uid=u"},
       {{"none"}, "hits"}};
   for (const auto& [chosen, labels] : cases) {
-    IngestTarget target{{}, true};
+    IngestTarget target;
     for (const std::string& name : chosen) target.options.add_resource_attributes(name);
     EXPECT_EQ(LabelsOfCell(ReadExport(resource, CounterOf(), target).cells.at(0)), labels);
   }
@@ -85,7 +85,7 @@ TEST(OtlpReader, AStreamDependsOnAllThatTellsSendersApartButNotOnOrder) {
   const std::string b = Attribute("b", "2");
   const auto stream = [](const std::string& resource, const std::string& point,
                          const std::string& scope = "") {
-    return ReadExport(resource, CounterOf(point), {{}, true}, scope).cells.at(0).stream();
+    return ReadExport(resource, CounterOf(point), {}, scope).cells.at(0).stream();
   };
   EXPECT_EQ(stream(a + b, a + b), stream(b + a, b + a));
   const std::set<uint64_t> streams = {stream("", ""),
@@ -102,7 +102,7 @@ TEST(OtlpReader, AStreamDependsOnAllThatTellsSendersApartButNotOnOrder) {
 }
 
 TEST(OtlpReader, AStreamThatBeganBeforeItsLabelsChangedMayBeCounted) {
-  IngestTarget target{{}, true};
+  IngestTarget target;
   target.options.set_resource_attributes_changed_ms(5000);
   for (const uint64_t start_ms : {4999, 5000}) {
     const std::string start = absl::StrCat("start_time_unix_nano: ", start_ms * 1'000'000);
@@ -116,7 +116,7 @@ TEST(OtlpReader, APointWithoutDurationMayBeCountedUnlessAnSdkSendsIt) {
   EXPECT_TRUE(ReadExport("", counter).cells.at(0).may_be_counted());
   EXPECT_FALSE(
       ReadExport(Attribute("telemetry.sdk.name", "x"), counter).cells.at(0).may_be_counted());
-  const CellPortion scraped = ReadExport(Attribute("telemetry.sdk.name", "x"), counter, {{}, true},
+  const CellPortion scraped = ReadExport(Attribute("telemetry.sdk.name", "x"), counter, {},
                                          "name: 'otelcol/prometheusreceiver'");
   EXPECT_TRUE(scraped.cells.at(0).may_be_counted());
 }
@@ -144,11 +144,11 @@ TEST(OtlpReader, AStartFarAheadDoesNotMakeAStreamYoung) {
   }
 }
 
-TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
+TEST(OtlpReader, ALineageOutlastsWhatACollectorChanges) {
   const auto lineage = [](const std::string& resource, const std::string& scope,
-                          const std::string& start = "1", bool packs = true) {
+                          const std::string& start = "1") {
     const CellPortion portion =
-        ReadExport(resource, CounterOf("start_time_unix_nano: " + start), {{}, true, packs}, scope);
+        ReadExport(resource, CounterOf("start_time_unix_nano: " + start), {}, scope);
     storage::v1::RunningTotal total;
     EXPECT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
     return total.lineage();
@@ -159,31 +159,25 @@ TEST(OtlpReader, ALineageOutlastsWhatACollectorChangesAndNeedsTheUpgrade) {
                                        lineage(Attribute("process.pid", "7"), "")};
   EXPECT_EQ(lineages.size(), 5u);
   EXPECT_EQ(lineage("", "", "0"), 0u);
-  EXPECT_EQ(lineage("", "", "1", /*packs=*/false), 0u);
 }
 
-TEST(OtlpReader, FirstTotalsOfAnOldStreamCountOnlyWherePointsAreKept) {
-  for (const bool keeps_points : {false, true}) {
-    IngestTarget target{{}, true, true};
-    target.keeps_points = keeps_points;
-    const CellPortion portion =
-        ReadExport(Attribute("rasputin.count_first_totals", "true"),
-                   "name: 'hits' sum { aggregation_temporality: 2 is_monotonic: true data_points { "
-                   "start_time_unix_nano: 1 time_unix_nano: 9000000000000 as_int: 5 } }",
-                   target);
-    storage::v1::RunningTotal total;
-    ASSERT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
-    EXPECT_EQ(total.counts_first_total(), keeps_points);
-    EXPECT_EQ(portion.cells.at(0).may_be_counted(), !keeps_points);
-  }
+TEST(OtlpReader, FirstTotalsOfAnOldStreamCountIfTheSenderSaysSo) {
+  const CellPortion portion =
+      ReadExport(Attribute("rasputin.count_first_totals", "true"),
+                 "name: 'hits' sum { aggregation_temporality: 2 is_monotonic: true data_points { "
+                 "start_time_unix_nano: 1 time_unix_nano: 9000000000000 as_int: 5 } }");
+  storage::v1::RunningTotal total;
+  ASSERT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
+  EXPECT_TRUE(total.counts_first_total());
+  EXPECT_FALSE(portion.cells.at(0).may_be_counted());
 }
 
 TEST(OtlpReader, AnUpDownCounterIsAShareIfItsLabelsDoNotNameItsProcess) {
-  const auto process = [](const std::string& resource, int start = 1, bool packs = true) {
+  const auto process = [](const std::string& resource, int start = 1) {
     const std::string metric =
         absl::StrCat("name: 'open' sum { aggregation_temporality: 2 data_points { as_int: 5 ",
                      "time_unix_nano: 9000000000 start_time_unix_nano: ", start, " } }");
-    return ReadExport(resource, metric, {{}, true, packs}).cells.at(0).stream();
+    return ReadExport(resource, metric).cells.at(0).stream();
   };
   const std::string sdk = Attribute("telemetry.sdk.name", "x");
   const std::string pid = Attribute("process.pid", "7");
@@ -193,19 +187,17 @@ TEST(OtlpReader, AnUpDownCounterIsAShareIfItsLabelsDoNotNameItsProcess) {
   EXPECT_EQ(process(pid), process(pid + Attribute("os.type", "linux"), 2));
   EXPECT_EQ(process(""), 0u);
   EXPECT_EQ(process(sdk + Attribute("service.instance.id", "a")), 0u);
-  EXPECT_EQ(process(pid, 1, /*packs=*/false), 0u);
 }
 
-TEST(OtlpReader, APointWithoutAValueEndsItsSeriesAfterTheUpgrade) {
+TEST(OtlpReader, APointWithoutAValueEndsItsSeries) {
   const std::string summary =
       "name: 'gc' summary { data_points { time_unix_nano: 9000000000 flags: 1 "
       "quantile_values { quantile: 0.9999999 } } }";
-  const CellPortion portion = ReadExport("", summary, {{}, true, true});
+  const CellPortion portion = ReadExport("", summary);
   ASSERT_EQ(portion.cells.size(), 2u);
   for (const storage::v1::RecordedCell& cell : portion.cells)
     EXPECT_EQ(kv::EndInCell(cell.histogram()), 9000u);
   EXPECT_EQ(LabelsOfCell(portion.cells[1]), "gc.quantile quantile=0.9999999");
-  EXPECT_TRUE(ReadExport("", summary).cells.empty());
 }
 
 TEST(OtlpReader, TargetInfoHasTheAttributesThatFitIfTheSenderHasAName) {
@@ -214,13 +206,12 @@ TEST(OtlpReader, TargetInfoHasTheAttributesThatFitIfTheSenderHasAName) {
       Attribute("long", std::string(3000, 'x')) +
       "attributes { key: 'args' value { array_value { values { string_value: 'a\"b' } values { "
       "int_value: 1 } } } }";
-  IngestTarget target{{}, true, true};
+  IngestTarget target;
   const CellPortion portion = ReadExport(name + others, CounterOf(), target);
   EXPECT_EQ(portion.implied, 1u);
   EXPECT_EQ(LabelsOfCell(portion.cells.at(1)), R"(target_info args=["a\"b",1] job=eu/shop)");
   EXPECT_EQ(ReadExport(name, CounterOf(), target).cells.size(), 1u);
   EXPECT_EQ(ReadExport(others, CounterOf(), target).cells.size(), 1u);
-  EXPECT_EQ(ReadExport(name + others, CounterOf()).cells.size(), 1u);
   target.options.add_resource_attributes("args");
   EXPECT_EQ(ReadExport(name + others, CounterOf(), target).cells.size(), 1u);
 }
@@ -249,17 +240,6 @@ TEST(OtlpReader, TakesTheOddHistogramsOfRealSenders) {
                          point, " } }"));
     EXPECT_EQ(portion.cells.size(), 1u) << point;
   }
-}
-
-TEST(OtlpReader, BeforeTheUpgradeItWritesOldCellsAndRefusesCumulativePoints) {
-  const std::string resource = Attribute("service.name", "shop") + Attribute("k8s.pod.name", "p");
-  const CellPortion gauge = ReadExport(
-      resource, "name: 'g' gauge { data_points { time_unix_nano: 9000000000 as_int: 1 } }", {});
-  EXPECT_EQ(LabelsOfCell(gauge.cells.at(0)), "g service.name=shop");
-  EXPECT_EQ(api::Histogram::Inspect(gauge.cells[0].histogram())->format, api::CellFormat::kShifted);
-  const RefusedPoints refused = ReadExport(resource, CounterOf(), {}).refused.at(0);
-  EXPECT_EQ(refused.sender + " " + refused.metric, "shop (p) hits");
-  EXPECT_NE(refused.reason.find("cluster upgrade"), std::string::npos);
 }
 
 TEST(RefusalTally, ListsAStreamThatKeepsBeginningAnewButNoFirstPoints) {

@@ -41,16 +41,10 @@ class QueryAnswer final : public SeriesAnswer {
         labels_unseen_(query.group_by().begin(), query.group_by().end()) {
     for (const timeseries::v1::Condition& condition : query.conditions()) {
       labels_unseen_.insert(condition.label());
-      has_pattern_ |= !condition.pattern().empty();
     }
   }
 
   absl::StatusOr<bool> Take(storage::v1::TimeseriesPage* page, size_t lane) override {
-    has_old_pages_ |= page->steps() == 0;
-    if (has_old_pages_ && has_pattern_) {
-      return absl::InvalidArgumentError(
-          "a node is too old for patterns: list the values, or finish the upgrade");
-    }
     series_ += page->series();
     cells_ += page->cells();
     has_series_ |= page->has_series();
@@ -140,7 +134,6 @@ class QueryAnswer final : public SeriesAnswer {
       has_old_cells_ |= values.has_shifted();
     }
     for (const kv::PointTotal::Part& part : sum.total.parts()) {
-      if (has_old_pages_) break;
       point->set_total(point->total() + part.sum);
       point->set_total_series(point->total_series() + part.series);
     }
@@ -149,7 +142,7 @@ class QueryAnswer final : public SeriesAnswer {
 
   void AddNotes(timeseries::v1::QueryResponse* response) const {
     for (const std::string& label : labels_unseen_) {
-      if (has_old_pages_ || !has_series_) break;
+      if (!has_series_) break;
       // The scan has not looked at all series that fail the conditions on other labels.
       const bool has_others = std::any_of(
           query_.conditions().begin(), query_.conditions().end(),
@@ -181,9 +174,7 @@ class QueryAnswer final : public SeriesAnswer {
   uint64_t bytes_ = 0;
 
   std::set<std::string> labels_unseen_;
-  bool has_pattern_ = false;
   bool has_series_ = false;
-  bool has_old_pages_ = false;  // A node has answered that knows no patterns, totals and notes.
   bool has_wide_spans_ = false;
   bool has_old_cells_ = false;
 };

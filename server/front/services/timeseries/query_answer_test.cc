@@ -197,23 +197,6 @@ TEST_F(QueryAnswerTest, ACounterHasNoTotal) {
   EXPECT_EQ(Totals(), "0/0");
 }
 
-TEST_F(QueryAnswerTest, AnOlderNodeGetsAndGivesNoTotals) {
-  Put({{"id", "a"}}, kStart, 1);
-  query_.set_step_ms(10 * kSecond);
-  query_.add_group_by("nowhere");
-  Page old = Pages()[0];
-  old.clear_steps();
-  const std::unique_ptr<SeriesAnswer> answer = NewQueryAnswer(query_, {});
-  ASSERT_TRUE(answer->Take(&old, 0).ok());
-  const Response response = Collect(answer.get());
-  EXPECT_EQ(response.points(0).total_series(), 0u);
-  EXPECT_EQ(response.notes_size(), 0);
-  read_.set_with_totals(false);
-  EXPECT_EQ(Pages()[0].rows_size(), 1);
-  query_.add_conditions()->set_pattern("a.*");
-  EXPECT_TRUE(absl::IsInvalidArgument(NewQueryAnswer(query_, {})->Take(&old, 0).status()));
-}
-
 TEST_F(QueryAnswerTest, TheLastValueDoesNotDependOnWhichLaneIsFaster) {
   Put({{"id", "a"}}, kStart, 1);
   Put({{"id", "b"}}, kStart, 2);

@@ -13,10 +13,8 @@
 #include "absl/strings/match.h"
 #include "kv/format/fingerprint.h"
 #include "kv/timeseries/series_rows.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_access.h"
@@ -74,8 +72,7 @@ uint32_t FingerprintOfCells(const ParsedRecord& record) {
 
 Task<CallResult> RecordCalls::Record(OpenCall call) {
   Shipment shipment;
-  shipment.new_format = co_await ingestion_->FindFormat(call.deadline);
-  absl::StatusOr<ParsedRecord> record = ParseRecord(std::move(call.request), shipment.new_format);
+  absl::StatusOr<ParsedRecord> record = ParseRecord(std::move(call.request));
   if (!record.ok()) co_return RefuseInvalid(record.status());
   if (record->request_id.has_value()) {
     const absl::StatusOr<kv::RequestId> id = items_->TakeRequestId(call.id, *record->request_id);
@@ -90,24 +87,16 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   if (!collection.ok()) co_return collection.refusal;
   const absl::Status fits = CheckReplacements(*record, kv::CellLevels(LevelsOf(*collection)));
   if (!fits.ok()) co_return RefuseInvalid(fits);
-  if (shipment.id.has_value() && shipment.new_format &&
-      version_->in_force() >= range::kGroupsClusterVersion)
-    shipment.fingerprint = FingerprintOfCells(*record);
+  if (shipment.id.has_value()) shipment.fingerprint = FingerprintOfCells(*record);
   shipment.cells = std::move(record->cells);
   if (record->has_packed) shipment.added = std::move(record->added);
   shipment.wants_quorum = record->wants_quorum;
   shipment.replace = record->replace;
-  shipment.keeps_samples = record->keeps_samples;
+  // Only cells with packed samples or points keep any.
+  shipment.keeps_samples = record->replace
+                               ? record->keeps_samples && (record->has_packed || record->has_points)
+                               : record->has_packed;
   shipment.is_restored = record->has_packed;
-  if (record->has_points || record->keeps_recorded) {
-    const uint32_t needed =
-        record->keeps_recorded ? range::kGroupsClusterVersion : range::kPointsClusterVersion;
-    const RangeAnswer in_force = co_await version_->Require(needed, call.deadline);
-    if (!in_force.ok()) co_return ToCallResult(in_force, *router_);
-  }
-  shipment.keeps_points =
-      record->has_points || version_->in_force() >= range::kPointsClusterVersion;
-  if (!record->replace) shipment.keeps_samples = record->has_packed && shipment.keeps_points;
   if (record->keeps_recorded) {
     const auto fresh = co_await meta_->ReadCollection(record->collection, call.deadline);
     if (!fresh.ok()) co_return ToCallResult(fresh, *router_);
@@ -118,10 +107,9 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
     }
     // [C-57] It takes no sample away, so those of the journal can stay there.
     shipment.keeps_recorded = shipment.keeps_samples = true;
-    shipment.new_format = shipment.packs = shipment.keeps_points = true;
-  } else if (record->replace || record->has_packed) {
-    const RangeAnswer ready = co_await MindSamples(
-        &*collection, record->has_packed || record->has_points, &shipment, call.deadline);
+  } else if (record->replace) {
+    const RangeAnswer ready =
+        co_await MindSamples(&*collection, record->keeps_samples, &shipment, call.deadline);
     if (!ready.ok()) co_return ToCallResult(ready, *router_);
   }
   const Delivered delivered = co_await Shield(
@@ -130,18 +118,8 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
   co_return OkResult(*delivered.response);
 }
 
-Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, bool has_packed,
+Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, bool keeps_samples,
                                            Shipment* shipment, Instant deadline) {
-  if (has_packed) {
-    const RangeAnswer in_force =
-        co_await version_->Require(range::kJournalClusterVersion, deadline);
-    if (!in_force.ok()) co_return in_force;
-    shipment->new_format = shipment->packs = true;
-  }
-  if (!shipment->replace) co_return RangeAnswer();
-  // Only cells with packed samples or points keep any, and older nodes must not see the field.
-  const bool keeps_samples =
-      std::exchange(shipment->keeps_samples, shipment->keeps_samples && has_packed);
   // [C-55] A scan shows the samples of the journal in cells, so those must be stored first.
   const std::optional<storage::v1::TimeseriesRead> read =
       ReadOfReplaced(*collection, shipment->cells, keeps_samples, options_->timeseries.page_steps);

@@ -23,7 +23,7 @@ class RecordCalls : public FrontPart {
 
  private:
   // Readies a shipment with `replace` for the samples that its cells or the journal have.
-  Task<RangeAnswer> MindSamples(const Items::Collection* collection, bool has_packed,
+  Task<RangeAnswer> MindSamples(const Items::Collection* collection, bool keeps_samples,
                                 Shipment* shipment, Instant deadline);
 
   Items* const items_;

@@ -19,10 +19,8 @@
 #include "kv/format/item_key.h"
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/series_counts.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/value_sketch.h"
 #include "server/front/services/timeseries/metric_census.h"
 #include "server/front/services/timeseries/series_pass.h"
@@ -82,7 +80,6 @@ class RollUpJob::Visit : public FrontContext {
   Task<Duration> Run() {
     bool needs_pass = WantsPass() && now().boot >= notes_->paused_until;
     if (!needs_pass) {
-      if (!CountsMetrics()) co_return Rest();
       RangeCall call = ReadOfCounts(range_.start);
       call.pinned = range_.descriptor;
       const auto page = co_await dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
@@ -96,7 +93,6 @@ class RollUpJob::Visit : public FrontContext {
       PlanNextPass(*result);
       seen_ = std::move(result->seen);
       inherited_ = result->counts_are_inherited;
-      if (!CountsMetrics()) co_return Rest();
       TakeCensus(std::move(result->metrics));
     }
     if (WantsAnswers() && now().boot >= notes_->next_questions) co_await AskOthers();
@@ -118,11 +114,6 @@ class RollUpJob::Visit : public FrontContext {
 
   Duration period() const { return options_->upkeep_period; }
   bool IsLarge(const kv::MetricTable::Count& count) const { return count.total() >= large_from_; }
-  // Stored counts prove the version, of which this store may not have heard yet.
-  bool CountsMetrics() const {
-    return version_->in_force() >= range::kSeriesClusterVersion || !seen_.counts().empty() ||
-           !notes_->counts.counts().empty();
-  }
   bool WantsPass() const {
     return now().boot >= notes_->due || range_.floor != notes_->floor ||
            EncodeLevels(range_.collection) != notes_->levels;
@@ -249,7 +240,7 @@ class RollUpJob::Visit : public FrontContext {
 
   Duration Rest() const {
     Instant next = std::max(WantsPass() ? now().boot : notes_->due, notes_->paused_until);
-    if (CountsMetrics() && WantsAnswers()) next = std::min(next, notes_->next_questions);
+    if (WantsAnswers()) next = std::min(next, notes_->next_questions);
     if (next == Instant::max()) return Duration::max();
     return std::max<Instant>(next, now().boot + std::chrono::milliseconds(1)) - now().boot;
   }

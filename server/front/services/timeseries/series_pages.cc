@@ -46,7 +46,7 @@ Task<AnswerOr<storage::v1::TimeseriesPage>> SeriesPages::Read(TimeseriesRead rea
   const std::string end = read.end();
   if (read.start() != resume_key_) series_floor_ = 0;
   read.set_series_floor(series_floor_);
-  if (reads_journal_ && journal_.MayExist()) {
+  if (reads_journal_) {
     if (!HasPiecesFor(read)) {
       auto page = co_await journal_.ReadAll(&read, deadline);
       if (!page.ok()) co_return static_cast<const RangeAnswer&>(page);

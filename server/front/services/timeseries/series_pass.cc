@@ -10,10 +10,8 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/timeseries/series_requests.h"
 
@@ -45,8 +43,7 @@ class Pass : public FrontContext {
       start = page->resume_key();
     } while (!start.empty());
     // A skip scan over the series of less than a page is as good as the index.
-    if (version_->in_force() >= range::kJournalClusterVersion &&
-        result_.series > options_->timeseries.index_page_series) {
+    if (result_.series > options_->timeseries.index_page_series) {
       if (!co_await MendIndex()) co_return std::nullopt;
     }
     result_.metrics = census.Finish();
@@ -104,7 +101,7 @@ class Pass : public FrontContext {
       storage::v1::RollUpCommand command;
       *command.mutable_levels() = LevelsOf(range_->collection);
       command.set_rows_max(options_->timeseries.roll_up_rows);
-      command.set_packs(version_->in_force() >= range::kJournalClusterVersion);
+      command.set_packs(true);
       command.set_sets_count(std::exchange(miscounted, false));
       command.set_series_count(result_.series);
       command.set_levels_confirmed(met_fill_at_);
@@ -126,7 +123,6 @@ class Pass : public FrontContext {
     co_return true;
   }
 
-  // The rows of a deleted series prove that cluster version 7 is in force.
   Task<bool> Tidy(const storage::v1::TimeseriesPage* page) {
     for (int next = 0; next < page->deleted_series_size();) {
       storage::v1::DeleteSeriesCommand command;

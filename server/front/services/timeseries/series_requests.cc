@@ -93,7 +93,7 @@ absl::Status Count(const RecordRequest& request, const timeseries::v1::Cell& cel
 
 }  // namespace
 
-absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
+absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request) {
   if (absl::Status status = CheckSize(request); !status.ok()) return status;
   google::protobuf::Arena arena;
   RecordRequest& given = *RecordRequest::default_instance().New(&arena);
@@ -112,14 +112,9 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format) {
   if (record.keeps_recorded && !record.replace)
     return absl::InvalidArgumentError("`keep_recorded` needs `replace`");
   record.cells.reserve(given.cells_size());
-  api::Histogram histogram(new_format ? api::CellFormat::kRelative : api::CellFormat::kShifted);
+  api::Histogram histogram;
   for (const timeseries::v1::Cell& cell : given.cells()) {
     const size_t place = record.cells.size();
-    if (record.replace && !new_format && !cell.histogram().exact().empty()) {
-      return AtCell(place,
-                    "its format needs cluster version 7: upgrade all nodes, then run `rasputin "
-                    "cluster upgrade --finish`");
-    }
     absl::StatusOr<std::string> series = api::SeriesKey(cell);
     const absl::Status status = series.ok()
                                     ? Count(given, cell, &histogram, &record.added.emplace_back())

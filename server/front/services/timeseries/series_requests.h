@@ -39,11 +39,10 @@ struct ParsedRecord {
   bool replace = false;
   bool keeps_samples = false;
   bool keeps_recorded = false;
-  bool has_packed = false;  // A cell needs cluster version 11.
+  bool has_packed = false;  // A cell has packed samples.
   bool has_points = false;  // A cell has the points of streams.
 };
-// `new_format` says that cluster version 7 is in force.
-absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request, bool new_format);
+absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request);
 // Checks the cells that replace others against the levels of their collection.
 absl::Status CheckReplacements(const ParsedRecord& record, const kv::CellLevels& levels);
 

@@ -9,10 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/transactions/txn_request.h"
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt.h"
@@ -65,12 +63,6 @@ bool NameTheSame(const TxnTurn& a, const TxnTurn& b) {
 
 }  // namespace
 
-bool TurnCalls::HasTurns() const { return version_->in_force() >= range::kIntegrityClusterVersion; }
-
-bool TurnCalls::HasLongTurns() const {
-  return version_->in_force() >= range::kGroupsClusterVersion;
-}
-
 TxnTurn TurnCalls::Receive(const std::string& turn) const {
   TxnTurn decoded;
   if (!turn.empty() && !decoded.ParseFromString(turn)) decoded.Clear();
@@ -80,7 +72,6 @@ TxnTurn TurnCalls::Receive(const std::string& turn) const {
 }
 
 void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const {
-  if (!HasTurns() || ((lost.shared() || lost.is_interval()) && !HasLongTurns())) return;
   const uint64_t ran_ms = last.ran_ms();
   if (last.given_at_ms() != 0 && ran_ms >= KeyReservations::kDurationMax.count()) {
     response->set_too_slow(absl::StrCat("a run of the transaction took ", ran_ms,
@@ -115,7 +106,7 @@ std::string TurnCalls::FullKeyOf(const TxnTurn& named) const {
 }
 
 StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
-  const range::RangeDescriptor* range = HasTurns() ? router_->Locate(full_key) : nullptr;
+  const range::RangeDescriptor* range = router_->Locate(full_key);
   const StoreId leader(range == nullptr ? 0 : router_->Leader(range->range_id()));
   return leader.IsSet() ? leader : self_;
 }
@@ -182,12 +173,10 @@ Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Ins
   }
   turn.set_store(given.store());
   turn.set_number(given.number());
-  if (turn.number() == 0 || (!HasLongTurns() && !given.reserves())) turn.set_reserves(false);
+  if (turn.number() == 0) turn.set_reserves(false);
   const bool is_reserved = co_await Reserve(&turn, until);
   turn.set_given_at_ms(NowMs());
-  given.set_lost_ms(turn.lost_ms());
-  given.set_given_at_ms(turn.given_at_ms());
-  if (is_reserved) response.set_turn((HasLongTurns() ? turn : given).SerializeAsString());
+  if (is_reserved) response.set_turn(turn.SerializeAsString());
   if (!is_reserved || !calls_->Contains(id)) End(turn);
   co_return OkResult(response);
 }
@@ -232,7 +221,7 @@ Task<bool> TurnCalls::Reserve(const TxnTurn* turn, Instant until) {
 }
 
 void TurnCalls::End(const TxnTurn& turn) {
-  if (!HasTurns() || turn.number() == 0) return;
+  if (turn.number() == 0) return;
   std::set<StoreId> stores = {StoreId(turn.store())};
   for (const Wish& wish : WishesOf(turn)) stores.insert(wish.store);
   TxnTurn end;

@@ -44,9 +44,6 @@ class TurnCalls : public FrontPart {
     TxnTurn keys;
   };
 
-  bool HasTurns() const;
-  // Older nodes take no turn that names keys. So a turn is not shared then, and reserves one key.
-  bool HasLongTurns() const;
   uint64_t NowMs() const { return store_->ClockVersion(now()) >> 16; }
   std::string FullKeyOf(const TxnTurn& named) const;
   StoreId KeeperOf(const std::string& full_key) const;

@@ -13,12 +13,10 @@
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/txn/answer.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/client_leases/lease_attachment.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/leases/client_lease_calls.h"
 #include "server/front/services/transactions/idempotency_keys.h"
@@ -197,13 +195,6 @@ std::optional<CallResult> RefusalOfUse(const type::v1::Collection& collection,
   return std::nullopt;
 }
 
-uint32_t VersionForCommit(const TxnRequest& request) {
-  if (request.keeps_expiries || request.has_summary || !request.idempotency_key.empty())
-    return range::kGroupsClusterVersion;
-  return request.has_adds || !request.appends.empty() ? range::kIntegrityClusterVersion
-                                                      : range::kTransactionsClusterVersion;
-}
-
 }  // namespace
 
 Task<CallResult> TxnCalls::Commit(OpenCall call) {
@@ -228,16 +219,11 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const Key
     if (ends_turn) turns_->End(turn);
   };
 
-  if (const uint32_t needed = VersionForCommit(request); version_->in_force() < needed) {
-    const RangeAnswer upgraded = co_await version_->Require(needed, call.deadline);
-    if (!upgraded.ok()) co_return ToCallResult(upgraded, *router_);
-  }
-  if (request.id.has_value() && version_->in_force() >= range::kGroupsClusterVersion)
-    request.transaction->set_fingerprint(FingerprintOfCommit(request));
+  if (request.id.has_value()) request.transaction->set_fingerprint(FingerprintOfCommit(request));
   const RefusalOr<bool> ordered_by_time = co_await FindCollections(&request, call.deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   storage::v1::Transaction* const transaction = request.transaction.get();
-  if (version_->in_force() >= range::kIntegrityClusterVersion) LeaveWaitersOut(transaction);
+  LeaveWaitersOut(transaction);
   const auto appended = PlaceAppends(options_->logs.pack_bytes, &request);
   if (!appended.ok()) co_return RefuseInvalid(appended.status());
   if (keyed != nullptr) {
@@ -255,9 +241,8 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const Key
   CommitCall commit{request.transaction, request.id, call.deadline, turn.number() != 0};
   RunReads run;
   run.wants_summary =
-      version_->in_force() >= range::kGroupsClusterVersion &&
-      (request.has_summary || transaction->comparisons_size() + request.interval_rows >=
-                                  options_->transactions.summary_reads_min);
+      request.has_summary || transaction->comparisons_size() + request.interval_rows >=
+                                 options_->transactions.summary_reads_min;
   if (request.within_run) commit.run = &run;
   const RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
   CallResult result = ToCallResult(answer, *router_);

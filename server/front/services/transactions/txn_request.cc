@@ -296,7 +296,6 @@ class Parser {
       if (field == 6) operation->set_lease_id(fields->number());
       if (field == 7) operation->set_keeps_expiry(fields->number() != 0);
     }
-    request_->keeps_expiries |= operation->keeps_expiry();
     Require(!operation->keeps_expiry() || operation->lease_id() == 0,
             "a set has both keep_expiry and lease_id: give only one, because keep_expiry keeps the "
             "lease too");
@@ -305,7 +304,6 @@ class Parser {
 
   // Returns the key.
   kv::ByteSpan ParseAdd(const WireReader& reader, TxnOperation* operation) {
-    request_->has_adds = true;
     operation->set_kind(TxnOperation::KIND_ADD);
     kv::ByteSpan key;
     Fields fields(reader, "AddOperation", "-b-nn", &status_);

@@ -61,8 +61,6 @@ struct TxnRequest {
   std::vector<uint32_t> comparison_numbers;
   // They are not part of `transaction` yet; see txn_appends.h.
   std::vector<TxnAppend> appends;
-  bool has_adds = false;
-  bool keeps_expiries = false;
   std::string turn;
   std::string idempotency_key;
   bool within_run = false;

@@ -154,9 +154,7 @@ Task<CallResult> AuthCalls::List(OpenCall call) {
   *query.mutable_access()->mutable_list() = *list;
   query.set_limit(kEntriesListed);
   const auto result = co_await meta_->Query(std::move(query), call.deadline);
-  // A leader of the old version calls the query invalid. All lists are empty then.
-  if (!result.ok() && result.outcome() != Outcome::kInvalidArgument)
-    co_return ToCallResult(result, *router_);
+  if (!result.ok()) co_return ToCallResult(result, *router_);
   Response response;
   BeginList(*request, result->access().head(), store_->manifest().cluster_id(), &response);
   for (const AccessEntry& entry : result->access().entries()) Add(entry, &response);

@@ -15,7 +15,6 @@
 #include "google/protobuf/text_format.h"
 #include "kv/engine/indexed_batch.h"
 #include "range/meta/meta_state.h"
-#include "range/meta/meta_version.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "server/front/directory/rights_copy.h"
 #include "server/front/testing/fake_cluster.h"
@@ -50,9 +49,9 @@ struct Copy final : RightsPort {
 #define CODE(name, ...) CALL(name, __VA_ARGS__).result->code
 #define BODY(name, ...) CALL(name, __VA_ARGS__).Body<auth_v1::name##Response>()
 
-class OldClusterTest : public ::testing::Test {
+class AuthCallsTest : public ::testing::Test {
  protected:
-  OldClusterTest() {
+  AuthCallsTest() {
     cluster_.caller = &root_;
     cluster_.SetLeader(1, 1);
     for (uint64_t store = 1; store <= 3; ++store) {
@@ -76,37 +75,7 @@ class OldClusterTest : public ::testing::Test {
     return cluster_.Call(2, method, request);
   }
 
-  const Caller root_{"root", std::string(64, '0'), 1000, 0, true};
-  uint64_t numbers_ = 0;
-  Copy copies_[3];
-  FakeCluster cluster_{3, Options()};
-};
-
-TEST_F(OldClusterTest, AChangeNamesTheUpgradeAndProposesNothing) {
-  const auto check = [&] {
-    const CallResult result = *CALL(PutUser, "user {name: 'web'}").result;
-    EXPECT_EQ(result.code, Code::kFailedPrecondition);
-    EXPECT_TRUE(absl::StrContains(result.message, "rasputin cluster upgrade --finish"));
-    EXPECT_EQ(CODE(ListUsers, ""), Code::kOk);
-    EXPECT_EQ(cluster_.requests_executed(kv::Operation::kMeta), 0u);
-  };
-  cluster_.intercept = [](StoreId, const range::Request&) {
-    range::Response unknown_query;
-    unknown_query.outcome = range::Outcome::kInvalidArgument;
-    return unknown_query;
-  };
-  check();
-  EXPECT_EQ(copies_[2].revisions, std::vector<uint64_t>{0});
-  cluster_.intercept = nullptr;
-  check();
-}
-
-class AuthCallsTest : public OldClusterTest {
- protected:
   void SetUp() override {
-    kv::IndexedBatch batch(cluster_.engine());
-    range::meta::WriteClusterVersion(2, &batch);
-    ASSERT_TRUE(batch.Commit().ok());
     ASSERT_EQ(CODE(PutRole, "role {name: 'shop'}"), Code::kOk);
     ASSERT_EQ(CODE(PutUser, "user {name: 'web' roles: 'shop'}"), Code::kOk);
   }
@@ -127,6 +96,10 @@ class AuthCallsTest : public OldClusterTest {
     }
   }
 
+  const Caller root_{"root", std::string(64, '0'), 1000, 0, true};
+  uint64_t numbers_ = 0;
+  Copy copies_[3];
+  FakeCluster cluster_{3, Options()};
   Caller web_;
 };
 

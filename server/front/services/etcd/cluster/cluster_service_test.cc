@@ -8,7 +8,6 @@
 #include "api/nodes/node_of_store.h"
 #include "client/route/full_key.h"
 #include "etcd/rpc.pb.h"
-#include "range/types/formats.h"
 #include "server/front/ports/keyspace_report.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -16,7 +15,7 @@ namespace rasputin::server {
 namespace {
 
 TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
-  FakeCluster cluster(1, {}, 0, range::kKeyspacesClusterVersion);
+  FakeCluster cluster(1);
   type::v1::CollectionOptions options;
   options.set_quota_bytes(1500);
   cluster.CreateKeyspace("k8s", options);
@@ -47,7 +46,7 @@ TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
 }
 
 TEST(EtcdMoveLeader, OnlyTheLeaderHandsOverAndOnlyToAVoter) {
-  FakeCluster cluster(4, {}, 3, range::kKeyspacesClusterVersion);
+  FakeCluster cluster(4, {}, 3);
   cluster.CreateKeyspace("k8s");
   const uint64_t range = cluster.RangeOf(client::KeyPrefix(cluster.keyspace))->range_id();
   cluster.SetLeader(range, 1);
@@ -89,7 +88,7 @@ class EtcdOnFurtherStores : public testing::Test {
     }
   }
 
-  FakeCluster cluster_{6, {}, 3, range::kKeyspacesClusterVersion};
+  FakeCluster cluster_{6, {}, 3};
   uint64_t range_ = 0;
 };
 
@@ -135,7 +134,7 @@ TEST_F(EtcdOnFurtherStores, ANodeReadsAndHashesItsOwnReplicaWhileItIsCutOff) {
 }
 
 TEST(EtcdLeaderChanges, ALeaderCountsOnceEachTimeThatItIsLearnt) {
-  FakeCluster cluster(3, {}, 0, range::kKeyspacesClusterVersion);
+  FakeCluster cluster;
   cluster.CreateKeyspace("k8s");
   const RangeId range(cluster.RangeOf(client::KeyPrefix(cluster.keyspace))->range_id());
   ASSERT_TRUE(cluster.Call(3, Rpc::kEtcdStatus, etcdserverpb::StatusRequest()).ok());

@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "etcd/rpc.pb.h"
 #include "kv/engine/engine.h"
-#include "range/types/formats.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {
@@ -57,7 +56,7 @@ class EtcdHashTest : public ::testing::Test {
     ASSERT_TRUE(cluster_.engine()->Write(batch).ok());
   }
 
-  FakeCluster cluster_{4, {}, 3, range::kKeyspacesClusterVersion};
+  FakeCluster cluster_{4, {}, 3};
 };
 
 TEST_F(EtcdHashTest, ARevisionKeepsItsHashAndTheErrorsAreEtcds) {

@@ -47,7 +47,6 @@ std::optional<EtcdError> CheckPutForm(const etcdserverpb::PutRequest& put, EtcdT
   if (put.ignore_lease() && put.lease() != 0) return EtcdError::kLeaseProvided;
   if (put.key().size() > kEtcdKeyBytesMax) return EtcdError::kRequestTooLarge;
   traits->writes = traits->puts = true;
-  traits->put_key_bytes = std::max(traits->put_key_bytes, put.key().size());
   traits->needs_quota |= put.key() != kCompactionKey || put.ignore_value() ||
                          put.value().size() > kCompactionValueBytesMax;
   return std::nullopt;

@@ -27,7 +27,6 @@ struct EtcdTxnTraits {
   bool puts = false;
   bool needs_quota = false;   // It has a put that is refused over the quota.
   bool scans = false;         // It compares or deletes an interval.
-  size_t put_key_bytes = 0;   // This is the size of the longest key that it puts.
   size_t decision_bytes = 0;  // Its KeyspaceDecision takes no more than this in a result.
 };
 

@@ -13,8 +13,6 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/etcd/keys/listed_answer.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/front/tasks/waits.h"
@@ -293,10 +291,6 @@ std::optional<EtcdError> KeyService::Judge(CallId id, const Collection& keyspace
     return error;
   }
   if (traits->writes && bytes > limits.request_bytes_max()) return EtcdError::kRequestTooLarge;
-  if (traits->put_key_bytes > kEtcdShortKeyBytesMax &&
-      version_->in_force() < range::kKeyspaceUsersClusterVersion) {
-    return EtcdError::kRequestTooLarge;
-  }
   if (!keyspaces_->HasAllRights(id) && !MayExecute(id, keyspace, txn))
     return EtcdError::kPermissionDenied;
   if (traits->needs_quota && keyspace.over_quota()) return EtcdError::kNoSpace;

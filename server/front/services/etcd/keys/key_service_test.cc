@@ -11,7 +11,6 @@
 #include "client/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "google/protobuf/text_format.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -87,7 +86,7 @@ class EtcdKeys : public testing::Test {
   uint64_t Writes() const { return cluster_.requests_executed(kv::Operation::kKeyspaceWrite); }
   uint64_t Sweeps() const { return cluster_.requests_executed(kv::Operation::kKeyspaceSweep); }
 
-  FakeCluster cluster_{3, Options(), 0, range::kKeyspacesClusterVersion};
+  FakeCluster cluster_{3, Options()};
 };
 
 TEST_F(EtcdKeys, CommonCallsTakeOneStep) {
@@ -104,7 +103,7 @@ TEST_F(EtcdKeys, CommonCallsTakeOneStep) {
 
 // With several stores, that is the usual case: only the first one serves etcd's ports.
 TEST(EtcdKeysWithoutAReplica, ACallThatNeedsALeaderIsRefusedJustWhileThereIsNone) {
-  FakeCluster cluster(4, FrontOptions(), /*members=*/3, range::kKeyspacesClusterVersion);
+  FakeCluster cluster(4, FrontOptions(), /*members=*/3);
   const uint64_t keyspace = cluster.CreateKeyspace("k8s").id();
   const uint64_t range = cluster.RangeOf(client::KeyPrefix(keyspace))->range_id();
   cluster.needs_leader = true;

@@ -10,10 +10,8 @@
 #include "absl/strings/cord.h"
 #include "api/wire/big_endian.h"
 #include "client/route/full_key.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "server/front/calls/admin_message.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/tasks/waits.h"
 
@@ -117,7 +115,6 @@ Task<KeyspaceWriteReply> KeyspaceCompactor::SendCompaction(uint64_t keyspace, in
 }
 
 Task<> KeyspaceCompactor::EndReleasedHolds(uint64_t keyspace) {
-  if (version_->in_force() < range::kIntegrityClusterVersion) co_return;
   storage::v1::CloseCommand close;
   close.set_end_released(true);
   RangeCall call = CloseCall(close, client::KeyPrefix(keyspace), now().boot + kEtcdCallDuration);
@@ -140,7 +137,6 @@ Task<bool> KeyspaceCompactor::Sweep(uint64_t keyspace, uint64_t below, Duration 
 // The compaction is in force, so no answer can begin below it after a store has been asked.
 Task<uint64_t> KeyspaceCompactor::FindLowestPin(uint64_t keyspace, uint64_t below) {
   below = std::min(below, pins_->Lowest(keyspace).value_or(below));
-  if (version_->in_force() < range::kKeyspaceUsersClusterVersion) co_return below;
   std::vector<Promise<RangeAnswer>> answers;
   for (const type::v1::StoreDescriptor& store : router_->Stores()) {
     RangeCall question;

@@ -13,7 +13,6 @@
 #include "client/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "google/protobuf/text_format.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/admission/fair_queue.h"
 #include "server/front/testing/fake_cluster.h"
@@ -34,7 +33,7 @@ std::string Encoded(const std::string& text) {
 class FilledKeyspace : public FakeCluster {
  public:
   explicit FilledKeyspace(uint64_t answers_bytes, uint64_t members = 0)
-      : FakeCluster(4, OptionsWith(answers_bytes), members, range::kNewestClusterVersion) {
+      : FakeCluster(4, OptionsWith(answers_bytes), members) {
     type::v1::CollectionOptions options;
     options.mutable_keyspace()->set_operations_max(1000);
     CreateKeyspace("k8s", options);
@@ -105,22 +104,6 @@ TEST_F(LargeAnswers, PartsAddUpToTheWholeRange) {
   EXPECT_EQ(all.Body<etcdserverpb::RangeResponse>().kvs_size(), 200);
   ASSERT_GT(all.part_sizes.size(), 50u);
   EXPECT_LE(*std::max_element(all.part_sizes.begin(), all.part_sizes.end()), 3u << 10);
-  CompareAllKindsOfRanges();
-}
-
-TEST_F(LargeAnswers, AReplicaOfAnOlderProgramWillDo) {
-  cramped_.intercept = [this](StoreId store, const range::Request& request) {
-    storage::v1::KeyspaceRead read;
-    if (request.operation != kv::Operation::kKeyspaceRead ||
-        !read.ParseFromString(std::string(request.body)) || read.page().bytes_max() == 0) {
-      return std::optional<range::Response>();
-    }
-    read.mutable_page()->clear_bytes_max();
-    read.mutable_page()->clear_measures_rest();
-    range::Request older = request;
-    older.body = read.SerializeAsString();
-    return std::optional(cramped_.Execute(store, older));
-  };
   CompareAllKindsOfRanges();
 }
 
@@ -248,7 +231,7 @@ TEST(WaitingWrites, LargeOnesGoInOrderWhileSmallOnesPass) {
 TEST(WaitingWrites, OneAboveTheLimitOfTheQueueNeedsNoEmptyQueue) {
   FrontOptions options;
   options.fair.range_bytes_max = 5 << 20;
-  FakeCluster cluster(1, options, 0, range::kNewestClusterVersion);
+  FakeCluster cluster(1, options);
   type::v1::CollectionOptions limits;
   limits.mutable_keyspace()->set_request_bytes_max(10 << 20);
   cluster.CreateKeyspace("k8s", limits);

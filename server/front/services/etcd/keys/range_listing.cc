@@ -228,29 +228,17 @@ void RangeListing::AddSorted(const storage::v1::KeyspaceAnswer& page) {
   if (sorted_->pairs().empty() && sorted_->is_cut()) BeginPass();
 }
 
-// A replica of an older program returns keys for which there is no room.
+// The page has only keys for which there was room.
 void RangeListing::Keep(const storage::v1::KeyspaceAnswer& page) {
-  int kept = 0;
+  const int kept = page.keys_size();
   uint64_t kept_bytes = 0;
-  for (const std::string& pair : page.keys()) {
-    const uint64_t bytes = api::FieldHeadBytes(pair.size()) + pair.size();
-    if (delivers_ || (!only_measures() && kept_bytes + bytes <= room_.bytes)) {
-      ++kept;
-      kept_bytes += bytes;
-    } else {
-      ++result_.missing_keys;
-      result_.missing_bytes += bytes;
-      result_.unfit_bytes = std::max(result_.unfit_bytes, bytes);
-    }
-  }
+  for (const std::string& pair : page.keys())
+    kept_bytes += api::FieldHeadBytes(pair.size()) + pair.size();
   result_.missing_keys += page.measured_keys();
   result_.missing_bytes += page.measured_bytes();
   std::string fields;
   fields.reserve(kept_bytes);
-  for (int i = 0; i < kept; ++i) {
-    kv::AppendBytesHeader(field_, page.keys(i).size(), &fields);
-    fields.append(page.keys(i));
-  }
+  for (const std::string& pair : page.keys()) kv::AppendBytesField(field_, pair, &fields);
   result_.kept.Append(std::move(fields));
   result_.kept_keys += static_cast<uint64_t>(kept);
   if (result_.is_sorted) {

@@ -52,18 +52,13 @@ Task<Instant> KeyspaceReaper::Reap(uint64_t keyspace) {
     lease->set_id(due.lease().id());
     lease->set_version(due.lease().version());
   }
-  const absl::Cord command(expire.SerializeAsString());
-  while (true) {
-    // The end of a lease with a million keys takes seconds, and must not be proposed again
-    // meanwhile.
-    const KeyspaceWriteReply reply =
-        co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceExpire, command,
-                                   now().boot + kReapRequestTime, Instant::max());
-    if (reply.error.has_value() || reply.message.state().term() != expire.term()) co_return next;
-    if (reply.message.more()) continue;
+  // The end of a lease with a million keys takes seconds, and must not be proposed again meanwhile.
+  const KeyspaceWriteReply reply = co_await keyspaces_->Write(
+      keyspace, kv::Operation::kKeyspaceExpire, absl::Cord(expire.SerializeAsString()),
+      now().boot + kReapRequestTime, Instant::max());
+  if (!reply.error.has_value() && reply.message.state().term() == expire.term())
     keyspaces_->ReportOf(keyspace).expired_leases += static_cast<uint64_t>(expire.leases_size());
-    co_return next;
-  }
+  co_return next;
 }
 
 }  // namespace rasputin::server

@@ -83,27 +83,13 @@ Task<CallResult> LeaseService::LeaseRevoke(KeyspaceCall call,
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
   const WaitingLine::Share turn = co_await AwaitTurnToChange(call);
   if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
-  // Before cluster version 9, a lease with very many keys takes several commands. They go on even
-  // if the client has left.
-  co_return co_await Shield(&tasks_,
-                            Revoke(call.keyspace, std::move(change), deadline, call.deadline));
-}
-
-Task<CallResult> LeaseService::Revoke(uint64_t keyspace, storage::v1::KeyspaceLeaseChange change,
-                                      Instant deadline, Instant patient_until) {
-  const absl::Cord command(change.SerializeAsString());
-  KeyspaceWriteReply reply = co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceRevoke,
-                                                        command, deadline, patient_until);
+  const KeyspaceWriteReply reply =
+      co_await keyspaces_->Write(call.keyspace, kv::Operation::kKeyspaceRevoke,
+                                 absl::Cord(change.SerializeAsString()), deadline, call.deadline);
   if (reply.error.has_value()) co_return *reply.error;
-  while (reply.message.more()) {
-    reply = co_await keyspaces_->Write(keyspace, kv::Operation::kKeyspaceRevoke, command,
-                                       now().boot + kEtcdCallDuration);
-    const bool gone = reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_LEASE_NOT_FOUND;
-    // Once keys are deleted, no refusal may say that nothing was executed.
-    if (reply.error.has_value() && !gone) co_return EtcdRefusal(EtcdError::kTimeout);
-  }
   etcdserverpb::LeaseRevokeResponse response;
-  keyspaces_->FillHeader(keyspace, reply.message.state().revision(), response.mutable_header());
+  keyspaces_->FillHeader(call.keyspace, reply.message.state().revision(),
+                         response.mutable_header());
   co_return OkResult(response);
 }
 

@@ -29,8 +29,6 @@ class LeaseService : public EtcdService {
 
  private:
   Task<WaitingLine::Share> AwaitTurnToChange(const KeyspaceCall& call);
-  Task<CallResult> Revoke(uint64_t keyspace, storage::v1::KeyspaceLeaseChange change,
-                          Instant deadline, Instant patient_until);
   // Completes the response with the keys of its lease.
   Task<CallResult> ListAttached(const KeyspaceCall* call,
                                 etcdserverpb::LeaseTimeToLiveResponse response);

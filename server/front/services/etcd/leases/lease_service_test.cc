@@ -14,7 +14,6 @@
 #include "etcd/rpc.pb.h"
 #include "kv/etcd/keyspace_type.h"
 #include "range/client_leases/client_lease_keeper.h"
-#include "range/types/formats.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {
@@ -102,7 +101,7 @@ class EtcdLeaseCalls : public testing::Test {
   FakeCall stream_;
   range::ClientLeaseKeeper keeper_;
   bool loses_expiries_ = false;
-  FakeCluster cluster_{3, {}, 0, range::kKeyspacesClusterVersion};
+  FakeCluster cluster_;
 };
 
 TEST_F(EtcdLeaseCalls, GrantListAndRevokeAsEtcdDoes) {

@@ -176,9 +176,7 @@ CallResult EtcdRefusal(storage::v1::KeyspaceRefusal refusal) {
       return EtcdRefusal(EtcdError::kPermissionDenied);
     case storage::v1::KEYSPACE_REFUSAL_TOO_LARGE:
       return EtcdRefusal(EtcdError::kRequestTooLarge,
-                         "the request would change or examine more keys than one revision may "
-                         "before cluster version 9: run `rasputin cluster upgrade`, or work in "
-                         "smaller intervals");
+                         "the request would examine too many keys: work in smaller intervals");
     case storage::v1::KEYSPACE_REFUSAL_USERS_CHANGED:
       return EtcdRefusal(EtcdError::kOldAuthRevision);
     case storage::v1::KEYSPACE_REFUSAL_USER_EXISTS:

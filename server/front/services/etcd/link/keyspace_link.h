@@ -32,9 +32,6 @@ namespace rasputin::server {
 // reads several pages has this time for each of them.
 inline constexpr Duration kEtcdCallDuration = std::chrono::seconds(7);
 
-// Before cluster version 9, no longer key may be stored, because older nodes could not name it.
-inline constexpr size_t kEtcdShortKeyBytesMax = 8 << 10;
-
 // Returns the deadline of a call, or of one of its pages, whose client waits until `deadline`.
 inline Instant EtcdStepDeadline(const ClockReading& now, Instant deadline) {
   return std::min(deadline, now.boot + kEtcdCallDuration);

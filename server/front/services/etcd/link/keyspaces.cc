@@ -7,9 +7,6 @@
 #include <string>
 #include <utility>
 
-#include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
-
 namespace rasputin::server {
 namespace {
 
@@ -117,15 +114,12 @@ storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collectio
   }
   result.set_any_user(MayWrite(id, collection, KeyspaceInterval::default_instance()));
   const Caller* const caller = calls_->CallerOf(id);
-  // A replica of an older program would not see the later fields, and so decide otherwise.
-  const bool is_new = version_->in_force() >= range::kKeyspaceUsersClusterVersion;
   // A call that has gone may have had an old verdict, so its command must be refused.
-  if (is_new && !calls_->Contains(id)) result.mutable_visitor()->set_users_revision(UINT64_MAX);
+  if (!calls_->Contains(id)) result.mutable_visitor()->set_users_revision(UINT64_MAX);
   if (caller == nullptr) return result;
   result.set_user(caller->user);
-  if (is_new && !result.any_user() && (txn == nullptr || PutsWithLease(*txn))) {
-    result.set_judges_own_leases(txn == nullptr &&
-                                 version_->in_force() >= range::kRestoresClusterVersion);
+  if (!result.any_user() && (txn == nullptr || PutsWithLease(*txn))) {
+    result.set_judges_own_leases(txn == nullptr);
     for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
       KeyspaceInterval* const keys = result.add_writable();
       keys->set_start(std::move(start));

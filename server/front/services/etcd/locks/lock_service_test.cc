@@ -10,7 +10,6 @@
 
 #include "etcd/election.pb.h"
 #include "etcd/lock.pb.h"
-#include "range/types/formats.h"
 #include "server/front/services/etcd/locks/lock_requests.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -46,7 +45,7 @@ class LockServiceTest : public testing::Test {
   }
 
   FakeCall first, second, third;
-  FakeCluster cluster{3, {}, 0, range::kKeyspacesClusterVersion};
+  FakeCluster cluster;
 };
 
 TEST(ContenderKey, PrintsTheLeaseAsGoDoes) {

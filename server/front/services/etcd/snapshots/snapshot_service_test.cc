@@ -16,7 +16,6 @@
 #include "api/wire/big_endian.h"
 #include "client/route/full_key.h"
 #include "etcd/rpc.pb.h"
-#include "range/types/formats.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/front/ports/snapshot_files.h"
 #include "server/front/testing/fake_cluster.h"
@@ -125,7 +124,7 @@ class EtcdSnapshots : public testing::Test {
 
   const std::shared_ptr<CountedFiles> files_ = std::make_shared<CountedFiles>();
   std::vector<FakeCall> calls_{SnapshotService::kSnapshotsAtOnce + 1};
-  FakeCluster cluster_{3, Options(), 0, range::kKeyspaceUsersClusterVersion};
+  FakeCluster cluster_{3, Options()};
   std::string file_;
   SnapshotReader::Contents contents_;
 };

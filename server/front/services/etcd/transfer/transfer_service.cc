@@ -8,9 +8,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/etcd/transfer/transfer_messages.h"
 #include "server/front/services/etcd/users/user_service.h"
@@ -187,18 +185,6 @@ Task<CallResult> TransferService::Load(KeyspaceCall call, keyspace::v1::LoadRequ
     if (options_->secret_number == nullptr)
       co_return RefusePrecondition("this node has no source of secrets");
     secret = NewKeyspaceSecret(*options_);
-  }
-  const bool has_long_key =
-      std::any_of(request.keys().begin(), request.keys().end(),
-                  [](const auto& key) { return key.key().size() > kEtcdShortKeyBytesMax; });
-  if (has_long_key || LoadsUsers(request) || !request.ended_leases().empty()) {
-    const RangeAnswer allowed =
-        co_await version_->Require(range::kKeyspaceUsersClusterVersion, deadline);
-    if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
-  }
-  if (version_->in_force() < range::kKeyspaceUsersClusterVersion) {
-    request.clear_loader();
-    request.clear_sequence();
   }
   // The steps are a copy, so the request gives its memory back.
   auto steps = LoadStepsOf(keyspace::v1::LoadRequest(std::move(request)), secret);

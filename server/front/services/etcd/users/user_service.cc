@@ -10,10 +10,8 @@
 #include "api/wire/flat_fields.h"
 #include "etcd/auth.pb.h"
 #include "kv/format/key.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/admin_message.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/front/services/etcd/link/keyspace_token.h"
 
@@ -148,9 +146,6 @@ Task<CallResult> UserService::Make(const KeyspaceCall* call, Change change,
   if (change.ByteSizeLong() > call->collection.options().keyspace().request_bytes_max()) {
     co_return EtcdRefusal(EtcdError::kRequestTooLarge);
   }
-  const RangeAnswer allowed = co_await version_->Require(range::kKeyspaceUsersClusterVersion,
-                                                         EtcdStepDeadline(now(), call->deadline));
-  if (!allowed.ok()) co_return ToEtcdResult(ToCallResult(allowed, *router_));
   if (password.has_value()) {
     const RefusalOr<std::string> hash = co_await passwords_.Hash(*password, call->deadline);
     if (!hash.ok()) co_return hash.refusal;
@@ -261,7 +256,7 @@ Task<KeyspaceReadReply> UserService::Read(const KeyspaceCall* call, KeyspaceUser
   co_return std::move(reply);
 }
 
-// Everybody may ask about himself and his roles. An older program answers without a record.
+// Everybody may ask about himself and his roles.
 Task<CallResult> UserService::UserGet(KeyspaceCall call, etcdserverpb::AuthUserGetRequest request) {
   const VisitorVerdict* const visitor = keyspaces_->visitors().VerdictOf(call.id);
   if (visitor == nullptr || visitor->name.empty() || visitor->name != request.name()) {

@@ -13,7 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -50,8 +49,7 @@ struct SightOfA final : Sight {
 
 class KeyspaceUsers : public testing::Test {
  protected:
-  explicit KeyspaceUsers(uint32_t version = range::kKeyspaceUsersClusterVersion)
-      : cluster_(3, Options(), 0, version) {
+  KeyspaceUsers() : cluster_(3, Options()) {
     cluster_.CreateKeyspace("k");
     root_.common_name = "root";
     anna_.common_name = "anna";
@@ -295,12 +293,7 @@ TEST_F(KeyspaceUsers, ALeaseWithoutAnOwnerBelongsToWhoeverMayWriteItsKeys) {
   EXPECT_EQ(Revoke(nobody_, 3), "");
 }
 
-class KeyspaceUsersWithJudgedOwners : public KeyspaceUsers {
- protected:
-  KeyspaceUsersWithJudgedOwners() : KeyspaceUsers(range::kRestoresClusterVersion) {}
-};
-
-TEST_F(KeyspaceUsersWithJudgedOwners, AnOwnerLosesHisLeaseWithTheRightToItsKeys) {
+TEST_F(KeyspaceUsers, AnOwnerLosesHisLeaseWithTheRightToItsKeys) {
   Caller user{"writer", "", 0, 0, false, nullptr, false};
   cluster_.caller = &user;
   for (const int64_t lease : {1, 2}) Grant(lease);
@@ -397,24 +390,6 @@ TEST_F(KeyspaceUsers, ANameHasALimit) {
   pb::AuthRoleAddRequest role;
   role.set_name(std::string(513, 'n'));
   EXPECT_EQ(Try(root_, Rpc::kEtcdRoleAdd, role), "etcdserver: request is too large");
-}
-
-class KeyspaceUsersBeforeTheUpgrade : public KeyspaceUsers {
- protected:
-  KeyspaceUsersBeforeTheUpgrade() : KeyspaceUsers(range::kIntegrityClusterVersion) {}
-};
-
-TEST_F(KeyspaceUsersBeforeTheUpgrade, NoCommandIsLogged) {
-  EXPECT_EQ(As(root_, Rpc::kEtcdUserAdd, Login()).result->code,
-            absl::StatusCode::kFailedPrecondition);
-  EXPECT_EQ(Try(root_, Rpc::kEtcdAuthenticate, Login()),
-            "etcdserver: authentication is not enabled");
-  EXPECT_EQ(cluster_.requests_executed(kv::Operation::kKeyspaceUsers), 0u);
-}
-
-TEST_F(KeyspaceUsersBeforeTheUpgrade, NoKeyIsTooLongForOlderNodes) {
-  EXPECT_EQ(Put(root_, std::string(8192, 'k')), "");
-  EXPECT_EQ(Put(root_, std::string(8193, 'k')), "etcdserver: request is too large");
 }
 
 }  // namespace

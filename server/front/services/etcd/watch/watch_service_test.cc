@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "etcd/rpc.pb.h"
-#include "range/types/formats.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {
@@ -61,7 +60,7 @@ class WatchServiceTest : public testing::Test {
   }
 
   FakeCall stream;
-  FakeCluster cluster{3, {}, 0, range::kKeyspacesClusterVersion};
+  FakeCluster cluster;
 };
 
 TEST_F(WatchServiceTest, CatchesUpFromRowsAndOutlivesTheInput) {
@@ -184,7 +183,7 @@ class LargeRevisionTest : public testing::Test {
   }
 
   FakeCall streams[8];
-  FakeCluster cluster{3, Options(), 0, range::kKeyspacesClusterVersion};
+  FakeCluster cluster{3, Options()};
 };
 
 TEST_F(LargeRevisionTest, ComesWholeOrInFragments) {
