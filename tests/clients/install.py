@@ -15,7 +15,6 @@ SAMPLES = {
     "Pipeline and scan": ["1000 items"],
     "Logs, objects and time series": ["signed up", "quarterly figures", "slowest 31"],
 }
-# Version 0.2.0 lacks these two samples.
 _SHORT_SAMPLES = {"Election": ["node-1 leads"], "Worker of a group": ["resize photo"]}
 _SHORT_LINES_MAX = 15
 _IMPORTS = re.compile(r"^import \(.*?^\)|^(import|from|package|require|#include|using)\b[^\n]*",
@@ -121,8 +120,8 @@ class Site:
             for name, text in _samples(readme, heading):
                 assert _own_lines(text) <= _SHORT_LINES_MAX, \
                     f"'{heading}' ({name}) has {_own_lines(text)} lines, not {_SHORT_LINES_MAX}"
-        released = [page for page in _released_pages(language) if page.parts[-3] != "8a8308a"]
-        self._run_samples(language, project, [readme, *released], _SHORT_SAMPLES, times=2)
+        self._run_samples(language, project, [readme, *_released_pages(language)], _SHORT_SAMPLES,
+                          times=2)
 
     def from_clone(self, language):
         self._type(language, "clone", _install_lines(language)[0])

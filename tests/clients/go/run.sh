@@ -52,8 +52,6 @@ lint() {
   # The benchmark is vetted when it is built, because it alone needs etcd's client.
   cd "$here"
   go vet "$module"{,/rasputintest} ./driver
-  cp "$root/tests/released/shapes/structs.go.txt" "$cache/structs.go"
-  go vet "$cache/structs.go"
   staticcheck -checks inherit,ST1000,ST1020,ST1021,ST1022 "$module"{,/rasputintest}
 }
 

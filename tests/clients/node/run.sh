@@ -45,7 +45,6 @@ lint() {
   cp -r "$cache/newest"/{library,linted}
   cd "$cache/newest/linted"
   PATH="$cache/newest/node_modules/.bin:$PATH"
-  cp "$here/../../released/shapes/doubles.mts" test
   # For so short a run, V8's optimiser costs more than it saves.
   node --no-opt --{min,max}-semi-space-size=64 --single-threaded-gc "$(command -v tsc)" \
     --skipDefaultLibCheck
