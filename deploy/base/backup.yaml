@@ -68,7 +68,7 @@ spec:
                   valueFrom:
                     fieldRef:
                       fieldPath: metadata.annotations['rasputin-service']
-                # This is --overdue-after. An older image ignores it, but would refuse the flag.
+                # This is --overdue-after. Change it together with the schedule.
                 - name: RASPUTIN_BACKUP_OVERDUE_AFTER
                   value: 30h
               resources:

@@ -8,7 +8,6 @@ resources:
   - service_account.yaml
   - founder.yaml
   - stateful_set.yaml
-  - init_job.yaml
   - backup.yaml
 configurations:
   - names.yaml

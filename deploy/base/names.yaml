@@ -5,15 +5,11 @@ nameReference:
     fieldSpecs:
       - kind: StatefulSet
         path: spec/template/metadata/annotations/rasputin-peer-service
-      - kind: Job
-        path: spec/template/metadata/annotations/rasputin-peer-service
       - kind: CronJob
         path: spec/jobTemplate/spec/template/metadata/annotations/rasputin-service
   - kind: StatefulSet
     fieldSpecs:
       - kind: StatefulSet
-        path: spec/template/metadata/annotations/rasputin-set
-      - kind: Job
         path: spec/template/metadata/annotations/rasputin-set
       - kind: Role
         path: rules/resourceNames

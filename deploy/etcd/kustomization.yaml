@@ -19,13 +19,3 @@ patches:
         value:
           name: etcd
           containerPort: 2379
-  # Overlays of this folder never had the Job, and Kubernetes refuses a new image while it exists.
-  - target:
-      kind: Job
-      name: rasputin-init
-    patch: |-
-      $patch: delete
-      apiVersion: batch/v1
-      kind: Job
-      metadata:
-        name: rasputin-init

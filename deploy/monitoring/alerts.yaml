@@ -23,7 +23,8 @@ groups:
           runbook: docs/operate/troubleshooting.md#clients-suffer
 
   # All nodes report the same problems, so each rule gives one alert for the cluster. Where a node
-  # also has a gauge of its own, the rule reads both, because older programs have only that gauge.
+  # also has a gauge of its own, the rule reads both, so that it does not depend on the search for
+  # problems alone.
   - name: rasputin-problems
     rules:
       - alert: RasputinRangeWithoutLeader

@@ -12,9 +12,6 @@ replacements:
       - select: {kind: StatefulSet, name: rasputin}
         fieldPaths:
           - spec.template.spec.initContainers.[name=start].image
-      - select: {kind: Job, name: rasputin-init}
-        fieldPaths:
-          - spec.template.spec.containers.[name=rasputin].image
       - select: {kind: Deployment, name: rasputin-s3-backup}
         fieldPaths:
           - spec.template.spec.containers.[name=rasputin].image

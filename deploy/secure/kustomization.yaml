@@ -6,12 +6,8 @@ resources:
   - network_policy.yaml
 patches:
   - path: stateful_set.yaml
-  # With a target, the Job may be missing.
-  - path: init_job.yaml
-    target:
-      kind: Job
-      name: rasputin-init
   - path: backup.yaml
+  # With a target, the Deployment may be missing.
   - path: s3_backup.yaml
     target:
       kind: Deployment

@@ -61,8 +61,7 @@ class PolicyTest(unittest.TestCase):
     def pods(self):
         """Every pod template of the base, and that of the continuous backup."""
         return [self.node_pod, self.backup_template["spec"],
-                self.follower["spec"]["template"]["spec"],
-                self.objects["Job/rasputin-init"]["spec"]["template"]["spec"]]
+                self.follower["spec"]["template"]["spec"]]
 
     def container_ports(self):
         """The server's ports by name."""
@@ -240,7 +239,7 @@ class PolicyTest(unittest.TestCase):
             "verbs": ["get", "patch"]}, {
             "apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
-                         ["rasputin", None, None, None])
+                         ["rasputin", None, None])
 
     def test_a_token_that_is_due_for_renewal_outlasts_the_grace_period(self):
         token = self.node_pod["volumes"][0]["projected"]["sources"][0]["serviceAccountToken"]

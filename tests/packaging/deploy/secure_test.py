@@ -22,7 +22,6 @@ from tests.packaging.install import harness
 from tests.packaging.install.harness import run
 
 PODS = [f"rasputin-{number}" for number in range(3)]
-INIT = "Job/rasputin-init"
 MANUAL = pathlib.Path("docs/operate/kubernetes.md").read_text().replace("\\\n", "")
 CREATE = shlex.split(re.search(r"(?m)^rasputin (certs create .*svc.*)", MANUAL)[1])
 SECRETS = dict(re.findall(r"create secret generic (\S+) --from-file=(\S+)", MANUAL))
@@ -104,26 +103,24 @@ class ManifestsTest(unittest.TestCase):
                          "only the container of the backups keeps its name")
         self.assertNotRegex(text, r"- rasputin|=rasputin")
 
-    def test_the_patches_of_each_release_give_every_container_the_image(self):
-        def patch(kind, name, **pod):
+    def test_a_patch_of_the_nodes_image_reaches_every_container(self):
+        def patch(**pod):
             return {"patch": yaml.dump({
-                "apiVersion": "batch/v1" if kind == "Job" else "apps/v1", "kind": kind,
-                "metadata": {"name": name}, "spec": {"template": {"spec": pod}}})}
+                "apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "rasputin"},
+                "spec": {"template": {"spec": pod}}})}
 
-        def replace(kind, field):
-            return {"target": {"kind": kind}, "patch": yaml.dump([{
+        def replace(field):
+            return {"target": {"kind": "StatefulSet"}, "patch": yaml.dump([{
                 "op": "replace", "path": f"/spec/template/spec/{field}/0/image", "value": "own"}])}
 
-        node = patch("StatefulSet", "rasputin", containers=[
+        node = patch(containers=[
             {"name": "sidecar", "image": "other"}, {"name": "rasputind", "image": "own"}])
-        job = patch("Job", "rasputin-init", containers=[{"name": "rasputin", "image": "own"}])
-        start = patch("StatefulSet", "rasputin", initContainers=[{"name": "start", "image": "own"}])
-        first = replace("StatefulSet", "containers")
-        for patches in ([node], [node, job], [node, start], [first, replace("Job", "containers")],
-                        [first, replace("StatefulSet", "initContainers")]):
+        start = patch(initContainers=[{"name": "start", "image": "own"}])
+        first = replace("containers")
+        for patches in ([node], [node, start], [first], [first, replace("initContainers")]):
             text = manifests.canonical_text(manifests.render_secure(
                 patches=patches, namePrefix="a-", transformers=["same_image"]))
-            self.assertEqual(re.findall(r"image: (?!other)(.*)", text), ["own"] * 4, patches)
+            self.assertEqual(re.findall(r"image: (?!other)(.*)", text), ["own"] * 3, patches)
 
     def test_the_continuous_backup_follows_the_names_and_the_image_of_the_nodes(self):
         pod = follower_of(namePrefix="a-", transformers=["same_image"], patches=[{
@@ -132,22 +129,6 @@ class ManifestsTest(unittest.TestCase):
         self.assertEqual(pod["metadata"]["annotations"], {"rasputin-service": "a-rasputin"})
         self.assertEqual(pod["spec"]["containers"][0]["image"], "own")
         self.assertEqual(open_ports(pod["metadata"]["labels"]), set(range(8880, 8896)))
-
-    def test_an_overlay_with_the_namespace_lacks_the_job_but_keeps_its_own(self):
-        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ("base", "namespace", "secure"):
-            shutil.copytree(f"deploy/{name}", folder / name)
-        (folder / "own.yaml").write_text("apiVersion: batch/v1\nkind: Job\nmetadata: {name: own}")
-        (folder / "kustomization.yaml").write_text(
-            "resources: [namespace, base, own.yaml]\ncomponents: [secure]\nnamespace: shop")
-        self.assertEqual(set(map(manifests.name_of, manifests.render(folder))),
-                         set(OBJECTS) - {INIT} | {"Job/own", "Namespace/shop"})
-
-    def test_the_manuals_patch_leaves_the_job_out(self):
-        upgrades = pathlib.Path("docs/operate/upgrades.md").read_text()
-        patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*delete[^`]*)```", upgrades)[1])
-        objects = manifests.render_secure(**patches, transformers=["same_image"])
-        self.assertEqual(set(map(manifests.name_of, objects)), set(OBJECTS) - {INIT})
 
     def test_the_manuals_patch_for_several_stores_changes_only_a_flag_and_the_resources(self):
         patches = yaml.safe_load(re.search(r"```\n(patches:[^`]*--stores[^`]*)```", MANUAL)[1])
@@ -167,7 +148,7 @@ class ManifestsTest(unittest.TestCase):
                 f"resources: [../base]\nnamePrefix: {name}-")
         (folder / "kustomization.yaml").write_text("resources: [a, b]")
         self.assertEqual([one["spec"]["template"]["metadata"]["annotations"]["rasputin-set"]
-                          for one in manifests.render(folder) if one["kind"] == "Job"],
+                          for one in manifests.render(folder) if one["kind"] == "StatefulSet"],
                          ["a-rasputin", "b-rasputin"])
 
     def test_the_laptops_pods_share_a_machine_and_do_not_hold_up_its_namespace(self):
@@ -177,7 +158,7 @@ class ManifestsTest(unittest.TestCase):
         (folder / "kustomization.yaml").write_text("resources: [laptop]")
         objects = {manifests.name_of(one): one for one in manifests.render(folder)}
         self.assertEqual(set(objects) ^ set(OBJECTS),
-                         {"Namespace/rasputin", "NetworkPolicy/rasputin", INIT})
+                         {"Namespace/rasputin", "NetworkPolicy/rasputin"})
         pod = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]
         self.assertNotIn("affinity", pod)
         self.assertLess(pod["terminationGracePeriodSeconds"], 120)
@@ -189,7 +170,7 @@ class ManifestsTest(unittest.TestCase):
         (container,) = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]["containers"]
         container["args"].remove("--etcd-keyspace=etcd")
         container["ports"].remove({"name": "etcd", "containerPort": 2379})
-        self.assertEqual(objects, {name: one for name, one in OBJECTS.items() if name != INIT})
+        self.assertEqual(objects, OBJECTS)
         self.assertEqual(service["selector"], NODE["metadata"]["labels"])
         self.assertEqual(service["ports"], [{"name": "etcd", "port": 2379, "targetPort": "etcd"}])
         self.assertIn("rasputin-etcd.shop.svc", CREATE[-1].split("+"))
@@ -262,9 +243,6 @@ class PodsTest(harness.TestCase):
         for probe in ("livenessProbe", "readinessProbe"):
             path = NODE["spec"]["containers"][0][probe]["httpGet"]["path"]
             harness.wait_for("200", lambda: http_status(path))
-
-        init = OBJECTS[INIT]["spec"]["template"]
-        self.assertIn("existed already", run(*self.command(init, "init", "rasputin")))
 
         def ask(pod, name, line, code=0):
             return run(*self.command(pod, name, "rasputin", line.split()), code=code)

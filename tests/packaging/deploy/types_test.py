@@ -137,8 +137,7 @@ class TypesTest(unittest.TestCase):
 
     def test_every_object_of_the_overlays_has_its_type(self):
         objects = manifests.render_secure("etcd", "s3_backup")
-        # They add three objects, and leave the Job out.
-        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 2))
+        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 3))
 
     def test_wrong_objects_do_not_compile(self):
         for (change, expected), messages in zip(_WRONG, self.of_wrong):

@@ -15,7 +15,7 @@ INSTALL = APT + " install /packages/rasputin.deb /packages/rasputin-server.deb"
 REINSTALL = APT + " --reinstall --allow-downgrades install"
 PYTHON = "python3-pip python3-venv"
 UV = "uv=0.12.21"
-RELEASE = "055c51e"  # Version 0.3.0, whose debs depend on the libraries of Debian 12.
+RELEASE = "4447a99"  # The last release, 0.5.0.
 THIS_SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME")
 SETTINGS = "/etc/rasputin/rasputind.conf"
 SERVICE = "rasputin-server"

@@ -26,9 +26,8 @@ def setUpModule():
     machine.run("""bash /share/start_kubernetes.sh
         cp -r /share/deploy /share/dist .
         cp -r /share/released/deploy released
-        cp -r deploy/one_machine released
         ctr -n k8s.io images import /share/released/rasputin-image.tar
-        ctr -n k8s.io images tag docker.io/library/rasputin:{0.4.0,released}""")
+        ctr -n k8s.io images tag docker.io/library/rasputin:{0.5.0,released}""")
     machine.run(lines_of("images import").replace("sudo k3s ctr", "ctr -n k8s.io"))
 
 

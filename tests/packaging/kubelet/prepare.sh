@@ -10,7 +10,7 @@ here="$(dirname "$(realpath "${BASH_SOURCE[0]}")")"
 folder="$1"
 share="$folder/share"
 cache="${XDG_CACHE_HOME:-$HOME/.cache}/rasputin-kubelet"
-release=56288b8
+release=4447a99
 packages=(systemd-sysv udev dbus kmod linux-image-amd64 containerd runc containernetworking-plugins
   iptables iproute2 conntrack procps catatonit curl)
 mkdir -p "$share"/{jobs,writes,released} "$cache"

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Applies the overlays of each release's own manual unchanged, and types its commands.
+"""Applies the overlays of the last release's manual unchanged, and types its commands.
 
 It runs like scenarios_test.py. Lines that need a kubelet or a registry are left out, and
 tests/released/manuals_test.py lists their blocks as exceptions.
@@ -21,8 +21,8 @@ from tests.released import manual_examples
 
 
 class Overlays(Scenario):
-    def begin(self, *commits):
-        self.unplayed = [one.text for commit in commits for one in manual_examples.load(commit)
+    def begin(self, commit):
+        self.unplayed = [one.text for one in manual_examples.load(commit)
                          if re.search(manual_examples.FOR_KUBERNETES, one.text)]
         self.start_kubernetes()
 
@@ -61,35 +61,15 @@ class Overlays(Scenario):
         for text in self.unplayed:
             self.assertRegex(text, manual_examples.BEYOND_CONTROL_PLANE)
 
-    def test_those_before_0_3_0_wait_for_the_job(self):
-        # The manual of 0.2.0 asks for this before a change.
-        delete_job = ("delete", "job", "rasputin-init", "--ignore-not-found")
-        self.begin("fef9d64", "8a8308a")
-        self.kubectl("create", "namespace", "shop")
-        self.type("-k deploy/base")
-        self.settle()
-        self.back_up()
-        self.kubectl(*delete_job)
-        self.add_to_overlay("^resources:")
-        self.type("buildah push")
-        self.apply()
-        self.kubectl(*delete_job)
-        self.move_to_tls()
-        self.apply()
-        self.wait_for_init()
-        self.assertRegex(self.pods[0].container["image"], "^registry.example/")
-        self.expect_all_played()
-
-    def test_those_since_0_3_0_take_a_new_image_at_any_time(self):
-        self.begin("055c51e", "56288b8")
+    def test_they_take_a_new_image_at_any_time(self):
+        self.begin("4447a99")
         self.add_to_overlay("^resources:")
         for tag in (pods.BAD_TAG, pods.BAD_TAG, "new"):
             self.apply_image(tag)
         self.kubectl("delete", "pod", "--all", "--force", "--wait=false")
         self.settle()
         self.assertNotIn("created", self.apply())
-        self.type("buildah push rasputin:0.3.0")
-        self.type("buildah push rasputin:0.4.0")
+        self.type("buildah push rasputin:")
         self.back_up()
         self.type("patch pvc")
         self.move_to_tls()
@@ -97,8 +77,11 @@ class Overlays(Scenario):
         self.type("patch configmap")
         self.assertNotIn("data", self.machine.get("configmaps/rasputin-founder"))
         self.assertIn("--stores=4", self.try_overlay("--stores=4"))
-        self.write_overlay(resources=["../base"], components=[])
-        self.assertNotIn("kind: Job", self.try_overlay("patch: delete"))
+        self.write_overlay(patches=[])
+        self.type("--cascade=foreground")
+        self.assertNotIn("shop", self.kubectl("get", "namespaces"))
+        self.take("delete -k deploy/laptop")  # ../kubelet/manual_test.py types it.
+        self.take("patch: delete")  # CHANGELOG.md says to remove this patch.
         self.expect_all_played()
 
 

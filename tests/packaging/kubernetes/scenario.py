@@ -56,22 +56,17 @@ class Scenario(harness.TestCase):
         self.plane.start()
         self.machine = pods.Machine(self.folder, self.programs, self.plane, "shop")
         self.runner = self.enterContext(contextlib.closing(pod_runner.PodRunner(self.machine)))
-        for name in ("base", "namespace", "same_image", "secure"):
+        for name in ("base", "namespace", "secure"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
         self.overlay = {}
 
-    def create(self, replicas=3, gates="", prefix="", with_job=False, **more):
+    def create(self, replicas=3, gates="", prefix="", **more):
         """Applies the manual's overlay to a new control plane, and waits for the cluster."""
         self.start_kubernetes(gates, prefix)
         self.overlay = yaml.safe_load(re.search(r"(?s)```\n(resources:.*?)```", _MANUAL)[1])
         self.overlay["images"][0]["newName"] = "registry.example/rasputin"
-        if with_job:
-            self.overlay["resources"].remove("../namespace")
-            self.kubectl("create", "namespace", "shop")
         self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}], **more)
-        if with_job:
-            self.wait_for_init()
         self.settle()
         self.operator = self.job(volumes=[])
         for key in _SPLIT_KEYS:
@@ -105,10 +100,6 @@ class Scenario(harness.TestCase):
     def apply(self, **changes):
         self.write_overlay(**changes)
         return self.kubectl("apply", "-k", "deploy/shop")
-
-    def wait_for_init(self):
-        self.kubectl("wait", "--for=condition=complete", f"job/{self.name}-init",
-                     f"--timeout={_WAIT_SECONDS}s")
 
     def all_node_pods(self):
         """Returns every pod that the StatefulSet has ever had."""

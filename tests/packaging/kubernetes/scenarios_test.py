@@ -42,22 +42,6 @@ class Scenarios(Scenario):
             self.expect_healed(0, ids)
         self.assertEqual(self.machine.get("configmaps/blue-rasputin-founder")["data"], founder)
 
-    def test_an_overlay_that_patches_the_job_and_relies_on_it_applies_twice(self):
-        image = patch("replace", "template/spec/containers/0/image", "registry.example/own:1")
-        without_permit = [
-            patch("test", "template/spec/containers/0/args/7",
-                  "--init-permit=/var/lib/rasputin/data/FOUNDER"),
-            patch("replace", "template/spec/containers/0/args/7", "--tls=off")]
-        self.create(with_job=True, images=[], transformers=["../same_image"],
-                    patches=[image, image | {"target": {"kind": "Job"}}, *without_permit])
-        before = self.pods
-        self.assertEqual(before[0].spec["initContainers"][0]["image"], "registry.example/own:1")
-        self.wait("the Job has expired", lambda: "-init" not in self.kubectl("get", "jobs"))
-        for _ in range(2):
-            self.apply()
-            self.wait_for_init()
-        self.assertEqual(self.pods, before)
-
     def test_scale_from_3_to_5_to_3_and_grow_the_disks(self):
         self.create()
         with self.load():
@@ -93,7 +77,7 @@ class Scenarios(Scenario):
             self.expect_healed(0, ids)
 
     def test_lose_two_volumes_and_then_all(self):
-        self.create(with_job=True)  # Not even the Job may found a second cluster.
+        self.create()
         for lost in ((0, 1), (0, 1, 2)):
             self.lose_volumes(*lost)
             self.apply()
