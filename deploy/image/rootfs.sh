@@ -80,7 +80,7 @@ unpack() {  # FILE.deb
       --exclude='./usr/share/locale/*' --exclude='./usr/share/man/*' \
       --exclude='./usr/share/lintian/*' --exclude='./usr/share/info/*' \
       --exclude='./usr/share/doc/*/*[!t]' --exclude='./usr/share/doc/*/*.txt' \
-      --exclude='*/gconv/*' --exclude='*/engines-3/*' --exclude='*/ossl-modules/*' \
+      --exclude='*/engines-3/*' --exclude='*/ossl-modules/*' \
       --exclude='./usr/share/gdb/*' --exclude='./usr/share/gcc/*' --exclude='./etc/update-motd.d/*'
   name="$(dpkg-deb -f "$1" Package)"
   dpkg-deb -f "$1" >"$destination/var/lib/dpkg/status.d/$name"

@@ -190,6 +190,10 @@ expect_http /readyz ok
 expect_client "" kv set greeting hello
 expect_client hello kv get greeting
 expect_client "existed already" cluster init
+# The image needs glibc's modules for this.
+printf 'key,value\ncity,K\xf6ln\n' >"$rootfs/cities.csv"
+expect_client "" kv import /cities.csv --encoding windows-1252
+expect_client Köln kv get city
 # The CronJob of deploy/base has no shell to help it.
 expect_client "the backup is in" backup /var/lib/rasputin/backups --keep=7
 stop "the container"
