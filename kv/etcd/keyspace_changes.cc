@@ -19,8 +19,8 @@ constexpr uint64_t kChangesBytesMax = 1 << 20;
 // Each row, and each wanted change, is a step. So are 256 bytes of a row.
 constexpr uint64_t kChangesStepsMax = 4000;
 
-// A place in a revision is the number of changes before it, as older programs expect. In the parts
-// of an unlimited command it has this bit, and names a part and a change there instead.
+// A place in a revision is the number of changes before it. In the parts of an unlimited command it
+// has this bit, and names a part and a change there instead.
 constexpr uint64_t kPlaceNamesPart = uint64_t{1} << 48;
 constexpr int kPlaceChangeBits = 16;
 

@@ -55,7 +55,7 @@ struct KeyspaceStateRow {
   // No changes row lies below this revision. It lags behind `swept` after a jump.
   uint64_t sweep_from = 0;
 
-  // The rest needs cluster version 9. The payload leaves out the zeros at its end.
+  // The payload leaves out those of the following numbers that are zeros at its end.
   uint64_t term_base = 0;  // [E-20] Clients are shown this much more than the range's term.
   // [E-19] The command with this version is being applied in slices, unless this is 0. Rows of the
   // next revision may then exist, and the figures above do not count them.

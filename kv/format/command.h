@@ -33,23 +33,23 @@ struct Command {
   absl::Cord body;
   // The leader may have answered already, so no limit may refuse the command any more [C-16].
   bool early = false;
-  // The leader knew cluster version 8 to be in force. The command then forgets acknowledged
-  // outcomes [H-21], and keeps to the bounds on what it stores [H-22] [H-23].
+  // The command forgets acknowledged outcomes [H-21], and keeps to the bounds on what it stores
+  // [H-22] [H-23]. Only stored commands lack this mark, or both `unlimited` and `fingerprinted`.
   bool bounded = false;
   // These count the early writes of the leader's term, including this command's, and those of them
   // that it had not applied yet. Both are 0 if the second is.
   uint64_t early_writes = 0;
   uint64_t early_writes_open = 0;
-  bool has_checksum = false;  // It needs cluster version 8 [H-25].
-  // No quorum had room, so the command keeps little history [T-64]. It needs cluster version 8.
+  bool has_checksum = false;  // [H-25]
+  // No quorum had room, so the command keeps little history [T-64].
   bool frugal = false;
-  // A single node's clock was so far ahead of `version` [T-70]. It needs cluster version 8.
+  // A single node's clock was so far ahead of `version` [T-70].
   uint64_t unconfirmed_ms = 0;
-  // It is a command of a keyspace, and the leader knew cluster version 9 to be in force. No limit
-  // on keys refuses it [E-19], and a jump of revisions raises the term [E-20].
+  // It is a command of a keyspace. No limit on keys refuses it [E-19], and a jump of revisions
+  // raises the term [E-20].
   bool unlimited = false;
-  // The leader knew cluster version 15 to be in force, so the session table keeps fingerprints of
-  // the operations [H-26]. A command of a keyspace never has this.
+  // The session table keeps fingerprints of the operations [H-26]. A command of a keyspace never
+  // has this.
   bool fingerprinted = false;
 };
 

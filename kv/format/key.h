@@ -70,7 +70,7 @@ struct RowHeader {
   uint64_t version = 0;
   uint64_t expires = 0;   // The row is absent from this version on [T-24]. 0 means never.
   uint64_t lease_id = 0;  // The row ends with this client lease. 0 means that it has none.
-  // [C-57] These are for cells, and need cluster version 15.
+  // [C-57] These are for cells.
   bool is_filled = false;  // A fill has written all its plain values.
   bool is_shared = false;  // It is filled, but a sender has given it points too.
 

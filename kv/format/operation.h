@@ -23,7 +23,7 @@ enum class Operation : uint8_t {
   kCas = 17,
   kDelete = 18,
   kBatch = 19,
-  // The following reads and writes need cluster version 3. Their bodies are in rasputin.storage.v1.
+  // The bodies of the following reads and writes are in rasputin.storage.v1.
   kChanges = 4,
   kWatch = 5,
   kTxnRead = 6,
@@ -36,14 +36,14 @@ enum class Operation : uint8_t {
   kClose = 25,
   kClientLeaseGrant = 26,
   kClientLeaseEnd = 27,
-  // It needs cluster version 8, and has no body. Its response is empty unless more clients are due.
+  // It has no body. Its response is empty unless more clients are due.
   kSessionSweep = 28,
-  // These belong to kv/log, and need cluster version 4.
+  // These belong to kv/log.
   kLogRead = 8,
   kLogAppend = 48,
   kLogTrim = 49,
   kLogRemove = 50,
-  // These belong to kv/object, and need cluster version 4.
+  // These belong to kv/object.
   kObjectRead = 9,
   kObjectPut = 56,
   kObjectDelete = 57,
@@ -53,16 +53,16 @@ enum class Operation : uint8_t {
   kObjectAbandon = 61,
   kObjectCollect = 62,
   kObjectForget = 63,
-  // These belong to kv/timeseries, and need cluster version 4.
+  // These belong to kv/timeseries.
   kTimeseriesRead = 10,
   kRecord = 64,
   kRollUp = 65,
-  kDeleteSeries = 66,  // It needs cluster version 7.
-  // These belong to kv/timeseries/journal, and need cluster version 11.
+  kDeleteSeries = 66,
+  // These belong to kv/timeseries/journal.
   kJournalRead = 67,
   kJournalAppend = 68,
   kJournalUpkeep = 69,
-  // These belong to kv/etcd, and need cluster version 6. Their bodies are in keyspace.proto.
+  // These belong to kv/etcd. Their bodies are in keyspace.proto.
   kKeyspaceRead = 12,
   kKeyspaceChanges = 13,  // The body is a KeyspaceRead for changes. Only this operation may wait.
   kKeyspaceLeaseRead = 14,
@@ -73,10 +73,10 @@ enum class Operation : uint8_t {
   kKeyspaceRevoke = 84,
   kKeyspaceExpire = 85,
   kKeyspaceLoad = 86,
-  kKeyspaceUsers = 87,  // It needs cluster version 9.
+  kKeyspaceUsers = 87,
   // The remaining operations belong to range/, and kv does not interpret their bodies.
   kMetaRead = 3,  // The body is a MetaQuery.
-  kSurvey = 11,   // The body is a SurveyRead. It needs cluster version 4.
+  kSurvey = 11,   // The body is a SurveyRead.
   kSplit = 32,
   kMeta = 33,
   // These are the steps of merging and dropping ranges (see storage.proto).
@@ -87,7 +87,7 @@ enum class Operation : uint8_t {
   kThaw = 38,
   kMergeEnd = 39,
   kDropRange = 40,
-  // These compare the replicas of a range, and need cluster version 8.
+  // These compare the replicas of a range.
   kComparisonRead = 15,  // The body is a ComparisonRead.
   kHash = 44,            // The body is a HashCommand.
   kVerdict = 45,         // The body is a RangeComparison.

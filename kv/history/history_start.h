@@ -19,7 +19,7 @@
 namespace rasputin::kv {
 
 struct HistoryStart {
-  // The numbers are stored and never change. All but kNone need cluster version 5.
+  // The numbers are stored and never change.
   enum class Cause : uint8_t {
     kNone = 0,
     kNewCluster = 1,

@@ -90,7 +90,7 @@ class SessionTable {
     kMismatch = 4,   // The sequence was used for another operation [H-26].
   };
   // Looks up an operation of the admitted client. Fails with DATA_LOSS or an error of the engine.
-  // A `fingerprint` of 0 is not known, and matches any. Others need cluster version 15.
+  // A `fingerprint` of 0 is not known, and matches any.
   absl::StatusOr<LookupResult> Lookup(uint64_t sequence, Operation kind, std::string* remembered,
                                       uint32_t fingerprint = 0);
   // Stores the outcome of an operation for which Lookup returned kNew.

@@ -41,8 +41,8 @@ inline absl::StatusOr<storage::v1::DeleteSeriesCommand> ReadFence(const RangeSco
   return fence;
 }
 
-// Shuts out these runs, and the earlier ones of their lanes. With `is_early`, which needs cluster
-// version 14, the fence keeps all runs that it has or gets.
+// Shuts out these runs, and the earlier ones of their lanes. With `is_early`, the fence keeps all
+// runs that it has or gets.
 inline absl::Status PutFence(const RangeScope& scope, absl::string_view series,
                              const LaneRuns& drained, bool is_early, uint64_t version,
                              IndexedBatch* batch) {

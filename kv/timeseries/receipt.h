@@ -19,7 +19,7 @@ enum class CellFate : uint8_t {
   kTooOld = 1,
   kInFuture = 2,
   kTooManySeries = 3,
-  kLeftOut = 4,  // Below cluster version 14, a receipt calls such a cell recorded.
+  kLeftOut = 4,  // A stored command without `keeps_points` calls such a cell recorded.
   kRecorded = 8,
 };
 

@@ -70,7 +70,7 @@ class SeriesCounts {
 
   // Returns whether the command may make this series, which does not exist.
   bool Admits(absl::string_view series, const storage::v1::RecordCommand& command);
-  // `by_metric` needs cluster version 7.
+  // `by_metric` is false only for stored commands without `new_format`.
   void Add(absl::string_view series, bool by_metric);
   void Remove(absl::string_view series);
   // Assumes that other ranges have no series of this one's metric, until the upkeep has asked them.

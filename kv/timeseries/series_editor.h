@@ -46,11 +46,12 @@ class SeriesEditor {
   SeriesEditor(const RangeScope& scope, uint64_t version, const CellLevels::List& levels,
                IndexedBatch* batch);
 
-  // Lets heads take the format that needs cluster version 7.
+  // Each of these three modes includes those before it. The others serve only stored commands.
+  // Lets heads note their newest time.
   void UseNewFormat() { new_format_ = true; }
-  // Lets samples be packed, which needs cluster version 11.
+  // Lets samples be packed.
   void UsePacking() { new_format_ = packs_ = true; }
-  // Lets cells keep points, which needs cluster version 14.
+  // Lets cells keep points.
   void UsePoints() { new_format_ = packs_ = keeps_points_ = true; }
   // [C-57] Lets a roll-up move the cells that a fill has written up to this version.
   void MoveFilledUntil(uint64_t version) { moves_filled_until_ = version; }
@@ -147,7 +148,7 @@ class SeriesEditor {
   std::optional<Origin> OriginAfterFill(absl::string_view key, absl::string_view histogram);
   // Returns the newest point of each stream in `scratch_`.
   std::vector<api::Mark> ListMarks();
-  // A packed cell proves the cluster version, of which the command's sender may not have heard.
+  // A series that has a packed cell goes on packing, whatever the mode of a stored command.
   bool Packs() const { return packs_ || head_.packed_until_ms != 0; }
   // [C-50] The times ascend.
   void AddSamples(int level, std::vector<api::Sample> samples);
@@ -166,7 +167,7 @@ class SeriesEditor {
   // Takes a point that is new to its chain.
   bool PutPoint(CellPlace place, const storage::v1::RecordedCell& cell, uint64_t chain,
                 TotalPoint point, const PointPlacer::Neighbours& around);
-  // A shared chain proves the cluster version, of which the command's sender may not have heard.
+  // A shared chain keeps its points, whatever the mode of a stored command.
   bool HasSharedChain(const storage::v1::RecordedCell& cell);
   // [C-58] Returns the chain in which a point belongs, or nothing if it must be refused. Its total
   // names its stream as the guest.

@@ -76,7 +76,6 @@ struct SeriesHead {
   std::string Encode() const;
   // No cell of the series is due before this time.
   uint64_t DueMs(const CellLevels& levels) const;
-  // It needs cluster version 14.
   void NoteRun(uint32_t lane, uint64_t run);
 
   // No cell of a level begins before its time here. kNeverMs means that the level has none.
