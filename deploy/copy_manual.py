@@ -12,16 +12,10 @@ import re
 import sys
 
 _ROOT = pathlib.Path(__file__).resolve().parents[1]
-_MANUAL = ("README.md", "docs/**/*.md")
-# These pages lead the alerts of version 0.2.0 to the manual.
-_POINTERS = ("ASYNC.md", "SECURITY.md", "deploy/**/*.md", "server/audit/*.md", "server/tls/*.md")
+_MANUAL = ("README.md", "CHANGELOG.md", "SECURITY.md", "docs/**/*.md")
 # The pattern also matches code, so that what looks like a link in there is left alone.
 _CODE_OR_LINK = re.compile(
     r"(?ms)^ *```.*?^ *```|`[^`\n]*`|!?\[(?P<text>[^][]*)\]\((?P<path>[^):#\s]+)(?:#[^)\s]*)?\)")
-
-
-def _files(patterns: tuple[str, ...]) -> set[pathlib.Path]:
-    return {path for pattern in patterns for path in _ROOT.glob(pattern)}
 
 
 def _target(page: pathlib.Path, link: re.Match[str]) -> pathlib.Path:
@@ -44,10 +38,10 @@ def main() -> None:
     """Writes the copy."""
     if len(sys.argv) != 2:
         sys.exit(__doc__)
-    manual = _files(_MANUAL)
+    manual = {path for pattern in _MANUAL for path in _ROOT.glob(pattern)}
     linked = {_target(page, link) for page in manual
               for link in _CODE_OR_LINK.finditer(page.read_text("utf-8"))}
-    shipped = manual | _files(_POINTERS) | {path for path in linked if path.is_file()}
+    shipped = manual | {path for path in linked if path.is_file()}
     for path in shipped:
         copy = sys.argv[1] / path.relative_to(_ROOT)
         copy.parent.mkdir(parents=True, exist_ok=True)

@@ -50,6 +50,7 @@ nav:
       - docs/reference/*.md
       - Calls by service: docs/reference/calls
   - docs/*.md
+  - CHANGELOG.md
   - Project:
       - CONTRIBUTING.md
       - ARCHITECTURE.md

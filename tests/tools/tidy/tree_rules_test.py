@@ -63,6 +63,16 @@ class DocumentsTest(unittest.TestCase):
         text = "[a](../../client/go/README.md) [b](../../ARCHITECTURE.md) [c](kv/README.md)"
         self.assertEqual(self.rules({"docs/guide/a.md": text}), [])
 
+    def test_flags_old_versions_in_the_pages_for_users(self):
+        def rules(text, page="docs/guide/a.md"):
+            return self.rules({"CHANGELOG.md": "## 0.3.0 (next)\n## 0.2.0\n## 0.1.0\n", page: text})
+        for text in ("Since 0.1.0.", "It needs cluster version 8."):
+            self.assertEqual(rules(text), ["past"], text)
+            self.assertEqual(rules(text, "client/go/README.md"), ["past"], text)
+            self.assertEqual(rules(text, "docs/operate/upgrades.md"), [], text)
+            self.assertEqual(rules(text, "kv/README.md"), [], text)
+        self.assertEqual(rules("0.3.0, 0.2.0, 10.0.1.0, 0.1.0.4 and the cluster version"), [])
+
     def test_wants_each_rule_in_the_index_beside_its_page(self):
         def rules(index, page="tests/RULES.md"):
             return self.rules({"kv/README.md": "**[T-1] A rule.** See [T-2].", page: index})
