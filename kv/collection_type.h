@@ -161,9 +161,7 @@ class CollectionType {
     return absl::OkStatus();
   }
   // Visits the rows with which a range begins anew at `version`, after all its replicas were lost.
-  // `raises_term` needs cluster version 9 [E-20].
-  virtual void ListRowsAfterLoss(uint64_t /*version*/, bool /*raises_term*/,
-                                 RowVisitor /*visit*/) const {}
+  virtual void ListRowsAfterLoss(uint64_t /*version*/, RowVisitor /*visit*/) const {}
 
  protected:
   ~CollectionType() = default;

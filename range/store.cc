@@ -60,7 +60,6 @@
 #include "range/turn/replica_timers.h"
 #include "range/turn/request_intake.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "range/types/rollback.h"
 
 namespace rasputin::range {
@@ -217,9 +216,7 @@ class Store::Impl {
   StepAside step_aside{&replicas};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
   SessionSweeper session_sweeper{options.session_sweep_interval, &replicas, &intake, opened_at};
-  Rewinder rewinder{
-      options.rewinds_versions && manifest.cluster_version() >= kRecoveryClusterVersion, &replicas,
-      &intake};
+  Rewinder rewinder{options.rewinds_versions, &replicas, &intake};
 
   ComparisonSchedule comparisons{&options, &replicas, opened_at};
   Comparer comparer{&options, &replicas, &outbox, &intake, &comparisons};
@@ -245,7 +242,6 @@ ReplicaContext Store::Impl::MakeContext() {
   ReplicaContext context;
   context.store = StoreId(manifest.store_id());
   context.cluster_id = manifest.cluster_id();
-  context.cluster_version = VersionOrFirst(manifest.cluster_version());
   context.ports = &ports;
   context.log = log.get();
   context.leases = &leases;
@@ -352,6 +348,9 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, 
                                                    const ClockReading& now) {
   absl::StatusOr<StoreManifest> manifest = LoadManifest(ports.directory);
   if (!manifest.ok()) return manifest.status();
+  if (absl::Status status = ClaimOlderDirectory(ports.directory, &*manifest); !status.ok()) {
+    return status;
+  }
   Recovered recovered;
   auto log = OpenLog(options, *manifest, ports.directory, &recovered);
   if (!log.ok()) return log.status();
@@ -364,12 +363,8 @@ absl::StatusOr<std::unique_ptr<Store>> Store::Open(const StoreOptions& options, 
 absl::Status Store::RunTurn(const ClockReading& now) {
   Impl& parts = *impl_;
   parts.replicas.context().turn_began = now.boot;
-  uint32_t& version = parts.replicas.context().cluster_version;
-  if (version < kNewestClusterVersion && parts.options.cluster_version != nullptr) {
-    version = std::max(version, parts.options.cluster_version());
-  }
   parts.versions.SetMembers(parts.peers.stores());
-  if (absl::Status status = parts.witness.Run(now.boot, version); !status.ok())
+  if (absl::Status status = parts.witness.Run(now.boot); !status.ok())
     return WarnIfQuorumAlone(status, parts.replicas, parts.siblings);
   parts.intake.ObserveClock(now);
   parts.watcher.WatchWallClock(now);

@@ -16,7 +16,6 @@
 #include "range/store.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/repair.pb.h"
 #include "rasputin/type/v1/comparison.pb.h"
@@ -43,7 +42,6 @@ class IntegrityTest : public testing::Test, public Evidence {
     TestClusterOptions options;
     options.members = members;
     options.stores = 3;
-    options.store.cluster_version = [this] { return version_; };
     options.store.compare_interval = std::chrono::seconds(interval_seconds);
     options.store.compare_slice_bytes = 400;
     options.add_ports = [this](int id, Ports* ports) {
@@ -96,7 +94,6 @@ class IntegrityTest : public testing::Test, public Evidence {
     return cluster_->RunUntil([&] { return !CensusAt(store).halts.empty(); });
   }
 
-  uint32_t version_ = kIntegrityClusterVersion;
   uint64_t runs_ = 0;
   std::string kept_;
   std::map<int, Journal> journals_;
@@ -192,13 +189,10 @@ TEST_F(IntegrityTest, AnAbsentVoterMakesNoMajority) {
   EXPECT_EQ(Compare(), type::v1::COMPARISON_OUTCOME_DISPUTED);
 }
 
-TEST_F(IntegrityTest, TheBackgroundComparesOnceTheUpgradeIsFinished) {
-  version_ = kIntegrityClusterVersion - 1;
+TEST_F(IntegrityTest, TheBackgroundComparesAndHeals) {
   Start(3, 2);
   Falsify(Follower(), "m");
   cluster_->RunFor(6000);
-  EXPECT_EQ(kept_, "");
-  version_ = kIntegrityClusterVersion;
   EXPECT_TRUE(cluster_->Converges(2));
   cluster_->RunFor(6000);
   const Census census = CensusAt(cluster_->Leader(2));

@@ -16,7 +16,6 @@
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
@@ -29,8 +28,7 @@ class SlicedStores {
  public:
   static constexpr uint64_t kSlice = 8;
 
-  explicit SlicedStores(uint32_t version = kNewestClusterVersion, int members = 3)
-      : cluster(Options(version, members)), members_(members) {
+  explicit SlicedStores(int members = 3) : cluster(Options(members)), members_(members) {
     EXPECT_TRUE(steps.Lead(2, 1));
   }
 
@@ -95,10 +93,9 @@ class SlicedStores {
   uint64_t growth_max = 0;
 
  private:
-  static TestClusterOptions Options(uint32_t version, int members) {
+  static TestClusterOptions Options(int members) {
     TestClusterOptions options;
     options.members = members;
-    options.cluster_version = version;
     options.store.slice_rows = kSlice;
     options.store.rewinds_versions = true;
     options.store.sweep_interval = std::chrono::hours(1);
@@ -110,23 +107,21 @@ class SlicedStores {
   const uint64_t began_ms_ = cluster.Now().wall_us / 1000;
 };
 
-TEST(StoreSlices, SplitsAndMergesMoveOneSliceInATurnAtAnyClusterVersion) {
-  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
-    SlicedStores stores(version);
-    stores.SetAsClients(1, 60);
-    const absl::Cord first = stores.SetAs(61, "z").body;
-    stores.WatchGrowth(10);
-    ASSERT_EQ(stores.steps.Split(2, "m", 10).outcome, Outcome::kOk);
-    EXPECT_EQ(stores.growth_max, SlicedStores::kSlice);
-    EXPECT_EQ(stores.SetAs(61, "z", 10).body, first);
-    stores.SetAsClients(100, 160, 10);
-    const absl::Cord second = stores.SetAs(161, "z", 10).body;
-    stores.WatchGrowth(2);
-    ASSERT_EQ(stores.steps.Merge(2, 10).outcome, Outcome::kOk);
-    EXPECT_LE(stores.growth_max, 2 * SlicedStores::kSlice);
-    EXPECT_EQ(stores.SetAs(161, "z").body, second);
-    EXPECT_TRUE(stores.cluster.Converges(2));
-  }
+TEST(StoreSlices, SplitsAndMergesMoveOneSliceInATurn) {
+  SlicedStores stores;
+  stores.SetAsClients(1, 60);
+  const absl::Cord first = stores.SetAs(61, "z").body;
+  stores.WatchGrowth(10);
+  ASSERT_EQ(stores.steps.Split(2, "m", 10).outcome, Outcome::kOk);
+  EXPECT_EQ(stores.growth_max, SlicedStores::kSlice);
+  EXPECT_EQ(stores.SetAs(61, "z", 10).body, first);
+  stores.SetAsClients(100, 160, 10);
+  const absl::Cord second = stores.SetAs(161, "z", 10).body;
+  stores.WatchGrowth(2);
+  ASSERT_EQ(stores.steps.Merge(2, 10).outcome, Outcome::kOk);
+  EXPECT_LE(stores.growth_max, 2 * SlicedStores::kSlice);
+  EXPECT_EQ(stores.SetAs(161, "z").body, second);
+  EXPECT_TRUE(stores.cluster.Converges(2));
 }
 
 TEST(StoreSlices, ARestartDeletesHalfACopyAndMakesItAgain) {
@@ -140,31 +135,27 @@ TEST(StoreSlices, ARestartDeletesHalfACopyAndMakesItAgain) {
   EXPECT_TRUE(stores.cluster.Converges(10));
 }
 
-TEST(StoreSlices, ANewCollectionInheritsSessionsOnlyBeforeTheUpgrade) {
-  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
-    SlicedStores stores(version);
-    stores.SetAsClients(1, 3);
-    ASSERT_EQ(
-        stores.steps.Step(2, kv::Operation::kSplit, SplitBody(CollectionPrefix(9), 10, 9)).outcome,
-        Outcome::kOk);
-    EXPECT_EQ(stores.SessionRows(1, 10), version == kSeriesClusterVersion ? 10u : 0u);
-  }
+TEST(StoreSlices, ANewCollectionInheritsNoSessions) {
+  SlicedStores stores;
+  stores.SetAsClients(1, 3);
+  ASSERT_EQ(
+      stores.steps.Step(2, kv::Operation::kSplit, SplitBody(CollectionPrefix(9), 10, 9)).outcome,
+      Outcome::kOk);
+  EXPECT_EQ(stores.SessionRows(1, 10), 0u);
 }
 
-TEST(StoreSlices, IdleClientsCountInTheSizeAndGoWithoutAWriteAfterTheUpgrade) {
-  for (const uint32_t version : {kSeriesClusterVersion, kNewestClusterVersion}) {
-    SlicedStores stores(version);
-    stores.SetAsClients(1, 200);
-    TestCluster& cluster = stores.cluster;
-    EXPECT_GT(cluster.store(1).DescribeLoad(cluster.Now(), RangeId(2), false)->load.size_bytes(),
-              10'000u);
-    stores.SetClocks(13 * 60'000);
-    cluster.RunFor(10'000);
-    EXPECT_EQ(stores.SessionRows(3, 2), version == kSeriesClusterVersion ? 601u : 1u);
-    const uint64_t messages = cluster.messages_sent();
-    cluster.RunFor(1500);
-    EXPECT_LT(cluster.messages_sent(), messages + 8) << "the range is idle again";
-  }
+TEST(StoreSlices, IdleClientsCountInTheSizeAndGoWithoutAWrite) {
+  SlicedStores stores;
+  stores.SetAsClients(1, 200);
+  TestCluster& cluster = stores.cluster;
+  EXPECT_GT(cluster.store(1).DescribeLoad(cluster.Now(), RangeId(2), false)->load.size_bytes(),
+            10'000u);
+  stores.SetClocks(13 * 60'000);
+  cluster.RunFor(10'000);
+  EXPECT_EQ(stores.SessionRows(3, 2), 1u);
+  const uint64_t messages = cluster.messages_sent();
+  cluster.RunFor(1500);
+  EXPECT_LT(cluster.messages_sent(), messages + 8) << "the range is idle again";
 }
 
 TEST(StoreSlices, ARewindGoesOnWhereARestartHasInterruptedIt) {
@@ -204,7 +195,7 @@ TEST(StoreSlices, AJobCrossesTheExpiredRowsOfAnIntervalOnce) {
 }
 
 TEST(StoreSlices, ABatchMovesOnlySoMuchToTheHistory) {
-  SlicedStores stores(kNewestClusterVersion, /*members=*/1);
+  SlicedStores stores(/*members=*/1);
   kv::v1::BatchRequest batch;
   for (int i = 0; i < 17; ++i) {
     const std::string key = absl::StrCat("k", i);

@@ -27,8 +27,8 @@ absl::Cord EncodeConfiguration(const Configuration& configuration);
 
 // The same, marked as not the group's own decision: an operator made it offline, of a survivor
 // alone, after the group lost its majority (range/offline/offline_store.h). It counts as any other.
-// `begins_history` asks the state machine to disown older positions. It needs cluster version 5.
-// `unix_ms` tells it the time, unless it is 0. That needs cluster version 9 and `begins_history`.
+// `begins_history` asks the state machine to disown older positions. With it, `unix_ms` tells the
+// time, unless it is 0. Stored entries may lack both.
 absl::Cord EncodeForcedConfiguration(const Configuration& configuration,
                                      bool begins_history = false, uint64_t unix_ms = 0);
 bool IsForcedConfiguration(const absl::Cord& bytes);

@@ -147,7 +147,7 @@ using MessageBody = std::variant<ProbeRequest, ProbeReply, VoteRequest, VoteRepl
                                  ReleaseQuery, SnapshotChunk, SnapshotAck, Removed, Repair>;
 
 // Says which life of its store sent a message [S-10]. The stores fill it in and check it, and no
-// core looks at it. It is empty before cluster version 8.
+// core looks at it.
 struct Stamp {
   uint64_t incarnation = 0;  // Names the sender's process.
   uint64_t sequence = 0;     // The sender's log is durable below this record.

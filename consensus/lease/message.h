@@ -17,7 +17,7 @@ struct SupportRequest {
   Epoch epoch;
   Round round;
   Nonce echo;         // The newest nonce of the receiver that the sender has heard; 0: none yet.
-  Duration length{};  // Of the lease [S-15]. Versions up to 0.4.0 send zero, which stands for D.
+  Duration length{};  // Of the lease [S-15]. Zero stands for D.
 };
 
 struct SupportReply {

@@ -104,7 +104,7 @@ class SharedLog {
   // Queues an empty record so that the disk proves that it works [S-7].
   Lsn AppendDiskProbe();
   // Queues a few opaque bytes that replace the last note of `key`. They cause no write, and go with
-  // the next one. Programs below cluster version 8 take a note for damage.
+  // the next one.
   Lsn AppendNote(uint64_t key, const std::string& note);
 
   // Something is queued that wants to be written (a mere Cut does not).

@@ -1,7 +1,8 @@
 // The checksum that goes with each message between nodes [H-25].
 //
-// It stands before the encoded message, as a field that older programs skip. Their own messages
-// have none. The checksum of TCP has only 16 bits, and covers nothing inside a proxy or a network
+// It stands before the encoded message, as a field of its own. A message without one is accepted,
+// so that a node can tell an older program by its answer to a probe.
+// The checksum of TCP has only 16 bits, and covers nothing inside a proxy or a network
 // card. A ChecksumReader is not thread-safe.
 
 #ifndef RASPUTIN_CONSENSUS_WIRE_CHECKSUM_H_

@@ -70,7 +70,7 @@ enum class ForwardKind : uint8_t {
   // Awaits or ends the turn that `body`, a storage.v1.TxnTurn, names [T-67].
   kTurn = 12,
   // `body` has the id of a keyspace in 8 bytes. Returns the lowest revision of it that the store's
-  // answers still read, likewise, or nothing [E-10]. It needs cluster version 9.
+  // answers still read, likewise, or nothing [E-10].
   kPinnedRevision = 13,
 };
 

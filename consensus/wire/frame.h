@@ -28,10 +28,12 @@
 
 namespace rasputin::consensus::wire {
 
-// Format of the frames, carried by Hello.
-inline constexpr uint32_t kFormat = 1;
-// Limits of one frame; a sender that has more splits (see EncodedBytes). Before cluster version 9
-// no frame exceeds 64 MiB. Since then, one event of a keyspace may hold two values of 32 MiB.
+// Format of the frames, carried by Hello. Both have the same bytes, but programs that do not know
+// cluster version 16 refuse the higher one.
+inline constexpr uint32_t kFormat = 2;
+inline constexpr uint32_t kFormatOfVersion15 = 1;
+// Limits of one frame; a sender that has more splits (see EncodedBytes). One event of a keyspace
+// may hold two values of 32 MiB.
 inline constexpr size_t kFrameBytesMax = size_t{96} << 20;
 inline constexpr size_t kFrameElementsMax = 131072;  // Messages, requests and replies together.
 inline constexpr size_t kFrameEntriesMax = size_t{1} << 20;  // Log entries, over all messages.

@@ -147,9 +147,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   static absl::StatusOr<std::optional<ValueHead>> HeadIn(const Engine& rows, absl::string_view key);
   std::unique_ptr<EngineIterator> Iterate(absl::string_view begin, absl::string_view end,
                                           uint64_t passes_max) const;
-  bool MaySeparate() const {
-    return has_places_ || !options_.may_separate || options_.may_separate();
-  }
+  bool MaySeparate() const { return has_places_ || options_.may_separate; }
   bool Separates(absl::string_view key, absl::string_view value) const {
     return IsWorthSeparating(key, value.size(), options_.value_bytes_min) &&
            BulkCollectionOf(key) != 0 && MaySeparate();

@@ -112,12 +112,12 @@ TEST(BulkFormats, HaveTheBytesOfTheReadme) {
   EXPECT_FALSE(DecodePlace(row, &place).ok());
 }
 
-TEST_F(BulkEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenTheVersionAllows) {
-  bool allowed = false;
-  options.may_separate = [&] { return allowed; };
+TEST_F(BulkEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenItMay) {
+  options.may_separate = false;
   Restart();
   Fill(1);
-  allowed = true;
+  options.may_separate = true;
+  Restart();
   for (const std::string& key : {DataKey(1, "meta"), RangeRowKey(5, 1)}) {
     ASSERT_TRUE(Put(key, "\xfe" + Value(1)).ok());
     EXPECT_EQ(*engine->Get(key), "\xfe" + Value(1));

@@ -15,9 +15,8 @@ namespace rasputin::kv {
 
 struct BulkOptions {
   uint64_t store_id = 0;  // It is written to the header of each file.
-  // Says whether the cluster version allows bulk files. It is asked until it returns true. Null
-  // means yes. Values that are already separated are read and swept either way.
-  std::function<bool()> may_separate;
+  // An offline tool sets this to false, so that it begins no bulk files in a store without any.
+  bool may_separate = true;
   // Is told once, in any thread, where a damaged value lies. It may be null.
   std::function<void(const std::string& where)> on_damage;
 

@@ -197,10 +197,10 @@ class EtcdKeyspace final : public CollectionType {
   }
 
   // [E-16] A lost keyspace serves nobody until a load ends, which also gives it a revision.
-  void ListRowsAfterLoss(uint64_t version, bool raises_term, RowVisitor visit) const override {
+  void ListRowsAfterLoss(uint64_t version, RowVisitor visit) const override {
     KeyspaceStateRow state;
     state.loading = 1;
-    if (raises_term) state.RaiseTerm(version >> 16, /*term=*/0);
+    state.RaiseTerm(version >> 16, /*term=*/0);  // [E-20]
     visit(KeyspaceStateKey(), state.Encode());
   }
 };

@@ -697,7 +697,7 @@ TEST_F(Keyspace, RaisesItsTermWithEachJumpOnlyFromVersionNine) {
   expire.mutable_leases(0)->set_version(scope_.floor);
   expire.set_term(loaded + 50);
   EXPECT_EQ(Send(Operation::kKeyspaceExpire, expire).state().leases(), 0u);
-  KeyspaceType().ListRowsAfterLoss((loaded + 90) << 16, /*raises_term=*/true,
+  KeyspaceType().ListRowsAfterLoss((loaded + 90) << 16,
                                    [this](const std::string& key, const std::string& payload) {
                                      edits_.Put(DataKey(1, key), EncodeRowHeader({1}, 0) + payload);
                                    });

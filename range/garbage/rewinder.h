@@ -15,7 +15,7 @@ namespace rasputin::range {
 
 class Rewinder final : private Completion {
  public:
-  // Without `enabled` it does nothing. The cluster version must allow rewinds.
+  // Without `enabled` it does nothing.
   Rewinder(bool enabled, ReplicaTable* replicas, RequestIntake* intake)
       : enabled_(enabled), replicas_(replicas), intake_(intake) {}
 

@@ -11,7 +11,6 @@
 #include "kv/engine/indexed_batch.h"
 #include "kv/range_state/session_rows.h"
 #include "range/replica/replica.h"
-#include "range/types/formats.h"
 #include "range/types/readers.h"
 
 namespace rasputin::range {
@@ -76,8 +75,7 @@ consensus::Instant SessionSweeper::NextDeadline() const {
 void SessionSweeper::Look() {
   const ReplicaContext& context = replicas_->context();
   // A sweep raises the floor, so a clock in doubt could take an idle range to the future.
-  const bool sweeps = context.cluster_version >= kIntegrityClusterVersion &&
-                      context.versions->UnconfirmedJumpUs() == 0;
+  const bool sweeps = context.versions->UnconfirmedJumpUs() == 0;
   std::vector<RangeId> led;
   const auto& all = replicas_->all();
   auto next = all.lower_bound(*looks_from_);

@@ -14,7 +14,6 @@
 #include "range/replica/integrity_book.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -117,8 +116,7 @@ std::optional<Response> Comparer::Serve(const ClockReading& now, const Caller& c
                                request.range.value(), ": name one from `rasputin range ls`"));
   }
   if (!pass_.has_value() || pass_->result.run_id() == 0) {
-    const bool may_begin = open_proposals_ == 0 && !IsJoint(replica->descriptor()) &&
-                           context.cluster_version >= kIntegrityClusterVersion;
+    const bool may_begin = open_proposals_ == 0 && !IsJoint(replica->descriptor());
     if (may_begin) Begin(now, *replica, caller.read);
   } else if (pass_->result.run_id() == run_id && refusal_.has_value() &&
              refusal_->outcome == Outcome::kOverloaded) {
@@ -130,7 +128,6 @@ std::optional<Response> Comparer::Serve(const ClockReading& now, const Caller& c
 
 void Comparer::Begin(const ClockReading& now, const Replica& replica,
                      const storage::v1::ComparisonRead& read) {
-  CHECK_GE(replicas_->context().cluster_version, kIntegrityClusterVersion);
   Pass pass;
   pass.range = replica.range();
   pass.generation = Generation(replica.descriptor().generation());

@@ -9,14 +9,11 @@
 #include "range/replica/integrity_book.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
 
-bool IsComparable(const ReplicaContext& context, const RangeDescriptor& range) {
-  return context.cluster_version >= kIntegrityClusterVersion && range.replicas_size() > 1;
-}
+bool IsComparable(const RangeDescriptor& range) { return range.replicas_size() > 1; }
 
 // A time in the future stems from a wrong clock, and must not put the next comparison off.
 std::chrono::milliseconds AgeOf(const ReplicaContext& context, uint64_t time_ms) {
@@ -58,8 +55,7 @@ const Replica* ComparisonSchedule::TakeDue(const ClockReading& now) {
 bool ComparisonSchedule::IsDue(const ClockReading& now, const Replica& replica) const {
   const ReplicaContext& context = replicas_->context();
   const RangeDescriptor& range = replica.descriptor();
-  if (!replicas_->Leads(replica.range()) || !IsComparable(context, range) || IsJoint(range))
-    return false;
+  if (!replicas_->Leads(replica.range()) || !IsComparable(range) || IsJoint(range)) return false;
   const type::v1::RangeComparison& last = context.integrity->VerdictOn(replica.range());
   const auto is_older = [age = AgeOf(context, last.time_ms())](consensus::Duration interval) {
     return age >= std::chrono::duration_cast<std::chrono::milliseconds>(interval);
@@ -77,7 +73,7 @@ void ComparisonSchedule::AddTo(Census* census) const {
   for (const auto& [range, halted] : context.integrity->halted)
     census->halts.push_back(halted.halt);
   for (const uint64_t id : census->led_range_ids) {
-    if (!IsComparable(context, replicas_->Find(RangeId(id))->descriptor())) continue;
+    if (!IsComparable(replicas_->Find(RangeId(id))->descriptor())) continue;
     const type::v1::RangeComparison& last = context.integrity->VerdictOn(RangeId(id));
     if (last.outcome() == type::v1::COMPARISON_OUTCOME_DISPUTED)
       census->disputed_range_ids.push_back(id);

@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/base/random/splitmix64.h"
-#include "range/types/formats.h"
 #include "range/types/rollback.h"
 
 namespace rasputin::range {
@@ -59,8 +58,10 @@ Witness::Witness(const StoreOptions& options, const storage::v1::StoreManifest& 
   own_.set_store_id(self_.value());
   Load(recovered);
   if (own_.count() > 0) standing_ = Standing::kOnProbation;
-  if (own_.count() > 0 || manifest.cluster_version() >= kIntegrityClusterVersion)
-    BeginIncarnation();
+  AddIncarnation(incarnation_, log_->DurableSequence(), &own_);
+  own_lsn_ = log_->AppendNote(LineageNote(self_.value()), own_.SerializeAsString());
+  log_->AppendDiskProbe();
+  UpdateView();
 }
 
 void Witness::Load(const consensus::log::Recovered& recovered) {
@@ -78,22 +79,14 @@ void Witness::Load(const consensus::log::Recovered& recovered) {
   }
 }
 
-void Witness::BeginIncarnation() {
-  AddIncarnation(incarnation_, log_->DurableSequence(), &own_);
-  own_lsn_ = log_->AppendNote(LineageNote(self_.value()), own_.SerializeAsString());
-  log_->AppendDiskProbe();
-  UpdateView();
-}
-
 bool Witness::IsStamping() {
-  if (!stamping_ && own_lsn_.IsSet()) stamping_ = log_->durable() >= own_lsn_;
+  if (!stamping_) stamping_ = log_->durable() >= own_lsn_;
   return stamping_;
 }
 
-absl::Status Witness::Run(Instant now, uint32_t cluster_version) {
+absl::Status Witness::Run(Instant now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!verdict_.ok()) return verdict_;
-  if (own_.count() == 0 && cluster_version >= kIntegrityClusterVersion) BeginIncarnation();
   if (now >= save_at_ && SaveLocked()) save_at_ = now + lease_duration_ / 200;
   return absl::OkStatus();
 }
@@ -129,7 +122,7 @@ bool Witness::Hear(StoreId from, const Stamp& stamp) {
   if (standing_ != Standing::kSound) return false;
   if (!IsStamping()) return true;
   const auto known = known_.find(from);
-  // A store that has never stamped has not heard of the cluster version yet.
+  // A store stamps nothing until its first lineage is durable.
   if (known == known_.end()) return stamp.incarnation == 0;
   if (stamp.incarnation != NewestIncarnation(known->second)) {
     contact.view = 0;

@@ -37,7 +37,7 @@ class Witness final : public Transport {
 
   // ---- Loop side.
   // Begins a turn. Returns DATA_LOSS once this store is known to have gone back.
-  absl::Status Run(consensus::Instant now, uint32_t cluster_version);
+  absl::Status Run(consensus::Instant now);
   void SetSiblings(const Siblings& siblings);
   // Removes the messages that no replica may see.
   void Admit(std::vector<consensus::Message>* messages);
@@ -78,7 +78,6 @@ class Witness final : public Transport {
 
   // The lock is held for all of these.
   void Load(const consensus::log::Recovered& recovered);
-  void BeginIncarnation();
   bool IsStamping();
   bool Hear(StoreId from, const consensus::Stamp& stamp);
   bool IsForked(const Lineage& lineage) const;
@@ -102,7 +101,7 @@ class Witness final : public Transport {
   Transport* const transport_;
 
   mutable std::mutex mutex_;
-  Lineage own_;                  // It is empty before cluster version 8.
+  Lineage own_;
   consensus::log::Lsn own_lsn_;  // Nobody hears of the incarnation before this is durable.
   bool stamping_ = false;
   Standing standing_ = Standing::kSound;

@@ -9,7 +9,6 @@
 
 #include "consensus/log/testing/memory_directory.h"
 #include "range/testing/listed_nodes.h"
-#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -20,10 +19,7 @@ using Standing = Witness::Standing;
 
 // A process of one of the stores 1 to 3.
 struct Life final : Transport {
-  explicit Life(uint64_t id, uint32_t version = kIntegrityClusterVersion)
-      : id(id), version(version) {
-    StartOn(MemoryDirectory());
-  }
+  explicit Life(uint64_t id) : id(id) { StartOn(MemoryDirectory()); }
   void Send(StoreId, std::vector<consensus::Message> messages) override {
     sent = std::move(messages);
   }
@@ -38,7 +34,6 @@ struct Life final : Transport {
     notes_found = recovered.notes.size();
     storage::v1::StoreManifest manifest;
     manifest.set_store_id(id.value());
-    manifest.set_cluster_version(version);
     StoreOptions options;
     options.seed = ++starts;
     witness =
@@ -71,10 +66,9 @@ struct Life final : Transport {
     to.witness->Admit(&sent);
     return !std::exchange(sent, {}).empty();
   }
-  bool IsCondemned() { return absl::IsDataLoss(witness->Run(now, version)); }
+  bool IsCondemned() { return absl::IsDataLoss(witness->Run(now)); }
 
   const StoreId id;
-  uint32_t version;
   consensus::Instant now;
   size_t notes_found = 0;
   std::vector<consensus::Message> sent;
@@ -257,19 +251,12 @@ TEST_F(WitnessTest, StoresThatBelievedDifferentCopiesRefuseEachOther) {
   EXPECT_FALSE(four.Reaches(one));
 }
 
-TEST(WitnessUpgrade, WritesNothingBeforeItsVersionAndThenKnowsOlderCopies) {
+TEST(WitnessUpgrade, KnowsACopyFromBeforeTheStoreWroteLineages) {
   Life one(1);
-  Life two(2, kIntegrityClusterVersion - 1);
+  Life two(2);
   Meet(one, two);
-  two.Restart();
+  two.StartOn(MemoryDirectory());
   EXPECT_EQ(two.notes_found, 0u);
-  EXPECT_TRUE(one.Reaches(two) && two.Reaches(one));
-  const auto copy = two.disk->Clone();
-  ASSERT_TRUE(two.witness->Run(two.now, kIntegrityClusterVersion).ok());
-  EXPECT_EQ(two.MessageTo(one).stamp.incarnation, 0u);
-  two.Write();
-  EXPECT_TRUE(one.Reaches(two) && two.Reaches(one));
-  two.StartOn(*copy);
   EXPECT_FALSE(two.Reaches(one));
   Meet(one, two);
   EXPECT_TRUE(two.IsCondemned());

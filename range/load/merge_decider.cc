@@ -76,8 +76,7 @@ std::string TooBrieflyMeasured(const RangeDescriptor& range, const char* which,
 }
 
 // What a range had to do at most in the last five minutes. Not less than it has now: a range that
-// was split just now has not been measured for as long as a peak is the mean of, and a leader of an
-// older version names the peak of requests alone.
+// was split just now has not been measured for as long as a peak is the mean of.
 LoadPeaks PeaksOf(const RangeLoad& load) {
   LoadPeaks peaks;
   peaks.requests =

@@ -13,7 +13,7 @@
 #include "range/meta/access_rows.h"
 #include "range/meta/meta_rows.h"
 #include "range/meta/meta_version.h"
-#include "range/types/formats.h"
+#include "range/types/former_versions.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::range::meta {
@@ -248,7 +248,7 @@ absl::StatusOr<kv::Outcome> ApplyAccess(const AccessCommand& command, uint64_t p
                                         kv::IndexedBatch* batch) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  if (*version < kRightsClusterVersion) {
+  if (*version < former::kRightsVersion) {
     return Refusal(OutcomeCode::kFailedPrecondition, kRightsNeedUpgrade);
   }
   if (command.id() == 0 || command.entry().key().empty()) {
@@ -271,7 +271,7 @@ absl::Status QueryAccess(const storage::v1::AccessQuery& query, uint32_t limit,
                          const kv::Engine& engine, storage::v1::AccessPage* page) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(engine);
   if (!version.ok()) return version.status();
-  page->set_changeable(*version >= kRightsClusterVersion);
+  page->set_changeable(*version >= former::kRightsVersion);
   return ReadAccess(query, limit, engine, page);
 }
 

@@ -11,7 +11,7 @@
 #include "absl/strings/strip.h"
 #include "range/meta/meta_rows.h"
 #include "range/meta/meta_version.h"
-#include "range/types/formats.h"
+#include "range/types/former_versions.h"
 #include "rasputin/backup/v1/backup.pb.h"
 
 namespace rasputin::range::meta {
@@ -82,7 +82,7 @@ absl::StatusOr<kv::Outcome> PutBackup(const storage::v1::PutBackup& command,
                                       kv::IndexedBatch* batch) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  if (*version < kBackupsClusterVersion) {
+  if (*version < former::kBackupsVersion) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
                    "this needs cluster version 10: run `rasputin cluster upgrade --finish`");
   }

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "range/meta/meta_version.h"
-#include "range/types/formats.h"
+#include "range/types/former_versions.h"
 
 namespace rasputin::range::meta {
 namespace {
@@ -21,7 +21,7 @@ using kv::OutcomeCode;
 
 class MetaBackups : public ::testing::Test {
  protected:
-  MetaBackups() { WriteClusterVersion(kBackupsClusterVersion, &batch_); }
+  MetaBackups() { WriteClusterVersion(former::kBackupsVersion, &batch_); }
 
   OutcomeCode Put(const std::string& name, const std::string& user) {
     report_.set_name(name);

@@ -1,7 +1,7 @@
 // The commands that close and open collections [T-92], name the cluster's history [T-93], and
 // remember the revisions of keyspaces [E-16].
 //
-// Nodes send them from cluster version 13 on. An error status means damage [H-18].
+// An error status means damage [H-18].
 
 #ifndef RASPUTIN_RANGE_META_META_RESTORES_H_
 #define RASPUTIN_RANGE_META_META_RESTORES_H_

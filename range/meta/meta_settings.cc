@@ -4,7 +4,7 @@
 
 #include "absl/status/statusor.h"
 #include "range/meta/meta_version.h"
-#include "range/types/formats.h"
+#include "range/types/former_versions.h"
 
 namespace rasputin::range::meta {
 
@@ -16,7 +16,7 @@ absl::StatusOr<kv::Outcome> PutSettings(const storage::v1::PutSettings& command,
                                         kv::IndexedBatch* batch) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  if (*version < kSettingsClusterVersion) {
+  if (*version < former::kSettingsVersion) {
     return Refusal(kv::OutcomeCode::kFailedPrecondition,
                    "settings need a newer cluster version: run `rasputin cluster upgrade`");
   }

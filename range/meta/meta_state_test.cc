@@ -385,15 +385,15 @@ class KeyspaceSlotTest : public MetaStateTest {
   std::string message_;
 };
 
-TEST_F(KeyspaceSlotTest, AKeyspaceWaitsForItsClusterVersion) {
-  SetClusterVersion(kKeyspacesClusterVersion - 1);
+TEST_F(KeyspaceSlotTest, AKeyspaceThatWasRefusedForItsClusterVersionIsRefusedAgain) {
+  SetClusterVersion(5);
   EXPECT_EQ(Create("a"), 0u);
-  SetClusterVersion(kKeyspacesClusterVersion);
+  SetClusterVersion(6);
   EXPECT_EQ(Create("a"), 1u);
 }
 
 TEST_F(KeyspaceSlotTest, NoTwoKeyspacesShareASlot) {
-  SetClusterVersion(kKeyspacesClusterVersion);
+  SetClusterVersion(6);
   EXPECT_EQ(Create("a", 2), 2u);
   EXPECT_EQ(Create("a", 2), 2u) << "a repeat finds its own collection";
   EXPECT_EQ(Create("b", 2), 0u);
@@ -406,7 +406,7 @@ TEST_F(KeyspaceSlotTest, NoTwoKeyspacesShareASlot) {
 }
 
 TEST_F(KeyspaceSlotTest, ASlotIsFreeOnlyWhenTheDropIsComplete) {
-  SetClusterVersion(kKeyspacesClusterVersion);
+  SetClusterVersion(6);
   ASSERT_EQ(Create("a"), 1u);
   MetaCommand command;
   command.mutable_drop_collection()->set_collection_id(IdOf("a"));

@@ -18,7 +18,6 @@
 #include "kv/types/table.h"
 #include "range/offline/lease_repairs.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -59,11 +58,8 @@ void PutRow(const std::string& user_key, const std::string& payload, NewRange* m
 class LossPlanner {
  public:
   LossPlanner(const Survivors& survivors, const RangeVerdicts& verdicts, const MissedRows& missed,
-              uint32_t cluster_version, std::string* obstacle)
-      : survivors_(survivors),
-        verdicts_(verdicts),
-        raises_terms_(cluster_version >= kKeyspaceUsersClusterVersion),
-        obstacle_(obstacle) {
+              std::string* obstacle)
+      : survivors_(survivors), verdicts_(verdicts), obstacle_(obstacle) {
     for (const auto& [id, verdict] : verdicts) {
       known_ids_.insert(id);
       generation_max_ = std::max(generation_max_, verdict.generation_max);
@@ -221,7 +217,7 @@ class LossPlanner {
     if (kv::HasItems(collection.type())) range->set_collection_type(collection.type());
     if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) EndLeases(made);
     if (const kv::TypeEntry* entry = kv::FindType(collection.type())) {
-      entry->get().ListRowsAfterLoss(version_, raises_terms_,
+      entry->get().ListRowsAfterLoss(version_,
                                      [made](const std::string& key, const std::string& payload) {
                                        PutRow(key, payload, made);
                                      });
@@ -276,7 +272,6 @@ class LossPlanner {
   const std::vector<SurvivorReport>& reports_ = survivors_.reports();
   const DirectoryReport* const directory_ = &survivors_.directory();
   const RangeVerdicts& verdicts_;
-  const bool raises_terms_;
   std::string* const obstacle_;
   const KeptRanges kept_ = ListKeptRanges(verdicts_);
   std::set<uint64_t> known_ids_;
@@ -289,9 +284,8 @@ class LossPlanner {
 }  // namespace
 
 std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
-                                     const MissedRows& missed, uint32_t cluster_version,
-                                     std::string* obstacle) {
-  return LossPlanner(survivors, verdicts, missed, cluster_version, obstacle).Plan();
+                                     const MissedRows& missed, std::string* obstacle) {
+  return LossPlanner(survivors, verdicts, missed, obstacle).Plan();
 }
 
 }  // namespace rasputin::range

@@ -33,8 +33,7 @@ struct NewRange {
 // Returns the ranges in key order. It sets `obstacle`, with advice, if they cannot be made. While
 // reports are missing, it returns only those that the directory lists on lost stores.
 std::vector<NewRange> PlanLostRanges(const Survivors& survivors, const RangeVerdicts& verdicts,
-                                     const MissedRows& missed, uint32_t cluster_version,
-                                     std::string* obstacle);
+                                     const MissedRows& missed, std::string* obstacle);
 
 }  // namespace rasputin::range
 

@@ -15,7 +15,6 @@
 #include "kv/log/log_keys.h"
 #include "range/offline/recovery_plan.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -80,7 +79,7 @@ class LostRangesTest : public testing::Test {
 
   // Returns "ID COLLECTION:START" for each new range.
   std::vector<std::string> Plan() {
-    plan_ = PlanRecovery(reports_, {consensus::StoreId(3)}, kNewestClusterVersion).value();
+    plan_ = PlanRecovery(reports_, {consensus::StoreId(3)}).value();
     std::vector<std::string> lines;
     for (const NewRange& made : plan_.new_ranges) {
       lines.push_back(absl::StrCat(made.lost.range().range_id(), " ", made.lost.collection(), ":",

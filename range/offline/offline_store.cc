@@ -25,7 +25,6 @@
 #include "range/offline/revived_rows.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/lineage.pb.h"
 
 namespace rasputin::range {
@@ -288,10 +287,8 @@ absl::Status OfflineStore::MakeAnew(const NewRange& made) {
   rows[kv::RangeRowKey(id, kv::kAppliedRow)] =
       kv::EncodeAppliedState({kFirstIndex, kFirstTerm, made.lost.version()});
   rows[kv::RangeRowKey(id, kv::kDescriptorRow)] = descriptor.SerializeAsString();
-  if (manifest_.cluster_version() >= kRecoveryClusterVersion) {
-    rows[kv::RangeRowKey(id, kv::kHistoryStartRow)] =
-        kv::HistoryStart::Pending(kv::HistoryStart::Cause::kMadeAnew).Encode();
-  }
+  rows[kv::RangeRowKey(id, kv::kHistoryStartRow)] =
+      kv::HistoryStart::Pending(kv::HistoryStart::Cause::kMadeAnew).Encode();
   absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged =
       engine_->NewIngest(kv::SpansOf({id, descriptor.start_key(), descriptor.end_key()}));
   if (!staged.ok()) return staged.status();
@@ -299,10 +296,6 @@ absl::Status OfflineStore::MakeAnew(const NewRange& made) {
     if (absl::Status status = (*staged)->Put(key, value); !status.ok()) return status;
   }
   return engine_->Ingest(staged->get());
-}
-
-bool OfflineStore::BeginsHistories() const {
-  return manifest_.cluster_version() >= kRecoveryClusterVersion;
 }
 
 absl::Status OfflineStore::KeepMember(const ReplicaReport& replica) {
@@ -382,10 +375,9 @@ absl::Status OfflineStore::MakeLone(const ReplicaReport& replica) {
   hard_state.term = consensus::Term(replica.term()).Next();
   hard_state.released_term = recovered_.ranges.at(range).hard_state.released_term;
   append.hard_state = hard_state;
-  const bool is_dated = manifest_.cluster_version() >= kKeyspaceUsersClusterVersion;
   append.entries.push_back(
       {hard_state.term, Index(replica.last_index()).Next(), consensus::EntryType::kConfig,
-       consensus::EncodeForcedConfiguration(lone, BeginsHistories(), is_dated ? NowMs() : 0)});
+       consensus::EncodeForcedConfiguration(lone, /*begins_history=*/true, NowMs())});
   recovered_.ranges.at(range).hard_state = hard_state;
   log_->Append({std::move(append)});
   return WriteNow(log_.get());

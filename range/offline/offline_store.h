@@ -64,10 +64,8 @@ class OfflineStore {
   // Runs RepairRows on a replica that has applied its whole log.
   absl::Status Repair(const storage::v1::ReplicaReport& replica, const LeaseRepairs& leases);
   // Appends a configuration whose only member is the local replica, in a term above any that it
-  // knows, and ends its binding.
+  // knows, and ends its binding. The range then disowns older positions [T-40].
   absl::Status MakeLone(const storage::v1::ReplicaReport& replica);
-  // Returns whether the cluster version lets such a range disown older positions [T-40].
-  bool BeginsHistories() const;
   // Removes the replica with its state, and leaves a tombstone.
   absl::Status Remove(const storage::v1::ReplicaReport& replica);
   // Creates the range's only replica, which must be on this store. It does nothing if the store has

@@ -77,7 +77,7 @@ class OfflineStoreTest : public testing::Test {
       if (!report.ok()) return report.status();
       reports.push_back(*std::move(report));
     }
-    const auto plan = PlanRecovery(reports, lost_, /*cluster_version=*/0);
+    const auto plan = PlanRecovery(reports, lost_);
     if (!plan.ok()) return plan.status();
     absl::Status status = Store::ForgetStores(&cluster_->directory(store), lost_);
     if (!status.ok()) return status;

@@ -51,8 +51,7 @@ bool RecoveryPlan::HasWork() const {
 }
 
 absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::SurvivorReport>& reports,
-                                          const std::vector<consensus::StoreId>& lost,
-                                          uint32_t cluster_version) {
+                                          const std::vector<consensus::StoreId>& lost) {
   const absl::StatusOr<Survivors> survivors = Survivors::Of(&reports, lost);
   if (!survivors.ok()) return survivors.status();
   RecoveryPlan plan;
@@ -60,8 +59,7 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
   plan.missed = FindMissedRows(*survivors, plan.verdicts);
   plan.leases =
       PlanLeaseRepairs(*survivors, plan.verdicts, LeaseCollectionOf(*survivors, plan.missed));
-  plan.new_ranges =
-      PlanLostRanges(*survivors, plan.verdicts, plan.missed, cluster_version, &plan.obstacle);
+  plan.new_ranges = PlanLostRanges(*survivors, plan.verdicts, plan.missed, &plan.obstacle);
   // Even a store that no surviving descriptor names may have got a part of a range since.
   if (const std::set<uint64_t> unreported = survivors->ListUnreported(); !unreported.empty()) {
     std::erase_if(plan.verdicts, [](const auto& one) {

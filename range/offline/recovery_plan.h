@@ -33,10 +33,9 @@ struct RecoveryPlan {
   bool may_omit_repairs = false;
 };
 
-// Fails as Survivors::Of does. `cluster_version` is that of the store which carries the plan out.
+// Fails as Survivors::Of does.
 absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::SurvivorReport>& reports,
-                                          const std::vector<consensus::StoreId>& lost,
-                                          uint32_t cluster_version);
+                                          const std::vector<consensus::StoreId>& lost);
 
 }  // namespace rasputin::range
 

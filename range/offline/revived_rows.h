@@ -1,8 +1,7 @@
 // Changes the rows of a replica that is about to go on alone, so that they fit what clients and
 // other ranges have seen.
 //
-// The other replicas are removed, so nothing needs to be replicated, and this works at every
-// cluster version. A repetition does no harm.
+// The other replicas are removed, so nothing needs to be replicated. A repetition does no harm.
 
 #ifndef RASPUTIN_RANGE_OFFLINE_REVIVED_ROWS_H_
 #define RASPUTIN_RANGE_OFFLINE_REVIVED_ROWS_H_

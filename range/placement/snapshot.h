@@ -42,7 +42,6 @@ struct PlacementStore {
   consensus::Duration back_for = consensus::Duration::max();
   uint64_t capacity_bytes = 0;  // Of its disk; 0: not known.
   uint64_t available_bytes = 0;
-  // A store of an older version reports neither of these.
   std::optional<type::v1::ProcessorLoad> processor;
   double peak_requests_per_second = 0;  // Of the last five minutes.
 };

@@ -282,7 +282,7 @@ absl::StatusOr<kv::Outcome> EntryExecutor::ApplyRewind(const kv::Command& comman
   }
   if (const auto granted = state_->permit.lock()) granted->revoked.store(true);
   const auto plan = [&] { return state_->data.PlanRewind(version); };
-  // An older program could not go on from the middle, after a snapshot or a downgrade.
+  // A stored command without `bounded` was applied at once by the other replicas.
   using Carried = absl::StatusOr<std::optional<uint64_t>>;
   const Carried carried =
       command.bounded ? RunInSlices(plan, batch) : Carried(kv::RunAtOnce(plan(), batch));

@@ -38,7 +38,6 @@ class StaleLocks;
 struct ReplicaContext {
   StoreId store;
   uint64_t cluster_id = 0;
-  uint32_t cluster_version = 0;  // This one is in force.
   const Ports* ports = nullptr;
   consensus::log::SharedLog* log = nullptr;
   const consensus::LeaseView* leases = nullptr;

@@ -21,7 +21,6 @@
 #include "range/replica/refusals.h"
 #include "range/replica/request_rules.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "range/types/merge.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -166,14 +165,13 @@ absl::StatusOr<kv::Command> ReplicaProposer::MakeCommand(const ClockReading& now
   command.origin = context_->store.value();
   command.origin_sequence = context_->next_origin_sequence++;
   command.session = request.id;
-  command.bounded = context_->cluster_version >= kIntegrityClusterVersion;
-  if (command.bounded) command.unconfirmed_ms = context_->versions->LoneJumpMs();
-  command.unlimited = context_->cluster_version >= kKeyspaceUsersClusterVersion &&
-                      kv::IsOfKeyspaces(request.operation);
-  command.fingerprinted = context_->cluster_version >= kGroupsClusterVersion && !command.unlimited;
+  command.bounded = true;
+  command.unconfirmed_ms = context_->versions->LoneJumpMs();
+  command.unlimited = kv::IsOfKeyspaces(request.operation);
+  command.fingerprinted = !command.unlimited;
   command.operation = request.operation;
   command.body = request.body;
-  command.has_checksum = context_->cluster_version >= kIntegrityClusterVersion;
+  command.has_checksum = true;
   if (request.operation == kv::Operation::kSplit) {
     storage::v1::SplitCommand split;
     if (!split.ParseFromString(std::string(request.body))) {

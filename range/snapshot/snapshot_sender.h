@@ -21,8 +21,7 @@
 
 namespace rasputin::range {
 
-// A receiver keeps so many chunks that come early. Older programs keep four, and drop the others.
-// They need no smaller window: they take each chunk as it comes, so only a loss makes chunks early.
+// A receiver keeps so many chunks that come early.
 inline constexpr size_t kSnapshotWindowChunks = 32;
 
 struct SnapshotSenderOptions {

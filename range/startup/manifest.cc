@@ -40,6 +40,11 @@ std::string ReleaseFor(uint32_t format, consensus::log::SegmentDirectory* direct
                       " or a later one");
 }
 
+uint32_t VersionOf(const StoreManifest& manifest) {
+  return VersionOrFirst(
+      std::max(manifest.cluster_version(), manifest.bootstrap().cluster_version()));
+}
+
 }  // namespace
 
 bool ParseManifest(const std::string& content, StoreManifest* manifest) {
@@ -65,6 +70,18 @@ absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* dir
   return manifest;
 }
 
+bool IsOlderDirectory(const StoreManifest& manifest) {
+  return VersionOf(manifest) < kOldestClusterVersion && manifest.format() < kStoreFormat;
+}
+
+absl::Status ClaimOlderDirectory(consensus::log::SegmentDirectory* directory,
+                                 StoreManifest* manifest) {
+  if (VersionOf(*manifest) >= kOldestClusterVersion) return absl::OkStatus();
+  manifest->set_format(kStoreFormat);
+  // Even unchanged content is written, since an earlier attempt may have failed at its last sync.
+  return WriteManifest(*manifest, directory);
+}
+
 absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
                             const StoreManifest& manifest) {
   CHECK_NE(manifest.store_id(), 0u);
@@ -80,8 +97,7 @@ absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
   }
   if (!absl::IsNotFound(old.status())) return old.status();
   StoreManifest written = manifest;
-  const uint32_t version =
-      VersionOrFirst(std::max(manifest.cluster_version(), manifest.bootstrap().cluster_version()));
+  const uint32_t version = VersionOf(manifest);
   if (version > kStoreFormat) {
     return absl::FailedPreconditionError(absl::StrCat("the cluster has version ", version,
                                                       "; this program knows up to ", kStoreFormat,

@@ -24,6 +24,12 @@ bool ParseManifest(const std::string& content, storage::v1::StoreManifest* manif
 // format is too new.
 absl::StatusOr<storage::v1::StoreManifest> LoadManifest(
     consensus::log::SegmentDirectory* directory);
+// Returns whether the store is below kOldestClusterVersion, and an older program may still open it.
+bool IsOlderDirectory(const storage::v1::StoreManifest& manifest);
+// Gives such a directory the newest format, in `manifest` and in the file. That cannot be
+// undone, and must precede the store's first write.
+absl::Status ClaimOlderDirectory(consensus::log::SegmentDirectory* directory,
+                                 storage::v1::StoreManifest* manifest);
 // See Store::Bootstrap.
 absl::Status CreateManifest(consensus::log::SegmentDirectory* directory,
                             const storage::v1::StoreManifest& manifest);

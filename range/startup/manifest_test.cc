@@ -8,6 +8,7 @@
 #include <string>
 
 #include "range/testing/replica_bench.h"
+#include "range/types/formats.h"
 
 namespace rasputin::range {
 namespace {
@@ -22,6 +23,23 @@ TEST_F(ManifestTest, ADirectoryBelongsToOneStore) {
   ASSERT_TRUE(CreateManifest(&directory, manifest).ok());
   manifest.set_store_id(2);
   EXPECT_TRUE(absl::IsFailedPrecondition(CreateManifest(&directory, manifest)));
+}
+
+TEST_F(ManifestTest, OnlyAnOlderDirectoryGetsTheNewestFormatWhenItIsOpened) {
+  for (const uint32_t version : {0u, 11u, kOldestClusterVersion}) {
+    consensus::log::MemoryDirectory folder;
+    manifest.set_cluster_version(version);
+    manifest.mutable_bootstrap()->set_cluster_version(version);
+    ASSERT_TRUE(CreateManifest(&folder, manifest).ok());
+    storage::v1::StoreManifest found = LoadManifest(&folder).value();
+    const bool is_older = version < kOldestClusterVersion;
+    EXPECT_EQ(IsOlderDirectory(found), is_older);
+    ASSERT_TRUE(ClaimOlderDirectory(&folder, &found).ok());
+    found = LoadManifest(&folder).value();
+    EXPECT_EQ(found.format(), is_older ? kStoreFormat : version);
+    EXPECT_EQ(found.cluster_version(), version);
+    EXPECT_FALSE(IsOlderDirectory(found));
+  }
 }
 
 TEST_F(ManifestTest, NoticesAFlippedBit) {

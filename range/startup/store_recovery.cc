@@ -14,7 +14,7 @@
 #include "range/meta/meta_state.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
+#include "range/types/former_versions.h"
 #include "range/types/rollback.h"
 
 namespace rasputin::range {
@@ -117,7 +117,7 @@ absl::Status StoreRecovery::CreateFirstRanges(const StoreManifest& manifest) {
       if (absl::Status status = WriteFirstMetaState(manifest.bootstrap(), batch_); !status.ok()) {
         return status;
       }
-    } else if (manifest.bootstrap().cluster_version() >= kRecoveryClusterVersion) {
+    } else if (manifest.bootstrap().cluster_version() >= former::kRecoveryVersion) {
       // [T-40] Without a floor, the range would take any position of another cluster for its own.
       kv::HistoryStart::Pending(kv::HistoryStart::Cause::kNewCluster)
           .Write(descriptor.range_id(), batch_);

@@ -23,8 +23,6 @@ struct StoreOptions {
   // Others may have joined since a copy was taken, so even a lone store listens first [S-11].
   bool expects_peers = false;
   uint64_t seed = 1;
-  // Returns the cluster version in force. Without it, that of the manifest holds.
-  std::function<uint32_t()> cluster_version;
   // The store's time begins here, in microseconds since 1970. With 0 it begins at the wall clock.
   int64_t clock_start_us = 0;
   // An operator wants the ranges that this store leads taken back from the future [T-60].

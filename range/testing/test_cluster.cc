@@ -12,6 +12,7 @@
 #include "kv/range_state/range_snapshot.h"
 #include "range/testing/seeded_ports.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {
@@ -140,7 +141,7 @@ TestCluster::TestCluster(const TestClusterOptions& options) : options_(options) 
     node->cluster = this;
     node->id = id;
     storage::v1::StoreManifest manifest = Manifest(id, options.members);
-    manifest.mutable_bootstrap()->set_cluster_version(options.cluster_version);
+    manifest.mutable_bootstrap()->set_cluster_version(kNewestClusterVersion);
     CHECK(Store::Bootstrap(&node->directory, manifest).ok());
     CHECK(node->Open().ok());
     nodes_[id] = std::move(node);

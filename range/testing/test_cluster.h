@@ -33,8 +33,7 @@ struct TestClusterOptions {
   std::function<Readers*(int id)> readers;
   // If set, it may add to the ports of a store that starts.
   std::function<void(int id, Ports* ports)> add_ports;
-  uint32_t cluster_version = 0;  // The cluster begins with it; 0 is the first.
-  uint64_t seed = 1;             // It decides the delays of jobs.
+  uint64_t seed = 1;  // It decides the delays of jobs.
 };
 
 class TestCluster {

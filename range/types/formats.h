@@ -40,7 +40,7 @@ inline constexpr uint32_t kPointsClusterVersion = 14;
 inline constexpr uint32_t kGroupsClusterVersion = 15;
 // Nodes use all that this version allows, whatever their directories say.
 inline constexpr uint32_t kOldestClusterVersion = 15;
-inline constexpr uint32_t kNewestClusterVersion = 15;
+inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which programs of the first version leave at 0.
 constexpr uint32_t VersionOrFirst(uint32_t field) {

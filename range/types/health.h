@@ -40,7 +40,7 @@ struct Condition {
 };
 
 struct Health {
-  // A store that tells nothing, such as one of an older version, counts as well.
+  // A store that tells nothing counts as well.
   Condition OfPeer(consensus::StoreId store) const {
     const auto found = peers.find(store);
     return found == peers.end() ? Condition() : found->second;

@@ -1,7 +1,7 @@
 // The refusal of a write that has to wait for an engine.
 //
-// A front end repeats such a write until its deadline. It knows the refusal by its text, so that
-// nodes of older versions can take it for any other overload. The functions are pure.
+// A front end repeats such a write until its deadline. It knows the refusal by its text. The
+// functions are pure.
 
 #ifndef RASPUTIN_RANGE_TYPES_PACED_H_
 #define RASPUTIN_RANGE_TYPES_PACED_H_

@@ -25,7 +25,6 @@
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "server/front/directory/directory_follower.h"
 #include "server/front/directory/settings_follower.h"
 #include "server/front/ports/ports.h"
@@ -208,12 +207,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   if (absl::Status status = store_.storage_dir()->PrepareState(); !status.ok()) return status;
   kv::BulkOptions bulk = BulkOptionsOf(flags_);
   bulk.store_id = manifest.store_id();
-  bulk.may_separate = [this] {
-    return versions_.recorded().in_force >= range::kCollectionsClusterVersion;
-  };
-  range::StoreOptions options = clock_record_.Open(
-      StoreOptionsOf(flags_, RandomId()), ReadClocks().wall_us, manifest.cluster_version(), log);
-  options.cluster_version = [this] { return versions_.recorded().in_force; };
+  range::StoreOptions options =
+      clock_record_.Open(StoreOptionsOf(flags_, RandomId()), ReadClocks().wall_us, log);
   crashes_ = OpenCrashJournal(flags_, log, store_.storage_dir()->log_path());
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
       runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log,
@@ -249,7 +244,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   PeerLinks::Initial peers =
       links_.MakeInitial(manifest, store_list_.Addresses(), listeners_.client_queues().front());
   EventLoop::Hooks hooks;
-  versions_.Open(manifest, log);
+  versions_.Open((*opened)->manifest(), log);
   hooks.versions = &versions_;
   hooks.stores = [this](const auto& stores, const auto& meta) { OnStores(stores, meta); };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };

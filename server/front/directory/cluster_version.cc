@@ -47,9 +47,32 @@ Task<AnswerOr<uint32_t>> ClusterVersion::Read(Instant deadline) {
   query.set_limit(1);
   const auto result = co_await meta_->Query(std::move(query), deadline);
   if (!result.ok()) co_return result;
-  const uint32_t version = VersionOrFirst(result->cluster_version());
+  uint32_t version = VersionOrFirst(result->cluster_version());
+  if (version < range::kOldestClusterVersion) {
+    // Either the store comes from an older directory, or a recovered meta range has lost a raise.
+    version = AwaitsRaise() ? options_->upgrade.known_version : in_force_;
+    const RangeAnswer raised = co_await RaiseUnasked(version, deadline);
+    // The caller's own command was not sent, so its outcome must not look unknown.
+    if (!raised.ok()) {
+      co_return RefusedAnswer(Outcome::kNotLeader,
+                              absl::StrCat("the cluster version is not raised yet (",
+                                           raised.response.message, "); not executed, try again"));
+    }
+  }
   Record(version, version);
   co_return version;
+}
+
+bool ClusterVersion::AwaitsRaise() const { return in_force_ < range::kOldestClusterVersion; }
+
+Task<RangeAnswer> ClusterVersion::RaiseUnasked(uint32_t version, Instant deadline) {
+  const auto listed = co_await meta_->ReadStores(deadline);
+  if (!listed.ok()) co_return listed;
+  storage::v1::MetaCommand command;
+  storage::v1::RaiseVersion* raise = command.mutable_raise_version();
+  raise->set_version(version);
+  for (const auto& store : *listed) raise->add_prepared_store_ids(store.store_id());
+  co_return co_await meta_->Command(std::move(command), /*repeatable=*/true, deadline);
 }
 
 void ClusterVersion::Record(uint32_t prepared, uint32_t in_force) {

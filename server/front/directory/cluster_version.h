@@ -2,7 +2,7 @@
 //
 // The version never falls, so what this class knows is a lower bound. The class also keeps the
 // store's copy of an operator's hold, which is void once the store has prepared a higher version.
-// It is not responsible for raising the version (upgrader.h), and is not thread-safe.
+// It is not responsible for finishing a rolling upgrade (upgrader.h), and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_CLUSTER_VERSION_H_
@@ -22,10 +22,13 @@ class ClusterVersion : public FrontPart {
 
   // Returns the highest version that this store has seen in force; see range/types/formats.h.
   uint32_t in_force() const { return in_force_; }
+  // Returns whether the store comes from an older directory, and has not yet seen the raise.
+  bool AwaitsRaise() const;
   // Answers with kOk if `version` is in force, and at once if that is known here. Otherwise the
   // outcome is kFailedPrecondition with advice for the user, or that of a failed read.
   Task<RangeAnswer> Require(uint32_t version, Instant deadline);
-  // Reads the version from the meta range, whatever program leads it.
+  // Reads the version from the meta range, whatever program leads it. A version below
+  // range::kOldestClusterVersion is raised first. After a failure, nothing else has happened.
   Task<AnswerOr<uint32_t>> Read(Instant deadline);
 
   // Begins to write both versions into the manifest, unless this program does not know them.
@@ -45,6 +48,8 @@ class ClusterVersion : public FrontPart {
 
  private:
   RecordedVersions Recorded() const;
+  // Raises the meta range's version without asking any store.
+  Task<RangeAnswer> RaiseUnasked(uint32_t version, Instant deadline);
   bool Holds() const;
   void Hold(uint32_t version);
 

@@ -15,7 +15,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
 #include "client/route/full_key.h"
-#include "range/types/formats.h"
 #include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
@@ -140,6 +139,11 @@ Task<AnswerOr<MetaClient::QueryResult>> MetaClient::Query(storage::v1::MetaQuery
 
 Task<AnswerOr<storage::v1::MetaResult>> MetaClient::Command(storage::v1::MetaCommand command,
                                                             bool repeatable, Instant deadline) {
+  // The meta range judges other commands by its version, so the raise goes first.
+  if (version_->AwaitsRaise() && !command.has_raise_version()) {
+    const AnswerOr<uint32_t> raised = co_await version_->Read(deadline);
+    if (!raised.ok()) co_return raised;
+  }
   RangeCall call = NewCall(kv::Operation::kMeta, command, deadline);
   call.mutates = true;
   call.repeatable = repeatable;
@@ -174,12 +178,9 @@ Task<AnswerOr<std::vector<Row>>> MetaClient::ReadRows(Instant deadline) {
   while (true) {
     const AnswerOr<QueryResult> page = co_await Query(query, deadline);
     if (!page.ok()) co_return page;
-    const size_t had = rows.size();
-    // A store of an older version answers with the first page whatever it is asked for.
-    for (const Row& row : RowTraits<Row>::Rows(*page)) {
-      if (RowTraits<Row>::Id(row) >= query.from_id()) rows.push_back(row);
-    }
-    if (!page->more() || rows.size() == had) co_return rows;
+    const auto& found = RowTraits<Row>::Rows(*page);
+    rows.insert(rows.end(), found.begin(), found.end());
+    if (!page->more() || found.empty()) co_return rows;
     query.set_from_id(RowTraits<Row>::Id(rows.back()) + 1);
   }
 }
@@ -259,7 +260,6 @@ Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant 
 
 Task<AnswerOr<uint64_t>> MetaClient::RaiseRevision(std::string name, uint64_t revision,
                                                    Instant deadline) {
-  if (version_->in_force() < range::kRestoresClusterVersion) co_return uint64_t{0};
   storage::v1::MetaCommand command;
   command.mutable_raise_revision()->set_name(std::string(api::NameWithoutId(name)));
   command.mutable_raise_revision()->set_revision(revision);

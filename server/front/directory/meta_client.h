@@ -64,8 +64,7 @@ class MetaClient : public FrontPart {
   // Works like FindCollection, but always reads the meta range.
   Task<AnswerOr<Collection>> ReadCollection(std::string name, Instant deadline);
   // [E-16] Remembers that a keyspace of this name has reached a revision. Returns that, or one
-  // above
-  // all earlier keyspaces of the name. Below cluster version 13 it returns 0.
+  // above all earlier keyspaces of the name.
   Task<AnswerOr<uint64_t>> RaiseRevision(std::string name, uint64_t revision, Instant deadline);
 
   // Finds the range that holds a full key, in the cache or the meta range.

@@ -21,11 +21,11 @@ Task<> StorePoll::Survey(Instant deadline) {
   co_await questions.Join();
 }
 
-Task<> StorePoll::Tell(admin::v1::StoreVersion wanted, uint32_t known_min, Instant deadline) {
+Task<> StorePoll::Tell(admin::v1::StoreVersion wanted, Instant deadline) {
   const absl::Cord body(wanted.SerializeAsString());
   TaskGroup questions(scheduler_);
   for (admin::v1::StoreStatus& store : stores_) {
-    if (!store.reachable() || store.version().known() < known_min) continue;
+    if (!store.reachable()) continue;
     questions.Spawn(Ask(&store, ForwardKind::kRecordVersion, body, deadline));
   }
   co_await questions.Join();

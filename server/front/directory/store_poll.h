@@ -27,10 +27,9 @@ class StorePoll : private FrontContext {
   // Notes who answers within FrontOptions::status_wait and before `deadline`, and with which
   // versions and flags.
   Task<> Survey(Instant deadline);
-  // Does the same with the request `wanted`; see ClusterVersion::Save. An older program ends the
-  // whole stream at a kind of request that it does not know. So only those stores are asked that
-  // have just shown that they know `known_min`. The others stay as they are.
-  Task<> Tell(admin::v1::StoreVersion wanted, uint32_t known_min, Instant deadline);
+  // Does the same with the request `wanted`; see ClusterVersion::Save. Only those stores are asked
+  // that have just answered. The others stay as they are.
+  Task<> Tell(admin::v1::StoreVersion wanted, Instant deadline);
 
   const StoreStatuses& stores() const { return stores_; }
 

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/directory/store_poll.h"
@@ -64,7 +63,7 @@ Task<AnswerOr<UpgradeHold::Result>> UpgradeHold::Drive(
   wanted.set_held_at(release ? 0 : version);
   const Instant until = std::min(now().boot + kSaveDuration, deadline);
   while (true) {
-    co_await poll.Tell(wanted, range::kFirstClusterVersion + 1, deadline);
+    co_await poll.Tell(wanted, deadline);
     if (!IsAnyWriting(version, release, poll.stores()) || now().boot + 2 * kSavePause >= until) {
       co_return ReportHold(version, release, poll.stores());
     }

@@ -6,15 +6,12 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 
 namespace rasputin::server {
 
 namespace {
 
-uint32_t KnownBy(const admin::v1::StoreStatus& store) {
-  return range::VersionOrFirst(store.version().known());
-}
+uint32_t KnownBy(const admin::v1::StoreStatus& store) { return store.version().known(); }
 
 // Returns an empty string if the store does not hinder the upgrade.
 std::string ObstacleAt(const admin::v1::StoreStatus& store, uint32_t cluster_version) {
@@ -81,12 +78,6 @@ HoldProgress JudgeHold(uint32_t cluster_version, bool release,
   if (!store.reachable()) {
     return {absl::StrCat(name, " does not answer", release ? " and may still hold" : "",
                          ": repeat the command when it is back")};
-  }
-  if (KnownBy(store) == range::kFirstClusterVersion) {
-    return {absl::StrCat(name, " runs a program without holds",
-                         release ? ", and may have saved one earlier: repeat the command when it "
-                                   "runs the newer program"
-                                 : ": it copies the hold when it runs the newer program")};
   }
   if (release ? version.held_at() == 0 : version.held_at() >= cluster_version) return {};
   if (!release && version.prepared() > cluster_version) {

@@ -22,7 +22,6 @@ StoreStatuses Knowing(std::initializer_list<uint32_t> versions) {
     admin::v1::StoreStatus* store = stores.Add();
     store->mutable_store()->set_store_id(stores.size());
     store->set_reachable(true);
-    if (known == 1) continue;
     store->mutable_version()->set_known(known);
     store->mutable_version()->set_agrees_in_seconds(60 * store->store().store_id());
   }
@@ -82,7 +81,7 @@ TEST(JudgeHold, SaysWhyAStoreHasNotSavedAndWhetherWaitingHelps) {
     bool release;
     const char* failure;
     bool may_follow;
-  } cases[] = {{0, false, "copies the hold", false},     {0, true, "may have saved one", false},
+  } cases[] = {{0, false, "has not written", true},      {0, true, nullptr, false},
                {1, false, "does not answer:", false},    {1, true, "may still hold", false},
                {2, false, "finishing has begun", false}, {2, true, nullptr, false},
                {3, false, "(no space)", true},           {4, false, nullptr, false},

@@ -22,6 +22,7 @@ using range::Outcome;
 namespace {
 
 constexpr Duration kAttemptDuration = std::chrono::seconds(20);
+constexpr Duration kRaisePause = std::chrono::milliseconds(100);
 
 RangeAnswer RefuseUpgrade(const admin::v1::UpgradeStatus& status) {
   const bool more = status.obstacles_size() > 1;
@@ -51,6 +52,10 @@ Upgrader::Upgrader(const FrontContext& context) : FrontPart(context), hold_(cont
 // from a minority may have lost the raise.
 Task<> Upgrader::Watch() {
   version_->Start(now());
+  while (version_->AwaitsRaise()) {
+    co_await Sleep(kRaisePause);
+    co_await version_->Read(now().boot + kAttemptDuration);
+  }
   if (options_->upgrade.period <= Duration::zero()) co_return;
   while (true) {
     co_await Sleep(options_->upgrade.period);
@@ -118,7 +123,7 @@ Task<RangeAnswer> Upgrader::Record(StorePoll* poll, admin::v1::StoreVersion want
   };
   const Instant until = std::min(now().boot + kSaveDuration, deadline);
   while (true) {
-    co_await poll->Tell(wanted, target, deadline);
+    co_await poll->Tell(wanted, deadline);
     const auto behind = std::find_if(poll->stores().begin(), poll->stores().end(), is_behind);
     if (behind == poll->stores().end()) co_return RangeAnswer();
     if (now().boot + kSavePause >= until) co_return RefuseUnconfirmed(*behind, target);

@@ -43,6 +43,10 @@ PeerLinks::Initial PeerLinks::MakeInitial(const storage::v1::StoreManifest& mani
                                           EventQueue* queue) {
   hello_.cluster = consensus::ClusterId(manifest.cluster_id());
   hello_.store = StoreId(manifest.store_id());
+  // Only the receiver checks a greeting, so an older program must find a reason to refuse.
+  if (manifest.cluster_version() == range::kOldestClusterVersion) {
+    hello_.format = consensus::wire::kFormatOfVersion15;
+  }
   queue_ = queue;
   Initial initial;
   for (const auto& [id, address] : addresses) {

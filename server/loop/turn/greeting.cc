@@ -36,11 +36,13 @@ std::string WhatIsWrong(const storage::v1::StoreManifest& manifest, bool known, 
     return absl::StrCat("store ", hello.store.value(), " is no other store of cluster ",
                         manifest.cluster_id(), " as store ", manifest.store_id(), " knows it now");
   }
-  if (const uint32_t theirs = range::VersionOrFirst(hello.known_version);
-      theirs < cluster_version) {
+  // A store from an older directory is on its way to the newest version.
+  const uint32_t needed = cluster_version < range::kOldestClusterVersion
+                              ? range::kNewestClusterVersion
+                              : cluster_version;
+  if (const uint32_t theirs = range::VersionOrFirst(hello.known_version); theirs < needed) {
     return absl::StrCat("store ", hello.store.value(), " knows only cluster version ", theirs,
-                        ", and the cluster has version ", cluster_version,
-                        ": start a newer program there");
+                        ", and the cluster has version ", needed, ": start a newer program there");
   }
   return "";
 }
@@ -55,8 +57,9 @@ absl::Status GreetingCheck::Check(const storage::v1::StoreManifest& manifest, bo
       std::count(lost.begin(), lost.end(), hello.store.value()) > 0) {
     lost_callers_[hello.store.value()] = {now, hello.peer_address};
   }
-  const std::string wrong =
-      WhatIsWrong(manifest, known, hello, versions == nullptr ? 0 : versions->recorded().in_force);
+  const uint32_t version =
+      versions == nullptr ? manifest.cluster_version() : versions->recorded().in_force;
+  const std::string wrong = WhatIsWrong(manifest, known, hello, version);
   if (wrong.empty()) return absl::OkStatus();
   if (now >= next_log_) {
     next_log_ = now + kLogInterval;

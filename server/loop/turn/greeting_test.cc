@@ -7,6 +7,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
@@ -29,6 +30,7 @@ Hello FromOneToTwo() {
   hello.cluster = ClusterId(42);
   hello.store = StoreId(1);
   hello.to_store = StoreId(2);
+  hello.known_version = range::kNewestClusterVersion;
   return hello;
 }
 
@@ -49,7 +51,7 @@ TEST(Greeting, AStoreThatWasDeclaredLostIsRememberedWhileItKnocks) {
   EXPECT_TRUE(check.ListLostCallers(Instant() + std::chrono::minutes(1)).empty());
 }
 
-TEST(Greeting, AnOlderProgramIsRefusedOnlyWhenTheVersionIsInForce) {
+TEST(Greeting, AnOlderProgramIsLetInOnlyWhileTheClusterHasItsVersion) {
   struct Versions final : VersionPort {
     void Record(uint32_t prepared, uint32_t in_force) override { value = {prepared, in_force, ""}; }
     RecordedVersions recorded() const override { return value; }
@@ -59,12 +61,16 @@ TEST(Greeting, AnOlderProgramIsRefusedOnlyWhenTheVersionIsInForce) {
   const auto greet = [&] {
     return GreetingCheck().Check(StoreTwo(), true, hello, Instant(), &versions).ToString();
   };
-  versions.Record(2, 1);
+  hello.known_version = 15;
+  versions.Record(16, 15);
   EXPECT_EQ(greet(), "OK");
-  versions.Record(2, 2);
-  EXPECT_THAT(greet(), HasSubstr("store 1 knows only cluster version 1"));
-  hello.known_version = 2;
-  EXPECT_EQ(greet(), "OK");
+  for (const uint32_t in_force : {11, 16}) {
+    versions.Record(16, in_force);
+    hello.known_version = 15;
+    EXPECT_THAT(greet(), HasSubstr("store 1 knows only cluster version 15"));
+    hello.known_version = 16;
+    EXPECT_EQ(greet(), "OK");
+  }
 }
 
 TEST(Greeting, EveryOtherIsRefusedWithTheIdsConcerned) {

@@ -5,7 +5,6 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <chrono>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -15,10 +14,6 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kThreadsMax = 16;
-// This allows three round trips over a long distance.
-constexpr std::chrono::milliseconds kProbeTimeout(600);
-// GetStatus waits up to a second for the directory, and another one for the stores.
-constexpr std::chrono::seconds kStatusTimeout(3);
 
 }  // namespace
 
@@ -49,24 +44,18 @@ Probes ProbeAll(const std::vector<std::string>& addresses,
 }
 
 Probes ProbeOthers(const PeerCaller& call_peer, std::vector<std::string> addresses,
-                   const std::string& own_address) {
+                   const std::string& own_address, consensus::Duration timeout) {
   addresses.erase(std::remove(addresses.begin(), addresses.end(), own_address), addresses.end());
   return ProbeAll(addresses, [&](const std::string& address, peer::v1::ProbeResponse* response) {
-    return call_peer(address, kProbePath, peer::v1::ProbeRequest(), response, kProbeTimeout);
+    return call_peer(address, kProbePath, peer::v1::ProbeRequest(), response, timeout);
   });
 }
 
 absl::Status ListStoresOf(const PeerCaller& call_peer, const peer::v1::ProbeResponse& probe,
                           admin::v1::ListStoresResponse* list, consensus::Duration timeout) {
   const std::string& address = probe.client_address();
-  absl::Status answered =
+  const absl::Status answered =
       call_peer(address, kListStoresPath, admin::v1::ListStoresRequest(), list, timeout);
-  if (answered.ok() && list->cluster_id() == 0) {  // Up to version 0.3.0, only the status has it.
-    admin::v1::GetStatusResponse status;
-    answered =
-        call_peer(address, kGetStatusPath, admin::v1::GetStatusRequest(), &status, kStatusTimeout);
-    list->set_cluster_id(status.cluster_id());
-  }
   if (!answered.ok() || list->cluster_id() == probe.cluster_id()) return answered;
   return absl::FailedPreconditionError(address + " leads to another cluster");
 }

@@ -35,7 +35,7 @@ bool IsServedAt(const MethodTraits& method, const Remote& remote) {
   return method.of_etcd || absl::StartsWith(method.path, "/grpc.health.");
 }
 
-// [L-18] Nodes up to 0.3.0 ignore the cluster's id, but refuse a method's name with this suffix.
+// [L-18] The libraries of 0.5.0 add this suffix to a method's name when they name a cluster.
 absl::string_view PathOfMethod(const RequestHeaders& headers) {
   if (headers.cluster_id == 0) return headers.path;
   return absl::StripSuffix(headers.path, "InCluster");

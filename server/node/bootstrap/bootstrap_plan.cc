@@ -86,6 +86,10 @@ absl::Status CheckSeed(const std::string& address, const peer::v1::ProbeResponse
         absl::StrCat("seed ", address, " is already part of cluster ", probe.cluster_id(),
                      "; take it off --seed-peers"));
   }
+  if (probe.known_version() < range::kOldestClusterVersion) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "seed ", address, " runs an older program: start this one there, and initialise again"));
+  }
   if (probe.peer_address() != address) {
     return absl::FailedPreconditionError(
         absl::StrCat("seed ", address, " calls itself ", probe.peer_address(),
@@ -115,12 +119,10 @@ storage::v1::BootstrapRecord PlanCluster(uint64_t cluster_id,
   uint32_t version = range::kNewestClusterVersion;
   for (const auto& probe : probes) version = std::min(version, probe.known_version());
   record.set_cluster_version(version);
-  if (version >= range::kSettingsClusterVersion) {
-    type::v1::Setting* replicas = record.add_settings();
-    replicas->set_name(range::kReplicasSetting);
-    replicas->set_value(absl::StrCat(members));
-    replicas->set_pinned(true);
-  }
+  type::v1::Setting* replicas = record.add_settings();
+  replicas->set_name(range::kReplicasSetting);
+  replicas->set_value(absl::StrCat(members));
+  replicas->set_pinned(true);
   const std::set<uint64_t> stores = PickFirstStores(record, members);
   *record.add_ranges() =
       FirstRange(kMetaRangeId, kMetaCollectionId, CollectionPrefix(kDefaultCollectionId), stores);

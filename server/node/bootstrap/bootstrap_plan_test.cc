@@ -7,6 +7,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
@@ -20,6 +21,7 @@ peer::v1::ProbeResponse Probe(const std::string& address, const std::vector<std:
   probe.set_peer_address(address);
   probe.set_client_address(address + "0");
   probe.set_cluster_id(cluster);
+  probe.set_known_version(range::kNewestClusterVersion);
   for (const std::string& seed : seeds) probe.add_seed_peers(seed);
   return probe;
 }

@@ -151,8 +151,7 @@ void BootstrapService::OnBootstrap(const absl::Cord& body, const Done& done) {
     return done(ToResult(absl::InvalidArgumentError("not a BootstrapRequest")));
   }
   AnswerInBackground(done, [this, request] {
-    const absl::Status status = cluster_init_.Bootstrap(
-        request.has_versioned_manifest() ? request.versioned_manifest() : request.manifest());
+    const absl::Status status = cluster_init_.Bootstrap(request.versioned_manifest());
     return status.ok() ? ToResult(peer::v1::BootstrapResponse()) : ToResult(status);
   });
 }

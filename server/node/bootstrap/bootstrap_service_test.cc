@@ -70,7 +70,7 @@ TEST_F(BootstrapServiceTest, InitReportsAStoreThatCannotBeOpened) {
 
 TEST_F(BootstrapServiceTest, BootstrapAndJoinRunInTheBackground) {
   peer::v1::BootstrapRequest request;
-  *request.mutable_manifest() = TestManifest();
+  *request.mutable_versioned_manifest() = TestManifest();
   Call("Bootstrap", request.SerializeAsString());
   Call("Join", "the request");
   EXPECT_TRUE(answers_.empty());

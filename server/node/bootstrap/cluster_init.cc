@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/startup/manifest.h"
 #include "range/types/formats.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 
@@ -41,7 +42,8 @@ absl::Status AppointedSeedFailed(const std::string& appointed,
 
 storage::v1::StoreManifest ManifestOf(const storage::v1::BootstrapRecord& record, uint64_t store) {
   storage::v1::StoreManifest manifest;
-  manifest.set_format(range::VersionOrFirst(record.cluster_version()));
+  // The receiver writes its own format. This one tells it that no older program is the sender.
+  manifest.set_format(range::kStoreFormat);
   manifest.set_cluster_id(record.cluster_id());
   manifest.set_store_id(store);
   *manifest.mutable_bootstrap() = record;
@@ -186,18 +188,10 @@ absl::Status ClusterInit::SendManifests(const storage::v1::BootstrapRecord& reco
       if (absl::Status marked = ports_.mark_complete(); !marked.ok()) return marked;
     }
     peer::v1::BootstrapRequest request;
-    // The seed may have been restarted with an older program since it was probed.
-    const bool versioned = record.cluster_version() > range::kFirstClusterVersion;
-    *(versioned ? request.mutable_versioned_manifest() : request.mutable_manifest()) =
-        ManifestOf(record, store.store_id());
+    *request.mutable_versioned_manifest() = ManifestOf(record, store.store_id());
     peer::v1::BootstrapResponse response;
     const absl::Status status =
         ports_.call_peer(store.peer_address(), "Bootstrap", request, &response);
-    if (versioned && absl::IsInvalidArgument(status)) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "seed ", store.peer_address(), " does not know cluster version ",
-          record.cluster_version(), ": start the newer program there, and initialise again"));
-    }
     if (!status.ok()) return FailedAt(store.peer_address(), status);
   }
   return absl::OkStatus();
@@ -208,6 +202,10 @@ absl::Status ClusterInit::Bootstrap(const storage::v1::StoreManifest& manifest) 
   if (manifest.cluster_id() == 0 || manifest.store_id() == 0 ||
       manifest.cluster_id() != manifest.bootstrap().cluster_id()) {
     return absl::InvalidArgumentError("the manifest lacks an id");
+  }
+  if (range::IsOlderDirectory(manifest)) {
+    return absl::FailedPreconditionError(
+        "this node runs a newer program than the first seed: start the same program on all seeds");
   }
   for (const auto& store : stores) {
     if (store.store_id() != manifest.store_id()) continue;

@@ -11,6 +11,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 
 namespace rasputin::server {
@@ -78,7 +79,8 @@ class ClusterInitTest : public ::testing::Test {
     }
     if (method == "Bootstrap") {
       if (bootstraps_left_-- <= 0) return absl::UnavailableError("connection reset");
-      return init->Bootstrap(static_cast<const peer::v1::BootstrapRequest&>(request).manifest());
+      return init->Bootstrap(
+          static_cast<const peer::v1::BootstrapRequest&>(request).versioned_manifest());
     }
     const absl::StatusOr<ClusterInit::Result> result = init->Initialize();
     if (!result.ok()) return result.status();
@@ -99,7 +101,7 @@ class ClusterInitTest : public ::testing::Test {
   std::map<std::string, Node> nodes_;
   std::set<std::string> down_;
   std::string down_method_;
-  uint32_t known_version_ = 0;  // Nodes that are added say this.
+  uint32_t known_version_ = range::kNewestClusterVersion;  // Nodes that are added say this.
   bool as_new_store_ = false;
   absl::Status permit_;
   int bootstraps_left_ = 100;
@@ -107,21 +109,39 @@ class ClusterInitTest : public ::testing::Test {
   uint64_t last_cluster_id_ = 100;
 };
 
-// Like a program of cluster version 1, Call reads only BootstrapRequest.manifest.
-TEST_F(ClusterInitTest, ASeedThatIsDowngradedAfterItsProbeGetsNoStore) {
-  known_version_ = 2;
-  AddThree();
-  EXPECT_THAT(nodes_["a:1"].init->Init().status().ToString(),
-              HasSubstr("seed b:1 does not know cluster version 2"));
-  EXPECT_FALSE(nodes_["b:1"].manifest.has_value());
+TEST_F(ClusterInitTest, ASeedOfTheLastReleaseDecidesTheFirstVersion) {
+  AddNode("a:1", {"a:1", "b:1"});
+  known_version_ = range::kOldestClusterVersion;
+  AddNode("b:1", {"a:1", "b:1"});
+  ASSERT_TRUE(nodes_["a:1"].init->Init().ok());
+  EXPECT_EQ(nodes_["a:1"].manifest->bootstrap().cluster_version(), range::kOldestClusterVersion);
 }
 
-TEST_F(ClusterInitTest, OneOlderSeedDecidesTheFirstVersion) {
-  AddNode("b:1", {"a:1", "b:1"});
-  known_version_ = 2;
+TEST_F(ClusterInitTest, FoundsNothingWithAnOlderProgram) {
   AddNode("a:1", {"a:1", "b:1"});
-  ASSERT_TRUE(nodes_["a:1"].init->Init().ok());
-  EXPECT_EQ(nodes_["a:1"].manifest->format(), 1u);
+  known_version_ = range::kOldestClusterVersion - 1;
+  AddNode("b:1", {"a:1", "b:1"});
+  EXPECT_THAT(nodes_["a:1"].init->Init().status().ToString(),
+              HasSubstr("seed b:1 runs an older program"));
+  EXPECT_TRUE(Clusters().empty());
+}
+
+TEST_F(ClusterInitTest, TakesNoStoreFromAnOlderProgram) {
+  AddNode("b:1", {"a:1", "b:1"});
+  storage::v1::StoreManifest manifest;
+  manifest.set_cluster_id(7);
+  manifest.set_store_id(2);
+  manifest.set_format(11);
+  manifest.mutable_bootstrap()->set_cluster_id(7);
+  manifest.mutable_bootstrap()->set_cluster_version(11);
+  type::v1::StoreDescriptor* store = manifest.mutable_bootstrap()->add_stores();
+  store->set_store_id(2);
+  store->set_peer_address("b:1");
+  EXPECT_THAT(nodes_["b:1"].init->Bootstrap(manifest).ToString(), HasSubstr("the same program"));
+  EXPECT_TRUE(Clusters().empty());
+  // Today's program may finish an initialisation that an older one has begun.
+  manifest.set_format(range::kStoreFormat);
+  EXPECT_TRUE(nodes_["b:1"].init->Bootstrap(manifest).ok());
 }
 
 TEST_F(ClusterInitTest, AnyNodeInitialisesAllSeeds) {

@@ -6,9 +6,19 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "range/startup/manifest.h"
 #include "range/types/formats.h"
 
 namespace rasputin::server {
+namespace {
+
+absl::Status RefuseOlderCluster() {
+  return absl::FailedPreconditionError(
+      absl::StrCat("its cluster is below cluster version ", range::kOldestClusterVersion,
+                   ": upgrade its nodes first, or start their program here"));
+}
+
+}  // namespace
 
 ClusterJoin::ClusterJoin(Self self, Ports ports)
     : self_(std::move(self)), ports_(std::move(ports)) {}
@@ -77,6 +87,12 @@ std::vector<peer::v1::ProbeResponse> ClusterJoin::ProbeSeeds(std::vector<std::st
 }
 
 absl::Status ClusterJoin::Join(const peer::v1::ProbeResponse& seed) {
+  // The cluster would list a store that can never talk to it, so this is asked beforehand.
+  if (seed.known_version() < range::kOldestClusterVersion) return RefuseOlderCluster();
+  if (seed.known_version() < range::kNewestClusterVersion && ports_.is_older_cluster != nullptr &&
+      ports_.is_older_cluster(seed)) {
+    return RefuseOlderCluster();
+  }
   peer::v1::JoinRequest request;
   request.set_cluster_id(seed.cluster_id());
   *request.mutable_store() = self_.store;
@@ -90,6 +106,7 @@ absl::Status ClusterJoin::Join(const peer::v1::ProbeResponse& seed) {
       !manifest.joined()) {
     return absl::InternalError("the answer is not the manifest of a store that joins");
   }
+  if (range::IsOlderDirectory(manifest)) return RefuseOlderCluster();
   return ports_.adopt(manifest);
 }
 

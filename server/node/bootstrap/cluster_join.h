@@ -31,6 +31,9 @@ class ClusterJoin {
 
   struct Ports {
     PeerServiceCaller call_peer;
+    // Returns whether the seed says that its cluster is below range::kOldestClusterVersion. It may
+    // be null if this node was a member of the cluster before.
+    std::function<bool(const peer::v1::ProbeResponse& seed)> is_older_cluster;
     std::function<bool()> has_store;
     // Makes this node the store of the manifest and begins to serve it.
     std::function<absl::Status(const storage::v1::StoreManifest&)> adopt;

@@ -10,6 +10,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
@@ -30,6 +31,7 @@ class ClusterJoinTest : public ::testing::Test {
     peer::v1::ProbeResponse& probe = seeds_[address];
     probe.set_peer_address(address);
     probe.set_cluster_id(cluster);
+    probe.set_known_version(range::kNewestClusterVersion);
     for (const char* seed : {"a:1", "b:1", "c:1"}) probe.add_seed_peers(seed);
   }
 
@@ -52,6 +54,7 @@ class ClusterJoinTest : public ::testing::Test {
     manifest->set_cluster_id(join.cluster_id());
     manifest->set_store_id(store->second);
     manifest->set_joined(true);
+    manifest->set_cluster_version(range::kNewestClusterVersion);
     return absl::OkStatus();
   }
 

@@ -10,6 +10,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "range/types/formats.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 #include "server/node/bootstrap/random_id.h"
@@ -40,10 +42,20 @@ ClusterJoin::Self JoinSelf(const NodeInfo& node) {
   return self;
 }
 
+// GetStatus waits up to a second for the directory, and another one for the stores.
+constexpr std::chrono::seconds kStatusTimeout(3);
+
 ClusterJoin::Ports JoinPorts(LocalStore* store, ClusterInit* init, const PeerCaller& call_peer) {
   ClusterJoin::Ports ports;
   ports.call_peer =
       BindPeerService(call_peer, ClusterJoin::kProbeTimeout, ClusterJoin::kJoinTimeout);
+  ports.is_older_cluster = [call_peer](const peer::v1::ProbeResponse& seed) {
+    admin::v1::GetStatusResponse status;
+    const absl::Status asked = call_peer(seed.client_address(), kGetStatusPath,
+                                         admin::v1::GetStatusRequest(), &status, kStatusTimeout);
+    return asked.ok() && status.cluster_id() == seed.cluster_id() && status.has_upgrade() &&
+           status.upgrade().cluster_version() < range::kOldestClusterVersion;
+  };
   ports.has_store = [store] { return store->manifest().has_value(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };
   ports.finish_init = [init] { init->Init().IgnoreError(); };

@@ -7,6 +7,7 @@
 #include "absl/status/status.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "server/loop/turn/log_lines.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/bootstrap/bootstrap_service.h"
@@ -56,6 +57,20 @@ TEST_F(JoinLoopTest, RepeatsWithOneTokenUntilTheClusterGivesAnId) {
   EXPECT_TRUE(store->is_open());
   EXPECT_EQ(peers_.join_tokens.at(0), peers_.join_tokens.at(1));
   EXPECT_TRUE(scheduler_.idle());
+}
+
+TEST_F(JoinLoopTest, AsksNoOlderClusterForAnId) {
+  peers_.new_store_id = 4;
+  peers_.cluster_version = range::kOldestClusterVersion - 1;
+  for (const uint32_t known : {range::kOldestClusterVersion - 1, range::kOldestClusterVersion}) {
+    peers_.Add("n2:1", kTestCluster, 2).set_known_version(known);
+    scheduler_.Advance(2000);
+    EXPECT_THAT(loop_.waiting_text(), HasSubstr("upgrade its nodes first"));
+    EXPECT_THAT(peers_.join_tokens, IsEmpty());
+  }
+  peers_.cluster_version = range::kOldestClusterVersion;
+  scheduler_.Advance(2000);
+  EXPECT_TRUE(store->is_open());
 }
 
 TEST_F(JoinLoopTest, LogsTheSameObstacleOnceAndEndsAtShutdown) {

@@ -15,7 +15,6 @@
 #include "absl/time/civil_time.h"
 #include "absl/time/time.h"
 #include "range/types/file_checksum.h"
-#include "range/types/formats.h"
 
 namespace rasputin::server {
 namespace {
@@ -60,7 +59,6 @@ bool ClockRecord::IsDateConfirmed(int64_t wall_us) const {
 }
 
 range::StoreOptions ClockRecord::Open(range::StoreOptions options, int64_t wall_us,
-                                      uint32_t cluster_version,
                                       consensus::log::SegmentDirectory* log) {
   log_ = log;
   const bool confirmed = IsDateConfirmed(wall_us);
@@ -80,14 +78,12 @@ range::StoreOptions ClockRecord::Open(range::StoreOptions options, int64_t wall_
                     "right. event=clock-jumped";
   }
   if (flags_.rewind_versions) {
-    options.rewinds_versions = confirmed && cluster_version >= range::kRecoveryClusterVersion;
+    options.rewinds_versions = confirmed;
     LOG(WARNING) << (options.rewinds_versions
                          ? "Ranges whose versions lie in the future are taken back to the present. "
                            "Restart without --rewind-versions when `rasputin doctor` names none."
-                     : confirmed ? "The flag --rewind-versions does nothing yet. Run `rasputin "
-                                   "cluster upgrade --finish`, and restart the node."
-                                 : "The flag --rewind-versions does nothing without today's date "
-                                   "in --confirm-date.")
+                         : "The flag --rewind-versions does nothing without today's date "
+                           "in --confirm-date.")
                  << " event=rewind-asked";
   }
   Record(options.clock_start_us == 0 ? wall_us : options.clock_start_us);

@@ -28,8 +28,8 @@ class ClockRecord {
       : flags_(*flags), scheduler_(scheduler), store_time_us_(std::move(store_time_us)) {}
 
   // Returns `options` with what they say about time, for a store that opens when the wall clock
-  // shows `wall_us`. `cluster_version` is that of its manifest.
-  range::StoreOptions Open(range::StoreOptions options, int64_t wall_us, uint32_t cluster_version,
+  // shows `wall_us`.
+  range::StoreOptions Open(range::StoreOptions options, int64_t wall_us,
                            consensus::log::SegmentDirectory* log);
   // Call this once the store is open. It records the time now and then.
   void Start();

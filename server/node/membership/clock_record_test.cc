@@ -9,7 +9,6 @@
 #include <fstream>
 
 #include "consensus/log/testing/memory_directory.h"
-#include "range/types/formats.h"
 #include "server/os/background/testing/manual_scheduler.h"
 
 namespace rasputin::server {
@@ -20,9 +19,8 @@ constexpr int64_t kNewYearUs = 1'893'456'000'000'000;  // 2030-01-01.
 
 class ClockRecordTest : public testing::Test {
  protected:
-  range::StoreOptions StartOnDay(int64_t day, uint32_t version = range::kRecoveryClusterVersion) {
-    return ClockRecord(&flags_, &scheduler_, nullptr)
-        .Open({}, kNewYearUs + day * kDayUs, version, &log_);
+  range::StoreOptions StartOnDay(int64_t day) {
+    return ClockRecord(&flags_, &scheduler_, nullptr).Open({}, kNewYearUs + day * kDayUs, &log_);
   }
 
   Flags flags_;
@@ -64,17 +62,16 @@ TEST_F(ClockRecordTest, AStoreThatANodeGainsBeginsWithTheTimeOfTheFirst) {
 
 TEST_F(ClockRecordTest, ARunningStoreKeepsItsRecordFresh) {
   ClockRecord record(&flags_, &scheduler_, [] { return kNewYearUs + 100 * kDayUs; });
-  record.Open({}, kNewYearUs, range::kRecoveryClusterVersion, &log_);
+  record.Open({}, kNewYearUs, &log_);
   record.Start();
   scheduler_.Advance(300000);
   EXPECT_EQ(StartOnDay(101).clock_start_us, 0);
 }
 
-TEST_F(ClockRecordTest, ARewindNeedsTheDateAndTheClusterVersion) {
+TEST_F(ClockRecordTest, ARewindNeedsTheDate) {
   flags_.rewind_versions = true;
   EXPECT_FALSE(StartOnDay(0).rewinds_versions);
   flags_.confirm_date = "2030-01-01";
-  EXPECT_FALSE(StartOnDay(0, range::kCollectionsClusterVersion).rewinds_versions);
   EXPECT_FALSE(StartOnDay(-1).rewinds_versions);
   EXPECT_TRUE(StartOnDay(0).rewinds_versions);
 }

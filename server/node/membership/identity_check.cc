@@ -1,4 +1,4 @@
-// Implements the three checks of identity_check.h.
+// Implements the checks of identity_check.h.
 
 #include "server/node/membership/identity_check.h"
 
@@ -13,6 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_groups.h"
 #include "consensus/core/types.h"
+#include "range/startup/manifest.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 
@@ -22,9 +24,9 @@ namespace {
 using storage::v1::StoreManifest;
 
 constexpr consensus::Duration kIdentityListTimeout = std::chrono::seconds(1);
-// This is long because a store at the old address must not be overlooked. A machine where nothing
-// listens refuses the connection at once.
-constexpr consensus::Duration kOldAddressTimeout = std::chrono::seconds(5);
+// This is long, for a node that must not be overlooked. A machine where nothing listens refuses the
+// connection at once.
+constexpr consensus::Duration kPatientProbeTimeout = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kRecheckPeriod = std::chrono::seconds(3);
 constexpr int kRechecks = 20;
 
@@ -56,6 +58,9 @@ absl::Status IdentityCheck::Check(const StoreManifest& manifest,
   first_probes_.erase(node_.peer_address);
   absl::Status status = CheckClaims(manifest, first_probes_);
   if (status.ok()) status = CheckNotForgotten(manifest);
+  if (status.ok() && range::IsOlderDirectory(manifest)) {
+    status = CheckOlderProgramsAreStopped(manifest, addresses);
+  }
   if (!status.ok()) return status;
   if (!node_.given_seeds.empty()) {
     const std::string outdated =
@@ -144,6 +149,26 @@ absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) con
   return absl::OkStatus();
 }
 
+// Opening the store cannot be undone, so a slow node gets more time than at other starts.
+absl::Status IdentityCheck::CheckOlderProgramsAreStopped(
+    const StoreManifest& manifest, const std::vector<std::string>& addresses) const {
+  for (const auto& [address, probe] :
+       ProbeOthers(call_peer_, addresses, node_.peer_address, kPatientProbeTimeout)) {
+    if (probe.cluster_id() != manifest.cluster_id() ||
+        probe.known_version() >= range::kNewestClusterVersion) {
+      continue;
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        "--storage-dir ", node_.storage_dir, " has cluster version ",
+        range::VersionOrFirst(manifest.cluster_version()), ", and the node at ", address,
+        " still runs an older program; a rolling upgrade needs cluster version ",
+        range::kOldestClusterVersion,
+        ", so stop all nodes before you start this program on any, or start the older program "
+        "here again; nothing was changed"));
+  }
+  return absl::OkStatus();
+}
+
 bool IdentityCheck::IsTwin(const StoreManifest& manifest,
                            const peer::v1::ProbeResponse& probe) const {
   return probe.cluster_id() == manifest.cluster_id() && probe.store_id() == manifest.store_id() &&
@@ -163,7 +188,7 @@ absl::Status IdentityCheck::CheckRunsNowhereElse(const StoreManifest& manifest,
                                                  const std::string& old_address) const {
   peer::v1::ProbeResponse probe;
   const absl::Status answered =
-      call_peer_(old_address, kProbePath, peer::v1::ProbeRequest(), &probe, kOldAddressTimeout);
+      call_peer_(old_address, kProbePath, peer::v1::ProbeRequest(), &probe, kPatientProbeTimeout);
   if (answered.ok() && IsTwin(manifest, probe)) return RefuseTwin(manifest, old_address);
   LOG(WARNING) << "Store " << manifest.store_id() << " was at " << old_address << " and is at "
                << node_.peer_address << " now. The others will be told. event=store-moved";

@@ -1,9 +1,10 @@
 // Asks the other nodes at the start whether this node may use the store in its directory.
 //
-// Three cases are refused because they would do harm. The store already runs elsewhere. An operator
-// has declared it lost. Or another cluster counts this node as a member, so that its clients would
-// get answers from the wrong cluster. Outdated seeds cause only a warning, because a store knows
-// where the others are.
+// Four cases are refused because they would do harm. The store already runs elsewhere. An operator
+// has declared it lost. Another cluster counts this node as a member, so that its clients would get
+// answers from the wrong cluster. Or the directory is an older one, and its cluster still runs the
+// older program. Outdated seeds cause only a warning, because a store knows where the others
+// are.
 //
 // The methods block. The starting thread calls Check, DiscardProbes and WatchLateSeeds, and other
 // threads only read afterwards.
@@ -13,6 +14,7 @@
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "rasputin/peer/v1/peer.pb.h"
@@ -51,6 +53,8 @@ class IdentityCheck {
   // Returns whether the stores that `survivor` calls lost have a quorum of the meta range.
   bool LostStoresStillServe(const peer::v1::ProbeResponse& survivor) const;
   absl::Status CheckNotForgotten(const storage::v1::StoreManifest& manifest) const;
+  absl::Status CheckOlderProgramsAreStopped(const storage::v1::StoreManifest& manifest,
+                                            const std::vector<std::string>& addresses) const;
   absl::Status CheckRunsNowhereElse(const storage::v1::StoreManifest& manifest,
                                     const std::string& old_address) const;
   // Returns whether another process has answered for this store.

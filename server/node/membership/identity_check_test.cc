@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/net/peer/testing/fake_peers.h"
 #include "server/node/bootstrap/testing/test_node.h"
@@ -69,6 +70,23 @@ TEST_F(IdentityCheckTest, RefusesAStoreThatItsOwnClusterDeclaredLost) {
   EXPECT_EQ(Refusal(), "");
   peers_.Add("n3:1", kTestCluster, 3).add_forgotten_store_ids(1);
   EXPECT_THAT(Refusal(), HasSubstr("declared lost"));
+}
+
+TEST_F(IdentityCheckTest, RefusesAnOlderDirectoryWhileItsClusterRunsAnOlderProgram) {
+  storage::v1::StoreManifest older = TestManifest(1);
+  older.set_format(11);
+  older.set_cluster_version(11);
+  older.mutable_bootstrap()->set_cluster_version(11);
+  storage::v1::StoreBook book;
+  *book.mutable_stores() = older.bootstrap().stores();
+  peers_.Add("n2:1", kOtherCluster, 2).set_known_version(11);
+  EXPECT_TRUE(check_.Check(older, book).ok());
+  peers_.Add("n3:1", kTestCluster, 3).set_known_version(range::kOldestClusterVersion);
+  EXPECT_THAT(check_.Check(older, book).ToString(), HasSubstr("n3:1 still runs an older program"));
+  EXPECT_EQ(Refusal(), "");
+  // A store that has taken the step must start even if an old node returns.
+  older.set_format(range::kStoreFormat);
+  EXPECT_TRUE(check_.Check(older, book).ok());
 }
 
 TEST_F(IdentityCheckTest, ClaimsOfLateSeedsEndTheProcess) {

@@ -53,7 +53,6 @@ absl::Status SaveHold(consensus::log::SegmentDirectory* log, uint32_t version) {
 
 // The first release that finds a format stays in the file. Only an error message depends on it.
 void NoteRelease(consensus::log::SegmentDirectory* log, uint32_t format) {
-  if (format == range::kFirstClusterVersion) return;
   const std::string prefix = absl::StrCat(format, " ");
   if (absl::StartsWith(log->ReadFile(kReleaseFile).value_or(""), prefix)) return;
   log->ReplaceFile(kReleaseFile, absl::StrCat(prefix, api::Version())).IgnoreError();
@@ -68,7 +67,7 @@ void VersionRecorder::Open(const storage::v1::StoreManifest& manifest,
   found.in_force = range::VersionOrFirst(manifest.cluster_version());
   found.held_at = LoadHold(log, found.prepared);
   NoteRelease(log, found.prepared);
-  LOG_IF(INFO, found.in_force < range::kNewestClusterVersion)
+  LOG_IF(INFO, found.prepared < range::kNewestClusterVersion)
       << "The store has cluster version " << found.in_force << ", and this program knows "
       << range::kNewestClusterVersion
       << ". `rasputin cluster upgrade` shows when the way back closes. event=upgrade-unfinished";

@@ -1,6 +1,6 @@
 // Writes cluster versions into the manifest of the open store, in the background.
 //
-// It keeps two more files beside the manifest, which version 0.1.0 ignores. HOLD has the version at
+// It keeps two more files beside the manifest. HOLD has the version at
 // which an operator holds the cluster. RELEASE tells older programs which release opens the store.
 //
 // A failed write stops nothing: it is reported, and the front end asks again. Nobody else writes

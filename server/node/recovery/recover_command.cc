@@ -32,6 +32,7 @@
 #include "range/offline/offline_store.h"
 #include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
+#include "range/startup/manifest.h"
 #include "server/node/recovery/audit_file.h"
 #include "server/node/recovery/loss_file.h"
 #include "server/node/recovery/node_directories.h"
@@ -79,11 +80,6 @@ takes them all, and one report covers them. --lost-stores must name every store 
       --repair-by-hand     goes on if a range cannot apply its log, and prints what you must do
       --accept-loss-of-acknowledged-writes    does it
 )";
-
-constexpr char kPositionsUnchecked[] =
-    "WARNING: the cluster's upgrade is not finished, so its clients will NOT learn of the loss.\n"
-    "Before you start a survivor, stop every `backup --follow` for good, and every program that\n"
-    "subscribes, watches or reads a log. They must begin anew.\n";
 
 struct Options {
   std::string command;
@@ -250,14 +246,21 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   const auto manifest = range::Store::ReadManifest(opened.log.get());
   there.Update(manifest.ok() ? CheckOwner(*opened.directory, *manifest) : manifest.status());
   there.Update(CheckMarksAreThere(*opened.directory));
+  // [R-35] Only a node can ask whether the rest of the cluster still runs the older program.
+  if (there.ok() && range::IsOlderDirectory(*manifest)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        opened.path,
+        " is from an older cluster: recover it with the release that wrote it, or "
+        "stop all nodes, start this program on the directory once, stop it, and repeat"));
+  }
   if (there.ok()) there = opened.directory->PrepareState();
   if (!there.ok()) return there;
   kv::RocksOptions rocks;
   rocks.path = opened.directory->state_path();
   rocks.blocking = true;
   kv::BulkOptions bulk;
-  // A tool never changes the format of a directory, and holds back no entry.
-  bulk.may_separate = [] { return false; };
+  // A tool begins no bulk files, and holds back no entry.
+  bulk.may_separate = false;
   bulk.unsynced_bytes_max = ~uint64_t{0};
   bulk.queue_bytes = 0;
   bulk.store_id = StoreOfSegments(opened.directory->log_path());
@@ -380,8 +383,7 @@ absl::StatusOr<NodePlan> Plan(const Options& options, const std::vector<Opened>&
   std::vector<SurvivorReport>& reports = chosen->reports;
   if (absl::Status known = CheckLostAreKnown(options, stores[0], reports); !known.ok())
     return known;
-  const uint32_t version = stores[0].store->manifest().cluster_version();
-  absl::StatusOr<RecoveryPlan> plan = range::PlanRecovery(reports, options.lost, version);
+  absl::StatusOr<RecoveryPlan> plan = range::PlanRecovery(reports, options.lost);
   if (plan.ok() && (chosen->is_alone || chosen->lacks_own) &&
       (LacksLeasedKeys(*plan) || (plan->leases.is_partial && !options.quick))) {
     for (const Opened& one : stores) {
@@ -389,7 +391,7 @@ absl::StatusOr<NodePlan> Plan(const Options& options, const std::vector<Opened>&
       if (!full.lists_leased_keys()) continue;
       *std::ranges::find(reports, full.store_id(), &SurvivorReport::store_id) = std::move(full);
     }
-    plan = range::PlanRecovery(reports, options.lost, version);
+    plan = range::PlanRecovery(reports, options.lost);
   }
   if (!plan.ok()) return plan.status();
   const auto has_begun = [&](const auto& report) { return HasForgottenAll(report, options.lost); };
@@ -487,7 +489,7 @@ void ShowLeaseRepairs(const range::LeaseRepairs& repairs, std::ostream* out) {
     *out << KeyText(key) << " may have left its client lease, and then stays: check it later\n";
   }
   if (!repairs.is_partial) return;
-  *out << "a report is from --quick or an older program, so a key with a client lease may stay for "
+  *out << "a report is from --quick, so a key with a client lease may stay for "
           "ever, and a lock taken: delete such keys after the start\n";
 }
 
@@ -602,7 +604,6 @@ int LostMajority(const Options& options, const NodePlan& plan, std::vector<Opene
           "stores and replicas\n(`rasputin range replicas RANGE add STORE` for each range); then "
           "`rasputin store forget` for each of "
        << Names(options.lost) << ".\n";
-  if (!first.store->BeginsHistories()) *out << kPositionsUnchecked;
   return kDone;
 }
 

@@ -183,7 +183,7 @@ bool StoreVerifier::CheckTables(const kv::Engine& tables) {
 std::unique_ptr<kv::Engine> StoreVerifier::CheckValues(uint64_t store, kv::Engine* tables) {
   kv::BulkOptions options;
   options.store_id = store;
-  options.may_separate = [] { return false; };
+  options.may_separate = false;
   options.on_damage = [this](const std::string& where) {
     NoteMinor(kValuesPart, where + "; the running node asks other replicas for it");
   };

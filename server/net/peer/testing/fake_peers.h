@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/net/peer/peer_caller.h"
@@ -27,6 +28,7 @@ struct FakePeers {
     probe.set_client_address(address);
     probe.set_cluster_id(cluster);
     probe.set_store_id(store);
+    probe.set_known_version(range::kNewestClusterVersion);
     return probe;
   }
 
@@ -39,15 +41,18 @@ struct FakePeers {
       if (path == kProbePath) {
         response->CheckTypeAndMergeFrom(node->second);
       } else if (path == kGetStatusPath) {
-        static_cast<admin::v1::GetStatusResponse*>(response)->set_cluster_id(
-            node->second.cluster_id());
+        auto* status = static_cast<admin::v1::GetStatusResponse*>(response);
+        status->set_cluster_id(node->second.cluster_id());
+        status->mutable_upgrade()->set_cluster_version(cluster_version);
       } else if (path == kCheckStopPath) {
         auto* verdict = static_cast<admin::v1::CheckStopResponse*>(response);
         *verdict = stop;
         verdict->set_cluster_id(node->second.cluster_id());
         verdict->set_may_stop(stop.obstacle().empty());
       } else if (path == kListStoresPath) {
-        response->CheckTypeAndMergeFrom(list);
+        auto* stores = static_cast<admin::v1::ListStoresResponse*>(response);
+        *stores = list;
+        if (list.cluster_id() == 0) stores->set_cluster_id(node->second.cluster_id());
       } else if (path == std::string(kPeerService) + "Join") {
         join_tokens.push_back(static_cast<const peer::v1::JoinRequest&>(request).join_token());
         if (new_store_id == 0) return absl::UnavailableError("no quorum");
@@ -55,6 +60,7 @@ struct FakePeers {
         manifest->set_cluster_id(node->second.cluster_id());
         manifest->set_store_id(new_store_id);
         manifest->set_joined(true);
+        manifest->set_cluster_version(cluster_version);
       } else {
         return absl::UnimplementedError(path);
       }
@@ -63,6 +69,7 @@ struct FakePeers {
   }
 
   std::map<std::string, peer::v1::ProbeResponse> nodes;
+  uint32_t cluster_version = range::kNewestClusterVersion;
   admin::v1::CheckStopResponse stop;  // Without an obstacle it is a yes.
   admin::v1::ListStoresResponse list;
   uint64_t new_store_id = 0;  // Join gives this id, or fails if it is 0.

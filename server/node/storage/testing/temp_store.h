@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/node/storage/local_store.h"
 
@@ -35,6 +36,7 @@ inline storage::v1::StoreManifest TestManifest(uint64_t store_id = 1) {
   manifest.set_cluster_id(kTestCluster);
   manifest.set_store_id(store_id);
   manifest.mutable_bootstrap()->set_cluster_id(kTestCluster);
+  manifest.mutable_bootstrap()->set_cluster_version(range::kNewestClusterVersion);
   for (uint64_t id = 1; id <= 3; ++id) {
     auto* store = manifest.mutable_bootstrap()->add_stores();
     store->set_store_id(id);
