@@ -101,7 +101,7 @@ void SetRequest(const Curl& curl, CURL* handle, const HttpRequest& request) {
   curl.set(handle, CURLOPT_URL, url.c_str());
   curl.set(handle, CURLOPT_PATH_AS_IS, 1L);
   curl.set(handle, CURLOPT_CUSTOMREQUEST, request.method.c_str());
-  if (request.method == "PUT" || request.method == "POST") {
+  if (request.method == "PUT" || request.method == "POST" || request.method == "PATCH") {
     curl.set(handle, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body.size()));
     curl.set(handle, CURLOPT_POSTFIELDS, request.body.empty() ? "" : request.body.data());
   }
@@ -109,26 +109,28 @@ void SetRequest(const Curl& curl, CURL* handle, const HttpRequest& request) {
   curl.set(handle, CURLOPT_HTTP_VERSION, int64_t{CURL_HTTP_VERSION_1_1});
   curl.set(handle, CURLOPT_BUFFERSIZE, 256L << 10);
   curl.set(handle, CURLOPT_NOSIGNAL, 1L);
+  if (!request.may_use_proxy) curl.set(handle, CURLOPT_PROXY, "");
+  curl.set(handle, CURLOPT_TIMEOUT_MS, int64_t{request.timeout.count()});
   curl.set(handle, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
   curl.set(handle, CURLOPT_LOW_SPEED_LIMIT, kStalledBytesPerSecond);
   curl.set(handle, CURLOPT_LOW_SPEED_TIME, kStalledSeconds);
 }
 
-absl::Status TransferError(CURLcode code, const std::string& origin, absl::string_view reason) {
-  const std::string fault = absl::StrCat(origin, ": ", reason);
+absl::Status TransferError(CURLcode code, const std::string& origin, absl::string_view reason,
+                           const HttpAdvice& advice) {
+  const std::string fault = absl::StrCat(origin, ": ", reason, "; ");
   switch (code) {
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-      return absl::FailedPreconditionError(
-          fault + "; install ca-certificates, or name the server's authority in AWS_CA_BUNDLE");
+      return absl::FailedPreconditionError(fault + advice.untrusted);
     case CURLE_WRITE_ERROR:
-      return absl::FailedPreconditionError(origin +
-                                           " sends too long an answer; check AWS_ENDPOINT_URL");
+      return absl::FailedPreconditionError(origin + " sends too long an answer; " +
+                                           advice.wrong_address);
     case CURLE_URL_MALFORMAT:
     case CURLE_UNSUPPORTED_PROTOCOL:
-      return absl::FailedPreconditionError(fault + "; check AWS_ENDPOINT_URL");
+      return absl::FailedPreconditionError(fault + advice.wrong_address);
     default:
-      return absl::UnavailableError(fault + "; check the server, the network and AWS_ENDPOINT_URL");
+      return absl::UnavailableError(fault + advice.no_answer);
   }
 }
 
@@ -218,7 +220,8 @@ absl::StatusOr<HttpAnswer> Http::Send(const HttpRequest& request) {
   const std::lock_guard<std::mutex> guard(mutex_);
   idle_handles_.push_back(handle);
   if (code == CURLE_OK) return answer;
-  return TransferError(code, request.origin, reason[0] != '\0' ? reason : curl.describe(code));
+  return TransferError(code, request.origin, reason[0] != '\0' ? reason : curl.describe(code),
+                       advice_);
 }
 
 }  // namespace rasputin::client::storage

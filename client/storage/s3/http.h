@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_CLIENT_STORAGE_S3_HTTP_H_
 #define RASPUTIN_CLIENT_STORAGE_S3_HTTP_H_
 
+#include <chrono>
 #include <cstddef>
 #include <map>
 #include <mutex>
@@ -33,6 +34,16 @@ struct HttpRequest {
   Fields query;
   Fields headers;  // Names are in lower case, also in an answer.
   absl::string_view body;
+  std::chrono::milliseconds timeout{0};  // With 0, only a transfer that stalls is given up.
+  bool may_use_proxy = true;             // The environment names it.
+};
+
+// One of these ends the message of each error.
+struct HttpAdvice {
+  std::string untrusted =
+      "install ca-certificates, or name the server's authority in AWS_CA_BUNDLE";
+  std::string wrong_address = "check AWS_ENDPOINT_URL";
+  std::string no_answer = "check the server, the network and AWS_ENDPOINT_URL";
 };
 
 struct HttpAnswer {
@@ -50,7 +61,8 @@ std::string DecodeField(absl::string_view text);
 class Http {
  public:
   // With an empty `ca_bundle` it trusts the system's authorities.
-  explicit Http(std::string ca_bundle) : ca_bundle_(std::move(ca_bundle)) {}
+  explicit Http(std::string ca_bundle, HttpAdvice advice = {})
+      : ca_bundle_(std::move(ca_bundle)), advice_(std::move(advice)) {}
   ~Http();
 
   // Any complete answer is a success. Errors are UNAVAILABLE or FAILED_PRECONDITION.
@@ -60,6 +72,7 @@ class Http {
   void* TakeHandle();
 
   const std::string ca_bundle_;
+  const HttpAdvice advice_;
   std::mutex mutex_;
   std::vector<void*> idle_handles_;  // Each has its own connection.
 };
