@@ -46,7 +46,7 @@ absl::StatusOr<std::string> Archive::Get(const std::string& name) {
 }
 
 absl::Status Archive::Lock() {
-  return Insist([&] { return storage_->Lock(options_.should_stop); });
+  return Insist([&] { return storage_->Lock(); });
 }
 
 absl::StatusOr<std::vector<std::string>> Archive::List(const std::string& prefix) {

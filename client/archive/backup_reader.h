@@ -62,8 +62,8 @@ class BackupReader {
   // See Index for these two.
   const absl::Status& damage() const { return damage_; }
   const absl::Status& spare() const { return spare_; }
-  // Returns whether version 0.4.0 can read the backup too.
-  bool has_released_format() const { return has_released_format_; }
+  // Returns whether the backup has one of the formats 1 to 5.
+  bool has_earlier_format() const { return has_earlier_format_; }
   // It includes the retired collections.
   const Manifest& manifest() const { return manifest_; }
   // Returns the newest base from which a restore point can be reached.
@@ -92,7 +92,7 @@ class BackupReader {
   Manifest manifest_;
   absl::Status damage_;
   absl::Status spare_;
-  bool has_released_format_ = false;
+  bool has_earlier_format_ = false;
   std::unique_ptr<ReaderLease> lease_;
 };
 

@@ -101,8 +101,8 @@ absl::StatusOr<Index> ReadIndexOnce(Archive* archive) {
   index.spare = copy.status();
 
   const absl::StatusOr<std::vector<std::string>> names = archive->List(kCommitPrefix);
-  // A reader of a released backup needs no right to list it.
-  if (!names.ok() && !(copy.ok() && HasReleasedFormat(index.file.value_or(""))))
+  // A reader of a backup without commits needs no right to list it.
+  if (!names.ok() && !(copy.ok() && HasEarlierFormat(index.file.value_or(""))))
     return names.status();
   const std::vector<std::string> listed = names.value_or(std::vector<std::string>());
   const std::vector<uint64_t> numbers = CommitsAmong(listed);

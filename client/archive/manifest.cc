@@ -69,7 +69,7 @@ absl::Status CheckFormat(uint64_t format) {
                                                     kBackupFormat, "; use a newer rasputin"));
 }
 
-bool HasReleasedFormat(absl::string_view bytes) {
+bool HasEarlierFormat(absl::string_view bytes) {
   return !absl::StrContains(bytes.substr(0, bytes.find('\n')),
                             absl::StrCat(kTitle, " ", kBackupFormat));
 }

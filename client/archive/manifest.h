@@ -27,9 +27,6 @@ inline constexpr uint64_t kBackupFormat = 6;
 inline constexpr char kManifestName[] = "MANIFEST";
 // Without a manifest, this file shows a backup that was interrupted.
 inline constexpr char kDraftName[] = "MANIFEST.unfinished";
-// Version 0.4.0 and earlier ones use this name instead, and delete such a backup even while it is
-// written. In a folder, each of their manifests has this name before it is renamed.
-inline constexpr char kReleasedDraftName[] = "MANIFEST.new";
 
 // Returns the *content* of a manifest, unless that is too large for a file.
 absl::StatusOr<std::string> SerializeManifest(const Manifest& manifest);
@@ -38,8 +35,8 @@ std::string EncodeManifest(const std::string& content, const Codec& codec);
 absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, Codec* codec,
                                         const std::string& path, std::string* content);
 absl::Status CheckFormat(uint64_t format);
-// Returns whether version 0.4.0 or an earlier one could be writing this file.
-bool HasReleasedFormat(absl::string_view bytes);
+// Returns whether the file is of a format without commits.
+bool HasEarlierFormat(absl::string_view bytes);
 
 inline bool HasEnded(const SavedCollection& saved) {
   return saved.dropped() || saved.interrupted();

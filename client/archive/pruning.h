@@ -35,7 +35,7 @@ struct ListedIds {
   // Makes it the manifest's last list.
   void NoteIn(Manifest* manifest) const;
 
-  uint64_t next = 0;  // Older nodes do not tell it.
+  uint64_t next = 0;  // It is 0 before the first list.
   std::set<uint64_t> living;
   std::vector<uint64_t> unready;  // These are closed, or still being created.
 };

@@ -2,27 +2,19 @@
 
 #include "client/archive/publisher.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
-#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
-#include "client/storage/file_error.h"
 #include "client/storage/vacancy.h"
 #include "glog/logging.h"
 
@@ -33,8 +25,6 @@ namespace {
 constexpr uint64_t kPatchesMax = 100;
 constexpr std::chrono::seconds kCopyPause{60};
 constexpr std::chrono::seconds kSignTick{1};
-// Version 0.4.0 marks an unfinished backup with a draft of this size.
-constexpr off_t kReleasedMarkBytes = 16;
 
 using SignOfLife = absl::StatusOr<std::optional<std::string>>;
 
@@ -52,27 +42,6 @@ SignOfLife LookForCommits(Archive* archive) {
   return std::optional(names->back());
 }
 
-// A released command on another machine shows itself in a folder only by its manifests.
-SignOfLife LookForReleasedWriter(Archive* archive) {
-  SignOfLife file = archive->ReadIfThere(kManifestName);
-  if (file.ok() && !HasReleasedFormat(file->value_or(""))) file->reset();
-  return file;
-}
-
-// Returns whether a released writer has begun to write its first manifest into the draft. Until
-// then, the draft is a short mark, or empty and older than the files.
-bool IsFirstManifest(const struct stat& draft, const Archive& archive,
-                     const std::vector<std::string>& unlisted) {
-  if (access(archive.PathOf(kManifestName).c_str(), F_OK) == 0) return false;
-  if (draft.st_size != 0) return draft.st_size != kReleasedMarkBytes;
-  return !unlisted.empty() && std::ranges::none_of(unlisted, [&](const std::string& name) {
-    struct stat file = {};
-    return stat(archive.PathOf(name).c_str(), &file) == 0 &&
-           std::tie(file.st_mtim.tv_sec, file.st_mtim.tv_nsec) >
-               std::tie(draft.st_mtim.tv_sec, draft.st_mtim.tv_nsec);
-  });
-}
-
 absl::Status UnlistedError(const storage::Storage& place) {
   return absl::FailedPreconditionError(absl::Utf8SafeCEscape(place.location()) +
                                        " does not list the files that were just written; see "
@@ -82,48 +51,20 @@ absl::Status UnlistedError(const storage::Storage& place) {
 }  // namespace
 
 absl::Status AwaitTurn(Archive* archive) {
-  const std::string place = archive->storage()->location();
-  absl::Status status = archive->Lock();
-  if (status.ok() && archive->storage()->is_folder())
-    status = storage::AwaitVacancy(
-        place, [archive] { return LookForReleasedWriter(archive); }, archive->should_stop(),
-        storage::kSignPauseMax);
-  if (!status.ok()) return status;
+  if (absl::Status locked = archive->Lock(); !locked.ok()) return locked;
   return storage::AwaitVacancy(
-      place, [archive] { return LookForCommits(archive); }, archive->should_stop());
-}
-
-// A folder in the place of their draft can neither be written nor renamed over an existing file.
-// Without MANIFEST, a writer that has just filled its draft would rename the folder and succeed. It
-// fails at that step if the name stays free.
-absl::Status ShutOutReleasedWriters(Archive* archive, const std::vector<std::string>& unlisted) {
-  if (!archive->storage()->is_folder()) return absl::OkStatus();
-  const std::string path = archive->PathOf(kReleasedDraftName);
-  while (mkdir(path.c_str(), 0700) != 0) {
-    if (errno != EEXIST) return storage::FileError("create", path);
-    struct stat found = {};
-    if (lstat(path.c_str(), &found) == 0 && S_ISDIR(found.st_mode)) break;
-    // Its state counts only once its writer can no longer open it.
-    const int draft = open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-    const absl::Cleanup closer = [draft] {
-      if (draft >= 0) close(draft);
-    };
-    if (unlink(path.c_str()) != 0 && errno != ENOENT) return storage::FileError("remove", path);
-    if (draft >= 0 && fstat(draft, &found) != 0) return storage::FileError("read", path);
-    if (S_ISREG(found.st_mode) && IsFirstManifest(found, *archive, unlisted)) break;
-  }
-  return absl::OkStatus();
+      archive->storage()->location(), [archive] { return LookForCommits(archive); },
+      archive->should_stop());
 }
 
 Publisher::Publisher(Archive* archive, const Index& found)
     : archive_(archive),
-      released_(HasReleasedFormat(found.file.value_or("")) ? found.file : std::nullopt),
       number_(found.last_number),
       signs_("backup-sign", kSignTick, [this] { GiveSign(); }) {}
 
 absl::Status Publisher::Begin() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  CHECK(stage_ == Stage::kNew && !released_.has_value());
+  CHECK(stage_ == Stage::kNew);
   if (absl::Status claimed = Claim(); !claimed.ok()) return claimed;
   Prepare("", /*whole=*/true, /*ends=*/false);
   return archive_->Insist([this] { return SendPrepared(); });
@@ -154,16 +95,6 @@ absl::Status Publisher::Claim() {
   return absl::OkStatus();
 }
 
-// A released command knows no commits, so the swap decides between the two. One that has just shown
-// that it lives is left alone.
-absl::Status Publisher::Convert(const std::string& content) {
-  const absl::StatusOr<std::optional<std::string>> found = archive_->ReadIfThere(kManifestName);
-  if (!found.ok()) return found.status();
-  if (*found != released_) return TakenOverError(*archive_);
-  if (absl::Status shut = ShutOutReleasedWriters(archive_, {}); !shut.ok()) return shut;
-  return archive_->Swap(kManifestName, released_, EncodeManifest(content, archive_->codec()));
-}
-
 bool Publisher::IsWholeDue() const { return patches_left_ == 0 || Clock::now() >= next_copy_; }
 
 absl::Status Publisher::Publish(const Manifest& manifest) {
@@ -174,14 +105,11 @@ absl::Status Publisher::Publish(const Manifest& manifest) {
   const auto send = [this] { return SendPrepared(); };
   absl::Status status = Claim();
   if (status.ok()) status = archive_->Insist(send);
-  const bool converts = released_.has_value();
-  if (status.ok() && converts) status = Convert(*content);
   if (!status.ok()) return status;
-  released_.reset();
 
   const bool copies = Clock::now() >= next_copy_;
   Prepare(*std::move(content), copies || patches_left_ == 0, /*ends=*/false);
-  is_copied_ = converts;
+  is_copied_ = false;
   status = archive_->Insist(send);
   if (!status.ok() || !copies) return status;
   status = archive_->Insist([this] { return WriteCopy(); });

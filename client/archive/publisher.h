@@ -12,9 +12,7 @@
 #include <chrono>
 #include <cstdint>
 #include <mutex>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "client/archive/index.h"
@@ -24,10 +22,6 @@ namespace rasputin::client::backup {
 
 // Locks the place, and refuses if another command is seen to write there.
 absl::Status AwaitTurn(Archive* archive);
-// Makes every later manifest of version 0.4.0 or an earlier one fail in a folder. Such a writer may
-// only be silent, and would otherwise go on to list or prune files behind the caller's back.
-// `unlisted` names the files of a backup that has no manifest yet.
-absl::Status ShutOutReleasedWriters(Archive* archive, const std::vector<std::string>& unlisted);
 
 class Publisher {
  public:
@@ -48,9 +42,8 @@ class Publisher {
   using Clock = std::chrono::steady_clock;
   enum class Stage : uint8_t { kNew, kClaimed, kCommitting, kEnded };
 
-  // These need `mutex_`. Only the first two wait for the end of an outage.
+  // These need `mutex_`. Only the first waits for the end of an outage.
   absl::Status Claim();
-  absl::Status Convert(const std::string& content);
   Commit NewCommit() const;
   void Prepare(std::string content, bool whole, bool ends);
   absl::Status SendPrepared();
@@ -61,7 +54,6 @@ class Publisher {
 
   Archive* const archive_;
   const std::string writer_ = RandomBytes(8);
-  std::optional<std::string> released_;  // This MANIFEST of an older format is yet to be replaced.
   Clock::time_point next_copy_;
 
   std::mutex mutex_;  // It guards the rest.

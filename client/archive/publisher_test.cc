@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <cstdio>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -117,21 +116,11 @@ TEST_F(PublisherTest, OfWritersThatClaimTogetherTheLastInTheListGoesOn) {
   }
 }
 
-TEST_F(PublisherTest, AReleasedWriterIsLeftAloneIfItHasGoneOnAndIsShutOutOtherwise) {
-  storage::Storage* const place = archive_.storage();
-  Index found;
-  found.file = "rasputin-backup 5\n";
-  ASSERT_TRUE(place->Write(kManifestName, *found.file + "later").ok());
-  EXPECT_FALSE(Publisher(&archive_, found).Publish(ManifestAt(1)).ok());
-  EXPECT_TRUE(place->Write(kReleasedDraftName, "draft").ok());
-
-  found.last_number = 1;
-  ASSERT_TRUE(place->Write(kManifestName, *found.file).ok());
-  ASSERT_TRUE(Publisher(&archive_, found).Publish(ManifestAt(2)).ok());
-  EXPECT_NE(std::rename(archive_.PathOf(kReleasedDraftName).c_str(),
-                        archive_.PathOf(kManifestName).c_str()),
-            0);
-  EXPECT_FALSE(place->Write(kReleasedDraftName, "draft").ok());
+TEST_F(PublisherTest, TheFirstManifestReplacesOneOfAnEarlierFormat) {
+  ASSERT_TRUE(archive_.storage()->Write(kManifestName, "rasputin-backup 5\n").ok());
+  Publisher writer(&archive_, Index());
+  ASSERT_TRUE(writer.Publish(ManifestAt(2)).ok());
+  EXPECT_FALSE(HasEarlierFormat(archive_.ReadBytes(kManifestName).value()));
   EXPECT_EQ(LastMark(), 2u);
 }
 

@@ -17,23 +17,17 @@
 #include "absl/strings/str_join.h"
 #include "api/restores/idempotency_name.h"
 #include "client/archive/file_name.h"
-#include "client/archive/legacy_format.h"
 #include "client/archive/manifest.h"
 #include "client/archive/pruning.h"
 #include "client/archive/publisher.h"
-#include "client/archive/threads.h"
 #include "client/backup/base_copy.h"
 #include "client/backup/follower.h"
-#include "client/backup/history_witness.h"
-#include "client/backup/keyspace_records.h"
+#include "client/backup/legacy_manifest.h"
 #include "client/backup/saved_rights.h"
 #include "client/backup/source.h"
 
 namespace rasputin::client::backup {
 namespace {
-
-constexpr int kFirstCopiesMax = 3;
-constexpr std::chrono::seconds kWatchPause{5};
 
 absl::Status Unusable(const Archive& archive, absl::string_view reason) {
   return absl::FailedPreconditionError(
@@ -41,14 +35,13 @@ absl::Status Unusable(const Archive& archive, absl::string_view reason) {
 }
 
 bool IsDraft(const std::string& name) {
-  return name == kDraftName || absl::StartsWith(name, kReleasedDraftName) ||
-         absl::StartsWith(name, kCommitPrefix);
+  return name == kDraftName || absl::StartsWith(name, kCommitPrefix);
 }
 
 // Returns whether a backup writes such a file before its first manifest.
 bool ComesBeforeManifest(const std::string& name) {
   const std::optional<FileName> file = FileName::Parse(name);
-  if (file.has_value()) return file->kind == FileName::Kind::kBase || absl::EndsWith(name, ".rows");
+  if (file.has_value()) return file->kind == FileName::Kind::kBase;
   return IsDraft(name) || absl::StartsWith(name, kRightsName);
 }
 
@@ -62,10 +55,8 @@ absl::Status Clear(Archive* archive, Publisher* publisher) {
   if (!names->empty() && !interrupted) {
     return Unusable(*archive, "is not empty; name a new or an empty folder");
   }
-  const bool is_released = std::count(names->begin(), names->end(), kReleasedDraftName) > 0;
   std::erase_if(*names, IsDraft);
   absl::Status status = archive->Put(kDraftName, "");
-  if (status.ok() && is_released) status = ShutOutReleasedWriters(archive, *names);
   // This proves that the listed files are no successor's.
   if (status.ok()) status = publisher->Begin();
   return status.ok() ? archive->Remove(*names) : status;
@@ -86,45 +77,6 @@ absl::Status CheckNames(Source* source) {
   return absl::OkStatus();
 }
 
-// Repeats a copy during which the nodes may have been put back.
-absl::StatusOr<BaseCopy> CopyOneHistory(Source* source, Archive* archive, HistoryWitness* witness,
-                                        Moment* moment, Manifest* manifest) {
-  const BackupOptions& options = source->options();
-  for (int attempt = 1; attempt <= kFirstCopiesMax; ++attempt) {
-    absl::StatusOr<Moment> chosen = ChooseMoment(source);
-    if (!chosen.ok()) return chosen.status();
-    *moment = *std::move(chosen);
-    ListedIds ids = source->listed_ids();
-    // The list may also have collections that are newer than the moment.
-    for (const SavedCollection& saved : moment->collections)
-      ids.living.erase(saved.collection().id());
-    ids.unready.assign(ids.living.begin(), ids.living.end());
-    ids.NoteIn(manifest);
-    manifest->set_history(moment->history);
-    manifest->set_last_mark(moment->version);
-    absl::Status status =
-        source->Persist(options.should_stop, [&] { return witness->Begin(manifest); });
-    if (!status.ok()) return status;
-    // Confirm learns what this has found.
-    std::optional<Periodic> watch(std::in_place, "backup-watch", kWatchPause,
-                                  [witness] { witness->Watch().IgnoreError(); });
-    absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, *moment, options.should_stop);
-    watch.reset();
-    absl::StatusOr<bool> is_sure = false;
-    const auto confirm = [&] { return (is_sure = witness->Confirm(*manifest)).status(); };
-    status = copy.ok() ? source->Persist(options.should_stop, confirm) : copy.status();
-    if (!is_sure.value_or(false) || !(options.follow || options.is_in_series))
-      witness->End(manifest);
-    if (!status.ok()) return status;
-    if (*is_sure) return copy;
-    DiscardBase(archive, moment->version);
-    options.on_note("all nodes may have restarted on older disks, so the copy does not count");
-  }
-  return absl::FailedPreconditionError(
-      "no node has kept a call open during any copy; finish the upgrade, or give the user the "
-      "right `inspect`");
-}
-
 // Without this, --keep would delete the last copy of a named collection that was just dropped.
 absl::Status CheckNamedAreSaved(const BackupOptions& options, const Manifest& manifest,
                                 std::set<std::string> closed) {
@@ -141,11 +93,20 @@ absl::Status CheckNamedAreSaved(const BackupOptions& options, const Manifest& ma
   return absl::OkStatus();
 }
 
-absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, HistoryWitness* witness) {
+absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
   const BackupOptions& options = source->options();
-  Moment moment;
+  absl::StatusOr<Moment> chosen = ChooseMoment(source);
+  if (!chosen.ok()) return chosen.status();
+  Moment& moment = *chosen;
   Manifest manifest;
-  absl::StatusOr<BaseCopy> copy = CopyOneHistory(source, archive, witness, &moment, &manifest);
+  ListedIds ids = source->listed_ids();
+  // The list may also have collections that are newer than the moment.
+  for (const SavedCollection& saved : moment.collections) ids.living.erase(saved.collection().id());
+  ids.unready.assign(ids.living.begin(), ids.living.end());
+  ids.NoteIn(&manifest);
+  manifest.set_history(moment.history);
+  manifest.set_last_mark(moment.version);
+  absl::StatusOr<BaseCopy> copy = CopyBase(source, archive, moment, options.should_stop);
   if (!copy.ok()) return copy.status();
   std::set<std::string> closed = moment.closed;
   for (SavedCollection& saved : moment.collections) {
@@ -178,12 +139,12 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive, History
 }
 
 absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publisher,
-                               HistoryWitness* witness, uint64_t cluster_id) {
+                               uint64_t cluster_id) {
   absl::Status status = CheckNames(source);
   if (status.ok()) status = Clear(archive, publisher);
   if (!status.ok()) return status;
   source->options().on_begin(cluster_id);
-  absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive, witness);
+  absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive);
   if (!begun.ok()) {
     const bool is_owner = publisher->End().ok();
     const auto left = archive->storage()->List("");
@@ -196,47 +157,9 @@ absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publ
   source->options().save_rights(&begun->manifest);
   status = publisher->Publish(begun->manifest);
   if (!status.ok()) return status;
-  // The second one stays if ShutOutReleasedWriters has made it a folder.
-  archive->Remove({kDraftName, kReleasedDraftName}).IgnoreError();
+  archive->Remove({kDraftName}).IgnoreError();
   source->options().on_mark(begun->manifest);
   return begun;
-}
-
-// A backup that does not name its cluster can tell it from others only by its collections.
-absl::Status CheckSameCollections(const Archive& archive, const Manifest& found, Source* source) {
-  const absl::StatusOr<Source::Collections> listed = source->List(source->options().collections);
-  if (!listed.ok()) return listed.status();
-  for (const SavedCollection& saved : found.collections()) {
-    const auto now = listed->find(saved.collection().id());
-    if (HasEnded(saved) ||
-        (now != listed->end() && now->second.name() == saved.collection().name()))
-      continue;
-    return Unusable(archive,
-                    absl::StrCat("holds a backup that does not name its cluster, and this cluster "
-                                 "lacks its collection '",
-                                 absl::CEscape(saved.collection().name()),
-                                 "'; check --endpoints, or name another folder"));
-  }
-  return absl::OkStatus();
-}
-
-// The manifests of the formats 3 and 4 do not say at which revision a keyspace goes on.
-absl::Status FindRevisions(Archive* archive, Manifest* manifest) {
-  for (SavedCollection& saved : *manifest->mutable_collections()) {
-    if (saved.collection().type() != type::v1::COLLECTION_TYPE_ETCD || saved.revision() != 0 ||
-        HasEnded(saved))
-      continue;
-    absl::Status status = ReadLegacyFiles(archive, saved, UINT64_MAX, [&](const Record* record) {
-      if (!record->position().empty() && record->position() != kReachedPosition)
-        return absl::OkStatus();
-      keyspace::v1::Key key;
-      if (!key.ParseFromString(record->value())) return MalformedRecordError();
-      saved.set_revision(std::max(saved.revision(), static_cast<uint64_t>(key.mod_revision())));
-      return absl::OkStatus();
-    });
-    if (!status.ok()) return status;
-  }
-  return absl::OkStatus();
 }
 
 // Returns the archive's backup, if that is of the same cluster and collections.
@@ -260,10 +183,7 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* fo
                                                                   : "with --collection ",
                                            absl::CEscape(absl::StrJoin(found->names(), ","))));
   }
-  absl::Status status =
-      found->cluster_id() == 0 ? CheckSameCollections(*archive, *found, source) : absl::OkStatus();
-  if (status.ok()) status = FindRevisions(archive, found);
-  if (!status.ok()) return status;
+  if (absl::Status fit = AdoptLegacyManifest(source, archive, found); !fit.ok()) return fit;
   found->set_is_followed(true);
   options.on_begin(cluster_id);
   // A backup without an id takes that of this cluster. Nothing is reported or written under it
@@ -279,11 +199,10 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* fo
 }  // namespace
 
 absl::Status AwaitCluster(const ClientOptions& cluster, const BackupOptions& options) {
-  if (options.window_ms == 0) return absl::OkStatus();
-  Source source(cluster, &options);
+  const BackupClient backups(cluster);
   for (bool noted = false;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
-    absl::Status status = source.ClusterId().status();
-    if (!MayPassWithTime(status) || options.should_stop()) return status;
+    absl::Status status = backups.CheckClusterVersion();
+    if (options.window_ms == 0 || !MayPassWithTime(status) || options.should_stop()) return status;
     if (!std::exchange(noted, true))
       options.on_note(absl::StrCat("waiting for the cluster: ", status.message()));
   }
@@ -306,14 +225,12 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
         absl::StrCat(found->damage.message(),
                      "; the changes behind it are saved again, as far as the cluster has them"));
   Publisher publisher(archive, *found);
-  HistoryWitness witness(&source);
-  absl::StatusOr<BackedUp> backup =
-      manifest.has_value() ? Continue(&source, archive, &*manifest, *cluster_id)
-                           : Begin(&source, archive, &publisher, &witness, *cluster_id);
+  absl::StatusOr<BackedUp> backup = manifest.has_value()
+                                        ? Continue(&source, archive, &*manifest, *cluster_id)
+                                        : Begin(&source, archive, &publisher, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
-  const bool is_released = found->file.has_value() && HasReleasedFormat(*found->file);
-  absl::StatusOr<Manifest> followed = Follower::Run(&source, archive, &publisher, &witness,
-                                                    std::move(backup->manifest), is_released);
+  absl::StatusOr<Manifest> followed =
+      Follower::Run(&source, archive, &publisher, std::move(backup->manifest));
   if (!followed.ok()) return followed.status();
   return BackedUp{*std::move(followed), {}};
 }

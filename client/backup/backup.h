@@ -19,7 +19,8 @@ struct BackedUp {
   Amounts amounts;  // A followed backup leaves them out.
 };
 
-// Waits until the cluster answers, if the backup has a window. Such a service may well start first.
+// Refuses a cluster that is too old, and must come before BackUp. If the backup has a window, it
+// waits until the cluster answers, because such a service may well start first.
 absl::Status AwaitCluster(const ClientOptions& cluster, const BackupOptions& options);
 
 // After an error, the archive is as good as the last mark that was reported. If there was none, it

@@ -44,6 +44,18 @@ BackupClient::BackupClient(const ClientOptions& cluster)
 
 BackupClient::~BackupClient() = default;
 
+// Only a user with the right `inspect` may read the cluster version. But any user may open no
+// collections, and every release refuses that call below version 15.
+absl::Status BackupClient::CheckClusterVersion() const {
+  absl::Status status =
+      CallBackups(*caller_, &BackupStub::OpenCollections, service::OpenCollectionsRequest())
+          .status();
+  if (!absl::IsUnimplemented(status)) return status;
+  return absl::FailedPreconditionError(
+      "the cluster is below cluster version 15, so nothing was done; upgrade all nodes to 0.5.0 or "
+      "later and run `rasputin cluster upgrade --finish`, or use the `rasputin` of their release");
+}
+
 absl::StatusOr<service::ReadChangesResponse> BackupClient::ReadChanges(
     service::ReadChangesRequest request) const {
   const CallPlan plan = PlanOfSnapshot(caller_->options());
@@ -118,9 +130,7 @@ absl::StatusOr<type::v1::Collection> BackupClient::CreateClosed(
 absl::Status BackupClient::Open(const std::vector<type::v1::Collection>& collections) const {
   service::OpenCollectionsRequest request;
   for (const type::v1::Collection& one : collections) request.add_names(api::NameWithId(one));
-  return CallBackups(*caller_, &BackupStub::OpenCollections, request,
-                     collections.empty() ? CallPlan() : PlanOfChange())
-      .status();
+  return CallBackups(*caller_, &BackupStub::OpenCollections, request, PlanOfChange()).status();
 }
 
 absl::StatusOr<service::AppendBatchesResponse> BackupClient::AppendBatches(

@@ -1,7 +1,6 @@
 // Makes the calls of BackupService.
 //
-// Errors are those of the client. A node that lacks the service gives UNIMPLEMENTED. The class is
-// thread-safe.
+// Errors are those of the client. The class is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_BACKUP_CLIENT_H_
 #define RASPUTIN_CLIENT_BACKUP_BACKUP_CLIENT_H_
@@ -26,6 +25,9 @@ class BackupClient {
  public:
   explicit BackupClient(const ClientOptions& cluster);
   ~BackupClient();
+
+  // Gives FAILED_PRECONDITION below cluster version 15. It needs no right, and changes nothing.
+  absl::Status CheckClusterVersion() const;
 
   absl::StatusOr<service::ReadChangesResponse> ReadChanges(
       service::ReadChangesRequest request) const;

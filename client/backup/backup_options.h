@@ -20,7 +20,6 @@ struct BackupOptions {
   std::vector<std::string> collections;  // They are sorted. None means all that the user sees.
   // Records changes until `should_stop`. If the archive holds a backup, that is continued.
   bool follow = false;
-  bool is_in_series = false;     // A later backup will decide whether to delete this one.
   uint64_t window_ms = 0;        // A follower removes older restore points. With 0, it keeps all.
   bool shortens_window = false;  // A shorter window than before applies at once.
   std::chrono::milliseconds mark_interval = std::chrono::seconds(1);

@@ -99,8 +99,8 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
     if (!floor.ok()) return floor.status();
   }
   return absl::AbortedError(
-      "collections are created faster than this cluster can hold them for a backup; finish its "
-      "upgrade, or choose some with --collection");
+      "collections are created faster than this cluster can hold them for a backup; try again, "
+      "or choose some with --collection");
 }
 
 absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment& moment,

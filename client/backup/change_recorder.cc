@@ -88,12 +88,8 @@ absl::StatusOr<bool> ChangeRecorder::Subscribe(Changes* first) {
   request.set_collection(collection_.name());
   request.set_after(received_.complete_to());
   request.set_late_samples(collection_.type() == type::v1::COLLECTION_TYPE_TIMESERIES);
-  while (true) {
-    stream_ = source_->cluster()->client.OpenSubscription(request, {.cancellation = ended_});
-    absl::StatusOr<bool> found = stream_->Next(first);
-    if (!request.late_samples() || !absl::IsInvalidArgument(found.status())) return found;
-    request.clear_late_samples();  // Version 0.3.0 does not know the field.
-  }
+  stream_ = source_->cluster()->client.OpenSubscription(request, {.cancellation = ended_});
+  return stream_->Next(first);
 }
 
 absl::Status ChangeRecorder::Receive() {

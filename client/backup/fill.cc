@@ -68,9 +68,8 @@ constexpr auto kOptionsKept = std::chrono::milliseconds(2500);
 constexpr char kLostAt[] = " the ranges that were lost at ";
 // This word is no number, so it is not taken for the time of a level.
 constexpr char kPointWord[] = " at-";
-// [C-57] The fill began below this cluster version, so its cells look like those of senders.
+// [C-57] The fill began below cluster version 15, so its cells look like those of senders.
 constexpr char kReplacingWord[] = " replacing";
-constexpr uint32_t kKeepsRecordedClusterVersion = 15;
 
 size_t HashOfRow(absl::string_view key, absl::string_view value) {
   return absl::HashOf(key, value);
@@ -86,9 +85,8 @@ class CollectionFill {
  public:
   CollectionFill(Cluster* cluster, const BackupReader* reader, const RestoreOptions& options,
                  const SavedCollection& saved, const std::vector<LostRange>& ranges,
-                 uint32_t cluster_version, Restored* result)
+                 Restored* result)
       : cluster_(cluster),
-        cluster_version_(cluster_version),
         reader_(reader),
         replay_{&reader->BaseFor(result->mark), result->mark, {&saved}},
         options_(options),
@@ -114,10 +112,6 @@ class CollectionFill {
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
     ShownSamples shown(reader_->manifest(), saved_, *replay_.base, result_->mark);
-    const std::unique_ptr<ItemCopier> log =
-        saved_.collection().type() == type::v1::COLLECTION_TYPE_LOG
-            ? CopierOf(type::v1::COLLECTION_TYPE_LOG)(cluster_, name_)
-            : nullptr;
     const bool has_series = saved_.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
     if (has_series) RecallFillOfSeries();
     if (!refusal_.ok()) return true;
@@ -137,7 +131,6 @@ class CollectionFill {
       forecast.Add(*record);
       shown.Add(*record);
       if (has_series) recounted_.Survey(*record);
-      if (log != nullptr) log->Survey(*record);
       return absl::OkStatus();
     });
     if (status.ok() && shown.must_compare()) {
@@ -145,14 +138,6 @@ class CollectionFill {
         shown.Compare(*record);
         return absl::OkStatus();
       });
-    }
-    // A cluster that cannot close collections also has no trim with a condition.
-    if (status.ok() && log != nullptr && log->MayHarmLiveWrites()) {
-      status = cluster_->backups.Open({});
-      if (absl::IsUnimplemented(status)) {
-        refusal_ = RefuseBesideSenders(name_, options_);
-        status = absl::OkStatus();
-      }
     }
     live_rows_ = {};
     if (status.ok() && has_series) status = RefuseBesideCountedTotals();
@@ -195,7 +180,7 @@ class CollectionFill {
     const auto make = CopierOf(saved_.collection().type());
     if (make == nullptr) return FillKeys();
     const std::unique_ptr<ItemCopier> copier = make(cluster_, name_);
-    copier->SpareLiveWrites([] {});
+    copier->SpareLiveWrites();
     if (!is_replacing_) copier->KeepRecorded();
     absl::Status status = SetOptions(/*is_final=*/false);
     if (status.ok()) {
@@ -219,9 +204,9 @@ class CollectionFill {
   // an old backup had long ended, and would only bring deleted series back.
   void ChooseWaitingSamples() {
     // The recovery may come long after the loss, which a continuous backup has seen.
-    // A single backup of version 0.4.0 does not say which samples waited.
+    // A single backup of an earlier format does not say which samples waited.
     const bool is_recent = reader_->manifest().last_mark() > reader_->manifest().first_mark() ||
-                           (!reader_->has_released_format() &&
+                           (!reader_->has_earlier_format() &&
                             result_->mark + VersionAtMs(kRunsEndedMs) > lost_.version());
     lacks_samples_ = [this, is_recent](absl::string_view series) {
       return rows_.LacksSeries(series) || (is_recent && rows_.LacksJournal());
@@ -267,21 +252,19 @@ class CollectionFill {
   // Where the note cannot stand in the options, it stands in the list of backups behind this text.
   std::string ListedPrefix() const { return name_ + ": "; }
 
-  // A cluster without the list remembers no fill. If the backup is from before the upgrade, version
-  // 0.4.0 may have filled without a note. What it wrote is still there, or was replaced or deleted.
+  // If the backup is from before the upgrade, an older program may have filled without a note. What
+  // it wrote is still there, or was replaced or deleted.
   absl::Status RecallFillOfKeys() {
     const auto listed = cluster_->backups.List();
-    has_list_ =
-        !absl::IsUnimplemented(listed.status()) && !absl::IsFailedPrecondition(listed.status());
-    if (has_list_ && !listed.ok()) return listed.status();
-    for (const service::Backup& one : listed.value_or(std::vector<service::Backup>())) {
+    if (!listed.ok()) return listed.status();
+    for (const service::Backup& one : *listed) {
       is_listed_as_begun_ |= one.name() == ListedPrefix() + Note("restoring");
       if (absl::StartsWith(one.name(), ListedPrefix() + Note("restored")))
         present_.set_restore_note(one.name().substr(ListedPrefix().size()));
     }
     const bool is_begun =
         is_listed_as_begun_ || absl::StartsWith(present_.restore_note(), Note("restoring"));
-    const bool may_be_unnoted = !has_list_ || (reader_->manifest().history().empty() && !is_begun);
+    const bool may_be_unnoted = reader_->manifest().history().empty() && !is_begun;
     if (options_.senders_are_stopped || !may_be_unnoted || WasFilled()) return absl::OkStatus();
     const absl::StatusOr<bool> is_whole = IsWholeSinceLoss();
     if (!is_whole.ok()) return is_whole.status();
@@ -290,7 +273,6 @@ class CollectionFill {
     return absl::OkStatus();
   }
 
-  // Nodes of version 0.4.0 never say so.
   absl::StatusOr<bool> IsWholeSinceLoss() {
     for (const LostRange& lost : ranges_) {
       const std::string& end = lost.range().end_key();
@@ -315,7 +297,7 @@ class CollectionFill {
   }
 
   // A fill skips the cells that are gone at its restore point, so it would leave those that another
-  // fill has written. Version 0.4.0 writes all, and does not note its restore point.
+  // fill has written. One that has not noted its restore point is older, and has written all.
   void RecallFillOfSeries() {
     const std::string& note = present_.restore_note();
     const bool is_begun = absl::StartsWith(note, Note("restoring"));
@@ -326,34 +308,26 @@ class CollectionFill {
           "restore a copy with --collection and --into"));
       return;
     }
-    is_replacing_ = is_begun ? absl::StrContains(note, kReplacingWord)
-                             : cluster_version_ < kKeepsRecordedClusterVersion;
+    is_replacing_ = is_begun && absl::StrContains(note, kReplacingWord);
     point_ = absl::StrCat(is_replacing_ ? kReplacingWord : "", kPointWord, result_->mark);
-    if (!is_begun || absl::EndsWith(note, point_)) {
-      if (!is_replacing_ || options_.senders_are_stopped || WasFilled()) return;
-      refusal_ = absl::FailedPreconditionError(absl::StrCat(
-          "nothing is restored into ", name_, ", because a fill that begins below cluster version ",
-          "15 replaces what senders have recorded since the loss for the times of saved cells, ",
-          "and a delayed roll-up or a renamed sender can make it count values twice; ",
-          is_begun ? "" : "finish the upgrade first, or ",
-          "stop the senders and accept both with --senders-stopped"));
-      return;
+    if (is_begun && !absl::EndsWith(note, point_)) {
+      if (const size_t at = note.find(kPointWord); at != std::string::npos) {
+        refusal_ = absl::FailedPreconditionError(absl::StrCat(
+            "nothing is restored into ", name_, ", because a fill from another restore point is ",
+            "unfinished; finish it with its backup and --at ",
+            absl::CEscape(note.substr(at + sizeof(kPointWord) - 1)),
+            ", or give it up for good with `rasputin collection open`"));
+        return;
+      }
+      point_.clear();
+      is_replacing_ = true;
+      rows_.TakeAllCells();
     }
-    if (const size_t at = note.find(kPointWord); at != std::string::npos) {
-      refusal_ = absl::FailedPreconditionError(absl::StrCat(
-          "nothing is restored into ", name_, ", because a fill from another restore point is ",
-          "unfinished; finish it with its backup and --at ",
-          absl::CEscape(note.substr(at + sizeof(kPointWord) - 1)),
-          ", or give it up for good with `rasputin collection open`"));
-    } else if (!options_.senders_are_stopped) {
-      refusal_ = absl::FailedPreconditionError(absl::StrCat(
-          "nothing is restored into ", name_, ", because a fill by version 0.4.0 is unfinished; ",
-          "stop the senders, and give its backup, its restore point and --senders-stopped; "
-          "a series that was deleted during the backup then loses newer samples of that hour too"));
-    }
-    point_.clear();
-    is_replacing_ = true;
-    rows_.TakeAllCells();
+    if (!is_replacing_ || options_.senders_are_stopped) return;
+    refusal_ = absl::FailedPreconditionError(absl::StrCat(
+        "nothing is restored into ", name_, ", because an older fill is unfinished, which can ",
+        "replace or delete what senders have recorded since the loss, and count values twice; ",
+        "stop the senders, and give its backup, its restore point and --senders-stopped"));
   }
 
   absl::Status ReadLiveRows() {
@@ -389,36 +363,33 @@ class CollectionFill {
   absl::Status FillKeys() {
     if (absl::Status status = ReadClusterClock(); !status.ok()) return status;
     absl::Status noted = SetOptions(/*is_final=*/false);
-    // Version 0.4.0 has no note for kv, and fills keys without the right `manage`.
-    if (!noted.ok() && !absl::IsInvalidArgument(noted) && !absl::IsFailedPrecondition(noted) &&
-        !absl::IsPermissionDenied(noted))
+    // A fill of keys needs no right `manage`.
+    if (!noted.ok() && !absl::IsFailedPrecondition(noted) && !absl::IsPermissionDenied(noted))
       return noted;
     // This entry shows a repeat that the fill is unfinished. A full list refuses it in good time.
-    const bool uses_list = !noted.ok() && has_list_;
     const absl::Status begun =
-        uses_list && !is_listed_as_begun_ ? NoteInList(Note("restoring")) : absl::OkStatus();
+        noted.ok() || is_listed_as_begun_ ? absl::OkStatus() : NoteInList(Note("restoring"));
     if (!begun.ok() && !absl::IsFailedPrecondition(begun)) return begun;
     if (!begun.ok() && !options_.senders_are_stopped) {
       return absl::FailedPreconditionError(absl::StrCat(
           "the fill of ", name_,
-          " cannot be noted, so a repeat would bring deleted keys back; finish the upgrade and use "
-          "the permission `manage`, or give --senders-stopped and never repeat it: ",
+          " cannot be noted, so a repeat would bring deleted keys back; use the permission "
+          "`manage`, or give --senders-stopped and never repeat it: ",
           begun.message()));
     }
     const auto set = [this](const NextRecord& next) {
       return SetAbsentKeys(
-                 &client_, name_, [this] { return ClusterMs(); }, next)
-          .status();
+          &client_, name_, [this] { return ClusterMs(); }, next);
     };
     if (absl::Status status = Load(set, nullptr); !status.ok()) return status;
     if (noted.ok()) return SetOptions(/*is_final=*/true);
     absl::Status listed = NoteInList(FinalOptions().restore_note());
-    if (uses_list && (listed.ok() || absl::IsFailedPrecondition(listed))) {
+    if (listed.ok() || absl::IsFailedPrecondition(listed)) {
       cluster_->backups.Forget(ListedPrefix() + Note("restoring")).IgnoreError();
       // That entry may have had the last place.
       if (!listed.ok()) listed = NoteInList(FinalOptions().restore_note());
     }
-    if (listed.ok() || (uses_list && !options_.senders_are_stopped)) return listed;
+    if (listed.ok() || !options_.senders_are_stopped) return listed;
     options_.on_note(absl::StrCat("DO NOT REPEAT THIS once clients use ", name_,
                                   ", because keys that they have deleted would come back; the "
                                   "cluster cannot remember that it is filled: ",
@@ -515,7 +486,6 @@ class CollectionFill {
   }
 
   Cluster* const cluster_;
-  const uint32_t cluster_version_;
   const BackupReader* const reader_;
   const Replay replay_;
   const RestoreOptions& options_;
@@ -530,7 +500,6 @@ class CollectionFill {
   Client& client_;
   Admin& admin_;
   uint64_t records_ = 0;
-  bool has_list_ = false;  // The cluster has a list of backups.
   bool is_listed_as_begun_ = false;
   bool is_replacing_ = false;  // It fills time series without regard to recorded values.
   std::set<std::string> left_out_;
@@ -615,6 +584,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
   if (!mark.ok()) return mark.status();
   result->mark = *mark;
   Cluster clients(cluster);
+  if (absl::Status recent = clients.backups.CheckClusterVersion(); !recent.ok()) return recent;
   const auto state = clients.admin.GetStatus();
   if (!state.ok()) return state.status();
   if (absl::Status fits = CheckLossFits(state->cluster_id(), manifest, *loss, *mark); !fits.ok())
@@ -642,8 +612,8 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
       result->incomplete = true;
       continue;
     }
-    auto fill = std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges,
-                                                 state->upgrade().cluster_version(), result);
+    auto fill =
+        std::make_unique<CollectionFill>(&clients, &reader, options, *saved, ranges, result);
     const absl::StatusOr<bool> exists = fill->Check();
     if (!exists.ok()) return exists.status();
     if (!*exists) {

@@ -24,22 +24,14 @@ constexpr milliseconds kRoundPauseMax{1000};
 // Each range of a round costs the cluster one write.
 constexpr milliseconds kPausePerRange{1};
 constexpr milliseconds kLaggardNotePause{5000};
-constexpr int kStartsWithoutCommitMax = 10;
-
-bool HasSeries(const type::v1::Collection& collection) {
-  return collection.type() == type::v1::COLLECTION_TYPE_TIMESERIES;
-}
 
 }  // namespace
 
-Follower::Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-                   Manifest* durable)
+Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest)
     : source_(source),
       options_(source->options()),
       archive_(archive),
-      witness_(witness),
-      durable_(durable),
-      manifest_(*durable),
+      manifest_(std::move(manifest)),
       durable_mark_(manifest_.last_mark()),
       journal_(archive, publisher, &manifest_),
       holds_(source, {}),
@@ -49,31 +41,28 @@ Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Histo
 }
 
 absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publisher* publisher,
-                                       HistoryWitness* witness, Manifest manifest,
-                                       bool copies_series) {
+                                       Manifest manifest) {
   const BackupOptions& options = source->options();
-  for (int starts = 1;; ++starts) {
-    const uint64_t began_at = manifest.last_mark();
-    Follower follower(source, archive, publisher, witness, &manifest);
-    follower.copies_series_ = copies_series;
-    if (absl::Status status = follower.Survey(); !status.ok()) return status;
-    absl::Status status = follower.Follow();
-    if (status.ok()) status = follower.CatchUp();
-    if (manifest.last_mark() > began_at) starts = 0;
-    copies_series = follower.has_old_series_;
-    if (copies_series) continue;
-    if (follower.is_confirmed_ && witness->has_lost_sight() && starts < kStartsWithoutCommitMax) {
-      options.on_note("all nodes may have restarted, so the backup reads its latest changes again");
-      continue;
-    }
-    archive->StopWaiting();
-    if (status.ok()) return follower.manifest_;
-    options.on_note(absl::StrCat(
-        "the backup is good up to restore point ", MarkText(follower.durable_mark_),
-        absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
-                                   : "; the same command continues it"));
-    return status;
+  Follower follower(source, archive, publisher, std::move(manifest));
+  if (absl::Status status = follower.Survey(); !status.ok()) return status;
+  // [T-93] Only a backup from below cluster version 15 names no history. Its cells may also show
+  // samples that no change will ever delete [C-56]. The first commit names the history.
+  if (follower.manifest_.history().empty()) {
+    options.on_note(
+        "this backup is from before the upgrade, and cannot tell whether the nodes were put back "
+        "on older disks since its last restore point, so it copies all rows again; if they were, "
+        "copy the backup before its window removes the lost writes");
+    follower.tracks_.CopyAgain();
   }
+  absl::Status status = follower.Follow();
+  if (status.ok()) status = follower.CatchUp();
+  archive->StopWaiting();
+  if (status.ok()) return follower.manifest_;
+  options.on_note(absl::StrCat(
+      "the backup is good up to restore point ", MarkText(follower.durable_mark_),
+      absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
+                                 : "; the same command continues it"));
+  return status;
 }
 
 absl::Status Follower::Survey() {
@@ -89,41 +78,11 @@ absl::Status Follower::Survey() {
   return absl::OkStatus();
 }
 
-absl::StatusOr<Tracks::Round> Follower::Advance(uint64_t until) {
-  bool has_begun_copy = false;
-  if (!is_confirmed_) {
-    const absl::StatusOr<bool> is_sure = witness_->Confirm(manifest_);
-    if (!is_sure.ok()) return is_sure.status();
-    is_confirmed_ = true;
-    if (!*is_sure) {
-      options_.on_note(
-          "the backup cannot tell whether the nodes were put back on older disks since its last "
-          "restore point, so it copies all rows again; if they were, copy the backup before its "
-          "window removes the lost writes; with the right `inspect` or a finished upgrade, it can "
-          "tell more often");
-      tracks_.CopyAgain([](const type::v1::Collection& /*any*/) { return true; });
-    } else if (copies_series_) {
-      tracks_.CopyAgain(HasSeries);
-    }
-    has_begun_copy = !*is_sure || copies_series_;
-  }
-  const bool was_unnamed = manifest_.history().empty();
-  absl::StatusOr<Tracks::Round> round = tracks_.Advance(until);
-  // [C-56] Version 0.4.0 saves samples of the journal in cells that no change may ever delete. A
-  // history with a name shows that no such node is left.
-  has_old_series_ = was_unnamed && !manifest_.history().empty() && !has_begun_copy &&
-                    std::ranges::any_of(durable_->collections(), [](const SavedCollection& saved) {
-                      return !HasEnded(saved) && HasSeries(saved.collection());
-                    });
-  if (has_old_series_) return absl::OutOfRangeError("the time series need a new copy");
-  return round;
-}
-
 absl::Status Follower::Follow() {
   bool was_well = true;
   for (Clock::time_point next_commit; !options_.should_stop();) {
     const Clock::time_point began = Clock::now();
-    const absl::StatusOr<Tracks::Round> round = Advance(0);
+    const absl::StatusOr<Tracks::Round> round = tracks_.Advance(0);
     if (!round.ok() && !MayPassWithTime(round.status())) return round.status();
     absl::Status failure = round.ok() ? round->failure : round.status();
     milliseconds pause = std::min(options_.mark_interval, kRoundPauseMax);
@@ -132,8 +91,6 @@ absl::Status Follower::Follow() {
       if (began >= next_commit) {
         status = Commit();
         if (status.ok() && !round->found_gap) next_commit = began + options_.mark_interval;
-      } else {
-        status = witness_->Watch();
       }
       if (!status.ok() && !MayPassWithTime(status)) return status;
       failure.Update(status);
@@ -155,7 +112,7 @@ absl::Status Follower::CatchUp() {
   std::optional<uint64_t> goal;
   Clock::time_point until;
   for (uint64_t seen = UINT64_MAX, close_at = 0;; std::this_thread::sleep_for(kStopCheckPause)) {
-    const absl::StatusOr<Tracks::Round> round = Advance(close_at);
+    const absl::StatusOr<Tracks::Round> round = tracks_.Advance(close_at);
     if (!round.ok()) return round.status();
     if (absl::Status status = Commit(); !status.ok()) return status;
     if (!goal.has_value() && round->failure.ok()) goal = round->floor;
@@ -198,14 +155,10 @@ absl::Status Follower::Commit() {
   // poll.
   if (absl::Status same = source_->CheckHistory(manifest_.history()); !same.ok()) return same;
   if (!MoveMarks()) return absl::OkStatus();
-  absl::Status status = witness_->Vouch(&manifest_);
-  if (!status.ok()) return status;
   options_.save_rights(&manifest_);
-  status = window_.BeforeCommit(tracks_.closed_at());
+  absl::Status status = window_.BeforeCommit(tracks_.closed_at());
   if (status.ok()) status = journal_.Commit();
   if (!status.ok()) return status;
-  witness_->AfterCommit(manifest_);
-  if (manifest_.history().empty()) *durable_ = manifest_;
   holds_.Keep(tracks_.Unsaved());
   if (manifest_.last_mark() > durable_mark_ && !window_.demands_base()) {
     durable_mark_ = manifest_.last_mark();

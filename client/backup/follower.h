@@ -12,7 +12,6 @@
 
 #include "absl/status/statusor.h"
 #include "client/archive/journal_writer.h"
-#include "client/backup/history_witness.h"
 #include "client/backup/hold_keeper.h"
 #include "client/backup/source.h"
 #include "client/backup/tracks.h"
@@ -23,21 +22,16 @@ namespace rasputin::client::backup {
 class Follower {
  public:
   // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
-  // With `copies_series`, it begins with a new copy of the time series.
   static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
-                                      HistoryWitness* witness, Manifest manifest,
-                                      bool copies_series);
+                                      Manifest manifest);
 
  private:
   using Clock = std::chrono::steady_clock;
 
-  // It begins with `durable`. While the history has no name, it leaves each commit there.
-  Follower(Source* source, Archive* archive, Publisher* publisher, HistoryWitness* witness,
-           Manifest* durable);
+  Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest);
 
   // Looks at the files that an earlier command has left.
   absl::Status Survey();
-  absl::StatusOr<Tracks::Round> Advance(uint64_t until);
   absl::Status Follow();
   absl::Status CatchUp();
   // Writes the manifest if any collection has got on.
@@ -49,12 +43,7 @@ class Follower {
   Source* const source_;
   const BackupOptions& options_;
   Archive* const archive_;
-  HistoryWitness* const witness_;
-  Manifest* const durable_;
   Manifest manifest_;
-  bool is_confirmed_ = false;    // The witness has compared the cluster with the manifest.
-  bool has_old_series_ = false;  // The next follower must copy the time series again.
-  bool copies_series_ = false;   // This is that next one.
   uint64_t durable_mark_;
   std::vector<std::string> orphans_;
   Clock::time_point next_laggard_note_;

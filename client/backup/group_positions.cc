@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -25,8 +24,7 @@ void GroupPositions::Note(const std::string& stream, uint32_t partition,
   offsets_[{stream, partition, position.group()}] = position.next_offset();
 }
 
-absl::Status GroupPositions::Set(Log* log, const std::string& collection,
-                                 const std::function<void()>& on_spared) {
+absl::Status GroupPositions::Set(Log* log, const std::string& collection, bool is_live) {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<const decltype(offsets_)::value_type*> all;
   for (const auto& one : offsets_) {
@@ -44,12 +42,11 @@ absl::Status GroupPositions::Set(Log* log, const std::string& collection,
     const auto answer = log->SetPosition(request);
     if (!answer.ok() || answer->success() || answer->next_offset() == request.next_offset())
       return answer.status();
-    if (answer->next_offset() == 0 || !on_spared) {
+    if (answer->next_offset() == 0 || !is_live) {
       return absl::FailedPreconditionError(
           "a reader has claimed a partition that is being restored; stop the readers of the "
           "collection");
     }
-    on_spared();
     return absl::OkStatus();
   });
 }

@@ -6,7 +6,6 @@
 #define RASPUTIN_CLIENT_BACKUP_GROUP_POSITIONS_H_
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <mutex>
 #include <string>
@@ -21,8 +20,8 @@ namespace rasputin::client::backup {
 class GroupPositions {
  public:
   void Note(const std::string& stream, uint32_t partition, const log::v1::Position& position);
-  // Calls `on_spared`, if it is set, for each position that a reader has committed.
-  absl::Status Set(Log* log, const std::string& collection, const std::function<void()>& on_spared);
+  // Unless the log `is_live`, it fails if a reader has committed a position.
+  absl::Status Set(Log* log, const std::string& collection, bool is_live);
 
  private:
   std::mutex mutex_;

@@ -34,10 +34,8 @@ class ItemCopier {
   virtual ~ItemCopier() = default;
 
   // Saves the state at a version that a snapshot holds. After an error of the cluster, the same
-  // call goes on behind the last record.
+  // call goes on behind the last record. The journal of time series is saved by itself [C-56].
   virtual absl::Status Save(uint64_t at, const AddRecord& add) = 0;
-  // [C-56] Makes Save leave out the samples of a journal that is saved by itself.
-  virtual void LeaveOutJournal() {}
   // Saves a change with all that it refers to. Load accepts a change that was saved again.
   virtual absl::Status SaveChange(const Record& change, const AddRecord& add) {
     return add(change);
@@ -65,13 +63,11 @@ class ItemCopier {
   // Returns whether Load restores the leases of its records.
   virtual bool KeepsLeases() const { return false; }
 
-  // Returns whether loading the surveyed records could destroy what clients write meanwhile.
-  virtual bool MayHarmLiveWrites() const { return false; }
-  // Makes it leave the objects and positions that clients have written, and call `on_spared` for
-  // each of them. Cells of time series then keep their points.
-  virtual void SpareLiveWrites(const std::function<void()>& /*on_spared*/) {}
+  // Makes it leave the objects and positions that clients have written. Cells of time series then
+  // keep their points.
+  virtual void SpareLiveWrites() {}
   // [C-57] Makes it leave the cells in which senders have recorded plain values. TakeNote then
-  // tells of them. It needs cluster version 15.
+  // tells of them.
   virtual void KeepRecorded() {}
   // [C-56] Makes a change of a cell keep the samples that it lacks.
   virtual void KeepSamples() {}

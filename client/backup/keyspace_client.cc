@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/revision_rule.h"
 #include "client/internal/caller.h"
@@ -76,8 +75,8 @@ absl::StatusOr<std::vector<int64_t>> KeyspaceClient::ListLoadedLeases() const {
     for (const keyspace::v1::Lease& lease : page.leases()) ids.push_back(lease.id());
     return absl::OkStatus();
   });
-  if (status.ok() || absl::StrContains(status.message(), "is being loaded")) return ids;
-  return status;
+  if (!status.ok()) return status;
+  return ids;
 }
 
 absl::StatusOr<keyspace::v1::ListChangesResponse> KeyspaceClient::ListChanges(
@@ -145,17 +144,7 @@ absl::Status KeyspaceBatch::RemoveLeases(const std::vector<int64_t>& ids) {
     const size_t end = std::min(ids.size(), first + kKeyspaceBatchItemsMax);
     keyspace::v1::LoadRequest request;
     for (size_t i = first; i < end; ++i) request.add_ended_leases(ids[i]);
-    status = send_(request);
-    // Below cluster version 9 a load cannot remove a lease, so that runs out right after the load.
-    if (absl::IsInvalidArgument(status) || absl::StrContains(status.message(), "cluster version")) {
-      request.Clear();
-      for (size_t i = first; i < end; ++i) {
-        keyspace::v1::Lease* const lease = request.add_leases();
-        lease->set_id(ids[i]);
-        lease->set_ttl_ms(1);
-      }
-      status = send_(std::move(request));
-    }
+    status = send_(std::move(request));
   }
   return status;
 }
@@ -164,11 +153,6 @@ absl::Status KeyspaceBatch::ReplaceUsers(const std::vector<keyspace::v1::Users>&
   keyspace::v1::LoadRequest request;
   request.set_clear_users(true);
   absl::Status status = SendAlone(request);
-  // An older node refuses the field, which it does not know.
-  if (absl::IsInvalidArgument(status)) {
-    return absl::FailedPreconditionError(
-        "the nodes are too old for the users of a keyspace; upgrade them");
-  }
   request.clear_clear_users();
   for (const keyspace::v1::Users& part : parts) {
     *request.mutable_users() = part;

@@ -39,7 +39,7 @@ class KeyspaceClient {
   absl::StatusOr<keyspace::v1::DumpResponse> DumpPage(keyspace::v1::DumpRequest request) const;
   // Passes all pages to `take`. After an error, `request` names the page that was not taken.
   absl::Status Dump(keyspace::v1::DumpRequest* request, const TakePage& take) const;
-  // Returns the ids of the leases that a load has stored. Nodes of version 0.3.0 show none.
+  // Returns the ids of the leases that a load has stored.
   absl::StatusOr<std::vector<int64_t>> ListLoadedLeases() const;
   absl::StatusOr<keyspace::v1::ListChangesResponse> ListChanges(
       keyspace::v1::ListChangesRequest request) const;

@@ -129,10 +129,6 @@ class KeyspaceCopier final : public ItemCopier {
   absl::Status BeginLoad() override {
     KeyspaceBatch batch = NewBatch();
     absl::Status status = batch.Begin();
-    if (absl::IsInvalidArgument(status)) {
-      loader_ = 0;  // Version 0.3.0 does not know the field.
-      status = batch.Begin();
-    }
     if (status.ok()) status = RemoveEarlierAttempt();
     if (status.ok() && restores_users_) {
       status = batch.ReplaceUsers(survey_.users());
@@ -348,7 +344,7 @@ class KeyspaceCopier final : public ItemCopier {
   bool was_closed_ = false;
   bool has_noted_ = false;
   uint64_t dumped_at_ = 0;
-  uint64_t loader_ = NewToken();
+  const uint64_t loader_ = NewToken();
 };
 
 }  // namespace

@@ -1,6 +1,6 @@
 // Chooses the records of a time series that may be written beside live senders.
 //
-// Such a restore adds samples to a cell. So an earlier state would bring back what a later one
+// Such a fill adds samples to a cell. So an earlier state would bring back what a later one
 // lacks, and a deletion would take the live samples too. The class needs some bytes for each cell
 // whose samples have changed, and is not thread-safe.
 

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "client/backup/item_copier.h"
 #include "client/status.h"
@@ -48,20 +48,8 @@ bool GoesWithLease(const Record& record, const RestoreOptions& options) {
           end.ends_with(absl::StrCat(absl::Hex(~lease, absl::kZeroPad16))));
 }
 
-absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options) {
-  if (options.senders_are_stopped) return absl::OkStatus();
-  const std::string text = absl::StrCat(
-      "below cluster version 13 the restore could destroy what clients write to the collection '",
-      collection, "' meanwhile; finish the upgrade, or stop them and give --senders-stopped");
-  if (!options.dry_run) return absl::FailedPreconditionError(text);
-  options.on_note(text);
-  return absl::OkStatus();
-}
-
-absl::StatusOr<uint64_t> SetAbsentKeys(Client* client, const std::string& collection,
-                                       const std::function<uint64_t()>& cluster_ms,
-                                       const NextRecord& next) {
-  uint64_t present = 0;
+absl::Status SetAbsentKeys(Client* client, const std::string& collection,
+                           const std::function<uint64_t()>& cluster_ms, const NextRecord& next) {
   std::optional<Record> record = next();
   while (record.has_value()) {
     kv::v1::BatchRequest batch;
@@ -83,10 +71,9 @@ absl::StatusOr<uint64_t> SetAbsentKeys(Client* client, const std::string& collec
     if (!answer.ok()) return answer.status();
     for (const kv::v1::BatchResult& one : answer->results()) {
       if (one.has_error()) return StatusOf(one.error());
-      if (!one.cas().success()) ++present;
     }
   }
-  return present;
+  return absl::OkStatus();
 }
 
 }  // namespace rasputin::client::backup

@@ -1,8 +1,6 @@
-// What a restore needs to write beside clients: it writes only the last state of a key or an
-// object, and only if there is none.
+// What a fill of lost ranges needs to write beside clients.
 //
-// Fills of lost ranges work that way, and so do restores into a cluster that cannot close its
-// collections.
+// It writes only the last state of a key or an object, and only if there is none.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_LIVE_WRITES_H_
 #define RASPUTIN_CLIENT_BACKUP_LIVE_WRITES_H_
@@ -12,7 +10,7 @@
 #include <map>
 #include <string>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "client/archive/record.h"
 #include "client/backup/record_lanes.h"
 #include "client/backup/restore.h"
@@ -40,17 +38,13 @@ class LastStates {
 // because it would keep its place in the queue for ever [T-29].
 bool GoesWithLease(const Record& record, const RestoreOptions& options);
 
-// Refuses to write where that could destroy clients' writes, unless the operator has stopped them.
-absl::Status RefuseBesideSenders(const std::string& collection, const RestoreOptions& options);
-
 // So many consecutive keys should go to one lane. All lanes together then have no more operations
 // under way than a range remembers of one client.
 inline constexpr int kAbsentKeysMax = 64;
 
-// Sets the keys of a lane that are absent, and returns how many were not.
-absl::StatusOr<uint64_t> SetAbsentKeys(Client* client, const std::string& collection,
-                                       const std::function<uint64_t()>& cluster_ms,
-                                       const NextRecord& next);
+// Sets the keys of a lane that are absent.
+absl::Status SetAbsentKeys(Client* client, const std::string& collection,
+                           const std::function<uint64_t()>& cluster_ms, const NextRecord& next);
 
 }  // namespace rasputin::client::backup
 

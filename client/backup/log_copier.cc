@@ -6,7 +6,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -50,16 +49,7 @@ class LogCopier final : public ItemCopier {
     return page->streams().empty();
   }
 
-  // The first record of a partition says whether a trim must lead up to it.
-  void Survey(const Record& record) override {
-    std::pair partition(record.key(), PartitionOf(record));
-    if (begins_late_ || !surveyed_.insert(std::move(partition)).second) return;
-    Event event;
-    begins_late_ = event.ParseFromString(record.value()) &&
-                   (event.oldest_offset() > 0 || event.batch().first_offset() > 0);
-  }
-  bool MayHarmLiveWrites() const override { return begins_late_; }
-  void SpareLiveWrites(const std::function<void()>& on_spared) override { on_spared_ = on_spared; }
+  void SpareLiveWrites() override { is_live_ = true; }
 
   absl::Status Feed(Record* record, RecordLanes* lanes) override {
     return packer_.Add(*record, lanes);
@@ -74,9 +64,7 @@ class LogCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
-  absl::Status LoadRest(const KeyTest&) override {
-    return positions_.Set(&log_, name_, on_spared_);
-  }
+  absl::Status LoadRest(const KeyTest&) override { return positions_.Set(&log_, name_, is_live_); }
 
  private:
   using AddEvent = std::function<absl::Status(const Event&)>;
@@ -139,8 +127,8 @@ class LogCopier final : public ItemCopier {
     if (ReasonOf(status) == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) {
       return absl::OutOfRangeError(absl::StrCat(
           "records of the collection '", name_,
-          "' were trimmed before they could be saved, because the history of the backup was ended "
-          "or a node is of version 0.4.0; make room or upgrade, and repeat the backup"));
+          "' were trimmed before they could be saved, because the history of the backup was ended; "
+          "make room, and repeat the backup"));
     }
     if (!status.ok() || next >= partition.end_offset()) return status;
     // No record is left to tell where the partition ends.
@@ -153,9 +141,7 @@ class LogCopier final : public ItemCopier {
   Log& log_;
   LogPacker packer_;
   GroupPositions positions_;
-  std::function<void()> on_spared_;
-  std::set<std::pair<std::string, uint32_t>> surveyed_;  // Streams and partitions.
-  bool begins_late_ = false;
+  bool is_live_ = false;
   std::string name_;
   std::string saved_stream_;  // All streams up to this one are saved.
   // The next offset of each partition of an unfinished stream.

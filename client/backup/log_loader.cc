@@ -20,8 +20,6 @@
 namespace rasputin::client::backup {
 namespace {
 
-constexpr int kAppendRecordsMax = 1024;
-
 // Removes the batches that begin below `end`, and moves `first_offset` behind them.
 void SkipBatches(uint64_t end, service::AppendBatchesRequest* request) {
   size_t bytes = 0;
@@ -66,9 +64,7 @@ absl::Status LogLoader::Extend(const Record& record, uint64_t first, std::string
   request.set_batches(std::move(batches));
   const bool only_trims = request.batches().empty();
   while (true) {
-    auto answer =
-        is_old_cluster_ ? AppendSingly(record, request) : cluster_->backups.AppendBatches(request);
-    if (absl::IsUnimplemented(answer.status()) && !std::exchange(is_old_cluster_, true)) continue;
+    const auto answer = cluster_->backups.AppendBatches(request);
     if (!answer.ok() || (answer->success() && !only_trims)) return answer.status();
     const uint64_t end = answer->end_offset();
     const uint64_t wanted = request.first_offset();
@@ -104,44 +100,6 @@ absl::Status LogLoader::CheckRestored(const Record& record, uint64_t offset) {
       "a producer has taken saved offsets of the stream '", absl::CEscape(record.key()), "' of ",
       collection_,
       "; restore the collection beside this one with --into to get the saved records"));
-}
-
-absl::StatusOr<service::AppendBatchesResponse> LogLoader::AppendSingly(
-    const Record& record, const service::AppendBatchesRequest& request) {
-  bool has_trimmed = request.expected_offset() < request.first_offset();
-  if (has_trimmed) {
-    if (absl::Status status = Trim(record, request.first_offset()); !status.ok()) return status;
-  }
-  log::v1::ReadResponse pack;
-  if (!pack.ParseFromString(request.batches())) return MalformedRecordError();
-  service::AppendBatchesResponse response;
-  if (pack.batches().empty()) {
-    auto read = RequestFor<log::v1::ReadRequest>(record);
-    read.set_from_end(true);
-    const absl::Status status = cluster_->log.Read(read, [&](const log::v1::ReadResponse& page) {
-      response.set_end_offset(page.end_offset());
-      return true;
-    });
-    if (!status.ok()) return status;
-  }
-  for (auto batch = pack.batches().begin(); batch != pack.batches().end();) {
-    auto append = RequestFor<log::v1::AppendRequest>(record);
-    append.set_expected_offset(batch->first_offset());
-    append.set_time_ms(batch->time_ms());
-    do {
-      append.mutable_records()->MergeFrom(batch->records());
-    } while (++batch != pack.batches().end() && batch->time_ms() == append.time_ms() &&
-             append.records_size() + batch->records_size() <= kAppendRecordsMax);
-    const auto answer = cluster_->log.Append(append);
-    if (!answer.ok()) return answer.status();
-    response.set_success(answer->success());
-    response.set_end_offset(answer->first_offset());
-    if (!answer->success()) break;
-    // A trim has no condition, but a record that it has removed would have raised this one's time.
-    if (!std::exchange(has_trimmed, false)) continue;
-    if (absl::Status own = CheckRestored(record, request.first_offset()); !own.ok()) return own;
-  }
-  return response;
 }
 
 absl::Status LogLoader::Trim(const Record& record, uint64_t before) {

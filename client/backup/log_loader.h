@@ -34,15 +34,11 @@ class LogLoader {
   // Brings the partition to the offset `first`, and then to the end of the batches.
   absl::Status Extend(const Record& record, uint64_t first, std::string batches);
   absl::Status CheckRestored(const Record& record, uint64_t offset);
-  // Does the work of AppendBatches below cluster version 13.
-  absl::StatusOr<service::AppendBatchesResponse> AppendSingly(
-      const Record& record, const service::AppendBatchesRequest& request);
   absl::Status Trim(const Record& record, uint64_t before);
 
   Cluster* const cluster_;
   const std::string collection_;
   GroupPositions* const positions_;
-  bool is_old_cluster_ = false;
 };
 
 }  // namespace rasputin::client::backup

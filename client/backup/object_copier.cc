@@ -2,7 +2,6 @@
 //
 // A record with an object.v1.ObjectInfo is followed by records with its bytes.
 
-#include <functional>
 #include <optional>
 #include <utility>
 
@@ -44,7 +43,7 @@ class ObjectCopier final : public ItemCopier {
     return add(change);
   }
 
-  void SpareLiveWrites(const std::function<void()>& on_spared) override { on_spared_ = on_spared; }
+  void SpareLiveWrites() override { is_live_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
 
   absl::StatusOr<bool> IsEmpty() override {
@@ -115,7 +114,7 @@ class ObjectCopier final : public ItemCopier {
 
   // An object with the saved version has lost some of its bytes. Any other is a client's.
   absl::Status SetCondition(const ObjectInfo& saved, object::v1::PutRequest* request) {
-    if (on_spared_ == nullptr) return absl::OkStatus();
+    if (!is_live_) return absl::OkStatus();
     object::v1::StatRequest stat;
     stat.set_collection(name_);
     stat.set_name(request->name());
@@ -163,17 +162,15 @@ class ObjectCopier final : public ItemCopier {
     if (broken_off && record->has_value() && (*record)->version() == head.version())
       return absl::OkStatus();
     if (!put.ok()) return put.status();
-    if (put->success())
-      return put->crc32c() == info.crc32c() ? absl::OkStatus() : MalformedRecordError();
-    on_spared_();
-    return absl::OkStatus();
+    return !put->success() || put->crc32c() == info.crc32c() ? absl::OkStatus()
+                                                             : MalformedRecordError();
   }
 
   Objects& objects_;
   std::string name_;
   object::v1::GetRequest begun_;  // It asks for the rest of the last object.
   bool has_head_ = false;
-  std::function<void()> on_spared_;
+  bool is_live_ = false;
 };
 
 }  // namespace

@@ -1,8 +1,8 @@
 // Finds the saved cells whose growth the lost ranges of a time series have counted again [C-57].
 //
-// A stream that resumes in an empty range may count from zero. If its cell keeps only a mark, as
-// below cluster version 14 or when it is full, no fill can take that back, and the saved growth
-// would count twice. The class needs memory for each such stream, and is not thread-safe.
+// A stream that resumes in an empty range may count from zero. If its cell keeps only a mark, as a
+// full or an old one does, no fill can take that back, and the saved growth would count twice.
+// The class needs memory for each such stream, and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_
 #define RASPUTIN_CLIENT_BACKUP_RECOUNTED_STREAMS_H_

@@ -5,14 +5,12 @@
 #include "client/backup/restore.h"
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -23,12 +21,10 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
-#include "api/restores/revision_rule.h"
 #include "client/archive/pruning.h"
 #include "client/archive/threads.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
-#include "client/backup/last_cells.h"
 #include "client/backup/live_writes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/restore_target.h"
@@ -74,13 +70,6 @@ struct LoadTally {
   uint64_t leased = 0;
 };
 
-// A collection that clients can write while it is restored.
-struct InPlace {
-  std::optional<LastStates> states;  // Only keys and objects have them.
-  std::optional<LastCells> cells;    // Only time series have them.
-  std::atomic<uint64_t> spared = 0;  // Clients have written so many saved names first.
-};
-
 class Restorer {
  public:
   Restorer(const ClientOptions& cluster, const BackupReader& reader, const RestoreOptions& options,
@@ -110,24 +99,21 @@ class Restorer {
 
   absl::Status Run() {
     const auto inspect = [this](size_t i) { return targets_[i]->Inspect(); };
-    absl::Status status = ForEach(inspect);
-    if (status.ok()) status = FindOutIfClosing();
+    absl::Status status = cluster_.backups.CheckClusterVersion();
+    if (status.ok()) status = ForEach(inspect);
     if (status.ok()) status = Check();
     // Checking the files may have taken long, and has shown whether a keyspace gets users.
     if (status.ok()) status = ForEach(inspect);
     if (options_.dry_run) return status;
-    if (status.ok() && can_close_)
-      status = ForEach([this](size_t i) { return targets_[i]->Seal(); });
+    if (status.ok()) status = ForEach([this](size_t i) { return targets_[i]->Seal(); });
     // [T-97] Nodes trust restored idempotency keys only for collections with lower ids.
     for (const bool of_keys : {false, true}) {
       if (!status.ok()) break;
       status = ForEach([this, of_keys](size_t i) {
         const bool is_due = (targets_[i]->name() == kIdempotencyCollection) == of_keys;
-        return is_due ? targets_[i]->Begin(can_close_, saved_slots_, together_.cluster_id)
-                      : absl::OkStatus();
+        return is_due ? targets_[i]->Begin(saved_slots_, together_.cluster_id) : absl::OkStatus();
       });
     }
-    result_->in_place = !can_close_;
     result_->begun = std::any_of(targets_.begin(), targets_.end(),
                                  [](const auto& target) { return target->is_begun(); });
     if (!result_->begun) LiftSeals();
@@ -141,40 +127,6 @@ class Restorer {
 
   uint64_t RowsAt(const SavedCollection& saved) const {
     return VersionOfRows(saved, *replay_.base);
-  }
-
-  InPlace* InPlaceOf(const RestoreTarget& target) {
-    const auto found = in_place_.find(&target);
-    return found == in_place_.end() ? nullptr : &found->second;
-  }
-
-  absl::Status FindOutIfClosing() {
-    absl::Status status = cluster_.backups.Open({});
-    can_close_ = status.ok();
-    if (!absl::IsUnimplemented(status)) return status;
-    for (const auto& target : targets_) {
-      const type::v1::CollectionType type = target->saved().collection().type();
-      InPlace& in_place = in_place_[target.get()];
-      if (type == type::v1::COLLECTION_TYPE_TIMESERIES)
-        in_place.cells.emplace(target->saved().collection().options());
-      if (type == type::v1::COLLECTION_TYPE_KV || type == type::v1::COLLECTION_TYPE_OBJECT)
-        in_place.states.emplace();
-    }
-    options_.on_note(
-        "below cluster version 13 the collections cannot be closed, so their clients see an "
-        "unfinished restore; keep them out until it has ended, or finish the upgrade first");
-    return absl::OkStatus();
-  }
-
-  // No sender knows a name that is made up for the copy.
-  absl::Status CheckSendersAreStopped(const RestoreTarget& target) const {
-    const bool is_new_name =
-        target.name() != target.saved().collection().name() && target.collection().id() == 0;
-    if (can_close_ || is_new_name || target.copier() == nullptr ||
-        !target.copier()->MayHarmLiveWrites()) {
-      return absl::OkStatus();
-    }
-    return RefuseBesideSenders(target.name(), options_);
   }
 
   // This includes the seals of an earlier attempt.
@@ -202,15 +154,8 @@ class Restorer {
     }
     const uint64_t total = reader_.RecordsOf(replay_);
     absl::Status status = reader_.Read(replay_, [&](const Batch& batch) {
-      const RestoreTarget& target = *targets_[batch.index];
-      ItemCopier* const copier = target.copier();
-      InPlace* const in_place = InPlaceOf(target);
+      ItemCopier* const copier = targets_[batch.index]->copier();
       return batch.read([&](const Record* record) {
-        if (in_place != nullptr) {
-          const bool is_change = record->version() > RowsAt(target.saved());
-          if (in_place->states.has_value()) in_place->states->Survey(*record, is_change);
-          if (in_place->cells.has_value()) in_place->cells->Survey(*record, is_change);
-        }
         options_.on_checked(++records_, total);
         if (options_.with_retention) forecasts[batch.index].Add(*record);
         shown[batch.index].Add(*record);
@@ -233,14 +178,8 @@ class Restorer {
     replay_.collections.clear();
     for (size_t i = 0; status.ok() && i < targets_.size(); ++i) {
       ItemCopier* const copier = targets_[i]->copier();
-      if (copier != nullptr && shown[i].may_lack_batches()) {
-        copier->KeepSamples();
-        InPlace* const in_place = InPlaceOf(*targets_[i]);
-        if (in_place != nullptr && in_place->cells.has_value())
-          in_place->cells->TakeEarlierStates();
-      }
+      if (copier != nullptr && shown[i].may_lack_batches()) copier->KeepSamples();
       if (copier != nullptr) status = copier->Plan(options_, result_);
-      if (status.ok()) status = CheckSendersAreStopped(*targets_[i]);
       if (copier != nullptr && copier->was_closed()) {
         result_->left_out.push_back(WasClosedText(targets_[i]->saved().collection().name()));
         result_->incomplete = true;
@@ -297,7 +236,7 @@ class Restorer {
       });
     if (status.ok())
       status = ForEach([this](size_t i) { return Finish(targets_[i].get(), tallies_[i]); });
-    if (!status.ok() || !can_close_) return status;
+    if (!status.ok()) return status;
     std::vector<type::v1::Collection> all;
     all.reserve(targets_.size());
     for (const auto& target : targets_) all.push_back(target->collection());
@@ -309,11 +248,7 @@ class Restorer {
   }
 
   absl::Status Finish(RestoreTarget* target, const LoadTally& tally) {
-    // [E-16] An older cluster remembers no revision, and version 0.4.0 may have counted from 1970
-    // there.
-    const uint64_t unremembered = can_close_ ? 0 : ClusterMs() * api::kRevisionsPerMs;
-    const absl::StatusOr<uint64_t> revision =
-        target->Finish(result_->mark, std::max(options_.revision_min, unremembered));
+    const absl::StatusOr<uint64_t> revision = target->Finish(result_->mark, options_.revision_min);
     if (!revision.ok()) return revision.status();
     const std::lock_guard<std::mutex> lock(mutex_);
     if (const std::string warning = LongRevisionText(target->name(), *revision); !warning.empty())
@@ -324,14 +259,6 @@ class Restorer {
           absl::StrCat("the keyspace '", target->name(), "' has slot ", slot - 1,
                        ", and so ANOTHER PORT than the saved one; `rasputin collection describe ",
                        target->name(), "` shows it"));
-    }
-    if (const InPlace* const in_place = InPlaceOf(*target); in_place && in_place->spared > 0) {
-      result_->incomplete = true;
-      result_->left_out.push_back(absl::StrCat(
-          "clients have written ", in_place->spared.load(),
-          " saved keys, objects or positions of groups of '", target->name(),
-          "' during the restore, and their writes stay; restore the collection beside this one "
-          "with --into to get the saved ones"));
     }
     result_->written += tally.written;
     result_->expired += tally.expired;
@@ -392,35 +319,9 @@ class Restorer {
     return lanes.Finish(status.ok() ? copier->Drain(&lanes) : status);
   }
 
-  absl::Status LoadInPlace(const RestoreTarget& target, InPlace* in_place, const Batch& batch) {
-    ItemCopier* const copier = target.copier();
-    RecordLanes lanes([&](const NextRecord& next) {
-      if (copier != nullptr) return copier->Load(next);
-      const absl::StatusOr<uint64_t> present = SetAbsentKeys(
-          &cluster_.client, target.name(), [this] { return ClusterMs(); }, next);
-      in_place->spared += present.value_or(0);
-      return present.status();
-    });
-    uint64_t taken = 0;
-    return lanes.Finish(batch.read([&](Record* record) {
-      Sift(batch.index, record);
-      if (!(in_place->states.has_value() ? in_place->states->Takes(*record)
-                                         : in_place->cells->Takes(*record)))
-        return absl::OkStatus();
-      return copier == nullptr ? lanes.Add(taken++ / kAbsentKeysMax, std::move(*record))
-                               : copier->Feed(record, &lanes);
-    }));
-  }
-
   absl::Status Load(const Batch& batch) {
     const RestoreTarget& target = *targets_[batch.index];
     if (batch.records == 0) return absl::OkStatus();
-    if (InPlace* const in_place = InPlaceOf(target)) {
-      if (target.copier() != nullptr)
-        target.copier()->SpareLiveWrites([in_place] { ++in_place->spared; });
-      if (in_place->states.has_value() || in_place->cells.has_value())
-        return LoadInPlace(target, in_place, batch);
-    }
     if (target.copier() != nullptr) return LoadItems(target.copier(), batch);
     BulkOptions bulk;
     bulk.collection = api::ServedName(target.collection());
@@ -446,11 +347,9 @@ class Restorer {
   const size_t threads_;
   std::vector<std::unique_ptr<RestoreTarget>> targets_;
   std::vector<LoadTally> tallies_;
-  std::map<const RestoreTarget*, InPlace> in_place_;
   Replay replay_;  // Its collections are those of the targets.
   RestoredTogether together_;
   std::set<uint32_t> saved_slots_;  // Keyspaces had these at the restore point.
-  bool can_close_ = false;
   uint64_t records_ = 0;
   std::mutex mutex_;  // It guards the next one and the result.
   uint64_t loaded_ = 0;

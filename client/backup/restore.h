@@ -19,8 +19,8 @@
 
 namespace rasputin::client::backup {
 
-// This key marks an unfinished kv collection that is not closed, because its cluster is below
-// version 13 or its restore was begun by version 0.4.0.
+// Restores below cluster version 15 did not close a kv collection, and marked it with this key
+// until they had finished. Such a collection may still be stored in a cluster or a backup.
 inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
 
 struct RestoreOptions {
@@ -33,7 +33,7 @@ struct RestoreOptions {
   bool with_options = true;
   // It may replace a collection with kUnfinishedKey or such a note.
   bool discards_unfinished = false;
-  // It may fill time series and trimmed logs that cannot be closed.
+  // A fill goes on even where it cannot rule out that it undoes or repeats writes of clients.
   bool senders_are_stopped = false;
   bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
   bool dry_run = false;        // Everything is checked, and nothing is changed.
@@ -49,8 +49,7 @@ struct RestoreOptions {
 };
 
 struct Restored {
-  bool begun = false;     // The cluster may have been changed.
-  bool in_place = false;  // It cannot close the collections.
+  bool begun = false;  // The cluster may have been changed.
   uint64_t mark = 0;
   std::vector<std::string> collections;
   // These were left out, because they were dropped at some time after the given mark. If one may

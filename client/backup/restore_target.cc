@@ -206,44 +206,31 @@ CollectionOptions RestoreTarget::OptionsWhileLoading() const {
   return options;
 }
 
-absl::Status RestoreTarget::Begin(bool can_close, const std::set<uint32_t>& reserved_slots,
+absl::Status RestoreTarget::Begin(const std::set<uint32_t>& reserved_slots,
                                   uint64_t saved_cluster) {
-  const bool closes = can_close && !KeepsUsers();
-  absl::Status status = is_discarded_ && !closes ? DiscardInPlace() : absl::OkStatus();
-  if (status.ok() && (closes || !collection_.ready()))
-    status = CreateInFreeSlot(closes, reserved_slots, saved_cluster);
+  const bool is_in_place = KeepsUsers();
+  absl::Status status =
+      is_in_place ? absl::OkStatus() : CreateInFreeSlot(reserved_slots, saved_cluster);
   if (!status.ok()) return status;
   is_begun_ = true;
   was_async_ = collection_.options().durability() == type::v1::DURABILITY_ASYNC;
-  if (!closes) status = BeginInPlace();
+  if (is_in_place) status = BeginInPlace();
   if (!status.ok() || copier_ == nullptr) return status;
   copier_->Rename(api::ServedName(collection_));
   return copier_->BeginLoad();
 }
 
-absl::Status RestoreTarget::Create(bool closed) {
-  const auto describe = [this](auto request) {
-    request.set_name(name_);
-    request.set_type(saved_->collection().type());
-    *request.mutable_options() = OptionsWhileLoading();
-    return request;
-  };
-  absl::StatusOr<type::v1::Collection> created;
-  if (closed) {
-    auto request = describe(service::CreateClosedCollectionRequest());
-    request.set_replaces(collection_.id());
-    request.set_seal(collection_.seal());
-    created = cluster_->backups.CreateClosed(request);
-  } else {
-    const auto answer =
-        cluster_->admin.CreateCollection(describe(admin::v1::CreateCollectionRequest()));
-    created =
-        answer.ok() ? absl::StatusOr<type::v1::Collection>(answer->collection()) : answer.status();
-  }
+absl::Status RestoreTarget::CreateClosed() {
+  service::CreateClosedCollectionRequest request;
+  request.set_name(name_);
+  request.set_type(saved_->collection().type());
+  *request.mutable_options() = OptionsWhileLoading();
+  request.set_replaces(collection_.id());
+  request.set_seal(collection_.seal());
+  const absl::StatusOr<type::v1::Collection> created = cluster_->backups.CreateClosed(request);
   if (absl::StrContains(created.status().message(), "no store has the labels")) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(created.status().message(), "; to do without the labels, ",
-                     closed ? "" : "drop it and ", "restore with --without-options"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        created.status().message(), "; to do without the labels, restore with --without-options"));
   }
   if (created.ok()) collection_ = *created;
   return created.status();
@@ -251,15 +238,15 @@ absl::Status RestoreTarget::Create(bool closed) {
 
 // Clients know a keyspace only by its port. So it gets the saved one even without options, and
 // never one at which the clients of another saved keyspace may be waiting.
-absl::Status RestoreTarget::CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots,
+absl::Status RestoreTarget::CreateInFreeSlot(const std::set<uint32_t>& reserved_slots,
                                              uint64_t saved_cluster) {
   const uint32_t own = saved_->collection().options().keyspace().slot_number();
-  if (own == 0 || collection_.ready()) return Create(closed);
+  if (own == 0 || collection_.ready()) return CreateClosed();
   // The user may not see all keyspaces, so only an attempt tells whether a slot is free.
   absl::Status status;
   const auto is_taken = [&](uint32_t slot) {
     slot_ = slot;
-    status = Create(closed);
+    status = CreateClosed();
     return absl::StrContains(status.message(), "belongs to the keyspace");
   };
   const bool needs_own = options_.with_options && options_.into.empty();
@@ -274,28 +261,13 @@ absl::Status RestoreTarget::CreateInFreeSlot(bool closed, const std::set<uint32_
   return status;
 }
 
-// A kv collection may be `default`, which cannot be dropped. Its mark stays for the next attempt.
-absl::Status RestoreTarget::DiscardInPlace() {
-  if (copier_ != nullptr) {
-    absl::Status dropped = cluster_->admin.DropCollection(name_).status();
-    return dropped.ok() ? Create(/*closed=*/false) : dropped;
-  }
-  txn::v1::Interval below;
-  below.set_collection(name_);
-  txn::v1::Interval above = below;
-  below.set_end(kUnfinishedKey);
-  above.set_start(below.end() + '\0');
-  absl::Status status = cluster_->client.DeleteInterval(below).status();
-  return status.ok() ? cluster_->client.DeleteInterval(above).status() : status;
-}
-
 absl::Status RestoreTarget::BeginInPlace() {
   const CollectionOptions before = collection_.options();
   const CollectionOptions options = OptionsWhileLoading();
   absl::Status status =
       collection_.sealed() ? cluster_->backups.Open({collection_}) : absl::OkStatus();
   if (status.ok()) status = SetOptions(options);
-  // A collection that was there, such as `default`, gets its replicas before its data.
+  // A keyspace that was there gets its replicas before its data.
   if (status.ok() && options_.with_options &&
       (options.replication_factor() > 1 || !options.placement().required_labels().empty())) {
     status = AwaitPlacement(&cluster_->admin, name_, options);
@@ -304,12 +276,7 @@ absl::Status RestoreTarget::BeginInPlace() {
                           MessageDifferencer::Equivalent(before.placement(), options.placement());
     if (had_them && absl::IsPermissionDenied(status)) status = absl::OkStatus();
   }
-  if (!status.ok() || copier_ != nullptr) return status;
-  kv::v1::SetRequest set;
-  set.set_collection(name_);
-  set.set_key(kUnfinishedKey);
-  set.set_value("restoring " + origin_);
-  return cluster_->client.Set(set).status();
+  return status;
 }
 
 absl::Status RestoreTarget::SetOptions(const CollectionOptions& options) {
@@ -335,8 +302,7 @@ absl::Status RestoreTarget::CheckCount(uint64_t least, uint64_t most) {
   const Counted count = copier_ == nullptr ? Counted(CountKeys(0)) : copier_->Count();
   if (!count.ok()) return count.status();
   const uint64_t found = count->value_or(least);
-  // Clients may have added to a collection that is not closed.
-  if (found >= least && (found <= most || collection_.closed_by() == 0)) return absl::OkStatus();
+  if (found >= least && found <= most) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "the collection '", name_, "' has ", found, " keys or objects, but the restore has written ",
       found < least ? "at least " : "at most ", found < least ? least : most,
@@ -350,15 +316,6 @@ absl::StatusOr<uint64_t> RestoreTarget::Finish(uint64_t mark, uint64_t revision_
   if (status.ok()) status = SetOptions(FinalOptions());
   if (!status.ok()) return status;
   if (copier_ != nullptr) return copier_->EndLoad(mark, revision_min);
-  if (collection_.closed_by() != 0) return 0;
-  // The backup may have had that key itself.
-  const absl::StatusOr<std::string> note = ReadUnfinishedKey();
-  if (!note.ok()) return note.status();
-  kv::v1::DeleteRequest removal;
-  removal.set_collection(name_);
-  removal.set_key(kUnfinishedKey);
-  if (*note == "restoring " + origin_) status = cluster_->client.Delete(removal).status();
-  if (!status.ok()) return status;
   return 0;
 }
 

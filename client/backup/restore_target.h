@@ -1,8 +1,8 @@
 // One collection of the cluster that a restore fills, from the first look at it to its last option.
 //
 // The restore writes into a new, closed collection, which replaces an empty or a closed one [T-92].
-// Below cluster version 13, and for a keyspace that keeps its users, it writes *in place*. The
-// class writes no records, and is not thread-safe.
+// Only into a keyspace that keeps its users does it write *in place*. The class writes no records,
+// and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_RESTORE_TARGET_H_
 #define RASPUTIN_CLIENT_BACKUP_RESTORE_TARGET_H_
@@ -31,8 +31,7 @@ class RestoreTarget {
   absl::Status Seal();
   // A new keyspace takes none of the `reserved_slots`, except the one that it had itself.
   // `saved_cluster` is the id of the backup's cluster, or 0.
-  absl::Status Begin(bool can_close, const std::set<uint32_t>& reserved_slots,
-                     uint64_t saved_cluster);
+  absl::Status Begin(const std::set<uint32_t>& reserved_slots, uint64_t saved_cluster);
   // Fails unless the collection has from `least` to `most` keys or objects.
   absl::Status CheckCount(uint64_t least, uint64_t most);
   // Returns the revision of a keyspace, or 0. A closed collection is then ready to be opened.
@@ -50,16 +49,16 @@ class RestoreTarget {
 
  private:
   bool IsOpen() const { return collection_.ready() && collection_.closed_by() == 0; }
-  bool KeepsUsers() const { return IsOpen() && copier_ != nullptr && copier_->KeepsUsers(); }
+  bool KeepsUsers() const {
+    return IsOpen() && !is_discarded_ && copier_ != nullptr && copier_->KeepsUsers();
+  }
   absl::Status CheckEmpty();
   absl::Status CheckNoHistory() const;
   absl::StatusOr<uint64_t> CountKeys(uint64_t limit) const;
   absl::StatusOr<std::string> ReadUnfinishedKey() const;
   type::v1::CollectionOptions OptionsWhileLoading() const;
-  absl::Status Create(bool closed);
-  absl::Status CreateInFreeSlot(bool closed, const std::set<uint32_t>& reserved_slots,
-                                uint64_t saved_cluster);
-  absl::Status DiscardInPlace();
+  absl::Status CreateClosed();
+  absl::Status CreateInFreeSlot(const std::set<uint32_t>& reserved_slots, uint64_t saved_cluster);
   absl::Status BeginInPlace();
   absl::Status SetOptions(const type::v1::CollectionOptions& options);
 

@@ -54,13 +54,10 @@ SampleJournalSaver::SampleJournalSaver(const BackupClient* backups,
 }
 
 absl::Status SampleJournalSaver::Save(uint64_t after, uint64_t to, const AddRecord& add) {
-  has_saved_ = false;
   request_.set_after(after);
   request_.set_until(to);
   do {
     const auto page = backups_->ReadJournal(request_);
-    // While a node lacks the call, the cluster has no journal.
-    if (absl::IsUnimplemented(page.status())) return absl::OkStatus();
     if (!page.ok()) return page.status();
     for (const service::JournalEntry& entry : page->entries()) {
       const uint64_t version = std::max(entry.version(), std::min(after + 1, to));
@@ -69,7 +66,6 @@ absl::Status SampleJournalSaver::Save(uint64_t after, uint64_t to, const AddReco
     request_.set_page_token(page->next_page_token());
   } while (!request_.page_token().empty());
   request_.set_with_series(false);
-  has_saved_ = true;
   return absl::OkStatus();
 }
 

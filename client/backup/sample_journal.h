@@ -44,13 +44,10 @@ class SampleJournalSaver {
   // Saves the entries above `after` and up to `to`. The first call also saves the earlier batches
   // of their runs. After an error, the same call goes on behind the last record.
   absl::Status Save(uint64_t after, uint64_t to, const AddRecord& add);
-  // Returns whether the cluster has answered the last call of Save with all its entries.
-  bool has_saved() const { return has_saved_; }
 
  private:
   const BackupClient* const backups_;
   service::ReadJournalRequest request_;
-  bool has_saved_ = false;
 };
 
 class WaitingSamples {

@@ -24,7 +24,6 @@
 #include "client/archive/publisher.h"
 #include "client/archive/reader_lease.h"
 #include "client/archive/record.h"
-#include "client/backup/history_witness.h"
 #include "client/backup/saved_rights.h"
 #include "client/storage/file_error.h"
 #include "client/versions.h"
@@ -33,8 +32,6 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr char kUnfinishedName[] = "unfinished-backup-2";
-// Version 0.4.0 removes the files of this folder even while it is written, and after its rename.
-constexpr char kReleasedUnfinishedName[] = "unfinished-backup";
 // A folder gets this prefix and a number before its files are removed.
 constexpr char kDeletedPrefix[] = "half-deleted-backup-";
 
@@ -108,7 +105,7 @@ absl::StatusOr<uint64_t> KeptUntil(Archive* archive, uint64_t now) {
 // Returns whether the cluster was put back or recovered since `old`, and so may lack its writes.
 absl::StatusOr<bool> IsOfLostHistory(Source* source, const Manifest& old, const Manifest& newest) {
   absl::Status status = source->CheckHistory(old.history());
-  if (absl::IsOutOfRange(status) || absl::IsUnimplemented(status)) return true;
+  if (absl::IsOutOfRange(status)) return true;
   if (!status.ok()) return status;
   std::set<uint64_t> present;
   for (const SavedCollection& saved : newest.collections()) present.insert(saved.collection().id());
@@ -146,10 +143,7 @@ absl::Status CheckUnused(Archive* archive, uint64_t now) {
 absl::StatusOr<bool> IsUnfinished(Archive* archive) {
   const absl::StatusOr<std::vector<std::string>> manifests = archive->List(kManifestName);
   if (!manifests.ok()) return manifests.status();
-  return !manifests->empty() &&
-         std::all_of(manifests->begin(), manifests->end(), [](const std::string& name) {
-           return name == kDraftName || name == kReleasedDraftName;
-         });
+  return manifests->size() == 1 && manifests->front() == kDraftName;
 }
 
 // The caller has awaited its turn.
@@ -243,9 +237,8 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
 absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
   if (manifest.cluster_id() == 0) {
     return absl::PermissionDeniedError(
-        "the backup is saved, but no older one was deleted: finish the upgrade, or give the user "
-        "the right `inspect`, without which the backups of another cluster cannot be told from "
-        "these");
+        "the backup is saved, but no older one was deleted, because it does not name its cluster; "
+        "give the user the right `inspect`");
   }
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
@@ -296,8 +289,6 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
     }
     absl::Status status = CheckUnused(archive.get(), manifest.first_mark());
     if (status.ok()) status = Delete(name);
-    if (status.ok() && old->witness_lease() != 0)
-      source_->cluster()->client.RevokeLease(old->witness_lease()).IgnoreError();
     if (absl::IsAborted(status)) {
       source_->options().on_note(absl::StrCat(name, " stays for now: ", status.message()));
     } else if (!status.ok()) {
@@ -319,10 +310,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
                                          const std::set<std::string>& copied) {
   const absl::StatusOr<bool> is_lost = IsOfLostHistory(source_, old, newest);
   if (!is_lost.ok()) return is_lost.status();
-  const absl::StatusOr<Testimony> testimony =
-      old.history().empty() ? AskWitnesses(source_, old) : Testimony::kSameHistory;
-  if (!testimony.ok()) return testimony.status();
-  if (*is_lost || *testimony == Testimony::kLeaseIsGone)
+  if (*is_lost)
     return Spare(
         *archive,
         "may have the last copy of writes that the cluster lost when it was put back or recovered; "
@@ -347,7 +335,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
     return Spare(*archive,
                  absl::StrCat("has the last copy of the collection '", name, "', which ", why));
   }
-  if (*testimony == Testimony::kSameHistory) return false;
+  if (!old.history().empty()) return false;
   const absl::StatusOr<uint64_t> until = KeptUntil(archive, newest.first_mark());
   if (!until.ok()) return until.status();
   if (*until < newest.first_mark()) return false;
@@ -359,10 +347,7 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
 }
 
 absl::Status Series::DeleteUnfinished() const {
-  if (can_rename()) {
-    const absl::Status status = DeleteFolder(place_, kReleasedUnfinishedName);
-    return status.ok() ? DeleteFolder(place_, kUnfinishedName) : status;
-  }
+  if (can_rename()) return DeleteFolder(place_, kUnfinishedName);
   const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {

@@ -24,7 +24,7 @@ class Series {
  public:
   // Says who takes a backup.
   struct Taker {
-    std::string user;  // It is empty without TLS, and for a backup of version 0.4.0.
+    std::string user;  // It is empty without TLS, and if the backup does not say.
     bool is_admin = false;
   };
 

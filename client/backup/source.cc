@@ -13,7 +13,6 @@
 #include "client/backup/disowned_writes.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/sample_journal.h"
-#include "client/backup/snapshot_poll.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -68,9 +67,8 @@ absl::StatusOr<uint64_t> Source::ClusterId() {
   request.set_key(std::string(1, '\0'));
   request.set_history("1/0");
   const auto woken = cluster_.client.Watch(request);
-  // Version 0.2.0 does not know the field.
-  if (!woken.ok() && !absl::IsInvalidArgument(woken.status())) return woken.status();
-  const std::string history = woken.ok() ? woken->history() : "";
+  if (!woken.ok()) return woken.status();
+  const std::string& history = woken->history();
   uint64_t id = 0;
   return absl::SimpleAtoi(history.substr(0, history.find('/')), &id) ? id : 0;
 }
@@ -100,11 +98,6 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
   if (!names.empty()) return found;
   const auto all = cluster_.admin.ListCollections();
   if (!all.ok()) return all.status();
-  if (all->more()) {
-    return absl::FailedPreconditionError(
-        "these nodes list only 1,000 collections; upgrade them, or divide the collections among "
-        "several backups with --collection");
-  }
   ListedIds ids;
   ids.next = all->next_id();
   for (const type::v1::Collection& one : all->collections()) {
@@ -131,7 +124,7 @@ absl::StatusOr<bool> Source::SeesAll() const {
 absl::StatusOr<Source::Collections> Source::ListChosen(std::set<std::string>* closed) {
   if (!asks_for_keys_) return List(options_->collections, closed);
   const auto keys = cluster_.admin.GetCollection(kIdempotencyCollection);
-  // Only nodes that keep no such keys deny the question.
+  // Only a user who may read nothing is denied the answer.
   if (absl::IsPermissionDenied(keys.status())) asks_for_keys_ = false;
   if (!keys.ok() && asks_for_keys_ && !absl::IsNotFound(keys.status())) return keys.status();
   absl::StatusOr<Collections> listed = List(options_->collections, closed);
@@ -159,9 +152,11 @@ absl::StatusOr<uint64_t> Source::Poll(const Cursors& cursors, uint64_t until,
     for (size_t i = next; i < std::min(next + kCursorsMax, cursors.size()); ++i)
       *request.add_cursors() = cursors[i];
     absl::StatusOr<service::ReadChangesResponse> response = backups()->ReadChanges(request);
-    if (absl::IsUnimplemented(response.status()) && request.history().empty())
-      response = PollWithSnapshots(&cluster_.client, request);
     if (!response.ok()) return response.status();
+    // Rows that no history covers could come from older disks.
+    if (response->history().empty())
+      return absl::UnavailableError(
+          "a node has not learned that the upgrade is finished; try again");
     until = response->until();
     if (history != nullptr) *history = response->history();
     if (hold.count() == 0) default_hold_ms_ = response->hold_ms();
@@ -260,7 +255,6 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
     absl::Status status = lacks_journal ? journal.Save(at, at, add) : absl::OkStatus();
     if (status.ok()) {
       lacks_journal = false;
-      if (journal.has_saved()) copier->LeaveOutJournal();
       status = copier == nullptr ? SavePairs(name, at, &last_key, add) : copier->Save(at, add);
     }
     if (!absl::IsNotFound(status)) return status;

@@ -49,7 +49,7 @@ class Source {
   // The options must outlive the source.
   Source(const ClientOptions& cluster, const BackupOptions* options);
 
-  // Returns 0 if the user lacks the right `inspect`, and the cluster is below version 5.
+  // Returns 0 if the user lacks the right `inspect`, and sees no collection.
   absl::StatusOr<uint64_t> ClusterId();
   // Lists those of the named collections that hold users' data at present. No name means all.
   // Closed ones are left out, noted once, and added to `closed`.
@@ -57,10 +57,9 @@ class Source {
                                    std::set<std::string>* closed = nullptr);
   // Lists what the options choose. It notes once if that leaves out idempotency keys [T-97].
   absl::StatusOr<Collections> ListChosen(std::set<std::string>* closed);
-  // Works like BackupService.ReadChanges for any number of cursors, also with nodes that lack that
-  // call. Returns the version at which it has closed them. A caller who will save up to that
-  // version
-  // passes his `history`, which is checked and moved on [T-93].
+  // Works like BackupService.ReadChanges for any number of cursors. Returns the version at which it
+  // has closed them. A caller who will save up to that version passes his `history`, which is
+  // checked and moved on [T-93].
   absl::StatusOr<uint64_t> Poll(const Cursors& cursors, uint64_t until,
                                 std::chrono::milliseconds hold, const TakeResult& take,
                                 std::string* history = nullptr);

@@ -3,7 +3,6 @@
 // Each record holds a timeseries.v1.Cell, or names the position of a deleted one, or is an entry of
 // the journal (sample_journal.h).
 
-#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -62,9 +61,7 @@ class TimeseriesCopier final : public ItemCopier {
 
   absl::Status Save(uint64_t at, const AddRecord& add) override {
     do {
-      auto page = Scan(at, page_token_, without_journal_);
-      // Version 0.4.0 does not know the field.
-      if (absl::IsInvalidArgument(page.status())) page = Scan(at, page_token_);
+      const auto page = Scan(at, page_token_, /*without_journal=*/true);
       if (!page.ok()) return page.status();
       for (const Cell& cell : page->cells()) {
         if (absl::Status status = add(MakeRecord(cell.metric(), at, cell)); !status.ok())
@@ -75,9 +72,7 @@ class TimeseriesCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
-  void LeaveOutJournal() override { without_journal_ = true; }
-  bool MayHarmLiveWrites() const override { return true; }
-  void SpareLiveWrites(const std::function<void()>& /*on_spared*/) override { is_live_ = true; }
+  void SpareLiveWrites() override { is_live_ = true; }
   void KeepSamples() override { keeps_samples_ = true; }
   void KeepRecorded() override { keeps_recorded_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
@@ -171,7 +166,6 @@ class TimeseriesCopier final : public ItemCopier {
     request.set_replace(true);
     request.set_keep_recorded(keeps_recorded_);
     for (auto& [place, cell] : cells) {
-      // Only servers that know packed cells know this field.
       if (((is_live_ || keeps_samples_) && HasPackedSamples(cell)) || (is_live_ && HasPoints(cell)))
         request.set_keep_samples(true);
       *request.add_cells() = std::move(cell);
@@ -199,7 +193,6 @@ class TimeseriesCopier final : public ItemCopier {
   std::string name_;
   std::string page_token_;
   WaitingSamples waiting_;
-  bool without_journal_ = false;
   bool is_live_ = false;
   bool keeps_samples_ = false;
   bool keeps_recorded_ = false;

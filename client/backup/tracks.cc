@@ -69,11 +69,11 @@ Cursors Tracks::Unsaved() const {
   return cursors;
 }
 
-void Tracks::CopyAgain(bool (*is_chosen)(const type::v1::Collection&)) {
+void Tracks::CopyAgain() {
   CHECK_EQ(round_, 0U);
   for (const auto& [id, track] : tracks_) {
     SavedCollection& saved = *track.saved;
-    if (saved.version() == 0 || !is_chosen(saved.collection())) continue;
+    if (saved.version() == 0) continue;
     saved.set_interrupted(true);
     Track* const successor = Add(saved.collection(), ReachOf(saved), 0);
     successor->rows_at = closed_at_ + 1;
@@ -136,8 +136,8 @@ absl::StatusOr<uint64_t> Tracks::Poll(const std::vector<Track*>& tracks, uint64_
         if (!track->polled.ok()) return result->disowned() ? track->polled : absl::OkStatus();
         closed_at_ = std::max(closed_at_, closed);
         round->floor = std::max(round->floor, result->floor());
-        round->ranges += std::max(result->ranges(), 1U);
-        track->is_wide = result->ranges() == 0 || result->ranges() > kPolledRangesMax;
+        round->ranges += result->ranges();
+        track->is_wide = result->ranges() > kPolledRangesMax;
         // Judge acts on repeated failures, and could not while another job runs.
         if (track->job.valid() || track->failed_jobs > 1) return absl::OkStatus();
         if (cursors[index].without_changes()) result->set_complete(IsKeyspace(*track->saved));
@@ -295,7 +295,7 @@ absl::Status Tracks::NoteUnseen(uint64_t until) {
   return absl::OkStatus();
 }
 
-// Nodes of version 0.2.0 do not refuse a call that is meant for another cluster.
+// A backup that names neither its cluster nor its history has only this check.
 absl::Status Tracks::CheckListed(const Source::Collections& listed) const {
   for (const SavedCollection& saved : manifest_->collections()) {
     const auto found = listed.find(saved.collection().id());

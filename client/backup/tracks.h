@@ -41,9 +41,9 @@ class Tracks {
   // takes long goes on beside later rounds.
   absl::StatusOr<Round> Advance(uint64_t until);
 
-  // Saves the rows of the chosen collections again, at the version after the last piece, so that no
-  // later restore point needs an earlier piece. It must come before the first round.
-  void CopyAgain(bool (*is_chosen)(const type::v1::Collection&));
+  // Saves the rows of all collections again, at the version after the last piece, so that no later
+  // restore point needs an earlier piece. It must come before the first round.
+  void CopyAgain();
 
   // No piece reaches beyond this version.
   uint64_t closed_at() const { return closed_at_; }

@@ -34,13 +34,13 @@ ImportTarget::ImportTarget(const ClientOptions& cluster, const ImportOptions* op
       loader_(backup::NewToken()) {}
 
 absl::Status ImportTarget::Inspect() {
+  const backup::BackupClient backups(cluster_);
+  absl::Status recent =
+      patience_->Insist("the cluster", [&] { return backups.CheckClusterVersion(); });
+  if (!recent.ok()) return recent;
   absl::StatusOr<keyspace::v1::DescribeResponse> state = Describe();
-  if (absl::IsNotFound(state.status())) {
-    is_missing_ = backup::BackupClient(cluster_).Open({}).ok();
-    if (is_missing_) return absl::OkStatus();
-    options_->on_note(absl::StrCat("create the keyspace first: `rasputin collection create ",
-                                   options_->keyspace, " --type etcd`"));
-  }
+  is_missing_ = absl::IsNotFound(state.status());
+  if (is_missing_) return absl::OkStatus();
   if (!state.ok()) return state.status();
   found_ = *std::move(state);
   const auto got = Admin(cluster_).GetCollection(options_->keyspace);
@@ -191,18 +191,9 @@ absl::Status ImportTarget::End(uint64_t keys, uint64_t revision, uint64_t then_m
 
 absl::Status ImportTarget::Send(keyspace::v1::LoadRequest request) {
   may_hold_data_ |= request.keys_size() + request.leases_size() > 0;
-  const auto load = [&] { return client_.Load(request); };
-  if (loader_ == 0) return patience_->Insist("the cluster", load);
   request.set_loader(loader_);
   request.set_sequence(++sequence_);
-  absl::Status status = patience_->Insist("the cluster", load);
-  if (!absl::IsInvalidArgument(status)) return status;
-  // A node of version 0.3.0 refuses these fields, which have no effect while there is one.
-  request.clear_loader();
-  request.clear_sequence();
-  status = patience_->Insist("the cluster", load);
-  if (status.ok()) loader_ = 0;
-  return status;
+  return patience_->Insist("the cluster", [&] { return client_.Load(request); });
 }
 
 }  // namespace rasputin::client::etcd

@@ -74,7 +74,7 @@ class ImportTarget {
   const Patience* const patience_;
   const backup::KeyspaceClient client_;
   backup::KeyspaceBatch batch_;
-  uint64_t loader_;  // It is 0 if the cluster is too old for it.
+  const uint64_t loader_;
   uint64_t sequence_ = 0;
   bool may_hold_data_ = true;
   bool is_missing_ = false;

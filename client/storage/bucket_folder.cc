@@ -13,15 +13,11 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
 #include "client/storage/s3/object_swap.h"
-#include "client/storage/vacancy.h"
 
 namespace rasputin::client::storage {
 namespace {
 
 constexpr size_t kBatchKeysMax = 1000;  // This is the limit of DeleteObjects.
-
-// Version 0.4.0 rewrites this object each second while it writes, and ends when it is gone.
-constexpr char kLeaseName[] = ".rasputin-lock";
 
 // Leaves only the codes that Storage promises.
 absl::Status Plain(const absl::Status& status) {
@@ -39,9 +35,7 @@ void AddNames(const XmlElement& page, const std::string& prefix, std::vector<std
     if (is_encoded) key = DecodeField(key);
     absl::string_view name = key;
     // Consoles make an object with the prefix itself as its key, to show an empty folder.
-    if (absl::ConsumePrefix(&name, prefix) && !name.empty() && name != kLeaseName) {
-      names->emplace_back(name);
-    }
+    if (absl::ConsumePrefix(&name, prefix) && !name.empty()) names->emplace_back(name);
   }
 }
 
@@ -59,21 +53,6 @@ absl::Status BucketFolder::ServerFault(absl::string_view fault) const {
   return absl::FailedPreconditionError(
       absl::StrCat("the server of ", absl::Utf8SafeCEscape(location()), " ", fault,
                    "; check AWS_ENDPOINT_URL, or update the server"));
-}
-
-absl::Status BucketFolder::Lock(const std::function<bool()>& should_stop) {
-  bool is_there = false;
-  const auto look = [&]() -> absl::StatusOr<std::optional<std::string>> {
-    const auto lease = bucket_->Send(BucketRequest("GET", "read", prefix_ + kLeaseName));
-    is_there = lease.ok();
-    if (is_there) return std::optional(lease->body);
-    if (absl::IsNotFound(lease.status())) return std::optional<std::string>();
-    return lease.status();
-  };
-  const absl::Status status = AwaitVacancy(location(), look, should_stop);
-  return Plain(status.ok() && is_there
-                   ? SendRemoval(BucketRequest("DELETE", "remove", prefix_ + kLeaseName))
-                   : status);
 }
 
 absl::StatusOr<std::vector<std::string>> BucketFolder::ListAfter(const std::string& prefix,

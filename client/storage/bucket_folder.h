@@ -23,7 +23,7 @@ class BucketFolder final : public Storage {
   std::string location() const override { return bucket_->UrlOf(prefix_); }
   bool is_folder() const override { return false; }
   std::unique_ptr<Storage> Child(const std::string& name) const override;
-  absl::Status Lock(const std::function<bool()>& should_stop) override;
+  absl::Status Lock() override { return absl::OkStatus(); }
   absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
                                                      const std::string& after) override;
   absl::StatusOr<std::string> Read(const std::string& name, uint64_t offset,

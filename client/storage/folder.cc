@@ -73,7 +73,7 @@ std::unique_ptr<Storage> Folder::Child(const std::string& name) const {
   return std::make_unique<Folder>(PathOf(name.substr(0, name.find_last_not_of('/') + 1)));
 }
 
-absl::Status Folder::Lock(const std::function<bool()>& /*should_stop*/) {
+absl::Status Folder::Lock() {
   const std::lock_guard<std::mutex> guard(mutex_);
   if (locked_descriptor_ >= 0) return CheckLock();
   if (mkdir(path_.c_str(), 0700) == 0) {

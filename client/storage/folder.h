@@ -24,7 +24,7 @@ class Folder : public Storage {
   std::string location() const override { return path_; }
   bool is_folder() const override { return true; }
   std::unique_ptr<Storage> Child(const std::string& name) const override;
-  absl::Status Lock(const std::function<bool()>& should_stop) override;
+  absl::Status Lock() override;
   std::string LockScope() const override { return lock_scope_; }
   absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
                                                      const std::string& after) override;

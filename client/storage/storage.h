@@ -9,7 +9,6 @@
 #define RASPUTIN_CLIENT_STORAGE_STORAGE_H_
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,15 +34,14 @@ class Storage {
   // Returns the place `name` within this one. It need not exist.
   virtual std::unique_ptr<Storage> Child(const std::string& name) const = 0;
 
-  // Creates the place if necessary. It refuses if a command on this machine has locked the folder,
-  // or
-  // if one of version 0.4.0 writes to the bucket. It may wait to see that the latter has died.
-  virtual absl::Status Lock(const std::function<bool()>& should_stop) = 0;
+  // Creates a folder if necessary, and refuses if a command on this machine has locked it. A bucket
+  // has no lock.
+  virtual absl::Status Lock() = 0;
   // No two living objects have the same scope after Lock, unless it is empty.
   virtual std::string LockScope() const { return ""; }
 
   // Returns the sorted names behind `after` that begin with `prefix`. Those of children end with a
-  // slash. The lock of version 0.4.0 is left out.
+  // slash.
   virtual absl::StatusOr<std::vector<std::string>> ListAfter(const std::string& prefix,
                                                              const std::string& after) = 0;
   absl::StatusOr<std::vector<std::string>> List(const std::string& prefix) {

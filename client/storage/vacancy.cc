@@ -16,9 +16,10 @@
 namespace rasputin::client::storage {
 
 absl::Status AwaitVacancy(const std::string& place, const LookForWriter& look,
-                          const std::function<bool()>& should_stop, std::chrono::seconds silence) {
+                          const std::function<bool()>& should_stop) {
   // Looks are counted instead of the time, so that an outage does not count as silence.
   constexpr std::chrono::milliseconds kLookPause{500};
+  constexpr std::chrono::seconds kSilence{10};
   std::optional<std::string> last;
   for (int signs = 0, silent_looks = 0;; std::this_thread::sleep_for(kLookPause)) {
     const absl::StatusOr<std::optional<std::string>> sign = look();
@@ -30,7 +31,7 @@ absl::Status AwaitVacancy(const std::string& place, const LookForWriter& look,
       // One change may be the last write of a command that has just died.
       if (++signs == 3) return OccupiedError(place);
       silent_looks = 0;
-    } else if (++silent_looks == silence / kLookPause) {
+    } else if (++silent_looks == kSilence / kLookPause) {
       return absl::OkStatus();
     }
   }

@@ -22,10 +22,9 @@ inline constexpr std::chrono::seconds kSignPauseMax{3};
 // Returns a text that each sign of life changes, or nullopt if it is certain that nobody writes.
 using LookForWriter = std::function<absl::StatusOr<std::optional<std::string>>()>;
 
-// Succeeds after `silence` without a sign. A stop gives CANCELLED.
+// Succeeds after ten seconds without a sign. A stop gives CANCELLED.
 absl::Status AwaitVacancy(const std::string& place, const LookForWriter& look,
-                          const std::function<bool()>& should_stop,
-                          std::chrono::seconds silence = std::chrono::seconds(10));
+                          const std::function<bool()>& should_stop);
 
 absl::Status OccupiedError(const std::string& place);
 

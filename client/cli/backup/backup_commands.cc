@@ -228,7 +228,6 @@ class BackupCommand {
     if (absl::Status up = backup::AwaitCluster(context_.options, options_); !up.ok()) return up;
     if (absl::Status begun = rights_.Begin(); !begun.ok()) return begun;
     if (keep_ == 0) return Copy();
-    options_.is_in_series = true;
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
     backup::Source source(context_.options, &options_);
     backup::Series::Taker taker;

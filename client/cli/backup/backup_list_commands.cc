@@ -53,19 +53,11 @@ Columns ListedBackupColumns(const ListedBackup& one) {
       .Field("last_report_ms", one.last_report_ms());
 }
 
-int FailForBackupList(const Context& context, const absl::Status& error, bool mutation) {
-  if (!absl::IsUnimplemented(error)) return context.Fail(error, mutation);
-  context.Note(
-      "the node is too old to know backups: upgrade all nodes, and run `rasputin cluster upgrade "
-      "--finish`");
-  return kRefused;
-}
-
 }  // namespace
 
 int BackupsLs(const Context& context) {
   const auto backups = backup::BackupClient(context.options).List();
-  if (!backups.ok()) return FailForBackupList(context, backups.status(), false);
+  if (!backups.ok()) return context.Fail(backups.status(), /*mutation=*/false);
   return context.Print(ListOf(*backups, ListedBackupColumns));
 }
 
@@ -81,7 +73,7 @@ int BackupsForget(const Context& context) {
         "delete its LOST.json, and say --yes"));
   }
   const auto found = backup::BackupClient(context.options).Forget(name);
-  if (!found.ok()) return FailForBackupList(context, found.status(), true);
+  if (!found.ok()) return context.Fail(found.status(), /*mutation=*/true);
   const std::string done =
       absl::StrCat("forgot the backup ", Show(name, /*hex=*/false), "; its files stay\n");
   context.Write({{"name", name}, {"found", *found}}, *found ? done : "");

@@ -67,16 +67,12 @@ absl::Status RightsBackup::Begin() {
   Auth auth(context_.options);
   const auto me = auth.WhoAmI();
   if (!me.ok()) return me.status();
-  std::string obstacle = "that needs the right admin";
   if (HasAdminRight(*me)) {
-    const absl::Status status = auth.ReadRightsState().status();
-    if (!absl::IsInvalidArgument(status)) {
-      Enable();
-      return status;
-    }
-    obstacle = "the nodes need an upgrade for that";
+    Enable();
+    return auth.ReadRightsState().status();
   }
-  const std::string sentence = "users, roles and tokens cannot be saved: " + obstacle;
+  const std::string sentence =
+      "users, roles and tokens cannot be saved: that needs the right admin";
   if (demanded) return absl::FailedPreconditionError(sentence);
   context_.Note(sentence + "; --without-rights silences this");
   return absl::OkStatus();

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "api/restores/revision_rule.h"
+#include "client/backup/backup_client.h"
 #include "client/backup/fill.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_point.h"
@@ -145,9 +146,8 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
     if (!restored.begun) return code;
     context.Note(fills ? "the restore is unfinished; keep the programs stopped until the same "
                          "command has finished it"
-                       : absl::StrCat("the restore is unfinished, and `rasputin doctor` names its "
-                                      "collections; the same command begins it anew",
-                                      restored.in_place ? " with --discard-unfinished" : ""));
+                       : "the restore is unfinished, and `rasputin doctor` names its collections; "
+                         "the same command begins it anew");
     return kOutcomeUnknown;
   }
   if (const uint64_t later = reader->manifest().partial_mark();
@@ -176,6 +176,10 @@ int Restore(const Context& context) {
   if (!context.line.Has("only-rights")) {
     code = RestoreCollections(context, archive->get(), options, &json, &text);
     if (text.empty()) return code;
+  } else if (const absl::Status recent =
+                 backup::BackupClient(context.options).CheckClusterVersion();
+             !recent.ok()) {
+    return FailOnBackup(context, recent);
   }
   const absl::StatusOr<std::string> line = rights.Run(&json);
   if (!line.ok()) {

@@ -111,7 +111,7 @@ class ClosedTest(Test):
         self.cluster.set(b"y")
         self.assertEqual(self.cluster.unfinished_restores(), [])
 
-    def test_default_is_replaced_after_a_released_restore_only_on_request(self):
+    def test_default_is_replaced_after_an_unclosed_restore_only_on_request(self):
         self.cluster.set(b"saved")
         self.cluster.run("backup", self.backup)
         self.cluster.set(b"!rasputin-restore-unfinished", b"restoring default of backup 1 at 1")

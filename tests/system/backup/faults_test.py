@@ -270,28 +270,13 @@ class FaultsTest(Test):
         empty.fails(1, "a collection may be missing", *restore, "--at", lacking)
         empty.run(*restore)
 
-    def test_an_unfinished_backup_of_a_released_program_is_replaced_and_its_writer_shut_out(self):
+    def test_an_interrupted_backup_is_replaced_only_if_it_has_the_present_format(self):
         self.backup.mkdir()
         (self.backup / "MANIFEST.new").touch()
+        self.cluster.fails(4, "name a new or an empty folder", "backup", self.backup)
+        (self.backup / "MANIFEST.new").rename(self.backup / "MANIFEST.unfinished")
         self.cluster.run("backup", self.backup)
-        self.assertRaises(IsADirectoryError, (self.backup / "MANIFEST.new").write_text, "")
         self.cluster.run("verify-backup", self.backup)
-
-    def test_a_released_program_that_writes_its_first_manifest_finds_nothing_to_rename(self):
-        for text in ("", "rasputin-backup 5 and the rest of a manifest"):
-            place = self.folder / f"with-{len(text)}"
-            place.mkdir()
-            (place / "2.rows").touch()
-            (place / "MANIFEST.new").write_text(text)
-            self.cluster.run("backup", place)
-            self.assertFalse((place / "MANIFEST.new").exists())
-            self.cluster.run("verify-backup", place)
-
-    def test_a_draft_that_is_no_file_is_replaced_too(self):
-        for name, make in (("pipe", os.mkfifo), ("link", lambda path: os.symlink("gone", path))):
-            (self.folder / name).mkdir()
-            make(self.folder / name / "MANIFEST.new")
-            self.cluster.run("backup", self.folder / name)
 
     def test_deleted_samples_stay_deleted_when_their_cell_is_written_again(self):
         hour = (int(time.time()) // 3600 - 240) * 3_600_000

@@ -9,6 +9,8 @@ import pathlib
 import tempfile
 import unittest
 
+from google.protobuf import json_format
+
 from tests.harness import nodes
 from tests.harness.callers import Caller, insist
 from tests.harness.waiting import PATIENCE_SECONDS, until
@@ -48,6 +50,17 @@ def await_mark(follower, version=1):
         return max(marks_of(follower), default=0) >= version
     until(reached)
     return marks_of(follower)[-1]
+
+
+def write_loss(caller, collections, folder):
+    """Returns a report which says that all ranges of the collections are lost."""
+    ranges = [dict(range=json_format.MessageToDict(route.range), collection=name,
+                   version=str(1 << 62))
+              for name in collections for route in
+              insist([caller], "DirectoryService/ListRanges", 20, collection=name)[0].routes]
+    cluster_id = insist([caller], "ClusterService/GetStatus", 20)[0].cluster_id
+    (folder / "LOST.json").write_text(json.dumps(dict(cluster_id=str(cluster_id), ranges=ranges)))
+    return folder / "LOST.json"
 
 
 class Cluster:

@@ -481,7 +481,7 @@ class LostJournalTest(harness.Test):
                       "--levels=10s:1h:1,5m:2h:2,1h:0:4")
         cluster.fails(1, "--at 7", *fill, "--senders-stopped")
         note_unfinished("")
-        cluster.fails(1, "by version 0.4.0", *fill)
+        cluster.fails(1, "an older fill is unfinished", *fill)
         cluster.run(*fill, "--senders-stopped")
         self.assertEqual(cluster.cells(), [])
 

@@ -196,22 +196,20 @@ class WindowTest(Test):
         self.assertTrue(root.ok("KvService/Get", collection="copy", key=b"k").found)
 
     def test_keep_renames_a_folder_before_it_removes_files_so_that_no_rival_can_name_it(self):
-        for name in ("unfinished-backup", "half-deleted-backup-7", "half-deleted-backup-mine"):
+        for name in ("unfinished-backup-2", "half-deleted-backup-7", "half-deleted-backup-mine"):
             (self.backup / name).mkdir(parents=True)
             (self.backup / name / "file").touch()
-        unfinished = os.open(self.backup / "unfinished-backup", os.O_RDONLY)
+        unfinished = os.open(self.backup / "unfinished-backup-2", os.O_RDONLY)
         self.addCleanup(os.close, unfinished)
         Cluster(self).run("backup", self.backup, "--keep=1")
         self.assertRegex(os.readlink(f"/proc/self/fd/{unfinished}"), r"half-deleted-backup-\d+")
         self.assertEqual(sorted(os.listdir(self.backup))[1:], ["half-deleted-backup-mine"])
 
-    def test_keep_does_not_write_where_a_released_program_removes_files(self):
+    def test_keep_removes_what_a_killed_run_has_left(self):
         cluster = Cluster(self)
         cluster.set(b"k", bytes(1000))
         slow = cluster.start("backup", self.backup, "--keep=1", "--bytes-per-second=1")
         until(lambda: any(self.backup.glob("*/0-commit-*")))
-        self.assertFalse((self.backup / "unfinished-backup").exists())
-        self.assertFalse(any(self.backup.glob("*/MANIFEST.new")))
         slow.kill()
         slow.wait()
         cluster.run("backup", self.backup, "--keep=1")

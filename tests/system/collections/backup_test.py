@@ -54,7 +54,7 @@ class BackupTest(cluster.ClusterCase):
         return self.cluster.rasputin("restore", self.folder, "--into", into, *flags, code=code)
 
     def check_both_marks(self, state_of, change):
-        """The second restore finds the first one as if version 0.4.0 had broken it off."""
+        """The second restore finds the first one as if it had broken off without being closed."""
         before = state_of(self.name)
         process, first_mark = self.follow()
         change()

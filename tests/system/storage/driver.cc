@@ -29,7 +29,7 @@ absl::StatusOr<Words> Call(client::storage::Storage* storage, const std::string&
     if (bytes.ok()) return Words{*bytes};
     status = bytes.status();
   }
-  if (method == "lock") status = storage->Lock([&words] { return !words.empty(); });
+  if (method == "lock") status = storage->Lock();
   if (method == "write") status = storage->Write(words[0], words[1]);
   if (method == "swap")
     status = storage->Swap(words[0], words.size() > 2 ? std::optional(words[2]) : std::nullopt,

@@ -5,7 +5,7 @@ import threading
 
 from tests.harness import network
 from tests.system.storage import scripted_s3
-from tests.system.storage.scripted_s3 import HANG_UP, LOCK, Answer, error
+from tests.system.storage.scripted_s3 import HANG_UP, Answer, error
 
 
 def page(entries, token=""):
@@ -113,17 +113,6 @@ class WriterTest(scripted_s3.Test):
         with self.refused("", "ALREADY_EXISTS"):
             storage("swap", "M", "mine")
         self.assertEqual(storage.read("M"), b"theirs")
-
-    def test_the_lock_of_a_released_command_is_heeded_until_it_is_silent(self):
-        serve = self.server.serve
-        self.server.objects[LOCK] = b"holder"
-        self.server.serve = lambda request: self.server.objects.update(
-            {LOCK: self.server.objects[LOCK] + b"+"}) or serve(request)
-        with self.refused("is being written by another backup"):
-            self.locked()
-        self.server.serve = serve
-        self.locked()
-        self.assertEqual(self.server.objects, {})
 
     def test_changes_are_noticed_on_servers_without_conditions(self):
         for self.server.conditions in ("ignored", "rejected", "never true"):

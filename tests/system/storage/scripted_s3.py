@@ -1,7 +1,6 @@
 """A small server of S3 on the loopback, whose next answers a test can dictate.
 
-It checks signatures and checksums. The requests for the lock of version 0.4.0 bypass the script.
-Lists are always empty.
+It checks signatures and checksums. Lists are always empty.
 """
 
 import base64
@@ -13,8 +12,6 @@ from typing import Any, Callable, NamedTuple, Optional, Union
 
 from tests.harness import network, s3
 from tests.system.storage import driven
-
-LOCK = "/backups/p/.rasputin-lock"
 
 
 class Request(NamedTuple):
@@ -92,8 +89,6 @@ class Server(http.server.ThreadingHTTPServer):
         """Clients hang up on purpose."""
 
     def answer(self, request: Request) -> Answer:
-        if request.target == LOCK:
-            return self.outage or self.serve(request)
         self.requests.append(request)
         step = self.outage or (self.script.pop(0) if self.script else self.serve)
         return step if isinstance(step, Answer) else step(request)

@@ -1,0 +1,120 @@
+#!/usr/bin/python3
+"""Clusters below version 15 are refused, and the backups that were taken of them stay of use."""
+
+import base64
+import concurrent.futures
+import ctypes
+import os
+import zlib
+
+import grpc
+
+from tests.harness import network
+from tests.harness.callers import PROTOS, Caller
+from tests.harness.programs import RASPUTIN
+from tests.system.backup.harness import Cluster, Test, await_mark, write_loss
+
+
+def remove_history(backup):
+    """Makes the manifest look as if it were of a cluster that could not name its history."""
+    head, rest = (backup / "MANIFEST").read_bytes().split(b"body ")
+    zstd, content = ctypes.CDLL("libzstd.so.1"), ctypes.create_string_buffer(1 << 20)
+
+    def convert(function, data, *level):
+        size = function(content, ctypes.c_size_t(len(content)), data, ctypes.c_size_t(len(data)),
+                        *level)
+        assert size > 0
+        return content.raw[:size]
+
+    manifest = PROTOS.message("rasputin.archive.v1.Manifest").FromString(
+        convert(zstd.ZSTD_decompress, base64.b64decode(rest.split()[0])[:-4]))
+    manifest.history = ""
+    frame = convert(zstd.ZSTD_compress, manifest.SerializeToString(), 1)
+    text = b"%sbody %s\n" % (
+        head, base64.b64encode(frame + zlib.crc32(head + frame).to_bytes(4, "big")))
+    (backup / "MANIFEST").write_bytes(b"%schecksum %d\n" % (text, zlib.crc32(text)))
+    for commit in backup.glob("0-commit-*"):
+        commit.unlink()
+
+
+class OldNode(grpc.GenericRpcHandler):
+    """It remembers the calls, and offers none."""
+
+    def __init__(self):
+        self.calls = set()
+
+    def service(self, details):
+        self.calls.add(details.method.rsplit("/", 1)[1])
+
+
+class LegacyTest(Test):
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster(self)
+
+    def loss_of(self, *names):
+        caller = Caller(self.cluster.endpoints[0])
+        self.addCleanup(caller.close)
+        return write_loss(caller, names, self.folder)
+
+    def test_an_old_cluster_is_refused_before_anything_is_written(self):
+        self.cluster.run("backup", self.backup)
+        node = OldNode()
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [node])
+        port = server.add_insecure_port(f"{network.LOOPBACK}:0")
+        server.start()
+        self.addCleanup(server.stop, 0)
+        new, files = self.folder / "new", sorted(os.listdir(self.backup))
+        for words in (["backup", new], ["backup", new, "--keep=1"], ["backup", new, "--window=1h"],
+                      ["backup", self.backup, "--follow"], ["restore", self.backup],
+                      ["restore", self.backup, "--lost", self.loss_of("default")],
+                      ["etcd", "import", "keys", "--snapshot", self.backup / "MANIFEST"]):
+            with self.subTest(words):
+                self.ends(self.spawn([RASPUTIN, f"--endpoints={network.LOOPBACK}:{port}", *words]),
+                          4, "below cluster version 15")
+        self.assertEqual(node.calls, {"OpenCollections"})
+        self.assertFalse(new.exists())
+        self.assertEqual(sorted(os.listdir(self.backup)), files)
+
+    def test_a_backup_without_a_history_is_copied_once_and_has_no_gap(self):
+        self.cluster.run("collection", "update", "default", "--history=1h")
+        self.cluster.set(b"saved")
+        self.cluster.run("backup", self.backup)
+        remove_history(self.backup)
+        paused = self.cluster.set(b"paused")
+        for copies in (1, 0):
+            follower = self.cluster.start("backup", self.backup, "--follow", "--timeout=60s")
+            await_mark(follower, self.cluster.set(b"later"))
+            follower.terminate()
+            self.ends(follower)
+            for note in ("copies all rows again", "'default' is saved from"):
+                self.assertEqual(follower.err.read_text().count(note), copies, note)
+        self.cluster.run("restore", self.backup, "--into=copy", "--at", paused)
+        self.assertEqual(list(self.cluster.rows("copy")), [b"paused", b"saved"])
+
+    def test_keep_spares_a_backup_without_a_history_for_a_day(self):
+        nightly = ("backup", self.backup, "--keep=1")
+        self.cluster.run(*nightly)
+        (old,) = self.backup.iterdir()
+        remove_history(old)
+        self.cluster.fails(0, "stays until", *nightly)
+        (until,) = old.glob("kept-until-*")
+        until.rename(old / "kept-until-1")
+        self.cluster.run(*nightly)
+        self.assertFalse(old.exists())
+
+    def test_a_fill_that_an_older_program_may_have_done_is_not_repeated(self):
+        self.cluster.set(b"job")
+        self.cluster.run("backup", self.backup)
+        remove_history(self.backup)
+        self.cluster.call("KvService/Delete", key=b"job")
+        fill = ("restore", self.backup, "--lost", self.loss_of("default"))
+        for flags in ([], ["--dry-run"]):
+            self.cluster.fails(1, "may have been filled before", *fill, *flags)
+        self.assertFalse(self.cluster.get(b"job").found)
+        self.cluster.run(*fill, "--senders-stopped")
+        self.assertTrue(self.cluster.get(b"job").found)
+
+
+if __name__ == "__main__":
+    network.main()
