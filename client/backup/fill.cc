@@ -27,6 +27,7 @@
 #include "client/admin.h"
 #include "client/archive/pruning.h"
 #include "client/backup/item_copier.h"
+#include "client/backup/legacy_samples.h"
 #include "client/backup/live_writes.h"
 #include "client/backup/lost_rows.h"
 #include "client/backup/record_lanes.h"
@@ -34,7 +35,6 @@
 #include "client/backup/restore_point.h"
 #include "client/backup/retention_forecast.h"
 #include "client/backup/sample_journal.h"
-#include "client/backup/shown_samples.h"
 #include "client/client.h"
 #include "client/route/full_key.h"
 #include "client/storage/file_error.h"
@@ -111,7 +111,7 @@ class CollectionFill {
     RetentionForecast forecast(saved_.collection().type(), FinalOptions(), result_->mark,
                                options_.now_ms);
     const uint64_t rows_at = VersionOfRows(saved_, *replay_.base);
-    ShownSamples shown(reader_->manifest(), saved_, *replay_.base, result_->mark);
+    LegacySamples shown(reader_->manifest(), saved_, *replay_.base, result_->mark);
     const bool has_series = saved_.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
     if (has_series) RecallFillOfSeries();
     if (!refusal_.ok()) return true;

@@ -25,11 +25,11 @@
 #include "client/archive/threads.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
+#include "client/backup/legacy_samples.h"
 #include "client/backup/live_writes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/restore_target.h"
 #include "client/backup/retention_forecast.h"
-#include "client/backup/shown_samples.h"
 #include "client/bulk_writer.h"
 #include "client/versions.h"
 
@@ -144,7 +144,7 @@ class Restorer {
   // Reads all files, and says what the restore will leave out.
   absl::Status Check() {
     std::vector<RetentionForecast> forecasts;
-    std::vector<ShownSamples> shown;
+    std::vector<LegacySamples> shown;
     std::vector<std::string> notes;
     for (const auto& target : targets_) {
       const type::v1::Collection& saved = target->saved().collection();
@@ -167,7 +167,7 @@ class Restorer {
         return absl::OkStatus();
       });
     });
-    if (status.ok() && std::ranges::any_of(shown, &ShownSamples::must_compare)) {
+    if (status.ok() && std::ranges::any_of(shown, &LegacySamples::must_compare)) {
       status = reader_.Read(replay_, [&shown](const Batch& batch) {
         return batch.read([&](const Record* record) {
           shown[batch.index].Compare(*record);

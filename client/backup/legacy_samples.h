@@ -4,8 +4,8 @@
 // no change names the cell of the base. The class sees the records in the order of the backup, and
 // needs memory for the series of that journal. It is not thread-safe.
 
-#ifndef RASPUTIN_CLIENT_BACKUP_SHOWN_SAMPLES_H_
-#define RASPUTIN_CLIENT_BACKUP_SHOWN_SAMPLES_H_
+#ifndef RASPUTIN_CLIENT_BACKUP_LEGACY_SAMPLES_H_
+#define RASPUTIN_CLIENT_BACKUP_LEGACY_SAMPLES_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -24,11 +24,11 @@
 
 namespace rasputin::client::backup {
 
-class ShownSamples {
+class LegacySamples {
  public:
   // `saved` must outlive the object.
-  ShownSamples(const Manifest& manifest, const SavedCollection& saved, const Base& base,
-               uint64_t mark);
+  LegacySamples(const Manifest& manifest, const SavedCollection& saved, const Base& base,
+                uint64_t mark);
 
   void Add(const Record& record);
   // Returns whether the base may be all that has some samples. Changes must then keep them.
@@ -73,4 +73,4 @@ class ShownSamples {
 
 }  // namespace rasputin::client::backup
 
-#endif  // RASPUTIN_CLIENT_BACKUP_SHOWN_SAMPLES_H_
+#endif  // RASPUTIN_CLIENT_BACKUP_LEGACY_SAMPLES_H_

@@ -1,6 +1,6 @@
-// See shown_samples.h.
+// See legacy_samples.h.
 
-#include "client/backup/shown_samples.h"
+#include "client/backup/legacy_samples.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -50,8 +50,8 @@ std::string SeriesText(absl::string_view series, uint64_t time_ms) {
 
 }  // namespace
 
-ShownSamples::ShownSamples(const Manifest& manifest, const SavedCollection& saved, const Base& base,
-                           uint64_t mark)
+LegacySamples::LegacySamples(const Manifest& manifest, const SavedCollection& saved,
+                             const Base& base, uint64_t mark)
     : collection_(&saved.collection()),
       rows_at_(VersionOfRows(saved, base)),
       // The end of a run would have come by then, and with it all batches.
@@ -67,7 +67,7 @@ ShownSamples::ShownSamples(const Manifest& manifest, const SavedCollection& save
 }
 
 // The restore itself reports malformed records.
-void ShownSamples::Add(const Record& record) {
+void LegacySamples::Add(const Record& record) {
   may_lack_batches_ &= !IsJournalRecord(record);
   if (block_ms_ == 0) return;
   if (may_lack_batches_) NoteChangedCell(record);
@@ -76,7 +76,7 @@ void ShownSamples::Add(const Record& record) {
 }
 
 // A base has few samples outside the last level, and few changes of plain values are in that level.
-void ShownSamples::NoteChangedCell(const Record& record) {
+void LegacySamples::NoteChangedCell(const Record& record) {
   Cell cell;
   if (record.deleted() || !ParseCell(record, &cell)) return;
   const bool is_change = record.version() > rows_at_;
@@ -87,7 +87,7 @@ void ShownSamples::NoteChangedCell(const Record& record) {
   has_changed_cells_ |= is_change && changed_.contains(HashOfPlace(cell));
 }
 
-void ShownSamples::Compare(const Record& record) {
+void LegacySamples::Compare(const Record& record) {
   Cell cell;
   if (!must_compare() || !ParseCell(record, &cell)) return;
   const auto found = changed_.find(HashOfPlace(cell));
@@ -100,7 +100,7 @@ void ShownSamples::Compare(const Record& record) {
   if (!record.deleted()) found->second.push_back(record.value());
 }
 
-void ShownSamples::FindWaitingBlocks() {
+void LegacySamples::FindWaitingBlocks() {
   const auto note = [this](absl::string_view series, const std::vector<api::Sample>& samples) {
     for (const api::Sample& sample : samples) {
       Block& block = blocks_[HashOfBlock(series, sample.time_ms / block_ms_)];
@@ -112,7 +112,7 @@ void ShownSamples::FindWaitingBlocks() {
   if (!waiting_.Drain(note).ok()) waiting_ = {};
 }
 
-void ShownSamples::AddCell(const Record& record) {
+void LegacySamples::AddCell(const Record& record) {
   FindWaitingBlocks();
   Cell cell;
   if (blocks_.empty() || !ParseCell(record, &cell)) return;
@@ -141,7 +141,7 @@ void ShownSamples::AddCell(const Record& record) {
   if (block.doubtful.empty()) deletions_.erase(place);
 }
 
-void ShownSamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted) const {
+void LegacySamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted) const {
   for (const auto& [place, states] : changed_) {
     Cell cell;
     if (states.size() < 2 || !cell.ParseFromString(states.front())) continue;
