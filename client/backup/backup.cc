@@ -199,10 +199,12 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* fo
 }  // namespace
 
 absl::Status AwaitCluster(const ClientOptions& cluster, const BackupOptions& options) {
-  const BackupClient backups(cluster);
+  Source source(cluster, &options);
   for (bool noted = false;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
-    absl::Status status = backups.CheckClusterVersion();
-    if (options.window_ms == 0 || !MayPassWithTime(status) || options.should_stop()) return status;
+    absl::Status status = source.backups()->CheckClusterVersion();
+    if (options.window_ms == 0) return status;
+    if (status.ok()) status = source.ClusterId().status();
+    if (!MayPassWithTime(status) || options.should_stop()) return status;
     if (!std::exchange(noted, true))
       options.on_note(absl::StrCat("waiting for the cluster: ", status.message()));
   }
