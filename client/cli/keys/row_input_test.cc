@@ -94,6 +94,23 @@ TEST(RowInput, NamesWrongLinesOfJsonAndGoesOn) {
                                 "d=4", HasSubstr("6: the export that wrote this file broke off")));
 }
 
+TEST(RowInput, FindsTheRowBehindAWrongOneOfJson) {
+  const std::string good = R"({"key":"a","value":"1"})";
+  for (const char* wrong :
+       {"{\"key\":\"b", "{\"key\":\"b\",", "{\"key\":1", "{", "{\"key\":x}", "words",
+        "{\n  \"key\": x,\n  \"in\": [\n    {\"key\":\"c\",\"value\":\"2\"}\n  ]\n}"}) {
+    EXPECT_THAT(Read(good + "\n" + wrong + "\n" + good),
+                ElementsAre("a=1", HasSubstr("2: it is not a JSON object"), "a=1"))
+        << wrong;
+  }
+  EXPECT_THAT(Read("[\n  {\n    \"key\": x\n  },\n  " + good + "\n]"),
+              ElementsAre(HasSubstr("2: it is not"), "a=1"));
+  EXPECT_THAT(Read("{\"key\":\n" + good + "\n" + good),
+              ElementsAre(HasSubstr("read up to line 2"), "a=1"));
+  EXPECT_THAT(Read("[{x}," + good + "]").front(), HasSubstr("rest of this line is not read"));
+  EXPECT_THAT(Read(Utf16(good).substr(2)), ElementsAre(HasSubstr("UTF-16LE")));
+}
+
 TEST(RowInput, ReadsCsvAsProgramsWriteIt) {
   for (const char* end : {"\n", "\r\n", "\r"}) {
     const std::string e = end;
@@ -236,7 +253,8 @@ TEST(RowInput, SaysWhatIsWrongWithCsvAndGoesOn) {
   EXPECT_THAT(Read("'key','value'\n"), ElementsAre(HasSubstr("other quotes")));
   EXPECT_THAT(Read("a,1\nkey,value\nb,2\n"), ElementsAre(HasSubstr("2: the names of the")));
   EXPECT_THAT(Read("key,value\n\"a\";\"1\"\n"), ElementsAre(HasSubstr("a separator that differs")));
-  EXPECT_THAT(Read(std::string("PK\x03\x04\x14\0rest", 10)), ElementsAre(HasSubstr("save the sheet as CSV")));
+  EXPECT_THAT(Read(std::string("PK\x03\x04\x14\0rest", 10)),
+              ElementsAre(HasSubstr("save the sheet as CSV")));
   EXPECT_THAT(Read("\x1F\x8Brest"), ElementsAre(HasSubstr("unpack the file")));
   EXPECT_THAT(Read("id,name\na,1\n"), ElementsAre(HasSubstr("--key-column")));
   EXPECT_THAT(Read("key,key,value\na,b,1\n"), ElementsAre(HasSubstr("two columns")));
