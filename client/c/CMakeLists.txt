@@ -17,7 +17,7 @@ include(GNUInstallDirs)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(rasputin_needs REQUIRED IMPORTED_TARGET
-  grpc++ protobuf absl_cord absl_statusor absl_str_format libisal openssl zlib)
+  grpc++ protobuf absl_cord absl_statusor absl_str_format absl_time libisal openssl zlib)
 # From version 0.7 on, glog comes without a file for pkg-config.
 find_package(glog 0.7 CONFIG QUIET)
 if(glog_FOUND)

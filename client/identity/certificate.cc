@@ -14,6 +14,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
 #include "client/identity/hosts.h"
 #include "client/identity/names.h"
 #include "client/identity/openssl_scope.h"
@@ -153,11 +154,8 @@ int64_t ExpiresAtSeconds(const X509* certificate) {
 }
 
 std::string DateText(int64_t seconds) {
-  const std::time_t time = seconds;
-  std::tm parts = {};
-  if (gmtime_r(&time, &parts) == nullptr) return absl::StrCat(seconds, " s after 1970");
-  char text[64];
-  return std::string(text, std::strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S UTC", &parts));
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", absl::FromUnixSeconds(seconds),
+                          absl::UTCTimeZone());
 }
 
 }  // namespace rasputin::client

@@ -40,7 +40,8 @@ std::optional<absl::Time> ParseWallTime(const std::string& text) {
   return std::nullopt;
 }
 
-// Names such as CST mean several zones, so only those of this machine's own zone are known.
+// Names such as CST mean several zones, so only those of this machine's own zone are known. The
+// C library gives them, because absl::TimeZone does not read a rule in TZ, such as CET-1CEST.
 std::optional<absl::Time> InZone(absl::Time wall, const std::string& zone) {
   if (absl::EqualsIgnoreCase(zone, "UTC") || absl::EqualsIgnoreCase(zone, "GMT")) return wall;
   if (absl::Time epoch; absl::ParseTime("%Y %Ez", "1970 " + zone, &epoch, nullptr))

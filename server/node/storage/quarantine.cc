@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -24,6 +23,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_split.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
 #include "api/base/files/durable_file.h"
 #include "consensus/log/frame.h"
 #include "server/node/storage/owner_marks.h"
@@ -74,12 +75,7 @@ std::string ChecksumLine(absl::string_view text) {
 }
 
 std::string TimeInName() {
-  const std::time_t now = std::time(nullptr);
-  std::tm utc{};
-  gmtime_r(&now, &utc);
-  char text[32];
-  strftime(text, sizeof(text), "%Y%m%dT%H%M%SZ", &utc);
-  return text;
+  return absl::FormatTime("%Y%m%dT%H%M%SZ", absl::Now(), absl::UTCTimeZone());
 }
 
 std::string StoreName(uint64_t store) {

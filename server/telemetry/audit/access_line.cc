@@ -3,7 +3,6 @@
 #include "server/telemetry/audit/access_line.h"
 
 #include <cstddef>
-#include <ctime>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
@@ -12,6 +11,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "absl/time/time.h"
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/wire_format_lite.h"
@@ -102,11 +102,8 @@ void AddFields(const google::protobuf::Descriptor& type, absl::string_view encod
 }
 
 std::string TimeText(int64_t wall_us) {
-  const std::time_t seconds = wall_us / 1'000'000;
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  return absl::StrFormat("%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", utc.tm_year + 1900, utc.tm_mon + 1,
-                         utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec, wall_us / 1000 % 1000);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMicros(wall_us),
+                          absl::UTCTimeZone());
 }
 
 }  // namespace

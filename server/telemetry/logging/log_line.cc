@@ -112,7 +112,7 @@ void FormattedLine::AddNumber(uint64_t number, size_t digits_min, unsigned base)
   Add({digits.data() + first, digits.size() - first});
 }
 
-// gmtime_r would take a lock.
+// absl::FormatTime would allocate memory, and gmtime_r would take a lock.
 void FormattedLine::AddTime(int64_t time_us) {
   time_us = std::max<int64_t>(time_us, 0);
   const absl::CivilSecond time = absl::CivilSecond(1970) + time_us / kMicrosecondsPerSecond;
