@@ -6,12 +6,14 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "client/kubernetes/https_get.h"
+#include "absl/strings/strip.h"
 #include "client/route/host_port.h"
+#include "client/storage/s3/http.h"
 
 namespace rasputin::client::kubernetes {
 namespace {
@@ -92,10 +94,27 @@ absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::stri
   if (!token.ok()) return token.status();
   const absl::StatusOr<std::string> space = ReadAccountWord(server.account_dir + "/namespace");
   if (!space.ok()) return space.status();
-  return HttpsGet(
-      {server.host, server.port,
-       absl::StrCat("/", api, "/namespaces/", *space, object.empty() ? "" : "/", object),
-       server.account_dir + "/ca.crt", *token, kQuestionTimeout, merge_patch});
+  storage::HttpRequest request;
+  request.origin = "https://" + JoinHostPort(server.host, server.port);
+  request.path = absl::StrCat("/", api, "/namespaces/", *space, object.empty() ? "" : "/", object);
+  request.headers = {{"authorization", "Bearer " + *token}, {"accept", "application/json"}};
+  if (!merge_patch.empty()) {
+    request.method = "PATCH";
+    request.headers["content-type"] = "application/merge-patch+json";
+    request.body = merge_patch;
+  }
+  request.timeout = kQuestionTimeout;
+  request.may_use_proxy = false;
+  const std::string authority = server.account_dir + "/ca.crt";
+  storage::Http http(
+      authority, {authority + " does not vouch for its certificate; mount the pod's own account",
+                  "check KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT",
+                  "it does not answer, so see that no network policy is in the way"});
+  absl::StatusOr<storage::HttpAnswer> answer = http.Send(request);
+  if (answer.ok()) return HttpAnswer{answer->status, std::move(answer->body)};
+  // The callers name the server.
+  return absl::Status(answer.status().code(),
+                      absl::StripPrefix(answer.status().message(), request.origin + ": "));
 }
 
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod) {

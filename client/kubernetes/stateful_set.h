@@ -42,7 +42,8 @@ absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer);
 
 // Asks once, for at most 5 s, for an object of the pod's namespace, such as "configmaps/a" of the
 // API "api/v1". An empty `object` is the namespace itself. It reads the account's files each time,
-// because they are renewed.
+// because they are renewed. It trusts only the account's authority, follows no redirection and uses
+// no proxy, so the token goes nowhere else. UNAVAILABLE says that another attempt may succeed.
 absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
                                         const std::string& object, const std::string& merge_patch);
 
