@@ -1,22 +1,23 @@
-// Implements proto_json.h by reflection.
+// Implements proto_json.h with protobuf's json_util.
 
 #include "client/console/proto_json.h"
 
 #include <algorithm>
-#include <charconv>
-#include <cmath>
 #include <cstdint>
-#include <cstdlib>
+#include <memory>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
-#include "absl/strings/strip.h"
 #include "api/text/utf8.h"
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/io/coded_stream.h"
+#include "google/protobuf/stubs/common.h"
+#include "google/protobuf/type.pb.h"
+#include "google/protobuf/util/json_util.h"
+#include "google/protobuf/util/type_resolver.h"
+#include "google/protobuf/util/type_resolver_util.h"
 #include "google/protobuf/wire_format_lite.h"
+#include "google/protobuf/wrappers.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -24,7 +25,9 @@ namespace {
 using google::protobuf::Descriptor;
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
-using google::protobuf::Reflection;
+using google::protobuf::util::TypeResolver;
+
+constexpr char kTypeHost[] = "type.googleapis.com";
 
 void RepairUtf8(char* text, size_t size) {
   for (size_t at = 0; at < size;) {
@@ -57,175 +60,68 @@ void RepairEncoded(const Descriptor& type, char* bytes, int size, int depth) {
   }
 }
 
-class JsonWriter {
+// Describes each message without its hidden fields, which the printer then skips as unknown. To
+// clear them would not do, because they would be printed with their defaults.
+class FilteredTypes final : public TypeResolver {
  public:
-  JsonWriter(FieldFilter filter, size_t bytes_max) : filter_(filter), bytes_max_(bytes_max) {}
+  // Protobuf 3 has a class of its own for this.
+  using Result = decltype(std::declval<TypeResolver>().ResolveEnumType("", nullptr));
 
-  std::optional<std::string> Write(const Message& message) && {
-    WriteMessage(message);
-    if (out_.size() > bytes_max_) return std::nullopt;
-    return std::move(out_);
+  FilteredTypes(const google::protobuf::DescriptorPool* pool, FieldFilter filter)
+      : pool_(pool),
+        filter_(filter),
+        all_(google::protobuf::util::NewTypeResolverForDescriptorPool(kTypeHost, pool)) {}
+
+  Result ResolveEnumType(const std::string& url, google::protobuf::Enum* type) override {
+    return all_->ResolveEnumType(url, type);
+  }
+
+  Result ResolveMessageType(const std::string& url, google::protobuf::Type* type) override {
+    Result result = all_->ResolveMessageType(url, type);
+    if (!result.ok() || filter_ == nullptr) return result;
+    const Descriptor& whole = *pool_->FindMessageTypeByName(type->name());
+    if (whole.map_key() != nullptr || whole.well_known_type() != 0) return result;
+    auto& fields = *type->mutable_fields();
+    const auto is_hidden = [&](const google::protobuf::Field& field) {
+      return !filter_(*whole.FindFieldByNumber(field.number()));
+    };
+    fields.erase(std::remove_if(fields.begin(), fields.end(), is_hidden), fields.end());
+    return result;
   }
 
  private:
-  static constexpr int kSingular = -1;
-
-  void WriteMessage(const Message& message);
-  void WriteDuration(const Message& duration);
-  void WriteRepeated(const Message& message, const FieldDescriptor* field);
-  void WriteMapEntry(const Message& entry);
-  // `index` is kSingular unless the field is repeated.
-  void WriteValue(const Message& message, const FieldDescriptor* field, int index);
-  void WriteEnum(const FieldDescriptor* field, int number);
-  void WriteString(const FieldDescriptor* field, const std::string& value);
-
-  template <typename Number>
-  void WriteNumber(Number number) {
-    char digits[32];
-    out_.append(digits, std::to_chars(digits, digits + sizeof(digits), number).ptr - digits);
-  }
-
-  // JavaScript's numbers cannot hold all 64 bits.
-  template <typename Number>
-  void WriteLong(Number number) {
-    out_ += '"';
-    WriteNumber(number);
-    out_ += '"';
-  }
-
-  template <typename Real>
-  void WriteReal(Real number) {
-    if (std::isfinite(number)) return WriteNumber(number);
-    out_ += std::isnan(number) ? "\"NaN\"" : number > 0 ? "\"Infinity\"" : "\"-Infinity\"";
-  }
-
+  const google::protobuf::DescriptorPool* const pool_;
   const FieldFilter filter_;
-  const size_t bytes_max_;
-  std::string out_;
+  const std::unique_ptr<TypeResolver> all_;
 };
-
-void JsonWriter::WriteMessage(const Message& message) {
-  const Descriptor* type = message.GetDescriptor();
-  if (type->well_known_type() == Descriptor::WELLKNOWNTYPE_DURATION) return WriteDuration(message);
-  out_ += '{';
-  const char* separator = "\"";
-  for (int i = 0; i < type->field_count(); ++i) {
-    const FieldDescriptor* field = type->field(i);
-    if (filter_ != nullptr && !filter_(*field)) continue;
-    if (field->has_presence() && !message.GetReflection()->HasField(message, field)) continue;
-    absl::StrAppend(&out_, std::exchange(separator, ",\""), field->name(), "\":");
-    if (field->is_repeated()) {
-      WriteRepeated(message, field);
-    } else {
-      WriteValue(message, field, kSingular);
-    }
-  }
-  out_ += '}';
-}
-
-void JsonWriter::WriteDuration(const Message& duration) {
-  const Descriptor* type = duration.GetDescriptor();
-  const int64_t seconds = duration.GetReflection()->GetInt64(duration, type->field(0));
-  const int64_t nanos = duration.GetReflection()->GetInt32(duration, type->field(1));
-  const std::string digits = absl::StrFormat(".%09d", std::abs(nanos));
-  absl::string_view fraction = digits;
-  while (absl::ConsumeSuffix(&fraction, "000")) {
-  }
-  absl::StrAppend(&out_, seconds == 0 && nanos < 0 ? "\"-" : "\"", seconds,
-                  absl::StripSuffix(fraction, "."), "s\"");
-}
-
-void JsonWriter::WriteRepeated(const Message& message, const FieldDescriptor* field) {
-  const Reflection* reflection = message.GetReflection();
-  const bool is_map = field->is_map();
-  const int size = reflection->FieldSize(message, field);
-  out_ += is_map ? '{' : '[';
-  for (int i = 0; i < size && out_.size() <= bytes_max_; ++i) {
-    if (i > 0) out_ += ',';
-    if (is_map) {
-      WriteMapEntry(reflection->GetRepeatedMessage(message, field, i));
-    } else {
-      WriteValue(message, field, i);
-    }
-  }
-  out_ += is_map ? '}' : ']';
-}
-
-void JsonWriter::WriteMapEntry(const Message& entry) {
-  const size_t key_begins = out_.size();
-  WriteValue(entry, entry.GetDescriptor()->map_key(), kSingular);
-  if (out_[key_begins] != '"') out_.insert(key_begins, 1, '"').push_back('"');
-  out_ += ':';
-  WriteValue(entry, entry.GetDescriptor()->map_value(), kSingular);
-}
-
-void JsonWriter::WriteValue(const Message& message, const FieldDescriptor* field, int index) {
-  const Reflection& from = *message.GetReflection();
-  const auto get = [&](auto singular, auto repeated) {
-    return index == kSingular ? (from.*singular)(message, field)
-                              : (from.*repeated)(message, field, index);
-  };
-  switch (field->cpp_type()) {
-    case FieldDescriptor::CPPTYPE_INT32:
-      return WriteNumber(get(&Reflection::GetInt32, &Reflection::GetRepeatedInt32));
-    case FieldDescriptor::CPPTYPE_UINT32:
-      return WriteNumber(get(&Reflection::GetUInt32, &Reflection::GetRepeatedUInt32));
-    case FieldDescriptor::CPPTYPE_INT64:
-      return WriteLong(get(&Reflection::GetInt64, &Reflection::GetRepeatedInt64));
-    case FieldDescriptor::CPPTYPE_UINT64:
-      return WriteLong(get(&Reflection::GetUInt64, &Reflection::GetRepeatedUInt64));
-    case FieldDescriptor::CPPTYPE_FLOAT:
-      return WriteReal(get(&Reflection::GetFloat, &Reflection::GetRepeatedFloat));
-    case FieldDescriptor::CPPTYPE_DOUBLE:
-      return WriteReal(get(&Reflection::GetDouble, &Reflection::GetRepeatedDouble));
-    case FieldDescriptor::CPPTYPE_BOOL:
-      out_ += get(&Reflection::GetBool, &Reflection::GetRepeatedBool) ? "true" : "false";
-      return;
-    case FieldDescriptor::CPPTYPE_ENUM:
-      return WriteEnum(field, get(&Reflection::GetEnumValue, &Reflection::GetRepeatedEnumValue));
-    case FieldDescriptor::CPPTYPE_STRING:
-      return WriteString(field, get(&Reflection::GetString, &Reflection::GetRepeatedString));
-    case FieldDescriptor::CPPTYPE_MESSAGE:
-      return WriteMessage(index == kSingular ? from.GetMessage(message, field)
-                                             : from.GetRepeatedMessage(message, field, index));
-  }
-}
-
-void JsonWriter::WriteEnum(const FieldDescriptor* field, int number) {
-  const auto* value = field->enum_type()->FindValueByNumber(number);
-  if (value == nullptr) return WriteNumber(number);
-  absl::StrAppend(&out_, "\"", value->name(), "\"");
-}
-
-void JsonWriter::WriteString(const FieldDescriptor* field, const std::string& value) {
-  if (field->type() == FieldDescriptor::TYPE_BYTES) {
-    absl::StrAppend(&out_, "\"", absl::Base64Escape(value), "\"");
-  } else {
-    out_ += QuoteForJson(value);
-  }
-}
 
 }  // namespace
 
 std::optional<std::string> ProtoToJson(const Message& message, FieldFilter filter,
                                        size_t bytes_max) {
-  return JsonWriter(filter, bytes_max).Write(message);
+  google::protobuf::util::JsonPrintOptions options;
+#if GOOGLE_PROTOBUF_VERSION < 5026000
+  options.always_print_primitive_fields = true;
+#else
+  options.always_print_fields_with_no_presence = true;
+#endif
+  options.preserve_proto_field_names = true;
+  const Descriptor& type = *message.GetDescriptor();
+  FilteredTypes types(type.file()->pool(), filter);
+  std::string json;
+  const auto result = google::protobuf::util::BinaryToJsonString(
+      &types, absl::StrCat(kTypeHost, "/", type.full_name()), message.SerializeAsString(), &json,
+      options);
+  if (!result.ok() || json.size() > bytes_max) return std::nullopt;
+  return json;
 }
 
 std::string QuoteForJson(absl::string_view text) {
-  std::string valid(text);
-  RepairUtf8(valid.data(), valid.size());
-  std::string quoted = "\"";
-  for (const char c : valid) {
-    if (static_cast<unsigned char>(c) < ' ' || c == '<') {
-      absl::StrAppendFormat(&quoted, "\\u%04x", static_cast<int>(c));
-      continue;
-    }
-    if (c == '"' || c == '\\') quoted += '\\';
-    quoted += c;
-  }
-  quoted += '"';
-  return quoted;
+  google::protobuf::StringValue valid;
+  valid.set_value(std::string(text));
+  RepairUtf8(valid.mutable_value()->data(), text.size());
+  std::string json;
+  return google::protobuf::util::MessageToJsonString(valid, &json).ok() ? json : "\"\"";
 }
 
 bool ParseRepairingText(std::string encoded, Message* message) {

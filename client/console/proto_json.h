@@ -1,7 +1,6 @@
 // Turns messages into protobuf's JSON mapping, with the protos' own field names and with defaults.
 //
-// Protobuf's own printer is far slower, and cannot leave fields out. Of the well-known types, only
-// Duration has its special form here. The functions are thread-safe.
+// Protobuf's json_util prints it. The functions are thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_
 #define RASPUTIN_CLIENT_CONSOLE_PROTO_JSON_H_
@@ -18,8 +17,8 @@ namespace rasputin::client {
 // Says whether a field is written.
 using FieldFilter = bool (*)(const google::protobuf::FieldDescriptor& field);
 
-// Returns nullopt if the text would be longer than `bytes_max`. With a null filter, all fields are
-// written.
+// Returns nullopt if the text would be longer than `bytes_max`, or a value has no form in JSON.
+// With a null filter, all fields are written.
 std::optional<std::string> ProtoToJson(const google::protobuf::Message& message, FieldFilter filter,
                                        size_t bytes_max);
 

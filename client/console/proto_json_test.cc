@@ -1,4 +1,4 @@
-// Compares the JSON with that of protobuf's own printer.
+// Tests the form of the JSON, what it leaves out, and the repair of texts.
 
 #include "client/console/proto_json.h"
 
@@ -9,54 +9,40 @@
 
 #include "absl/strings/str_replace.h"
 #include "client/console/testing/full_message.h"
-#include "google/protobuf/stubs/common.h"
-#include "google/protobuf/util/json_util.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {
 namespace {
 
-void ExpectAsProtobufPrints(const google::protobuf::Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
-#if GOOGLE_PROTOBUF_VERSION < 5026000
-  options.always_print_primitive_fields = true;
-#else
-  options.always_print_fields_with_no_presence = true;
-#endif
-  options.preserve_proto_field_names = true;
-  std::string expected;
-  ASSERT_TRUE(google::protobuf::util::MessageToJsonString(message, &expected, options).ok());
-  EXPECT_EQ(nlohmann::json::parse(*ProtoToJson(message, nullptr, 1 << 20)),
-            nlohmann::json::parse(expected));
-}
-
-template <typename... Answers>
-void ExpectEmptyAndFullAsProtobufPrints() {
-  (ExpectAsProtobufPrints(Answers()), ...);
-  (ExpectAsProtobufPrints(FullMessage<Answers>()), ...);
-}
-
-TEST(ProtoJson, EveryAnswerIsAsProtobufPrintsIt) {
-  using namespace admin::v1;
-  ExpectEmptyAndFullAsProtobufPrints<ListProblemsResponse, GetOverviewResponse, GetHeatMapResponse,
-                                     ListCollectionsResponse, DescribeRangeResponse>();
-}
-
-TEST(ProtoJson, OddValuesAreAsProtobufPrintsThem) {
+TEST(ProtoJson, HasTheNamesOfTheProtoAndDefaults) {
   admin::v1::DescribeRangeResponse range;
   range.mutable_load()->set_cpu_cores(std::numeric_limits<double>::quiet_NaN());
-  range.mutable_load()->set_store_share(-std::numeric_limits<double>::infinity());
-  range.mutable_load()->set_turn_cores(1e-300);
   range.mutable_range()->set_start_key(std::string("\0\xff\xfe", 3));
   range.add_decisions()->set_kind(static_cast<type::v1::DecisionKind>(99));
-  range.add_decisions()->set_reason(std::string("\0\n\"\\</script>\x7f", 14) + "ä€😀");
-  for (const auto& [seconds, nanos] :
-       {std::pair{0, 0}, {10, 0}, {0, -1}, {1, 1000}, {3, 500000000}}) {
-    range.mutable_lease_left()->set_seconds(seconds);
-    range.mutable_lease_left()->set_nanos(nanos);
-    ExpectAsProtobufPrints(range);
-  }
+  range.add_decisions()->set_reason("</script>");
+  const std::string text = *ProtoToJson(range, nullptr, 1 << 20);
+  EXPECT_EQ(text.find('<'), std::string::npos);
+  const nlohmann::json json = nlohmann::json::parse(text);
+  EXPECT_EQ(json.at("applied_index"), "0");
+  EXPECT_EQ(json.at("members"), nlohmann::json::array());
+  EXPECT_EQ(json.at("load").at("cpu_cores"), "NaN");
+  EXPECT_EQ(json.at("range").at("start_key"), "AP/+");
+  EXPECT_EQ(json.at("decisions").at(0).at("kind"), 99);
+  EXPECT_FALSE(json.contains("thresholds"));
+}
+
+TEST(ProtoJson, LeavesOutHiddenFieldsButNoPartOfADurationOrMap) {
+  const FieldFilter filter = [](const google::protobuf::FieldDescriptor& field) {
+    return field.name() == "lease_left" || field.name() == "locality" || field.name() == "range";
+  };
+  auto range = FullMessage<admin::v1::DescribeRangeResponse>();
+  range.mutable_lease_left()->set_seconds(3);
+  range.mutable_lease_left()->set_nanos(500'000'000);
+  EXPECT_EQ(ProtoToJson(range, filter, 1 << 20), R"({"range":{},"lease_left":"3.500s"})");
+  type::v1::StoreDescriptor store;
+  (*store.mutable_locality())["zone"] = "a";
+  EXPECT_EQ(ProtoToJson(store, filter, 1 << 20), R"({"locality":{"zone":"a"}})");
 }
 
 TEST(ProtoJson, ReturnsNothingThatIsTooLong) {

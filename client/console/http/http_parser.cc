@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>
+#include <boost/beast/http/status.hpp>
 #include <boost/version.hpp>
 #include <utility>
 #include <variant>
@@ -355,5 +356,12 @@ HttpParser::~HttpParser() = default;
 HttpParser::Event HttpParser::Next(absl::string_view* input) { return feeder_->Next(input); }
 
 const HttpParser::Message& HttpParser::message() const { return feeder_->message(); }
+
+absl::string_view ReasonPhraseOf(int status) {
+  const beast::http::status known = beast::http::int_to_status(static_cast<unsigned>(status));
+  if (known == beast::http::status::unknown) return "Error";
+  const beast::string_view phrase = beast::http::obsolete_reason(known);
+  return {phrase.data(), phrase.size()};
+}
 
 }  // namespace rasputin::client

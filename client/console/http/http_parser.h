@@ -69,6 +69,9 @@ class HttpParser {
   std::unique_ptr<Feeder> feeder_;
 };
 
+// Returns the words that follow a status in the first line of an answer, such as "Not Found".
+absl::string_view ReasonPhraseOf(int status);
+
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CONSOLE_HTTP_HTTP_PARSER_H_

@@ -1,4 +1,8 @@
 // Implements the poll loop of http_server.h.
+//
+// Beast parses the requests, in http_parser.cc. It has no server: limits of time and connections
+// are left to its user, and its streams need Asio, which is slow to compile and reports by
+// exceptions.
 
 #include "client/console/http/http_server.h"
 
@@ -53,28 +57,10 @@ bool IsFromLoopback(const sockaddr_storage& peer) {
           (IN6_IS_ADDR_V4MAPPED(&address) && address.s6_addr[12] == kLoopbackNet));
 }
 
-const char* ReasonOf(int code) {
-  constexpr std::pair<int, const char*> kReasons[] = {{200, "OK"},
-                                                      {302, "Found"},
-                                                      {400, "Bad Request"},
-                                                      {403, "Forbidden"},
-                                                      {404, "Not Found"},
-                                                      {405, "Method Not Allowed"},
-                                                      {414, "URI Too Long"},
-                                                      {431, "Request Header Fields Too Large"},
-                                                      {501, "Not Implemented"},
-                                                      {503, "Service Unavailable"},
-                                                      {504, "Gateway Timeout"}};
-  for (const auto& [known, reason] : kReasons) {
-    if (known == code) return reason;
-  }
-  return "Error";
-}
-
 std::string EncodeHead(const HttpResponse& response) {
   const std::string date =
       absl::FormatTime("%a, %d %b %Y %H:%M:%S GMT", absl::Now(), absl::UTCTimeZone());
-  std::string head = absl::StrCat("HTTP/1.1 ", response.code, " ", ReasonOf(response.code),
+  std::string head = absl::StrCat("HTTP/1.1 ", response.code, " ", ReasonPhraseOf(response.code),
                                   "\r\nDate: ", date, "\r\nContent-Type: ", response.content_type,
                                   "\r\nContent-Length: ", response.body.size(), "\r\n");
   if (response.code == 405) absl::StrAppend(&head, "Allow: GET, HEAD\r\n");

@@ -81,7 +81,8 @@ struct Http1Bridge::Callbacks {
     const absl::string_view value = TextOf(value_bytes, value_size);
     int status = 0;
     if (name == ":status" && absl::SimpleAtoi(value, &status)) {
-      exchange.response_head = absl::StrCat("HTTP/1.1 ", status, " ", ReasonPhraseOf(status));
+      exchange.response_head =
+          absl::StrCat("HTTP/1.1 ", status, " ", client::ReasonPhraseOf(status));
       exchange.has_length = status == 204;  // Such a response ends with its head.
     } else if (name == kChunksHeader) {
       exchange.comes_in_chunks = true;
@@ -228,7 +229,7 @@ void Http1Bridge::Take(client::HttpParser::Event event) {
 
 void Http1Bridge::Refuse(int status, absl::string_view advice) {
   if (!exchange_.responding) {
-    const std::string title = absl::StrCat(status, " ", ReasonPhraseOf(status));
+    const std::string title = absl::StrCat(status, " ", client::ReasonPhraseOf(status));
     const std::string text = absl::StrCat(title, ": ", advice, "\n");
     to_client_.Append(absl::StrCat("HTTP/1.1 ", title,
                                    "\r\ncontent-type: text/plain; charset=utf-8\r\n"

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/console/http/http_parser.h"
 #include "client/console/proto_json.h"
 
 namespace rasputin::server {
@@ -44,7 +45,7 @@ ResponsePart ErrorOfStream(const absl::Status& status) {
   const int http_status = HttpStatusOf(status);
   const std::string older_fields =
       absl::StrCat(R"("grpc_code":)", status.raw_code(), R"(,"http_code":)", http_status,
-                   R"(,"http_status":")", ReasonPhraseOf(http_status), "\"");
+                   R"(,"http_status":")", client::ReasonPhraseOf(http_status), "\"");
   return {http_status,
           {{"content-type", kJsonType}},
           absl::StrCat(R"({"error":)", StatusToJsonWith(status, older_fields), "}\n")};
@@ -99,30 +100,6 @@ bool JsonEncoder::Print(std::string* json) {
 ResponsePart JsonEncoder::End(const absl::Status& status) {
   if (!status.ok()) return many_ ? ErrorOfStream(status) : JsonError(status);
   return printer_ == nullptr ? ResponsePart() : BrokenOff();
-}
-
-absl::string_view ReasonPhraseOf(int status) {
-  static constexpr std::pair<int, absl::string_view> kPhrases[] = {
-      {200, "OK"},
-      {204, "No Content"},
-      {400, "Bad Request"},
-      {401, "Unauthorized"},
-      {403, "Forbidden"},
-      {404, "Not Found"},
-      {405, "Method Not Allowed"},
-      {409, "Conflict"},
-      {413, "Content Too Large"},
-      {415, "Unsupported Media Type"},
-      {429, "Too Many Requests"},
-      {431, "Request Header Fields Too Large"},
-      {500, "Internal Server Error"},
-      {501, "Not Implemented"},
-      {503, "Service Unavailable"},
-      {504, "Gateway Timeout"}};
-  for (const auto& [number, phrase] : kPhrases) {
-    if (number == status) return phrase;
-  }
-  return "Error";
 }
 
 std::string StatusToJson(const absl::Status& status) {

@@ -43,8 +43,6 @@ class JsonEncoder final : public ResponseEncoder {
   bool has_more_ = false;
 };
 
-// Returns the words that follow the status in a response of HTTP/1.1.
-absl::string_view ReasonPhraseOf(int status);
 // Writes a google.rpc.Status without details.
 std::string StatusToJson(const absl::Status& status);
 // These two return a whole response.
