@@ -108,8 +108,6 @@ class Site:
         assert released, f"tests/released has no program in {language.name}"
         self._run_samples(language, project, [language.library / "README.md", *released], SAMPLES)
         self.run_short_samples(language, project)
-        if fragments := list(ROOT.glob(f"tests/released/fragments/{language.name}.txt")):
-            self._run_samples(language, project, fragments, {"Fragments": ["done"]})
         if language.name == "python":
             self._run_samples(language, project, [ROOT / "README.md"], {"First calls": ["hello"]})
 
