@@ -191,8 +191,7 @@ class Admin::Impl {
     const absl::Status status = RunAttempts(options, endpoints_.get(), hooks);
     if (too_old && absl::IsUnimplemented(status)) {
       return UnmetConditionError(
-          "the server is too old for history and real-time order: upgrade all nodes, and run "
-          "`rasputin cluster upgrade --finish`");
+          absl::StrCat("the node is too old for history and real-time order; ", kUpgradeAdvice));
     }
     if (!status.ok()) return status;
     return response;
@@ -200,16 +199,11 @@ class Admin::Impl {
 
   // Moves on to a node that reaches the meta range, by a call that may be repeated anywhere.
   absl::Status FindServingNode(std::chrono::steady_clock::time_point deadline) {
-    const auto list_after = [&](uint64_t id) {
-      admin::v1::ListCollectionsRequest request;
-      request.set_after_id(id);
-      return CallUntil<CollectionService>(deadline, /*mutation=*/false,
-                                          &CollectionService::Stub::ListCollections, request)
-          .status();
-    };
-    // An empty page is the cheapest, but an older node has only the first.
-    const absl::Status status = list_after(INT64_MAX);
-    return absl::IsInvalidArgument(status) ? list_after(0) : status;
+    admin::v1::ListCollectionsRequest request;
+    request.set_after_id(INT64_MAX);  // An empty page is the cheapest.
+    return CallUntil<CollectionService>(deadline, /*mutation=*/false,
+                                        &CollectionService::Stub::ListCollections, request)
+        .status();
   }
 
   Endpoints& endpoints() { return *endpoints_; }
@@ -288,11 +282,10 @@ absl::StatusOr<admin::v1::ListCollectionsResponse> Admin::ListCollections() {
   admin::v1::ListCollectionsRequest request;
   while (true) {
     auto page = ListCollectionsPage(request);
-    // An older node refuses `after_id`, or ignores it and repeats the first page.
-    if (all.more() && absl::IsInvalidArgument(page.status())) return all;
     if (!page.ok()) return page.status();
     auto& listed = *page->mutable_collections();
-    if (all.more() && !listed.empty() && listed[0].id() <= request.after_id()) return all;
+    if (all.more() && !listed.empty() && listed[0].id() <= request.after_id())
+      return UnmetConditionError(absl::StrCat("the node repeats a page; ", kUpgradeAdvice));
     for (type::v1::Collection& one : listed) *all.add_collections() = std::move(one);
     all.set_more(page->more());
     all.set_next_id(page->next_id());

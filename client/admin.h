@@ -47,7 +47,7 @@ class Admin {
   absl::StatusOr<admin::v1::GetHeatMapResponse> GetHeatMap(
       const admin::v1::GetHeatMapRequest& request);
 
-  // Returns all pages. `more` is set only if a node is too old to list more than the first 1,000.
+  // Returns all pages.
   absl::StatusOr<admin::v1::ListCollectionsResponse> ListCollections();
   absl::StatusOr<admin::v1::ListCollectionsResponse> ListCollectionsPage(
       const admin::v1::ListCollectionsRequest& request);

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
@@ -75,11 +74,7 @@ class Auth::Impl {
     options.mutation = mutation;
     options.cluster_id = options_.cluster_id;
     options.seed = RandomId();
-    absl::Status status =
-        RunAttempts(options, endpoints_.get(), {[] { return ""; }, nullptr, call});
-    if (!absl::IsUnimplemented(status)) return status;
-    return absl::UnimplementedError(
-        absl::StrCat(status.message(), ", or its version knows no users and needs an upgrade"));
+    return RunAttempts(options, endpoints_.get(), {[] { return ""; }, nullptr, call});
   }
 
   const ClientOptions options_;

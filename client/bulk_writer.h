@@ -38,7 +38,7 @@ struct BulkOptions {
   size_t under_way_max = 8;  // Batches, and threads.
   // After so long without any operation done it ends.
   std::chrono::milliseconds patience = std::chrono::seconds(60);
-  // Asks for DURABILITY_QUORUM, even in an async collection. It needs cluster version 4.
+  // Asks for DURABILITY_QUORUM, even in an async collection.
   bool waits_for_quorum = false;
 };
 

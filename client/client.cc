@@ -100,7 +100,7 @@ void NarrowToPrefix(const std::string& prefix, std::string* start, std::string* 
   if (end->empty() || (!behind.empty() && behind < *end)) *end = behind;
 }
 
-// A call that goes on must move a bound, which no prefix may accompany. Older nodes know none.
+// A call that goes on must move a bound, which no prefix may accompany.
 template <typename Span>
 void ReplacePrefixByBounds(Span* span) {
   if (span->prefix().empty()) return;
@@ -143,17 +143,16 @@ const std::string& KeyOf(const txn::v1::Operation& operation) {
   return operation.has_set() ? operation.set().key() : operation.delete_().key();
 }
 
-CallPlan PlanOfRecentMethod(bool mutation) {
+CallPlan PlanOfMutation() {
   CallPlan plan;
-  plan.recent_method = true;
-  plan.mutation = mutation;
+  plan.mutation = true;
   return plan;
 }
 
 // Aims at the leader of the home [T-11] or of the pivot [T-96]. A collection whose id is unknown
 // comes first, so that it is looked up for the next time.
 CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& caller) {
-  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
+  CallPlan plan;
   std::tuple<bool, uint64_t, absl::string_view> lowest;
   const auto consider = [&](const std::string& collection, const std::string& key, bool writes) {
     const decltype(lowest) rank{!writes, caller.CollectionId(collection), key};
@@ -524,8 +523,7 @@ absl::StatusOr<uint64_t> Client::GrantLease(std::chrono::milliseconds ttl) {
   lease::v1::GrantRequest request;
   request.set_ttl_ms(static_cast<uint64_t>(std::max<int64_t>(ttl.count(), 0)));
   // A lease whose answer is lost has no keys and ends by itself, so repeating does no harm.
-  const auto response =
-      impl_->Call(PlanOfRecentMethod(/*mutation=*/false), &LeaseStub::Grant, request);
+  const auto response = impl_->Call(CallPlan(), &LeaseStub::Grant, request);
   if (!response.ok()) return response.status();
   return response->lease_id();
 }
@@ -534,7 +532,7 @@ absl::StatusOr<std::chrono::milliseconds> Client::KeepLeaseAlive(uint64_t lease_
                                                                  const WaitOptions& wait) {
   lease::v1::KeepAliveRequest request;
   request.set_lease_id(lease_id);
-  CallPlan plan = PlanOfRecentMethod(/*mutation=*/false);
+  CallPlan plan;
   plan.wait = wait;
   // A silent node must not use up the rest of a short lease.
   plan.attempt_time_max =
@@ -547,7 +545,7 @@ absl::StatusOr<std::chrono::milliseconds> Client::KeepLeaseAlive(uint64_t lease_
 absl::Status Client::RevokeLease(uint64_t lease_id) {
   lease::v1::RevokeRequest request;
   request.set_lease_id(lease_id);
-  return impl_->Call(PlanOfRecentMethod(/*mutation=*/true), &LeaseStub::Revoke, request).status();
+  return impl_->Call(PlanOfMutation(), &LeaseStub::Revoke, request).status();
 }
 
 absl::StatusOr<lease::v1::GetResponse> Client::GetLease(uint64_t lease_id,
@@ -555,11 +553,11 @@ absl::StatusOr<lease::v1::GetResponse> Client::GetLease(uint64_t lease_id,
   lease::v1::GetRequest request;
   request.set_page_token(page_token);
   request.set_lease_id(lease_id);
-  return impl_->Call(PlanOfRecentMethod(/*mutation=*/false), &LeaseStub::Get, request);
+  return impl_->Call(CallPlan(), &LeaseStub::Get, request);
 }
 
 absl::StatusOr<lease::v1::ListResponse> Client::ListLeases(const lease::v1::ListRequest& request) {
-  return impl_->Call(PlanOfRecentMethod(/*mutation=*/false), &LeaseStub::List, request);
+  return impl_->Call(CallPlan(), &LeaseStub::List, request);
 }
 
 absl::StatusOr<lock::v1::AcquireResponse> Client::AcquireLock(
@@ -578,7 +576,7 @@ absl::StatusOr<lock::v1::AcquireResponse> Client::AcquireLock(
 }
 
 absl::Status Client::ReleaseLock(const lock::v1::ReleaseRequest& request) {
-  return impl_->Call(PlanOfRecentMethod(/*mutation=*/true), &LockStub::Release, request).status();
+  return impl_->Call(PlanOfMutation(), &LockStub::Release, request).status();
 }
 
 }  // namespace rasputin::client

@@ -58,8 +58,8 @@ struct ClientOptions {
   // the call ends. The words are for people and may change. It runs on any thread, and must not
   // block. Pipelines do not report.
   std::function<void(const std::string&)> on_wait{};
-  // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Nodes before
-  // version 0.3.0 ignore it. Addresses that the client learns are always checked [L-18].
+  // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Addresses that
+  // the client learns are always checked [L-18].
   uint64_t cluster_id = 0;
   // The client calls other nodes than its endpoints only if one of these is a node's own address.
   // So it does not go around a proxy or a balancer [L-17].

@@ -216,8 +216,10 @@ TEST(Client, SaysOfANodeWithoutItsMethodsThatItIsNoClientPort) {
   peer_port.Fail("LookupRange", unknown, kAlways);
   peer_port.Fail("Set", unknown, kAlways);
   const absl::Status status = Client(Options({peer_port.address()})).Set(SetOf("k", "v")).status();
-  EXPECT_EQ(status.message(),
-            peer_port.address() + " is not a client port of rasputind (default 8880)");
+  EXPECT_EQ(status.message(), peer_port.address() +
+                                  " is not a client port of rasputind (default 8880), or its node "
+                                  "is too old; in that case, " +
+                                  kUpgradeAdvice);
   EXPECT_FALSE(OutcomeIsUnknown(status));
   FakeServer server;
   Client both(Options({peer_port.address(), server.address()}));

@@ -130,9 +130,8 @@ class Log::Impl {
         turn_(other.turn_) {}
 
   template <typename Response>
-  absl::StatusOr<Response> Call(const std::string& path, CallPlan plan,
+  absl::StatusOr<Response> Call(const std::string& path, const CallPlan& plan,
                                 const google::protobuf::MessageLite& request) {
-    plan.recent_method = true;
     Response response;
     google::protobuf::MessageLite* const answer = &response;
     const absl::Status status =

@@ -39,7 +39,7 @@ struct LogProducerOptions {
   // Send waits while the unanswered records take this much memory.
   size_t memory_bytes = 16 << 20;
   // Sends all records through one Log::Produce at a time, which suits streams of many partitions.
-  // Open then makes no call, Send takes no partition, and version 0.2.0 of the server refuses it.
+  // Open then makes no call, and Send takes no partition.
   bool divide_at_node = false;
   // Records without a key take the partitions in turn instead of 0. `divide_at_node` implies it.
   bool spread = false;

@@ -121,9 +121,6 @@ absl::StatusOr<object::v1::BeginUploadResponse> BeginUpload(const ObjectTransfer
       WithTimeToCount(transfer.Plan(/*mutation=*/false), resume_key.empty() ? 0 : request.size());
   object::v1::BeginUploadResponse upload;
   const absl::Status begun = transfer.Call(plan, "BeginUpload", begin, &upload);
-  // Older nodes refuse a field that they do not know.
-  if (absl::IsInvalidArgument(begun) && !resume_key.empty())
-    return BeginUpload(transfer, request, "");
   if (!begun.ok()) return AsNotExecuted(begun);
   return upload;
 }

@@ -1,4 +1,4 @@
-// Checks a pipeline against nodes that answer, refuse, break, hang or are too old for streams.
+// Checks a pipeline against nodes that answer, refuse, break or hang.
 
 #include "client/pipeline.h"
 
@@ -82,20 +82,22 @@ int Create(Pipeline* pipeline, int keys, const std::string& prefix = "k") {
   return created;
 }
 
-// The parameter says that the node has no Pipeline method.
-class PipelineOnAnyNode : public testing::TestWithParam<bool> {
+class PipelineOnOneNode : public testing::Test {
  protected:
-  PipelineOnAnyNode() {
-    if (GetParam()) server_.Fail("Pipeline", Refusal(absl::StatusCode::kUnimplemented), kAlways);
-  }
-
   FakeServer server_;
   ClientOptions options_ = Options({server_.address()});
 };
 
-INSTANTIATE_TEST_SUITE_P(Old, PipelineOnAnyNode, testing::Bool());
+TEST_F(PipelineOnOneNode, ANodeWithoutStreamsExecutesNothingAndMustBeUpgraded) {
+  server_.Fail("Pipeline", Refusal(absl::StatusCode::kUnimplemented), kAlways);
+  Pipeline pipeline(options_);
+  const absl::Status status = SetAndWait(&pipeline);
+  EXPECT_NE(status.ToString().find(kUpgradeAdvice), std::string::npos) << status;
+  EXPECT_FALSE(OutcomeIsUnknown(status));
+  EXPECT_EQ(server_.Calls("Set"), 0);
+}
 
-TEST_P(PipelineOnAnyNode, CallbacksGoOnInAFullWindowAndTheDestructorWaitsForThem) {
+TEST_F(PipelineOnOneNode, CallbacksGoOnInAFullWindowAndTheDestructorWaitsForThem) {
   std::string seen;
   {
     Pipeline pipeline(options_, {1, 1});
@@ -112,7 +114,7 @@ TEST_P(PipelineOnAnyNode, CallbacksGoOnInAFullWindowAndTheDestructorWaitsForThem
   EXPECT_EQ(server_.Calls("Pipeline"), 1);
 }
 
-TEST_P(PipelineOnAnyNode, ExecutesTheWritesOfManyThreadsOnceThoughAnswersAreLost) {
+TEST_F(PipelineOnOneNode, ExecutesTheWritesOfManyThreadsOnceThoughAnswersAreLost) {
   server_.Fail("Cas", LostAnswer(), 3);
   Pipeline pipeline(options_);
   std::vector<std::thread> threads;
@@ -123,7 +125,7 @@ TEST_P(PipelineOnAnyNode, ExecutesTheWritesOfManyThreadsOnceThoughAnswersAreLost
   EXPECT_EQ(server_.Calls("Cas"), 1803);
 }
 
-TEST_P(PipelineOnAnyNode, ARefusalIsCertainUnlessAnEarlierAnswerWasLost) {
+TEST_F(PipelineOnOneNode, ARefusalIsCertainUnlessAnEarlierAnswerWasLost) {
   Pipeline pipeline(options_);
   for (const bool lost : {false, true}) {
     if (lost) server_.Fail("Set", LostAnswer());
@@ -134,7 +136,7 @@ TEST_P(PipelineOnAnyNode, ARefusalIsCertainUnlessAnEarlierAnswerWasLost) {
   }
 }
 
-TEST_P(PipelineOnAnyNode, ReportsOverloadAfterFiveRefusals) {
+TEST_F(PipelineOnOneNode, ReportsOverloadAfterFiveRefusals) {
   server_.Fail("Set", Refusal(absl::StatusCode::kResourceExhausted, v1::ERROR_REASON_OVERLOADED),
                kAlways);
   Pipeline pipeline(options_);
@@ -142,14 +144,14 @@ TEST_P(PipelineOnAnyNode, ReportsOverloadAfterFiveRefusals) {
   EXPECT_EQ(server_.Calls("Set"), 5);
 }
 
-TEST_P(PipelineOnAnyNode, RepeatsWhatASilentNodeHolds) {
+TEST_F(PipelineOnOneNode, RepeatsWhatASilentNodeHolds) {
   server_.Fail("Cas", LostAnswer(/*hangs=*/true));
   options_.attempt_time_max = kShort;
   Pipeline pipeline(options_);
   EXPECT_EQ(Create(&pipeline, 10), 10);
 }
 
-TEST_P(PipelineOnAnyNode, AWriteWithoutAnAnswerIsUnknownAtItsDeadline) {
+TEST_F(PipelineOnOneNode, AWriteWithoutAnAnswerIsUnknownAtItsDeadline) {
   server_.Fail("Set", LostAnswer(/*hangs=*/true), kAlways);
   options_.deadline = kShort;
   Pipeline pipeline(options_);

@@ -320,7 +320,7 @@ TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
   for (const absl::Status& status :
        {client_.Commit({}).status(), client_.Subscribe({}, GoOn), client_.Watch({}).status(),
         client_.GrantLease(kLong).status(), Admin(options_).CreateCollection(create).status()}) {
-    EXPECT_THAT(status.ToString(), HasSubstr("the server is too old"));
+    EXPECT_THAT(status.ToString(), HasSubstr("needs at least version 0.5.0"));
     EXPECT_FALSE(OutcomeIsUnknown(status));
   }
 }
@@ -656,8 +656,8 @@ TEST_F(Scripted, ASpreadAppendWithAnIdempotencyKeyKeepsItsPartition) {
   }
 }
 
-// The node does not know Acquire.
 TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim) {
+  node_.On("Acquire", {Fail(Refusal(grpc::PERMISSION_DENIED, "PERMISSION_DENIED"))});
   node_.On("Get", {Say("found: true version: 2 lease_id: 3 read_version: 5"), Say(""),
                    Say("found: true version: 7 lease_id: 4")});
   node_.On("Watch", {Say("changed: true"), Fail(Silence())});

@@ -109,8 +109,7 @@ absl::Status ToAbslStatus(const CallError& error) {
   }
   if (error.detail.has_value() && error.detail->reason() == v1::ERROR_REASON_INVALID_ARGUMENT &&
       absl::EndsWith(error.message, kUnknownField)) {
-    return InvalidRequestError(absl::StrCat(
-        error.message, " Then upgrade all nodes, and run `rasputin cluster upgrade --finish`"));
+    return InvalidRequestError(absl::StrCat(error.message, " Then ", kUpgradeAdvice));
   }
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
@@ -135,8 +134,10 @@ absl::Status NoLeaderError(const v1::ErrorDetail& detail) {
 }
 
 absl::Status NotAClientPortError(const std::string& address) {
-  return absl::UnimplementedError(
-      absl::StrCat(address, " is not a client port of rasputind (default 8880)"));
+  return absl::UnimplementedError(absl::StrCat(
+      address,
+      " is not a client port of rasputind (default 8880), or its node is too old; in that case, ",
+      kUpgradeAdvice));
 }
 
 absl::Status NotReachedError(const std::string& message) {

@@ -44,6 +44,10 @@ absl::Status NoLeaderError(const v1::ErrorDetail& detail);
 // Also of the front end's sentence about the directory (server/front).
 inline constexpr char kNeedsMajority[] = "it needs a majority of its stores up and connected";
 
+// It ends the error of a node that does not know a call or a field [L-36].
+inline constexpr char kUpgradeAdvice[] =
+    "upgrade the cluster, because this client needs at least version 0.5.0";
+
 // The node has no such method: not executed. Code UNIMPLEMENTED without a reason.
 absl::Status NotAClientPortError(const std::string& address);
 // No node was asked: not executed. Code UNAVAILABLE, reason STORE_UNREACHABLE.

@@ -11,7 +11,6 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "api/timeseries/series.h"
 #include "client/internal/caller.h"
 #include "client/internal/repeat_status.h"
@@ -21,14 +20,6 @@
 #include "rasputin/timeseries/v1/timeseries.grpc.pb.h"
 
 namespace rasputin::client {
-namespace {
-
-// A server of version 0.2.0 knows only the `buckets` of a histogram.
-bool RefusesExact(const absl::Status& status) {
-  return absl::StrContains(status.message(), "field 10 of Histogram is unknown to this server");
-}
-
-}  // namespace
 
 using TimeseriesStub = timeseries::v1::TimeseriesService::Stub;
 
@@ -42,17 +33,15 @@ class Timeseries::Impl {
   // A read of many pages may need all of its time in one attempt.
   static CallPlan PlanOfLongRead() {
     CallPlan plan;
-    plan.recent_method = true;
     plan.attempt_time_max = std::chrono::nanoseconds::zero();
     return plan;
   }
 
   template <typename Request, typename Response>
-  absl::StatusOr<Response> Call(CallPlan plan,
+  absl::StatusOr<Response> Call(const CallPlan& plan,
                                 grpc::Status (TimeseriesStub::*method)(grpc::ClientContext*,
                                                                        const Request&, Response*),
                                 const Request& request) {
-    plan.recent_method = true;
     Response response;
     const absl::Status status =
         caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
@@ -103,13 +92,6 @@ absl::StatusOr<timeseries::v1::RecordResponse> Timeseries::Record(
   *request.mutable_request_id() = *id;
   absl::StatusOr<timeseries::v1::RecordResponse> response =
       impl_->Call(plan, &TimeseriesStub::Record, request);
-  // The cells keep their places, so under the same id each still counts once.
-  if (!request.replace() && RefusesExact(response.status())) {
-    for (timeseries::v1::Cell& cell : *request.mutable_cells()) {
-      if (cell.has_histogram()) cell.mutable_histogram()->clear_exact();
-    }
-    response = impl_->Call(plan, &TimeseriesStub::Record, request);
-  }
   if (repeats && !response.ok()) response = StatusOfRepeat(response.status());
   if (!OutcomeIsUnknown(response.status()) ||
       ReasonOf(response.status()) == v1::ERROR_REASON_SESSION_EXPIRED) {

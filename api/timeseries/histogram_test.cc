@@ -447,11 +447,6 @@ TEST(Histogram, TakesExactOnlyIfItAddsUpAndAgreesWithTheOtherFields) {
   Histogram read;
   ASSERT_TRUE(read.Assign(message).ok());
   EXPECT_NEAR(read.Quantile(0.5), 0.002, 0.00001);
-  Histogram older(CellFormat::kShifted);
-  ASSERT_TRUE(older.Assign(message).ok());
-  EXPECT_EQ(older.Encode(), Of({0.001, 0.002, 0.003}, CellFormat::kShifted).Encode());
-  older.ToExactMessage(&message);
-  EXPECT_EQ(message.exact(), "");
 
   read.ToExactMessage(&message);
   Message edited = message;

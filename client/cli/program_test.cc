@@ -531,14 +531,13 @@ TEST_F(ProgramTest, DoctorPassesOverNodesThatHangAreOldOrHaveNoStore) {
 }
 
 TEST_F(ProgramTest, SaysPlainlyThatANodeIsTooOld) {
-  server_.Fail("ListProblems", Failure(12, v1::ERROR_REASON_UNSPECIFIED), 2);
-  const Outcome doctor = Rasputin({"doctor"});
-  EXPECT_EQ(doctor.code, 4);
-  EXPECT_THAT(doctor.out, HasSubstr("too old to list problems, as version 0.1.0 is"));
-  EXPECT_EQ(Rasputin({"cluster", "status"}).err, "");
+  server_.Fail("ListProblems", Failure(12, v1::ERROR_REASON_UNSPECIFIED));
+  const Outcome doctor = Rasputin({"doctor", "--output=json"});
+  EXPECT_EQ(doctor.code, 3);
+  EXPECT_THAT(doctor.out, HasSubstr("needs at least version 0.5.0"));
   const Outcome heat = Rasputin({"top", "--heatmap"});
   EXPECT_EQ(heat.code, 4);
-  EXPECT_THAT(heat.err, HasSubstr("version 0.2.0 or later"));
+  EXPECT_THAT(heat.err, HasSubstr("needs at least version 0.5.0"));
 }
 
 TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {

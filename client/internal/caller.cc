@@ -53,7 +53,6 @@ bool MayBeCutOff(const std::optional<v1::ErrorDetail>& detail) {
 
 CallPlan PlanOfSnapshot(const ClientOptions& options) {
   CallPlan plan;
-  plan.recent_method = true;
   plan.attempt_time_max = options.deadline / 2;  // It may have to close many ranges.
   return plan;
 }
@@ -160,12 +159,7 @@ absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
     }
     return status;
   };
-  absl::Status status = RunAttempts(options, &shared_->endpoints, hooks);
-  if (!plan.recent_method || !absl::IsUnimplemented(status)) return status;
-  return absl::UnimplementedError(
-      absl::StrCat("the server is too old for this call: upgrade all nodes, and run `rasputin "
-                   "cluster upgrade --finish`; or else ",
-                   status.message()));
+  return RunAttempts(options, &shared_->endpoints, hooks);
 }
 
 void Caller::MoveOnFrom(const Channel& channel) const { shared_->endpoints.Leave(channel.get()); }

@@ -32,8 +32,6 @@ struct CallPlan {
   bool mutation = false;
   // The first attempt goes to a follower.
   bool follower = false;
-  // Nodes before cluster version 3 lack the method.
-  bool recent_method = false;
   // It replaces the option of the same name.
   std::optional<std::chrono::nanoseconds> attempt_time_max{};
   // The call and each of its attempts get this much more time than the options give.

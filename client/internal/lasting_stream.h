@@ -30,7 +30,6 @@ namespace rasputin::client {
 // An attempt takes half of the deadline at most, so that a second node gets its turn.
 inline CallPlan PlanOfWaiting(const ClientOptions& options, const WaitOptions& wait) {
   CallPlan plan;
-  plan.recent_method = true;
   plan.attempt_time_max = std::min(options.silence_max, options.deadline / 2);
   plan.wait = wait;
   plan.waiting = true;

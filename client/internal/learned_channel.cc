@@ -7,7 +7,6 @@
 #include <grpcpp/client_context.h>
 #include <grpcpp/completion_queue.h>
 
-#include <mutex>
 #include <utility>
 
 #include "client/internal/address_book.h"
@@ -24,49 +23,25 @@ namespace {
 constexpr auto kIdentityTimeout = std::chrono::seconds(5);
 constexpr auto kStrangerTime = std::chrono::seconds(10);
 
-// A plugin for credentials is the only hook that gRPC runs after it has chosen a call's connection
-// and before it sends anything. Each connection has an authentication context of its own.
-class ConnectionGuard {
- public:
-  ConnectionGuard(uint64_t cluster_id, std::shared_ptr<std::atomic<bool>> reconnected)
-      : cluster_(std::to_string(cluster_id)), reconnected_(std::move(reconnected)) {}
-  ~ConnectionGuard() { grpc_auth_metadata_context_reset(&first_); }
+int AddClusterHeader(void* cluster, grpc_auth_metadata_context, grpc_credentials_plugin_metadata_cb,
+                     void*, grpc_metadata* headers, size_t* count, grpc_status_code* status,
+                     const char**) {
+  headers[0] = {grpc_slice_from_static_string(kClusterHeader),
+                grpc_slice_from_copied_string(static_cast<std::string*>(cluster)->c_str()),
+                {}};
+  *count = 1;
+  *status = GRPC_STATUS_OK;
+  return 1;  // The result is there at once.
+}
 
-  static grpc_call_credentials* ToGrpc(std::unique_ptr<ConnectionGuard> guard) {
-    const grpc_metadata_credentials_plugin plugin = {
-        OnCall, [](void*) { return gpr_strdup(kClusterHeader); },
-        [](void* state) { delete static_cast<ConnectionGuard*>(state); }, guard.release(),
-        kClusterHeader};
-    return grpc_metadata_credentials_create_from_plugin(plugin, GRPC_SECURITY_NONE, nullptr);
-  }
-
- private:
-  static int OnCall(void* state, grpc_auth_metadata_context call,
-                    grpc_credentials_plugin_metadata_cb, void*, grpc_metadata* headers,
-                    size_t* count, grpc_status_code* status, const char** error) {
-    auto* const guard = static_cast<ConnectionGuard*>(state);
-    // The copy keeps the context alive, so that no later one can have its address.
-    std::call_once(guard->once_, [&] { grpc_auth_metadata_context_copy(&call, &guard->first_); });
-    if (call.channel_auth_context == guard->first_.channel_auth_context) {
-      headers[0] = {grpc_slice_from_static_string(kClusterHeader),
-                    grpc_slice_from_copied_string(guard->cluster_.c_str()),
-                    {}};
-      *count = 1;
-      *status = GRPC_STATUS_OK;
-    } else {
-      *guard->reconnected_ = true;
-      *count = 0;
-      *status = GRPC_STATUS_UNAVAILABLE;
-      *error = gpr_strdup("the connection to the node has ended; try again");
-    }
-    return 1;  // The result is there at once.
-  }
-
-  const std::string cluster_;
-  const std::shared_ptr<std::atomic<bool>> reconnected_;
-  std::once_flag once_;
-  grpc_auth_metadata_context first_ = {};
-};
+// As credentials of the channel, the header reaches every call, whoever makes its context.
+grpc_call_credentials* NewClusterCredentials(uint64_t cluster_id) {
+  const grpc_metadata_credentials_plugin plugin = {
+      AddClusterHeader, [](void*) { return gpr_strdup(kClusterHeader); },
+      [](void* cluster) { delete static_cast<std::string*>(cluster); },
+      new std::string(std::to_string(cluster_id)), kClusterHeader};
+  return grpc_metadata_credentials_create_from_plugin(plugin, GRPC_SECURITY_NONE, nullptr);
+}
 
 }  // namespace
 
@@ -79,12 +54,9 @@ struct LearnedChannel::Check {
 
 LearnedChannel::LearnedChannel(const Credentials& credentials, const std::string& address,
                                const Referral& referral, const ClientInterceptors& interceptors)
-    : cluster_id_(referral.cluster_id),
-      check_(std::make_unique<Check>()),
-      reconnected_(std::make_shared<std::atomic<bool>>(false)) {
+    : cluster_id_(referral.cluster_id), check_(std::make_unique<Check>()) {
   CHECK_NE(cluster_id_, 0u);
-  grpc_call_credentials* guard =
-      ConnectionGuard::ToGrpc(std::make_unique<ConnectionGuard>(cluster_id_, reconnected_));
+  grpc_call_credentials* guard = NewClusterCredentials(cluster_id_);
   channel_ = NewGuardedChannel(credentials, address, guard, interceptors);
   grpc_call_credentials_release(guard);
   admin::v1::LookupRangeRequest request;
@@ -125,8 +97,7 @@ bool LearnedChannel::IsReady(Clock::duration patience) {
     }
   }
   if (state_ != State::kReady) return false;
-  if (!*reconnected_ && channel_->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_READY)
-    return true;
+  if (channel_->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_READY) return true;
   state_ = State::kLost;
   return false;
 }

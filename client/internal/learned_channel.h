@@ -1,8 +1,7 @@
 // A channel to an address that a node has named, which may lead to another cluster [L-18].
 //
 // It is ready once the node there has answered a lookup with the expected cluster id. Each call
-// carries that id. Nodes before version 0.3.0 ignore it, and gRPC reconnects without a word, so
-// calls also fail unsent on any connection but the one that was checked. Thread-safe.
+// carries that id, so a node of another cluster refuses it after a reconnection too. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_LEARNED_CHANNEL_H_
 #define RASPUTIN_CLIENT_INTERNAL_LEARNED_CHANNEL_H_
@@ -55,7 +54,6 @@ class LearnedChannel {
   const Clock::time_point made_ = Clock::now();
   const uint64_t cluster_id_;
   const std::unique_ptr<Check> check_;
-  const std::shared_ptr<std::atomic<bool>> reconnected_;
   std::shared_ptr<grpc::Channel> channel_;
   std::atomic<State> state_{State::kChecking};
 };

@@ -229,11 +229,7 @@ ObjectTransfer::ObjectTransfer(Caller caller, std::string collection, std::strin
       name_(std::move(name)),
       head_key_(RowKey(name_, '\0')) {}
 
-CallPlan ObjectTransfer::Plan(bool mutation) const {
-  CallPlan plan{&collection_, &head_key_, mutation};
-  plan.recent_method = true;
-  return plan;
-}
+CallPlan ObjectTransfer::Plan(bool mutation) const { return {&collection_, &head_key_, mutation}; }
 
 CallPlan ObjectTransfer::PatientPlan(bool mutation) const {
   CallPlan plan = Plan(mutation);

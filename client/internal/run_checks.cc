@@ -2,19 +2,10 @@
 
 #include "client/internal/run_checks.h"
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/status.h"
 
 namespace rasputin::client {
-namespace {
-
-bool RefusesWithinRun(const absl::Status& status) {
-  return absl::IsInvalidArgument(status) &&
-         absl::StrContains(status.message(), "field 8 of CommitRequest");
-}
-
-}  // namespace
 
 absl::Status ConflictOf(const txn::v1::CommitResponse& response) {
   return ConflictError(
@@ -55,14 +46,9 @@ absl::StatusOr<txn::v1::CommitResponse> RunChecks::Ask(const Reads& reads,
     summary_.clear();
     response = AskOnce(reads, request);
   }
-  if (!node_is_older_ && RefusesWithinRun(response.status())) {
-    node_is_older_ = true;
-    summary_.clear();
-    response = AskOnce(reads, request);
-  }
   if (!response.ok()) return response;
   if (!response->success()) {
-    turn_ended_ |= !node_is_older_;
+    turn_ended_ = true;
     return Lose(*response);
   }
   summary_.assign(response->summary().begin(), response->summary().end());
@@ -74,10 +60,8 @@ absl::StatusOr<txn::v1::CommitResponse> RunChecks::Ask(const Reads& reads,
 
 absl::StatusOr<txn::v1::CommitResponse> RunChecks::AskOnce(const Reads& reads,
                                                            txn::v1::CommitRequest request) const {
-  if (!node_is_older_) {
-    request.set_within_run(true);
-    request.set_turn(turn_);
-  }
+  request.set_within_run(true);
+  request.set_turn(turn_);
   for (const txn::v1::Comparison& one : summary_) *request.add_comparisons() = one;
   for (size_t i = summary_.empty() ? 0 : summarized_; i < reads.size(); ++i) {
     *request.add_comparisons() = reads[i];

@@ -66,7 +66,6 @@ class RunChecks {
   const Send send_;
   const std::string turn_;
   bool turn_ended_ = false;
-  bool node_is_older_ = false;  // It has refused `within_run`.
   Reads summary_;
   size_t summarized_ = 0;  // Unless the summary is empty, it stands for so many reads.
   absl::Status conflict_;

@@ -65,10 +65,10 @@ class Contender {
     return absl::CancelledError("the caller has cancelled the wait");
   }
 
-  // Whether Queue failed for a reason that does not hinder Race: the cluster is too old, or the
-  // user may write the lock's key but not the keys of waiters.
+  // Whether Queue failed for a reason that does not hinder Race: the user may write the lock's key
+  // but not the keys of waiters.
   bool QueueIsClosed(const absl::Status& status) const {
-    return absl::IsUnimplemented(status) || (absl::IsPermissionDenied(status) && lease_ != nullptr);
+    return absl::IsPermissionDenied(status) && lease_ != nullptr;
   }
 
   // Does without LockService: all waiters watch the key, and the fastest takes it.

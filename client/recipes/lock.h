@@ -2,8 +2,7 @@
 //
 // No lock can stop a holder who pauses, loses it, and then goes on. So protect each write: put
 // `guard()` into transactions, and give `token()` to other systems. Waiters get the lock in the
-// order in which they asked, unless the cluster is too old for LockService. It is not reentrant.
-// Thread-safe.
+// order in which they asked, but see `must_be_fair`. It is not reentrant. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_RECIPES_LOCK_H_
 #define RASPUTIN_CLIENT_RECIPES_LOCK_H_
@@ -32,8 +31,8 @@ struct LockOptions {
   // The lock of a dead holder is free after this time. LeaseKeeper::Grant advises on it.
   std::chrono::milliseconds ttl = std::chrono::seconds(10);
   std::string collection{};
-  // Acquire fails if waiters cannot be kept in order: with UNIMPLEMENTED if the cluster is too old,
-  // and with PERMISSION_DENIED if the user's rights cover `key` but not the keys that begin so.
+  // If the user's rights cover `key` but not the keys that begin so, waiters cannot be kept in
+  // order. With this option, Acquire then fails with PERMISSION_DENIED.
   bool must_be_fair = false;
 };
 

@@ -27,8 +27,6 @@ using kv::v1::PipelineResult;
 constexpr size_t kMessageOperationsMax = 256;
 constexpr size_t kMessageBytesMax = 256 << 10;  // A larger operation has a message of its own.
 constexpr size_t kSingleCallsMax = 128;
-// A node without Pipeline is offered a stream again after this long. It may have been upgraded.
-constexpr auto kSingleCallsTime = std::chrono::seconds(30);
 
 // The node gets less time than the client waits, so that its reason for giving up still arrives.
 uint32_t TimeoutMs(std::chrono::nanoseconds wait) {
@@ -147,7 +145,7 @@ void NodeLink::Send(Clock::time_point now) {
   while (!queued_.empty()) {
     if (now >= queued_.front()->send_by || !IsReady(now)) {
       shared_.listener->OnNotSent(Dequeue());
-    } else if (now < single_calls_until_ || queued_.front()->travels_alone) {
+    } else if (queued_.front()->travels_alone) {
       if (single_calls_.size() == kSingleCallsMax) return;
       Call(Dequeue(), now);
     } else {
@@ -273,7 +271,7 @@ void NodeLink::OnEvent(void* tag, bool ok, Clock::time_point now) {
       if (!ok) stream->closing = true;  // The read will fail too, and asks for the reason.
       break;
     case Tag::kStreamEnded:
-      link->OnStreamEnded(now);
+      link->OnStreamEnded();
       break;
   }
   if (stream->ended && !stream->writing_since.has_value()) stream.reset();
@@ -307,19 +305,15 @@ void NodeLink::Deliver(OperationPtr operation, PipelineResult* result) {
   shared_.listener->OnError(*this, std::move(operation), error);
 }
 
-void NodeLink::OnStreamEnded(Clock::time_point now) {
+void NodeLink::OnStreamEnded() {
   stream_->ended = true;
   const grpc::StatusCode code = stream_->status.error_code();
   std::vector<Attempt> unanswered = TakeAttempts(Clock::time_point::max());
-  if (code == grpc::StatusCode::UNIMPLEMENTED && !stream_->last_heard.has_value()) {
-    single_calls_until_ = now + kSingleCallsTime;
-    for (Attempt& attempt : unanswered) shared_.listener->OnNotSent(std::move(attempt.operation));
-    return;
-  }
   // A node that does not admit the caller first answers all it took (docs/reference/grpc.md).
   const CallError error = stream_->status.ok() ? CallError() : ErrorOf(stream_->status);
-  if (code == grpc::StatusCode::UNAUTHENTICATED &&
-      (error.detail.has_value() || !stream_->last_heard.has_value())) {
+  const bool unheard = !stream_->last_heard.has_value();
+  if ((code == grpc::StatusCode::UNAUTHENTICATED && (error.detail.has_value() || unheard)) ||
+      (code == grpc::StatusCode::UNIMPLEMENTED && unheard)) {
     for (Attempt& attempt : unanswered) {
       shared_.listener->OnError(*this, std::move(attempt.operation), error);
     }

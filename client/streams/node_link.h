@@ -107,7 +107,7 @@ class NodeLink {
   void Write(std::vector<OperationPtr> batch, Clock::time_point now);
   void Call(OperationPtr operation, Clock::time_point now);
   void OnRead(bool ok, Clock::time_point now);
-  void OnStreamEnded(Clock::time_point now);
+  void OnStreamEnded();
   void OnCallEnded(std::unique_ptr<SingleCall> call);
   void Deliver(OperationPtr operation, kv::v1::PipelineResult* result);
   // Removes the attempts that end by `time`, and returns them in the order in which they were sent.
@@ -130,7 +130,6 @@ class NodeLink {
   absl::flat_hash_map<uint64_t, Attempt> attempts_;
   Clock::time_point first_end_ = Clock::time_point::max();  // No attempt ends earlier.
   uint64_t next_id_ = 1;
-  Clock::time_point single_calls_until_;
   std::set<SingleCall*> single_calls_;
 };
 

@@ -41,12 +41,6 @@ void NoteMissingCluster(const Context& context) {
 int FinishUpgrade(const Context& context) {
   context.status_line->SetActivity("finishing the upgrade");
   const auto response = Admin(context.options).FinishUpgrade();
-  if (absl::IsUnimplemented(response.status())) {
-    return context.Fail(
-        absl::FailedPreconditionError(
-            "the node asked knows only cluster version 1: start the newer program on all nodes"),
-        false);
-  }
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json;
   json["cluster_version"] = response->cluster_version();
@@ -60,13 +54,6 @@ int FinishUpgrade(const Context& context) {
 
 int HoldUpgrade(const Context& context, bool release) {
   const auto response = Admin(context.options).HoldUpgrade(release);
-  if (absl::IsUnimplemented(response.status())) {
-    return context.Fail(
-        absl::FailedPreconditionError(
-            "no node of --endpoints can pause an upgrade; name the client port of a node that runs "
-            "the newer program. No upgrade finishes while a node runs version 0.1.0"),
-        false);
-  }
   if (!response.ok()) return context.Fail(response.status(), true);
   const auto& saved = response->saved_store_ids();
   const auto& failures = response->failures();
@@ -95,20 +82,21 @@ int ShowUpgrade(const Context& context) {
     context.Note("the meta range does not answer; see `rasputin cluster status`");
     return kNotReached;
   }
-  // Programs of the first version name none.
-  const uint32_t version = std::max(response->upgrade().cluster_version(), 1U);
+  if (!response->has_upgrade()) {
+    return context.Fail(
+        UnmetConditionError(absl::StrCat("the node names no cluster version; ", kUpgradeAdvice)),
+        false);
+  }
+  const uint32_t version = response->upgrade().cluster_version();
   std::vector<std::string> sentences = UpgradeWarnings(*response);
   const bool finished = sentences.empty();
   const std::vector<uint64_t> held = HeldStores(*response);
   if (finished && !held.empty()) sentences.push_back(HoldText(held));
   Json json = UpgradeJson(*response);
-  json["cluster_version"] = version;
-  json["finished"] = finished;
   const Printout stores = ListOf(response->stores(), [&](const admin::v1::StoreStatus& one) {
-    const uint32_t known = std::max(one.version().known(), 1U);
     return StoreColumns(one.store())
         .Keep({"STORE", "CLIENTS"})
-        .Add("KNOWS", "known_version", one.reachable() ? Json(known) : Json())
+        .Add("KNOWS", "known_version", one.reachable() ? Json(one.version().known()) : Json())
         .Field("held_at", one.reachable() ? Json(one.version().held_at()) : Json())
         .Cell("VERSION", ProgramText(one, response->stores()));
   });
@@ -162,7 +150,7 @@ void WriteStatus(const Context& context, const admin::v1::GetStatusResponse& sta
   if (problems.ok() && problems->problems_size() != 0) {
     context.Note(absl::StrCat("the cluster has ", ProblemCountText(*problems),
                               "; `rasputin doctor` says what to do"));
-  } else if (!problems.ok() && !absl::IsUnimplemented(problems.status())) {
+  } else if (!problems.ok()) {
     context.Note("it is not known whether the cluster has problems; run `rasputin doctor`");
   }
 }

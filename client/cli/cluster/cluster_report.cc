@@ -180,14 +180,6 @@ std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool 
 }
 
 std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& status) {
-  if (!status.has_upgrade()) {
-    // An older node passes on what the newer ones say of themselves.
-    const bool mixed = std::any_of(status.stores().begin(), status.stores().end(),
-                                   [](const auto& store) { return store.has_version(); });
-    if (!mixed) return {};
-    return {absl::StrCat("an upgrade is unfinished: start the newer program at store ",
-                         status.store_id())};
-  }
   const admin::v1::UpgradeStatus& upgrade = status.upgrade();
   if (upgrade.newest_version() <= upgrade.cluster_version()) return {};
   std::vector<std::string> warnings = {absl::StrCat(

@@ -14,7 +14,7 @@
 
 namespace rasputin::client {
 
-// Both return null where the node concerned is silent or too old to tell.
+// Both return null where the node concerned does not tell.
 Json UpgradeJson(const admin::v1::GetStatusResponse& status);
 Json SecurityJson(const admin::v1::StoreStatus& store);
 

@@ -51,12 +51,6 @@ int StoreOkToStop(const Context& context) {
   const auto ids = FindStoresToStop(status->stores(), context.line.Operand(0));
   if (!ids.ok()) return context.FailUsage(ids.status());
   const auto verdict = admin.CheckStop(*ids);
-  if (absl::IsUnimplemented(verdict.status())) {
-    return context.Fail(
-        absl::UnimplementedError("the node is too old for this check: ask an upgraded one, or "
-                                 "see that `rasputin doctor` finds no problem"),
-        false);
-  }
   if (!verdict.ok()) return context.Fail(verdict.status(), false);
   const Json json = {
       {"store_ids", *ids}, {"ok", verdict->may_stop()}, {"obstacle", verdict->obstacle()}};

@@ -32,9 +32,8 @@ std::string WantedName(type::v1::StoreState state) {
 }
 
 std::string ProgramOf(const StoreStatus& status) {
-  if (!status.reachable()) return "-";
-  if (!status.program().empty()) return Show(status.program(), /*hex=*/false);
-  return status.has_version() ? ">0.1.0" : "0.1.0";
+  if (!status.reachable() || status.program().empty()) return "-";
+  return Show(status.program(), /*hex=*/false);
 }
 
 // Returns a text such as "1 of 2 down".
@@ -142,7 +141,7 @@ Printout StoreListOf(const StoreStatusList& stores, bool has_directory) {
 }
 
 std::string ClusterStatusTable(const StoreStatusList& stores) {
-  // Scripts may count on the places of the first six, which version 0.1.0 had.
+  // Scripts may count on the places of the first six.
   std::vector<std::string> titles = {"STORE",      "CLIENTS", "PEERS",  "REACHABLE",
                                      "REPLICAS",   "LEADERS", "WANTED", "VERSION",
                                      "REQUESTS/S", "USED",    "FREE"};

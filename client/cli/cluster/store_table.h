@@ -15,10 +15,10 @@
 namespace rasputin::client {
 
 // Returns the version of a store's program. It names the commit only where `stores` differ in
-// nothing else. A program that does not tell is "0.1.0", or ">0.1.0" if it has later features.
+// nothing else.
 std::string ProgramText(const admin::v1::StoreStatus& status, const StoreStatusList& stores);
 
-// The table begins with the columns and words of version 0.1.0, on which scripts rely.
+// Scripts rely on the first columns of the table, and on their words.
 // `has_directory` says that the meta range has answered, so that StoreStatus.ranges is known.
 Printout StoreListOf(const StoreStatusList& stores, bool has_directory);
 // Siblings may share a disk, so FREE is that of the node's fullest store, and no sum.

@@ -36,13 +36,6 @@ TEST(ProgramTexts, NameCommitsOnlyWhereNothingElseDiffers) {
               ElementsAre("0.2.0", "0.2.0", "0.3.0 (b)", "0.3.0 (c)"));
 }
 
-TEST(ProgramTexts, SayWhatCanBeKnownOfProgramsThatDoNotTell) {
-  StoreStatusList stores = Stores({"", "", ""});
-  stores[1].mutable_version()->set_known(2);
-  stores[2].set_reachable(false);
-  EXPECT_THAT(ProgramTexts(stores), ElementsAre("0.1.0", ">0.1.0", "-"));
-}
-
 TEST(StoreTables, ShowTheSameFactsAndNoZeroForWhatIsNotKnown) {
   StoreStatusList stores = Stores({"0.2.0 (a)", ""});
   stores[0].set_replicas(7);

@@ -52,10 +52,6 @@ void CompareOnce(Admin* admin, uint64_t trusted_store, VerifiedRange* verified) 
     response = admin->VerifyRange(request);
   }
   verified->error = response.status();
-  if (absl::IsUnimplemented(verified->error)) {
-    verified->error = absl::UnimplementedError(absl::StrCat(
-        verified->error.message(), ", or its program is too old to compare replicas: upgrade it"));
-  }
   if (!response.ok()) return;
   verified->range = response->range();
   verified->last = response->comparison();

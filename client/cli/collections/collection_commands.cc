@@ -218,14 +218,6 @@ Columns HoldColumns(const std::string& collection, const admin::v1::HistoryHold&
       .Field("backup", hold.backup());
 }
 
-int FailForHolds(const Context& context, const absl::Status& status, bool writes) {
-  if (!absl::IsUnimplemented(status)) return context.Fail(status, writes);
-  return context.Fail(
-      absl::UnimplementedError(absl::StrCat(
-          status.message(), ", or its program is too old to list and end holds: upgrade it")),
-      writes);
-}
-
 }  // namespace
 
 int CollectionCreate(const Context& context) {
@@ -270,7 +262,6 @@ int CollectionLs(const Context& context) {
   context.Print(ListOf(response->collections(), [](const Collection& one) {
     return CollectionColumns(one, /*is_listed=*/true);
   }));
-  if (response->more()) context.Note("there are more collections; upgrade all nodes to list them");
   return kDone;
 }
 
@@ -365,7 +356,7 @@ int CollectionHolds(const Context& context) {
     const auto listed = calls.front().get();
     calls.pop_front();
     if (absl::IsNotFound(listed.status()) && context.line.operands().empty()) continue;
-    if (!listed.ok()) return FailForHolds(context, listed.status(), false);
+    if (!listed.ok()) return context.Fail(listed.status(), false);
     for (const auto& hold : listed->holds()) rows.push_back(HoldColumns(name, hold));
   }
   if (rows.empty()) return context.Print({Json::array(), "no reader holds old values\n"});
@@ -379,7 +370,7 @@ int CollectionEndHolds(const Context& context) {
         "this may break off the snapshots, subscriptions and backups of ", name, ": say --yes")));
   }
   const auto ended = Admin(context.options).EndHolds(name);
-  if (!ended.ok()) return FailForHolds(context, ended.status(), true);
+  if (!ended.ok()) return context.Fail(ended.status(), true);
   const auto count = static_cast<uint64_t>(ended->holds_size());
   context.Write({{"holds_ended", count}}, absl::StrCat(Counted(count, "hold"), " ended\n"));
   const auto is_of_backup = [](const auto& hold) { return hold.backup(); };

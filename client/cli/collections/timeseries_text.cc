@@ -65,7 +65,6 @@ bool HasTotal(const QueryResponse& response, uint64_t series_min) {
                      [=](const Point& point) { return point.total_series() >= series_min; });
 }
 
-// Older nodes give no bounds.
 Json QuantilesJson(const QueryRequest& query,
                    const google::protobuf::RepeatedField<double>& values) {
   Json json = Json::object();
@@ -167,8 +166,8 @@ std::string PointsOpenMetrics(const QueryRequest& query, const QueryResponse& re
       absl::StrAppendFormat(&text, " %d.%03d", time_ms / 1000, time_ms % 1000);
     text += '\n';
   };
-  // The suffix `_total` would promise a counter. This comes first, because the manual of 0.2.0
-  // takes the other figures from the end.
+  // The suffix `_total` would promise a counter. This comes first, because scripts may take the
+  // other figures from the end.
   if (HasTotal(response, 1)) begin("combined");
   for (int i = 0; i < response.points_size(); ++i) {
     const Point& point = response.points(i);

@@ -15,6 +15,7 @@
 #include "client/client.h"
 #include "client/lease_keeper.h"
 #include "client/output/output.h"
+#include "client/status.h"
 #include "rasputin/lease/v1/lease.pb.h"
 
 namespace rasputin::client {
@@ -96,7 +97,6 @@ int ClientLeaseGet(const Context& context) {
   if (!response.ok()) return FailOn(context, *id, response.status());
   for (std::string token = response->next_page_token(); !token.empty();) {
     const auto page = client.GetLease(*id, token);
-    if (absl::IsInvalidArgument(page.status())) break;  // An older node has taken the call.
     if (!page.ok()) return FailOn(context, *id, page.status());
     response->mutable_keys()->MergeFrom(page->keys());
     response->set_more_keys(page->more_keys());
@@ -119,7 +119,7 @@ int ClientLeaseGet(const Context& context) {
   }
   context.Print(columns.Description());
   if (response->more_keys())
-    context.Note("the lease has more keys; upgrade all nodes to list them");
+    context.Note(absl::StrCat("the lease has more keys; ", kUpgradeAdvice));
   return kDone;
 }
 

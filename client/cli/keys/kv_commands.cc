@@ -3,7 +3,6 @@
 #include "client/cli/keys/kv_commands.h"
 
 #include <array>
-#include <chrono>
 #include <fstream>
 #include <limits>
 #include <string>
@@ -20,7 +19,6 @@
 #include "client/cli/context/scan_range.h"
 #include "client/cli/context/time_flags.h"
 #include "client/cli/keys/bulk_commands.h"
-#include "client/cli/keys/reverse_scan.h"
 #include "client/cli/keys/row_output.h"
 
 namespace rasputin::client {
@@ -168,50 +166,12 @@ absl::Status ReadFlagsOfWrite(const CommandLine& line, Request* request) {
   return idempotency_key.status();
 }
 
-// Takes a snapshot unless the request names a version, and prolongs it while the scans go on.
-absl::Status ScanSnapshotInReverse(Client* client, kv::v1::ScanRequest request,
-                                   const RowTaker& take, uint64_t* version) {
-  constexpr std::chrono::seconds kProlongAfter(15);  // A snapshot is held for a minute.
-  txn::v1::SnapshotRequest hold;
-  txn::v1::Interval* interval = hold.add_intervals();
-  interval->set_collection(request.collection());
-  interval->set_start(request.start());
-  interval->set_end(request.end());
-  auto held_at = std::chrono::steady_clock::now();
-  if (request.at() == 0) {
-    const auto snapshot = client->Snapshot(hold);
-    if (!snapshot.ok()) return snapshot.status();
-    request.set_at(snapshot->version());
-  }
-  request.set_snapshot(false);
-  hold.set_at(*version = request.at());
-  const auto scan = [&](kv::v1::ScanRequest part, const RowTaker& row) {
-    if (const auto now = std::chrono::steady_clock::now(); now - held_at >= kProlongAfter) {
-      // The scan itself reports it if the version is gone.
-      if (client->Snapshot(hold).ok()) held_at = now;
-    }
-    return client->Scan(std::move(part), row);
-  };
-  return ScanInReverse(scan, request, take);
-}
-
-absl::Status ScanFromLastKey(Client* client, const kv::v1::ScanRequest& request,
-                             const RowTaker& take, uint64_t* version) {
-  const bool at_one_version = request.staleness_max_ms() == 0 && request.at_least_version() == 0;
-  kv::v1::ScanRequest reversed = request;
-  reversed.set_reverse(true);
-  if (at_one_version && request.at() == 0) reversed.set_snapshot(true);
-  bool has_rows = false;
-  const auto note = [&](const kv::v1::KeyValue& row) {
-    has_rows = true;
-    return take(row);
-  };
-  absl::Status status = client->Scan(std::move(reversed), note, version);
-  // Older nodes do not know the field, and newer ones refuse it until the upgrade is finished.
-  const bool may_be_old = absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ||
-                          absl::IsUnimplemented(status);
-  if (!may_be_old || has_rows || !at_one_version) return status;
-  return ScanSnapshotInReverse(client, request, take, version);
+// A reverse scan reads one version, unless the request lets each range choose its own.
+kv::v1::ScanRequest FromLastKey(kv::v1::ScanRequest request) {
+  request.set_reverse(true);
+  if (request.at() == 0 && request.staleness_max_ms() == 0 && request.at_least_version() == 0)
+    request.set_snapshot(true);
+  return request;
 }
 
 }  // namespace
@@ -383,8 +343,8 @@ int KvScan(const Context& context) {
   };
   uint64_t version = 0;
   Client client(context.options);
-  const absl::Status status = reverse ? ScanFromLastKey(&client, *request, write, &version)
-                                      : client.Scan(*request, write, &version);
+  const absl::Status status =
+      client.Scan(reverse ? FromLastKey(*request) : *request, write, &version);
   output.End(status.ok());
   NoteReadVersion(context, version);
   if (status.ok()) return kDone;

@@ -67,10 +67,6 @@ int CheckConsoleAccess(const Context& context, Admin* admin) {
         "with `rasputin role update ROLE --allow inspect`");
     return kRefused;
   }
-  if (absl::IsUnimplemented(status)) {
-    context.Note("the node is too old for the console; upgrade it, or use `rasputin top`");
-    return kRefused;
-  }
   return context.Fail(status, false);
 }
 

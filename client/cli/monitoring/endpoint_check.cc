@@ -2,13 +2,10 @@
 
 #include "client/cli/monitoring/endpoint_check.h"
 
-#include <algorithm>
 #include <atomic>
-#include <chrono>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/admin.h"
 #include "client/status.h"
 #include "client/tls/credentials.h"
 #include "client/tls/probe.h"
@@ -17,12 +14,10 @@
 namespace rasputin::client {
 namespace {
 
-constexpr char kTooOld[] = "endpoint-too-old";
 constexpr char kDenied[] = "endpoint-denies-access";
 constexpr char kWrongPort[] = "endpoint-wrong-port";
 constexpr char kNameClientPort[] =
     "Name the node's client port in --endpoints. That is its --cli-port, by default 8880.";
-constexpr std::chrono::milliseconds kSecondCallTimeMax = std::chrono::seconds(2);
 
 admin::v1::Problem EndpointProblem(const char* id, const std::string& text,
                                    const std::string& advice, const std::string& command = "") {
@@ -89,17 +84,8 @@ EndpointFacts ExamineEndpoint(const ClientOptions& options, const std::string& e
   EndpointFacts facts;
   facts.endpoint = endpoint;
   facts.error = error;
-  if (HasNoStore(error) || absl::IsPermissionDenied(error)) return facts;
-  if (absl::IsUnimplemented(error)) {
-    // The client port of every version knows this call.
-    ClientOptions one = options;
-    one.endpoints = {endpoint};
-    one.deadline = std::min(one.deadline, kSecondCallTimeMax);
-    const auto status = Admin(one).GetStatus();
-    facts.is_client_port = !absl::IsUnimplemented(status.status());
-    if (status.ok() && !status->initialized()) facts.error = absl::OkStatus();
+  if (HasNoStore(error) || absl::IsPermissionDenied(error) || absl::IsUnimplemented(error))
     return facts;
-  }
   facts.port = CheckPort(endpoint);
   if (facts.port.kind != PortFinding::kClosed && facts.port.kind != PortFinding::kHttp2) {
     return facts;
@@ -134,19 +120,11 @@ admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts) {
         "node for that. Only if the cluster is new, start all its seeds and create it.",
         may_be_new ? "rasputin cluster init" : "");
   }
-  if (absl::IsUnimplemented(error) && facts.is_client_port) {
-    return EndpointProblem(
-        kTooOld,
-        absl::StrCat("The node at ", at, " is too old to list problems, as version 0.1.0 is."),
-        "Name a node that runs version 0.2.0 or later with --endpoints. Until there is one, look "
-        "at the stores, and at `rasputin plan`.",
-        "rasputin cluster status");
-  }
   if (absl::IsUnimplemented(error)) {
     return EndpointProblem(
         kWrongPort,
         absl::StrCat(at, " is the peer port of a node, or belongs to another gRPC service."),
-        kNameClientPort);
+        absl::StrCat(kNameClientPort, " If it is that port, ", kUpgradeAdvice, "."));
   }
   if (!facts.tls_misfit.empty()) {
     return EndpointProblem(
@@ -165,8 +143,6 @@ admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts) {
   return ProblemOfPort(facts);
 }
 
-bool IsRefusal(const admin::v1::Problem& problem) {
-  return problem.id() == kTooOld || problem.id() == kDenied;
-}
+bool IsRefusal(const admin::v1::Problem& problem) { return problem.id() == kDenied; }
 
 }  // namespace rasputin::client

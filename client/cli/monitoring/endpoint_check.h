@@ -18,7 +18,6 @@ namespace rasputin::client {
 struct EndpointFacts {
   std::string endpoint;
   absl::Status error;  // That of ListProblems. It is OK if the node has answered without a store.
-  bool is_client_port = false;  // It is only set if the error is UNIMPLEMENTED.
   PortFinding port;
   std::string tls_misfit;  // Names the endpoint, the cause and the remedy; it may be empty.
 };

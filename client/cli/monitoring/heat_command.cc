@@ -84,14 +84,6 @@ absl::StatusOr<GetHeatMapResponse> FetchHeatMap(const ClientOptions& options,
   return answers[*first];
 }
 
-int FailWithoutHeatMap(const Context& context, const absl::Status& error) {
-  if (!absl::IsUnimplemented(error)) return context.Fail(error, false);
-  context.Note(
-      "no node of --endpoints keeps a heat map; name the client port of one that runs version "
-      "0.2.0 or later, or use `rasputin top`");
-  return kRefused;
-}
-
 }  // namespace
 
 int TopHeatMap(const Context& context) {
@@ -121,7 +113,7 @@ int TopHeatMap(const Context& context) {
       request->set_rows(static_cast<uint32_t>(rows));
     }
     const auto map = FetchHeatMap(context.options, *request, &names);
-    if (!map.ok()) return FailWithoutHeatMap(context, map.status());
+    if (!map.ok()) return context.Fail(map.status(), false);
     context.Write(HeatMapJson(*map, names, style.measure),
                   (live ? kClearScreen : "") + HeatMapText(*map, names, style));
     if (!live || !streams.out->good()) return kDone;

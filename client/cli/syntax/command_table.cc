@@ -44,8 +44,7 @@ CommandTable MakeTable() {
       {"endpoints", "HOST:PORT,...", "127.0.0.1:8880",
        "Client addresses of nodes; one is enough. RASPUTIN_ENDPOINTS changes the default."},
       {"cluster-id", "ID", "",
-       "Nodes of any other cluster refuse the command, from version 0.3.0 on. `rasputin status` "
-       "shows the id."},
+       "Nodes of any other cluster refuse the command. `rasputin status` shows the id."},
       {"certs-dir", "PATH", "",
        "Switches TLS on. The folder holds ca.crt, and your tls.crt and tls.key unless you use a "
        "token. RASPUTIN_CERTS_DIR gives the default."},

@@ -90,7 +90,7 @@ std::vector<CommandRow> AdminCommands() {
        "",
        "Lists what needs an operator, with advice and a command for each problem. Exit code 1 if "
        "there is any. If no node answers, it says what is wrong with each of --endpoints; the exit "
-       "code is then 3, or 4 if a node is too old or refuses you.",
+       "code is then 3, or 4 if a node refuses you.",
        {}},
   };
 }

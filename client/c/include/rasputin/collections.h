@@ -99,7 +99,7 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_collection_get(
 // Frees the description of a collection.
 void rasputin_collection_info_free(rasputin_collection_info* info) RASPUTIN_NOEXCEPT;
 
-// The collections, ordered by id. There are `more` if an older node stops at 1,000.
+// The collections, ordered by id. The list is complete, so `more` is false.
 typedef struct rasputin_collection_list {
   const rasputin_collection_info* collections;
   size_t count;

@@ -79,7 +79,7 @@ struct CollectionInfo {
   CollectionSettings settings{};
 };
 
-// The collections, ordered by id. There are `more` if an older node stops at 1,000.
+// The collections, ordered by id. The list is complete, so `more` is false.
 struct CollectionList {
   std::vector<CollectionInfo> collections{};
   bool more = false;

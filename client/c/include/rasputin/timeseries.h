@@ -129,7 +129,7 @@ typedef struct rasputin_point_details {
   // histograms of OpenTelemetry have no series here.
   double total;
   uint64_t total_series;
-  // The true value of each quantile lies between these. Older nodes give none.
+  // The true value of each quantile lies between these.
   const double* quantile_lows;
   const double* quantile_highs;
   size_t bound_count;
