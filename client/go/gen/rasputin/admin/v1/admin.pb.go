@@ -320,8 +320,7 @@ type GetCollectionResponse struct {
 
 	// The collection.
 	Collection *v1.Collection `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
-	// An opaque record of what was read, for UpdateCollectionRequest.basis. It is empty below cluster
-	// version 15.
+	// An opaque record of what was read, for UpdateCollectionRequest.basis.
 	Basis []byte `protobuf:"bytes,2,opt,name=basis,proto3" json:"basis,omitempty"`
 }
 
@@ -377,8 +376,7 @@ type ListCollectionsRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The list begins behind the collection with this id. For the next page, pass the last id. Nodes
-	// that do not know cluster version 10 return only the first page.
+	// The list begins behind the collection with this id. For the next page, pass the last id.
 	AfterId uint64 `protobuf:"varint,1,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
 }
 
@@ -432,7 +430,7 @@ type ListCollectionsResponse struct {
 	// Further ones follow behind the last.
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The next collection gets this id. Ids are given out one by one, but a recovery skips 1,000,000.
-	// Nodes before version 0.5.0 leave it 0, and so does an answer with `more`.
+	// It is 0 in an answer with `more`.
 	NextId uint64 `protobuf:"varint,3,opt,name=next_id,json=nextId,proto3" json:"next_id,omitempty"`
 }
 
@@ -712,8 +710,7 @@ type HistoryHold struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The store of that node. It is 0 if the hold comes from a merge of ranges, or was made before
-	// the cluster's upgrade was finished.
+	// The store of that node. It is 0 if the hold names no store, as after a merge of ranges.
 	StoreId uint64 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// The collection stays readable from this version on.
 	FromVersion uint64 `protobuf:"varint,2,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
@@ -1141,8 +1138,8 @@ type LookupRangeResponse struct {
 	Route *RangeRoute `protobuf:"bytes,1,opt,name=route,proto3" json:"route,omitempty"`
 	// The stores of its members, as far as they are known.
 	Stores []*v1.StoreDescriptor `protobuf:"bytes,2,rep,name=stores,proto3" json:"stores,omitempty"`
-	// The cluster of the answering node; nodes up to version 0.3.0 leave it 0. An address in `stores`
-	// may lead to another cluster, so check that it gives the same id before you use it.
+	// The cluster of the answering node. An address in `stores` may lead to another cluster, so check
+	// that it gives the same id before you use it.
 	ClusterId uint64 `protobuf:"varint,70,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 }
 
@@ -1604,11 +1601,11 @@ type StoreStatus struct {
 	Ranges uint64 `protobuf:"varint,5,opt,name=ranges,proto3" json:"ranges,omitempty"`
 	// The store's load, without figures for each range. It is absent if the store is not reachable.
 	Load *v1.StoreLoad `protobuf:"bytes,6,opt,name=load,proto3" json:"load,omitempty"`
-	// The store's state in an upgrade, unless it is unreachable or knows only cluster version 1.
+	// The store's state in an upgrade, unless it is unreachable.
 	Version *StoreVersion `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`
 	// How the node's ports are protected. It is absent in the same cases as `version`.
 	Security *StoreSecurity `protobuf:"bytes,11,opt,name=security,proto3" json:"security,omitempty"`
-	// The version of its program, such as "0.2.0 (1a2b3c4)". Older programs leave it empty.
+	// The version of its program, with the commit in parentheses.
 	Program string `protobuf:"bytes,12,opt,name=program,proto3" json:"program,omitempty"`
 	// What its node's flags ask of the settings of the cluster.
 	Flags []*v1.Setting `protobuf:"bytes,13,rep,name=flags,proto3" json:"flags,omitempty"`
@@ -2357,7 +2354,7 @@ type GetStatusResponse struct {
 	Ranges uint64 `protobuf:"varint,6,opt,name=ranges,proto3" json:"ranges,omitempty"`
 	// Collections; 0 if the meta range did not answer.
 	Collections uint64 `protobuf:"varint,7,opt,name=collections,proto3" json:"collections,omitempty"`
-	// It is absent if the answering node knows only cluster version 1.
+	// Where the cluster stands in an upgrade.
 	Upgrade *UpgradeStatus `protobuf:"bytes,8,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
 }
 
@@ -2498,7 +2495,7 @@ type ListStoresResponse struct {
 	Stores []*v1.StoreDescriptor `protobuf:"bytes,1,rep,name=stores,proto3" json:"stores,omitempty"`
 	// The same stores with their states, ordered by id.
 	Statuses []*StoreStatus `protobuf:"bytes,2,rep,name=statuses,proto3" json:"statuses,omitempty"`
-	// The cluster of the answering node; nodes up to version 0.3.0 leave it 0.
+	// The cluster of the answering node.
 	ClusterId uint64 `protobuf:"varint,70,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 }
 
@@ -4547,8 +4544,8 @@ type ListSettingsResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// All settings, by name. One has no value if the nodes' flags have never agreed on it, or before
-	// cluster version 12. Each node then follows its own flag.
+	// All settings, by name. One has no value if the nodes' flags have never agreed on it. Each node
+	// then follows its own flag.
 	Settings []*v1.Setting `protobuf:"bytes,1,rep,name=settings,proto3" json:"settings,omitempty"`
 }
 

@@ -696,8 +696,7 @@ type ClusterServiceClient interface {
 	// Lists the settings that hold for the whole cluster.
 	ListSettings(ctx context.Context, in *ListSettingsRequest, opts ...grpc.CallOption) (*ListSettingsResponse, error)
 	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
-	// fails with INVALID_ARGUMENT for an unknown name or an unfit value, and with FAILED_PRECONDITION
-	// before cluster version 12.
+	// fails with INVALID_ARGUMENT for an unknown name or an unfit value.
 	ChangeSetting(ctx context.Context, in *ChangeSettingRequest, opts ...grpc.CallOption) (*ChangeSettingResponse, error)
 }
 
@@ -1020,8 +1019,7 @@ type ClusterServiceServer interface {
 	// Lists the settings that hold for the whole cluster.
 	ListSettings(context.Context, *ListSettingsRequest) (*ListSettingsResponse, error)
 	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
-	// fails with INVALID_ARGUMENT for an unknown name or an unfit value, and with FAILED_PRECONDITION
-	// before cluster version 12.
+	// fails with INVALID_ARGUMENT for an unknown name or an unfit value.
 	ChangeSetting(context.Context, *ChangeSettingRequest) (*ChangeSettingResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }

@@ -636,7 +636,7 @@ type ListProblemsResponse struct {
 	ToleranceGroups []*ToleranceGroup `protobuf:"bytes,81,rep,name=tolerance_groups,json=toleranceGroups,proto3" json:"tolerance_groups,omitempty"`
 	// The age of the last full pass of comparisons.
 	Comparisons *ComparisonSummary `protobuf:"bytes,95,opt,name=comparisons,proto3" json:"comparisons,omitempty"`
-	// The cluster of the answering node. Releases up to 0.4.0 leave it at 0.
+	// The cluster of the answering node.
 	ClusterId uint64 `protobuf:"varint,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 }
 
@@ -984,8 +984,7 @@ type StoreOverview struct {
 	Store *v1.StoreDescriptor `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
 	// Its node answered within a second. If not, the other fields are not set.
 	Reachable bool `protobuf:"varint,2,opt,name=reachable,proto3" json:"reachable,omitempty"`
-	// The version of the node's program. If the program is too old to answer this call, this field
-	// and the following ones are not set.
+	// The version of the node's program.
 	Program string `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
 	// For how long its process has run.
 	UptimeSeconds uint64 `protobuf:"varint,4,opt,name=uptime_seconds,json=uptimeSeconds,proto3" json:"uptime_seconds,omitempty"`

@@ -162,7 +162,7 @@ type SubscribeResponse struct {
 	Partial bool `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`
 	// Save this identifier, and pass it when you resume. It lets the node detect that your mark is
 	// from another cluster or an earlier collection. It begins with the cluster's id and a slash.
-	// Only the first response has it, and only from cluster version 5 on.
+	// Only the first response has it.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 

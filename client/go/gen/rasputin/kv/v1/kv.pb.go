@@ -138,8 +138,8 @@ type GetResponse struct {
 	Version uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The value; may be empty although the key exists.
 	Value []byte `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	// The answer includes every change of the key up to this version. Pass it to Watch as `after`.
-	// It is 0 in a batch and in a commit, and may be 0 until an upgrade is finished.
+	// The answer includes every change of the key up to this version. Pass it to Watch as `after`. It
+	// is 0 in a batch and in a commit.
 	ReadVersion uint64 `protobuf:"varint,4,opt,name=read_version,json=readVersion,proto3" json:"read_version,omitempty"`
 	// When the key expires, given as a version, whose upper 48 bits are milliseconds since 1970. It
 	// is 0 if the key does not expire.
@@ -1115,8 +1115,7 @@ type ScanResponse struct {
 	ResumeKey []byte `protobuf:"bytes,3,opt,name=resume_key,json=resumeKey,proto3" json:"resume_key,omitempty"`
 	// The interval of keys that this response covers. It was read at one instant, so a key without a
 	// row did not exist then. If there is a gap between the intervals of two responses, that gap was
-	// found empty at some time between them. Nodes of the first version do not set this field. Such a
-	// response covers only the keys from its first row onwards.
+	// found empty at some time between them.
 	Covered *KeySpan `protobuf:"bytes,4,opt,name=covered,proto3" json:"covered,omitempty"`
 	// The response includes every change of its keys up to this version. With `at` or `snapshot` it
 	// is the same in all responses, and Subscribe continues from it without a gap.

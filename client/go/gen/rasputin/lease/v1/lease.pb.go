@@ -379,7 +379,7 @@ type GetResponse struct {
 	MoreKeys bool `protobuf:"varint,4,opt,name=more_keys,json=moreKeys,proto3" json:"more_keys,omitempty"`
 	// The user who granted the lease. It is empty without TLS.
 	User string `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
-	// Continues the list of keys. It is empty on the last page, and from nodes that have no pages.
+	// Continues the list of keys. It is empty on the last page.
 	NextPageToken []byte `protobuf:"bytes,6,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 }
 

@@ -811,8 +811,7 @@ type ReadResponse struct {
 	// The end of the partition, as far as the read knows it.
 	EndOffset uint64 `protobuf:"varint,3,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// Save this identifier with `next_offset`, and pass both when you resume. It lets the node detect
-	// that the offset is from another cluster or from before a recovery. It is empty before cluster
-	// version 5.
+	// that the offset is from another cluster or from before a recovery.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -2452,8 +2451,8 @@ type Delivery struct {
 	Progress *Progress `protobuf:"bytes,2,opt,name=progress,proto3" json:"progress,omitempty"`
 	// How often a member has stopped, for example by crashing, while it was processing only this
 	// record. If this is above 0, the delivery has just that record, which you may move to a
-	// dead-letter stream. The first two to four stops are not counted, because the cluster needs
-	// them to find the record. The field is 0 before cluster version 8.
+	// dead-letter stream. The first two to four stops are not counted, because the cluster needs them
+	// to find the record.
 	Failures uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
 }
 

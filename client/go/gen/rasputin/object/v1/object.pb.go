@@ -974,7 +974,7 @@ type ListRequest struct {
 	Limit uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Groups names into folders, usually at `/`. For example, with the prefix `a/`, the objects
 	// `a/b/1` and `a/b/2` give the single entry `a/b/` in `folders`. Listing a folder costs as much
-	// as listing one object. It needs cluster version 7.
+	// as listing one object.
 	Delimiter []byte `protobuf:"bytes,7,opt,name=delimiter,proto3" json:"delimiter,omitempty"`
 }
 
@@ -1140,13 +1140,13 @@ type BeginUploadRequest struct {
 	// The options that you will pass to Publish. They are optional here, and are only checked, so
 	// that you learn of a mistake before you send the data.
 	Options *PutOptions `protobuf:"bytes,5,opt,name=options,proto3" json:"options,omitempty"`
-	// The size of the object. A value of 0 means that it is not known. From cluster version 7 on,
-	// Publish refuses any other.
+	// The size of the object. A value of 0 means that it is not known. If it is known, Publish
+	// refuses any other.
 	Size uint64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
 	// An optional key of at most 256 bytes that identifies the content and the options, such as a
 	// hash of both. If the object has an open upload with this key and size, the call resumes that
 	// upload. Give it the same deadline as Publish, because it can take equally long. Callers with
-	// equal keys share the upload and its result. The key is ignored before cluster version 7.
+	// equal keys share the upload and its result.
 	ResumeKey []byte `protobuf:"bytes,7,opt,name=resume_key,json=resumeKey,proto3" json:"resume_key,omitempty"`
 }
 

@@ -421,8 +421,7 @@ type RecordRequest struct {
 	// With `replace`, a stored cell keeps its samples. If it has other values that no request with
 	// this field wrote, the new cell is refused. So is the deletion of a cell with a sender's samples
 	// or totals. Once `rasputin restore --lost` has ended in a collection whose levels have times,
-	// each request is refused. This is meant for writing back beside live senders, and needs cluster
-	// version 15.
+	// each request is refused. This is meant for writing back beside live senders.
 	KeepRecorded bool `protobuf:"varint,7,opt,name=keep_recorded,json=keepRecorded,proto3" json:"keep_recorded,omitempty"`
 }
 
@@ -884,8 +883,8 @@ type Point struct {
 	// the sum for 5 minutes or for the first level's interval, whichever is longer. So it can also
 	// count in later steps.
 	Total float64 `protobuf:"fixed64,8,opt,name=total,proto3" json:"total,omitempty"`
-	// The number of series in `total`. It is 0 if there is no total: for the counters and histograms
-	// of OpenTelemetry, and from older nodes.
+	// The number of series in `total`. It is 0 if there is no total, as for the counters and
+	// histograms of OpenTelemetry.
 	TotalSeries uint64 `protobuf:"varint,9,opt,name=total_series,json=totalSeries,proto3" json:"total_series,omitempty"`
 }
 

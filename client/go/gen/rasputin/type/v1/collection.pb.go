@@ -187,8 +187,7 @@ type PlacementConstraints struct {
 	// after an update, the replicas stay where they are, and ListProblems says so.
 	RequiredLabels map[string]string `protobuf:"bytes,1,rep,name=required_labels,json=requiredLabels,proto3" json:"required_labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 	// Each range keeps a voter on a store with these labels, such as one zone, and is led from there
-	// while that store is healthy. Without such a store, any other leads. It needs cluster
-	// version 10.
+	// while that store is healthy. Without such a store, any other leads.
 	LeaderLabels map[string]string `protobuf:"bytes,2,rep,name=leader_labels,json=leaderLabels,proto3" json:"leader_labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 }
 
@@ -431,9 +430,7 @@ type CollectionOptions struct {
 	// default is 10 s for 6 hours, 5 minutes for 7 days, and an hour for 400 days.
 	Levels []*Level `protobuf:"bytes,12,rep,name=levels,proto3" json:"levels,omitempty"`
 	// For logs, objects and time series, `rasputin restore` notes here what it is loading or has
-	// loaded, in at most 512 bytes. Below cluster version 14, the collection refuses OpenTelemetry's
-	// cumulative points while the note begins with "restoring". From cluster version 15 on,
-	// `restore --lost` also writes it for keys.
+	// loaded, in at most 512 bytes. `restore --lost` also writes it for keys.
 	RestoreNote string `protobuf:"bytes,13,opt,name=restore_note,json=restoreNote,proto3" json:"restore_note,omitempty"`
 	// Type etcd: its port and its limits.
 	Keyspace *KeyspaceOptions `protobuf:"bytes,14,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
@@ -444,7 +441,7 @@ type CollectionOptions struct {
 	// When an update last changed `resource_attributes`, in ms since 1970. The cluster sets it.
 	ResourceAttributesChangedMs uint64 `protobuf:"varint,16,opt,name=resource_attributes_changed_ms,json=resourceAttributesChangedMs,proto3" json:"resource_attributes_changed_ms,omitempty"`
 	// Type log: members of groups get whole batches however often they crash, and no failures are
-	// counted; see rasputin.log.v1.Delivery. It needs cluster version 15.
+	// counted; see rasputin.log.v1.Delivery.
 	NoRecordIsolation bool `protobuf:"varint,17,opt,name=no_record_isolation,json=noRecordIsolation,proto3" json:"no_record_isolation,omitempty"`
 }
 

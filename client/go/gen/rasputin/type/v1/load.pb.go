@@ -173,8 +173,7 @@ type RangeLoad struct {
 	// cluster merged two ranges because of their measured load, the result keeps the age of the
 	// younger one. After any other merge, the age starts at 0.
 	AgeSeconds uint64 `protobuf:"varint,10,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
-	// The most bytes a second that reads returned in any 10 seconds of the last five minutes; 0 from
-	// a leader of an older version.
+	// The most bytes a second that reads returned in any 10 seconds of the last five minutes.
 	PeakReadBytesPerSecond float64 `protobuf:"fixed64,11,opt,name=peak_read_bytes_per_second,json=peakReadBytesPerSecond,proto3" json:"peak_read_bytes_per_second,omitempty"`
 	// The peak of `written_bytes_per_second`, measured in the same way.
 	PeakWrittenBytesPerSecond float64 `protobuf:"fixed64,12,opt,name=peak_written_bytes_per_second,json=peakWrittenBytesPerSecond,proto3" json:"peak_written_bytes_per_second,omitempty"`
@@ -814,7 +813,7 @@ type StoreLoad struct {
 	// A few of the merges that this store wants to make, and for which replicas must be moved first.
 	MergeWishes []*MergeWish `protobuf:"bytes,16,rep,name=merge_wishes,json=mergeWishes,proto3" json:"merge_wishes,omitempty"`
 	// The node's use of processors, averaged over the last five seconds. It is absent if it is not
-	// known, or if the node runs an older version.
+	// known.
 	Processor *ProcessorLoad `protobuf:"bytes,17,opt,name=processor,proto3" json:"processor,omitempty"`
 	// The value that `processor` had when the node was busiest in the last minute.
 	PeakProcessor *ProcessorLoad `protobuf:"bytes,18,opt,name=peak_processor,json=peakProcessor,proto3" json:"peak_processor,omitempty"`
