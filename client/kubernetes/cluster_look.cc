@@ -75,11 +75,6 @@ absl::Status ClusterLook::FindOwnStore() {
 
 absl::StatusOr<admin::v1::ListStoresResponse> ClusterLook::ListOwnStores() {
   auto list = others_->ListStores();
-  if (list.ok() && list->cluster_id() == 0) {  // Up to version 0.3.0, only the status has it.
-    const auto status = others_->GetStatus();
-    if (!status.ok()) return status.status();
-    list->set_cluster_id(status->cluster_id());
-  }
   const bool foreign =
       list.ok() ? list->cluster_id() != all_nodes_.cluster_id : absl::IsOutOfRange(list.status());
   if (!foreign) return list;
@@ -111,7 +106,7 @@ absl::StatusOr<ClusterView> ClusterLook::Look() {
   for (const auto& store : list->stores()) {
     if (api::NodeOf(store) == node_name_) own.push_back(store.store_id());
   }
-  // Without this answer, which older programs lack, the view still shows the stores that are down.
+  // Without this answer, the view still shows the stores that are down.
   const auto verdict = others_->CheckStop(own);
   if (!verdict.ok()) return view;
   std::set<uint64_t> leaving;

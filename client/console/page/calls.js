@@ -48,7 +48,7 @@ function chart({columns, column_seconds: seconds}, [title, pick, text, mood = ''
 
 function charts(answer) {
   if (!answer.columns.some((column) => column.calls)) {
-    return quiet('No store has a record of calls yet. Older versions keep none.');
+    return quiet('No store has a record of calls yet.');
   }
   const unknown = [...new Set(answer.columns.flatMap((column) => column.unknown_store_ids))];
   return [

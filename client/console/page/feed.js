@@ -62,7 +62,7 @@ export class Feed {
   }
 }
 
-// Joins all pages. An older node repeats the first.
+// Joins all pages. It stops at one that brings no later collection.
 export async function readCollections(path, signal) {
   const all = {...await read(path, signal), pages: 1};
   while (all.data?.more) {
