@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+"""The commands for pods send their token only to the API server that their account trusts.
+
+A small server of HTTPS stands in for it. tests/packaging/kubernetes uses the real one.
+"""
+
+import http.server
+import json
+import os
+import pathlib
+import shutil
+import ssl
+import subprocess
+import tempfile
+import threading
+import unittest
+
+from tests.harness import network, programs
+
+RECORD = "/api/v1/namespaces/shop/configmaps/rasputin-founder"
+
+
+class ConfigMap(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.requests.append((self.command, self.path, self.headers["Authorization"],
+                                     self.headers["Content-Type"]))
+        self.server.record.update(json.loads(body or "{}"))
+        if self.server.code is None:
+            self.rfile.read()
+            return
+        answer = json.dumps(self.server.record).encode()
+        self.send_response(self.server.code)
+        self.send_header("Location", "/elsewhere")
+        self.send_header("Content-Length", str(len(answer) + self.server.missing_bytes))
+        self.end_headers()
+        self.wfile.write(answer)
+
+    do_PATCH = do_GET
+
+
+class ApiServerTest(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(
+            self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
+        self.account = self.certificates("certs")
+        (self.account / "token").write_text("secret\n")
+        (self.account / "namespace").write_text("shop")
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(self.account / "tls.crt", self.account / "tls.key")
+        self.api = self.enterContext(http.server.HTTPServer((network.LOOPBACK, 0), ConfigMap))
+        self.api.socket = tls.wrap_socket(self.api.socket, server_side=True)
+        self.api.requests, self.api.code, self.api.missing_bytes = [], 200, 0
+        self.api.record = {"metadata": {"resourceVersion": "1"}}
+        threading.Thread(target=self.api.serve_forever).start()
+        self.addCleanup(self.api.shutdown)
+
+    def certificates(self, name):
+        subprocess.run([programs.RASPUTIN, "certs", "create", f"--nodes=api+{network.LOOPBACK}",
+                        f"--dir={self.folder / name}"], capture_output=True, check=True)
+        return self.folder / name / "api"
+
+    def start_pod(self, code, **variables):
+        done = subprocess.run(
+            [programs.RASPUTIN, "kubernetes", "start", f"--account-dir={self.account}",
+             f"--storage-dir={self.folder / 'data'}"],
+            env={"POD_NAME": "rasputin-0", "KUBERNETES_SERVICE_HOST": network.LOOPBACK,
+                 "KUBERNETES_SERVICE_PORT": str(self.api.server_port), **variables},
+            capture_output=True, text=True, check=False, timeout=120)
+        self.assertEqual(done.returncode, code, done.stderr)
+        self.assertNotIn("secret", done.stderr)
+        return done.stdout + done.stderr
+
+    def test_a_record_is_read_and_patched_without_a_proxy(self):
+        proxy = f"http://{network.LOOPBACK}:{self.api.server_port}"  # It is none.
+        self.assertIn("founds the cluster", self.start_pod(0, https_proxy=proxy, all_proxy=proxy))
+        self.assertEqual(self.api.requests[-2:], [
+            ("GET", RECORD, "Bearer secret", None),
+            ("PATCH", RECORD, "Bearer secret", "application/merge-patch+json")])
+
+    def test_nothing_is_sent_to_a_server_of_another_authority(self):
+        shutil.copyfile(self.certificates("other") / "ca.crt", self.account / "ca.crt")
+        self.assertIn("ca.crt does not vouch", self.start_pod(4))
+        (self.account / "ca.crt").unlink()
+        self.assertIn("ca.crt", self.start_pod(4))
+        self.assertEqual(self.api.requests, [])
+
+    def test_a_redirection_is_not_followed(self):
+        self.api.code = 307
+        self.assertIn("answers 307", self.start_pod(3))
+        self.assertEqual({request[1] for request in self.api.requests}, {RECORD})
+
+    def test_a_part_of_an_answer_or_none_is_worth_another_attempt(self):
+        self.api.missing_bytes = 1
+        self.assertIn("does not answer", self.start_pod(3))
+        self.api.code = None
+        self.assertIn("does not answer", self.start_pod(3))
+
+
+if __name__ == "__main__":
+    network.main()
