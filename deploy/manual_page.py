@@ -54,7 +54,7 @@ def _client_page(program: str) -> List[str]:
 
 
 def _server_page(program: str) -> List[str]:
-    _, usages, flags = _output(program, "--help").split("\n\n")
+    _, usages, flags = _output(program, "--help-all").split("\n\n")
     return [r"rasputind \- server of the Rasputin key-value store",
             ".SH SYNOPSIS", "\n.br\n".join(_text(usage.strip()) for usage in usages.splitlines()),
             ".SH OPTIONS", *_items(flags), ".SH ENVIRONMENT",

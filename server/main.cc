@@ -278,8 +278,8 @@ Flags ReadFlags(int argc, char** argv) {
     g_format = LogFormat::kJson;
   }
   if (!flags.ok()) RefuseUsage(absl::StrCat(flags.status().message(), origin), 2);
-  if (flags->help || flags->version) {
-    std::cout << (flags->help ? rasputin::server::DescribeFlags() : VersionLine());
+  if (const bool help = flags->help || flags->help_all; help || flags->version) {
+    std::cout << (help ? rasputin::server::DescribeFlags(flags->help_all) : VersionLine());
     std::cout.flush();
     _exit(0);
   }

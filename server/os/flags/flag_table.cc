@@ -476,8 +476,6 @@ std::vector<Flag> SeriesFlags() {
   return {
       Number("metric-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
              "Most series of one metric. Only series that got a value in the last day count."),
-      Number("range-series-max", "COUNT", &Flags::metric_series_max, 1, 1 << 30,
-             "An older name of --metric-series-max."),
       Number("split-series", "COUNT", &Flags::split_series, 10, 1 << 30,
              "A range splits when it contains more time series than this."),
   };
@@ -707,12 +705,11 @@ std::vector<Flag> AllFlags() {
   flags.push_back(Number("executors", "COUNT", &Flags::executors, 0, 64,
                          "Threads that serve the connections of clients. With 0, it is half of the "
                          "usable cores, at least 1 and at most 8."));
-  flags.push_back(
-      Number("turn-threads", "COUNT", &Flags::turn_threads, 0, 64,
-             "Has no effect. It is accepted so that existing command lines keep working."));
   flags.push_back(Number("shutdown-timeout-ms", "MS", &Flags::shutdown_timeout_ms, 0, 60000,
                          "How long a stop waits for leaderships to be handed over."));
-  flags.push_back(Switch("help", &Flags::help, "Shows this text."));
+  flags.push_back(Switch("help", &Flags::help, "Shows the common flags."));
+  flags.push_back(Switch("help-all", &Flags::help_all,
+                         "Shows all flags, also those for tuning, limits and repairs."));
   flags.push_back(Switch("version", &Flags::version,
                          "Shows the version, the commit and the formats that can be read."));
   return flags;

@@ -11,6 +11,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "client/route/host_port.h"
 #include "server/os/flags/cluster_flags.h"
 #include "server/os/flags/config_file.h"
@@ -37,13 +38,20 @@ const Flag* FindFlag(const std::vector<Flag>& table, const std::string& name) {
 
 absl::Status Unknown(const std::vector<Flag>& table, const std::string& name,
                      const std::string& from) {
+  if (name == "turn-threads" || name == "range-series-max") {
+    return absl::InvalidArgumentError(absl::StrCat(
+        from, "flag --", name, " was removed: ",
+        name == "turn-threads" ? "it had no effect, so delete it"
+                               : "write metric-series-max in its place, with the same value",
+        ", and start the node again"));
+  }
   std::vector<std::string> names;
   for (const Flag& flag : table) names.push_back(flag.name);
   const std::string nearest = NearestName(name, names);
   return absl::InvalidArgumentError(
       absl::StrCat(from, "unknown flag --", Visible(name),
                    nearest.empty() ? "" : absl::StrCat("; did you mean --", nearest, "?"),
-                   nearest.empty() ? "; see rasputind --help" : " See rasputind --help"));
+                   nearest.empty() ? "; see rasputind --help-all" : " See rasputind --help-all"));
 }
 
 // The flag that an argument begins with: -- and its name, or what editors and habits make of it.
@@ -54,6 +62,8 @@ std::string NameOfArgument(absl::string_view argument) {
   return begins == 0 || begins == std::string::npos ? "" : name.substr(begins);
 }
 
+// CLI11 would give `--locality=` or a bare `--storage-dir` the next flag as its value. A variable
+// that is not set leaves such arguments, and a guard around the library is longer than this.
 absl::StatusOr<std::vector<Assignment>> SplitArguments(const std::vector<Flag>& table,
                                                        const std::vector<std::string>& arguments) {
   std::vector<Assignment> assignments;
@@ -103,6 +113,24 @@ std::string MeaningOf(const Flag& flag, const Assignment& assignment) {
   return std::string(Unquoted(assignment.from.empty() ? text : WithoutComment(text)));
 }
 
+// Any text is a valid path or label, so a misread line would put the data elsewhere without a word.
+// A path that is there may already hold data, and passes.
+absl::Status CheckFreeText(const Flag& flag, const Assignment& line, const Flags& flags) {
+  const bool is_dirs = flag.name == "store-dirs";
+  std::vector<std::string> parts;
+  if (flag.is_path || flag.value == "HOST") parts.push_back(flag.get(flags));
+  if (is_dirs || flag.name == "locality") parts = absl::StrSplit(flag.get(flags), ',');
+  for (const std::string& part : parts) {
+    const bool is_comment = is_dirs && absl::StrContains(WithoutComment(line.value), " ;") &&
+                            !absl::StartsWith(part, "/");
+    if ((!HasStraySyntax(part) && !is_comment) || access(part.c_str(), F_OK) == 0) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        line.from, "flag --", flag.name, " would take '", Visible(part), "' literally: write ",
+        flag.value, " without brackets, ~, $ or stray quotes, and begin a comment with #"));
+  }
+  return absl::OkStatus();
+}
+
 absl::Status Assign(const std::vector<Flag>& table, const std::vector<Assignment>& assignments,
                     Flags* flags) {
   std::string store_dirs;
@@ -125,6 +153,8 @@ absl::Status Assign(const std::vector<Flag>& table, const std::vector<Assignment
       return absl::InvalidArgumentError(absl::StrCat(assignment.from, "flag --", flag->name, " ",
                                                      problem, ", not '", Visible(value), "'"));
     }
+    if (assignment.from.empty()) continue;
+    if (absl::Status plain = CheckFreeText(*flag, assignment, *flags); !plain.ok()) return plain;
   }
   return absl::OkStatus();
 }
@@ -213,6 +243,24 @@ std::string DescribeDefault(const ScaledFlag& scaled) {
                       " MiB");
 }
 
+// These are the flags of --help, in its order.
+constexpr absl::string_view kCommonFlags =
+    "config storage-dir seed-peers single-node dev replace-lost-store "
+    "advertise-host listen-host peer-port cli-port http-port locality "
+    "certs-dir tls etcd-keyspace etcd-ports etcd-tls "
+    "memory-bytes memory-percent stores store-dirs logfile log-format verbose "
+    "help help-all version";
+
+std::string Describe(const Flag& flag) {
+  std::string value = flag.get(Flags());
+  for (const ScaledFlag& scaled : kScaledFlags) {
+    if (scaled.field == flag.number) value = DescribeDefault(scaled);
+  }
+  return absl::StrCat("  --", flag.name, flag.value.empty() ? "" : "=" + flag.value, "\n      ",
+                      flag.sentence, IsClusterFlag(flag.name) ? " See `cluster settings`." : "",
+                      value.empty() ? "" : absl::StrCat(" Default: ", value, "."), "\n");
+}
+
 }  // namespace
 
 absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& arguments,
@@ -276,7 +324,7 @@ std::string WrongInHost(const std::string& host) {
   return "";
 }
 
-std::string DescribeFlags() {
+std::string DescribeFlags(bool all) {
   std::string text =
       "rasputind, the server of Rasputin.\n\n"
       "  rasputind --seed-peers=node1:7770,node2:7770,node3:7770 --storage-dir=DIR\n"
@@ -285,16 +333,11 @@ std::string DescribeFlags() {
       "  rasputind verify --help     (checks the files of a store; the node stopped)\n"
       "  rasputind recover --help    (for ranges whose majority is lost for good; the node stopped)"
       "\n\nFlags (--name=value or --name value), also in RASPUTIND_FLAGS; the command line wins:\n";
-  const Flags defaults;
-  for (const Flag& flag : AllFlags()) {
-    std::string value = flag.get(defaults);
-    for (const ScaledFlag& scaled : kScaledFlags) {
-      if (scaled.field == flag.number) value = DescribeDefault(scaled);
-    }
-    absl::StrAppend(&text, "  --", flag.name, flag.value.empty() ? "" : "=" + flag.value,
-                    "\n      ", flag.sentence,
-                    IsClusterFlag(flag.name) ? " See `cluster settings`." : "",
-                    value.empty() ? "" : absl::StrCat(" Default: ", value, "."), "\n");
+  const std::vector<Flag> table = AllFlags();
+  const std::vector<std::string> common = absl::StrSplit(kCommonFlags, ' ');
+  for (const std::string& name : common) text += Describe(*FindFlag(table, name));
+  for (const Flag& flag : table) {
+    if (all && std::count(common.begin(), common.end(), flag.name) == 0) text += Describe(flag);
   }
   return text;
 }

@@ -142,8 +142,7 @@ struct Flags {
   uint64_t connection_streams_max = 1024;
   uint64_t connections_max = 16384;
   uint64_t metric_series_max = 1'000'000;
-  uint64_t executors = 0;     // With 0, the number follows from the usable cores.
-  uint64_t turn_threads = 1;  // The flag is accepted and has no effect.
+  uint64_t executors = 0;  // With 0, the number follows from the usable cores.
 
   // Back-pressure: what may wait, or be under way, at this node.
   uint64_t range_requests_max = 4096;
@@ -181,6 +180,7 @@ struct Flags {
   bool free_ports = false;
   bool end_with_stdin = false;
   bool help = false;
+  bool help_all = false;
   bool version = false;
 
   std::vector<std::string> remarks;       // What is worth a line of the log.
@@ -206,8 +206,9 @@ std::string WrongInHost(const std::string& host);
 // Looks up no name, so only "localhost" and addresses count as the loopback.
 bool IsLoopback(const std::string& host);
 
-// The text of --help: every flag with default, unit and a sentence.
-std::string DescribeFlags();
+// Returns the text of --help, or with `all` that of --help-all. The common flags come first, and
+// each flag has its default, its unit and a sentence.
+std::string DescribeFlags(bool all);
 
 }  // namespace rasputin::server
 

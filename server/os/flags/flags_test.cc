@@ -9,15 +9,20 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/os/flags/flag_table.h"
 #include "server/os/flags/plaintext_warning.h"
 
 namespace rasputin::server {
 namespace {
 
+using ::testing::ContainsRegex;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
+using ::testing::Pair;
 
 std::string ErrorOf(const std::vector<std::string>& arguments) {
   const absl::StatusOr<Flags> flags = ParseFlags(arguments);
@@ -201,6 +206,52 @@ TEST(Flags, AFileIsReadAsPeopleWriteIt) {
   EXPECT_THAT(ParseFlags({Config("# nothing\n")})->remarks, ElementsAre(HasSubstr("no settings")));
 }
 
+TEST(Flags, AFileMeansTheSameHoweverItWasSaved) {
+  const std::string text =
+      "# Node 1\nstorage-dir = \"/srv/Bob's a#b\" # main\nseed-peers = [::1]:7770,b:2\n"
+      "locality = zone=us east,rack=b\nautopilot = false\n";
+  std::string utf16 = "\xff\xfe";
+  for (const char c : absl::StrReplaceAll(text, {{"\n", "\r\n"}})) utf16 += {c, '\0'};
+  for (const std::string& saved : {
+           text,
+           utf16,
+           "\xef\xbb\xbf" + text,
+           "# K\xf6ln\n" + text,
+           absl::StrReplaceAll(text, {{"\n", "\r\n"}}),
+           absl::StrReplaceAll(text, {{"\n", " \r"}}),
+           absl::StrReplaceAll(text, {{"\"/", "\u201c/"}, {"b\"", "b\u201d"}}),
+           absl::StrReplaceAll(text, {{"storage-dir", "STORAGE_DIR"}, {"false", "False"}}),
+           absl::StrReplaceAll(text, {{" = ", ": "}}),
+           absl::StrReplaceAll(text, {{" = ", "\u00a0=\t"}}),
+       }) {
+    SCOPED_TRACE(saved);
+    const absl::StatusOr<Flags> flags = ParseFlags({Config(saved)});
+    ASSERT_TRUE(flags.ok()) << flags.status();
+    EXPECT_EQ(flags->storage_dir, "/srv/Bob's a#b");
+    EXPECT_THAT(flags->seed_peers, ElementsAre("[::1]:7770", "b:2"));
+    EXPECT_THAT(flags->locality, ElementsAre(Pair("rack", "b"), Pair("zone", "us east")));
+    EXPECT_FALSE(flags->autopilot);
+  }
+}
+
+TEST(Flags, SyntaxOfOtherFilesNeverBecomesPartOfAPathOrLabel) {
+  for (const std::string line :
+       {"storage-dir = \"/data", "storage-dir = /data'", "storage-dir = \u201c/data\"",
+        "storage-dir = \"/data\",", "storage-dir = /data;", "storage-dir = /data ; disk",
+        "storage-dir = /data // disk", "storage-dir = ~/data", "storage-dir = $HOME/data",
+        "storage-dir := /data", "storage-dir = /data verbose = true", "store-dirs = [/a, /b]",
+        "store-dirs = /a ; second disk", "store-dirs = \u201c/a\u201d, \u201c/b\u201d",
+        "locality = zone=a rack=b", "locality = \"zone=a\", \"rack=b\"",
+        "advertise-host = \u201cnode1"}) {
+    EXPECT_THAT(ErrorOf({Config(line)}), ContainsRegex("settings:1: flag .* would take '")) << line;
+  }
+  EXPECT_EQ(ErrorOf({Config("store-dirs = /a ; /b\nlocality = a=1 ; b=2\nhttp-host = [::1]")}), "");
+  EXPECT_EQ(ParseFlags({"--storage-dir=/data;"})->storage_dir, "/data;");
+  const std::string folder = std::string(getenv("TEST_TMPDIR")) + "/in use;";
+  ASSERT_EQ(mkdir(folder.c_str(), 0700), 0);
+  EXPECT_EQ(ParseFlags({Config("storage-dir = " + folder + " # main")})->storage_dir, folder);
+}
+
 TEST(Flags, ErrorsOfAFileNameTheLine) {
   EXPECT_THAT(ErrorOf({Config("\npeer-port = x\n")}), HasSubstr("settings:2: flag --peer-port"));
   EXPECT_THAT(ErrorOf({Config("peer-prot = 1\n")}),
@@ -267,8 +318,28 @@ TEST(Flags, ADevelopmentNodeHasATemporaryDirectoryWhereverDevWasSaid) {
   EXPECT_EQ(ParseFlags({"--config=" + path})->storage_dir, "e");
 }
 
-TEST(Flags, HelpListsEveryFlagWithItsDefault) {
-  const std::string text = DescribeFlags();
+TEST(Flags, ARemovedFlagIsRefusedWithTheStepToTake) {
+  EXPECT_THAT(ErrorOf({"--turn-threads", "2"}), HasSubstr("it had no effect, so delete it"));
+  EXPECT_THAT(ErrorOf({"--range-series-max=9"}), HasSubstr("write metric-series-max in its place"));
+  EXPECT_THAT(ErrorOf({Config("dev = true\nTurn_Threads = 2\n")}),
+              HasSubstr("settings:2: flag --turn-threads was removed"));
+}
+
+TEST(Flags, HelpHasTheCommonFlagsAndHelpAllAddsEachOtherOnce) {
+  const auto count = [](const std::string& text) {
+    return std::vector<std::string>(absl::StrSplit(text, "\n  --")).size() - 1;
+  };
+  const std::string common = DescribeFlags(/*all=*/false);
+  EXPECT_LE(count(common), 30u);
+  EXPECT_THAT(common, HasSubstr("\n  --seed-peers="));
+  EXPECT_THAT(common, HasSubstr("\n  --help-all\n"));
+  EXPECT_THAT(DescribeFlags(/*all=*/true), ::testing::StartsWith(common));
+  EXPECT_EQ(count(DescribeFlags(/*all=*/true)), AllFlags().size());
+  EXPECT_TRUE(ParseFlags({"--help-all"})->help_all);
+}
+
+TEST(Flags, HelpAllListsEveryFlagWithItsDefault) {
+  const std::string text = DescribeFlags(/*all=*/true);
   EXPECT_THAT(text, HasSubstr("--cli-port=PORT"));
   EXPECT_THAT(text, HasSubstr("Default: 8880."));
   EXPECT_THAT(text, HasSubstr("rasputind recover --help"));
@@ -287,7 +358,7 @@ TEST(Flags, DefaultsFollowTheMemoryAndGivenValuesStay) {
       *ParseFlags({"--memory-bytes=1GiB", "--log-cache-bytes=64MiB"}, 9 * kGibibyte);
   EXPECT_EQ(flags.block_cache_bytes, 256u << 20);
   EXPECT_EQ(flags.log_cache_bytes, 64u << 20);
-  EXPECT_THAT(DescribeFlags(), HasSubstr("memory divided by 32, from 4 to 64 MiB."));
+  EXPECT_THAT(DescribeFlags(/*all=*/true), HasSubstr("memory divided by 32, from 4 to 64 MiB."));
 }
 
 TEST(Flags, TheCertificatesOfKeyspacesAddUpAndMustBeComplete) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "server/os/flags/text.h"
 
 namespace rasputin::server {
@@ -71,6 +72,20 @@ absl::string_view WithoutComment(absl::string_view value) {
     if (TrimBlanks(before).size() < before.size() || before.empty()) return TrimBlanks(before);
   }
   return value;
+}
+
+bool HasStraySyntax(absl::string_view value) {
+  if (value.empty()) return false;
+  for (size_t at = 0; at < value.size(); ++at) {
+    char32_t c = 0;
+    const size_t length = FirstCharacter(value.substr(at), &c);
+    const bool is_apostrophe = (c == '\'' || c == 0x2019) && at > 0 && at + length < value.size();
+    if (length > 0 && IsQuote(c) && !is_apostrophe) return true;
+  }
+  const size_t blank = value.find(' ');
+  return absl::StrContains("=>[{~$`", value.front()) || absl::StrContains(",;", value.back()) ||
+         absl::StrContains(value, " ;") || absl::StrContains(value, " //") ||
+         value.find('=', blank) != absl::string_view::npos;
 }
 
 std::string NormalizedName(absl::string_view name) {

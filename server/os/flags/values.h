@@ -31,6 +31,10 @@ absl::string_view Unquoted(absl::string_view value);
 // Without a comment: from a # that begins the value or stands behind a blank, unless in quotes.
 absl::string_view WithoutComment(absl::string_view value);
 
+// Tells whether a path, host or label still has syntax that a settings file does not know: a quote
+// without its partner, a list in brackets, ~ or $, another kind of comment, or a further setting.
+bool HasStraySyntax(absl::string_view value);
+
 // A name of a flag as the table writes it: hyphens for whatever looks like one, small letters.
 std::string NormalizedName(absl::string_view name);
 

@@ -68,9 +68,9 @@ class PackagesTest(harness.TestCase):
                          len(list(self.packages.glob("rasputin*"))))
 
     def test_manual_pages_have_the_flags_of_help(self):
-        for name, *command in (["rasputind"], ["rasputin", "kv", "import"]):
+        for name, *command in (["rasputind", "--help-all"], ["rasputin", "kv", "import", "--help"]):
             page = run("zcat", self.root / f"usr/share/man/man1/{name}.1.gz").replace("\\-", "-")
-            text = run(self.root / "usr/bin" / name, *command, "--help")
+            text = run(self.root / "usr/bin" / name, *command)
             flags = re.findall(r"^  (--[-a-z]+)", text, re.MULTILINE)
             self.assertGreater(len(flags), 5)
             self.assertEqual([flag for flag in flags if "\\fB\\&" + flag not in page], [])

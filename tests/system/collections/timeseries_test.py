@@ -48,7 +48,7 @@ def export_of(*metrics):
 
 
 class TimeseriesTest(collections.ClusterCase):
-    FLAGS = (f"--range-series-max={SERIES_MAX}",)
+    FLAGS = (f"--metric-series-max={SERIES_MAX}",)
 
     def create(self, *flags, suffix=""):
         self.name = self._testMethodName + suffix

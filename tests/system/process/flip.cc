@@ -20,7 +20,6 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/client.h"
-#include "tests/harness/cluster/run_program.h"
 #include "tests/harness/cluster/server_cluster.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/system/process/file_damage.h"
@@ -57,11 +56,6 @@ std::string FillerValue(int i, size_t bytes) {
   return value;
 }
 
-// Released servers do not know every flag.
-bool Knows(const std::string& binary, const std::string& flag) {
-  return absl::StrContains(RunProgram(binary + " --help").output, flag);
-}
-
 ServerClusterOptions FlipClusterOf(const FlipOptions& options) {
   ServerClusterOptions cluster;
   cluster.nodes = kFlipNodes;
@@ -72,7 +66,7 @@ ServerClusterOptions FlipClusterOf(const FlipOptions& options) {
                    "--block-cache-bytes=1048576", "--log-cache-bytes=1048576",
                    "--log-reserve-bytes=4194304"};
   if (options.scans) {
-    if (Knows(options.binary, "--table-bytes")) cluster.flags.push_back("--table-bytes=1048576");
+    cluster.flags.push_back("--table-bytes=1048576");
     cluster.flags.push_back("--scrub-bytes-per-second=1073741824");
   }
   return cluster;
