@@ -1,8 +1,10 @@
 // A file of settings, `name = value`, as people and their programs save it.
 //
-// Reads UTF-8 and UTF-16, with and without a byte order mark, and any line ends. Not responsible
-// for what the names and values mean. Errors are one sentence that names the file, and the line if
-// there is one. Thread-safe.
+// api::DecodeText deals with encodings and line ends. Not responsible for what the names and values
+// mean. Errors are one sentence that names the file, and the line if there is one. Thread-safe.
+//
+// CLI11 cannot read this format. It knows no line numbers, splits a value at blanks, and takes
+// `seed-peers = [::1]:7770` for the start of an array, which swallows the lines behind it.
 
 #ifndef RASPUTIN_SERVER_OS_FLAGS_CONFIG_FILE_H_
 #define RASPUTIN_SERVER_OS_FLAGS_CONFIG_FILE_H_
@@ -11,7 +13,6 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/string_view.h"
 
 namespace rasputin::server {
 
@@ -23,9 +24,6 @@ struct Setting {
 
 // INVALID_ARGUMENT: it cannot be read, or is no such file.
 absl::StatusOr<std::vector<Setting>> ReadSettings(const std::string& path);
-
-// The lines of a text: decoded if its first bytes say that it is UTF-16, otherwise as they are.
-std::vector<std::string> LinesOf(absl::string_view bytes);
 
 }  // namespace rasputin::server
 

@@ -48,12 +48,13 @@ TEST(ConfigFile, ReadsWhateverEditorsMakeOfALineEnd) {
   }
 }
 
-TEST(ConfigFile, ReadsEveryEncodingThatItsFirstBytesTell) {
+TEST(ConfigFile, ReadsEveryEncodingThatAByteOrderMarkNames) {
   const std::string text = "# ports\r\na = 1\r\n";
   EXPECT_THAT(Read("\xef\xbb\xbf" + text), ElementsAre("a=1@2"));
   for (const bool big : {false, true}) {
     EXPECT_THAT(Read((big ? "\xfe\xff" : "\xff\xfe") + Utf16(text, big)), ElementsAre("a=1@2"));
-    EXPECT_THAT(Read(Utf16(text, big)), ElementsAre("a=1@2")) << "without a byte order mark";
+    EXPECT_THAT(Read(Utf16(text, big)),
+                ElementsAre(HasSubstr("UTF-16 without a byte order mark; save it as UTF-8")));
   }
   // A letter of two bytes, and one of two units.
   const std::string letters(
@@ -70,7 +71,9 @@ TEST(ConfigFile, TakesTheFormsOfItsNeighboursForALine) {
 
 TEST(ConfigFile, SaysWhatIsWrongAndWhere) {
   EXPECT_THAT(Read("a = 1\nnothing\n")[0], HasSubstr("settings:2: expected a line 'name = value'"));
-  EXPECT_THAT(Read(std::string("a = 1\nb\0 = 2\n", 13))[0], HasSubstr("line 2 has zero bytes"));
+  EXPECT_THAT(Read("[server]\na = 1\n")[0], HasSubstr("the file has no sections"));
+  EXPECT_THAT(Read(std::string("\xff\xfe#\0#", 5))[0], HasSubstr("does not fit the encoding"));
+  EXPECT_THAT(Read(std::string("a = 1\nb\0 = 2\n", 13))[0], HasSubstr("settings has zero bytes"));
   EXPECT_THAT(Read(std::string(1 << 21, '#'))[0], HasSubstr("more than 1 MiB"));
   EXPECT_THAT(ReadSettings("/nonexistent/file").status().message(),
               HasSubstr("/nonexistent/file cannot be read: No such file"));
