@@ -95,6 +95,8 @@ bool LooksLikeFlag(absl::string_view text) {
   return text.empty() || !absl::ascii_isdigit(text[0]);
 }
 
+// CLI11 cannot give the manual's meanings. It lets `--token-file=` take the next argument, does not
+// tell `--expect --hex` from `--expect=--hex`, and in newer versions reads the value [[11]] as [1].
 absl::StatusOr<Split> SplitArguments(const CommandTable& table, const Words& arguments) {
   Split split;
   for (size_t i = 0; i < arguments.size(); ++i) {

@@ -15,6 +15,7 @@ std::string Braces(const std::string& labels) {
   return labels.empty() ? "" : absl::StrCat("{", labels, "}");
 }
 
+// The serializer of prometheus-cpp would rename series: it writes le="0.000001" as le="1e-06".
 void RenderHistogram(const std::string& name, const std::string& labels, const Histogram& histogram,
                      std::string* out) {
   const std::string prefix = labels.empty() ? "" : labels + ",";
