@@ -176,8 +176,8 @@ CommandRow RestoreCommand(const FlagRow& collections) {
        {"discard-unfinished", "", "",
         "Replaces an unfinished restore that was not closed, with all that clients wrote there."},
        {"senders-stopped", "", "",
-        "Confirms that the clients of the collections are stopped. Only a cluster below version 15 "
-        "or an older backup needs that."},
+        "Confirms that the clients of the collections are stopped. `--lost` asks for it where "
+        "it cannot rule out harm."},
        {"with-leases", "", "",
         "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
        {"without-keyspace-users", "", "",
