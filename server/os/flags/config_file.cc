@@ -53,8 +53,8 @@ absl::StatusOr<std::vector<Setting>> ReadSettings(const std::string& path) {
     const size_t separator = text.find_first_of("=:");
     if (separator == absl::string_view::npos) {
       return absl::InvalidArgumentError(absl::StrCat(
-          Visible(path), ":", number, ": expected a line 'name = value'",
-          text[0] == '[' ? "; the file has no sections" : ", such as 'verbose = true'"));
+          Visible(path), ":", number, ": expected a line 'name = value'", ", not '",
+          Visible(text.substr(0, 60)), "'", text[0] == '[' ? "; the file has no sections" : ""));
     }
     settings.push_back({std::string(TrimBlanks(text.substr(0, separator))),
                         std::string(TrimBlanks(text.substr(separator + 1))), number});

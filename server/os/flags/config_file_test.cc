@@ -71,6 +71,7 @@ TEST(ConfigFile, TakesTheFormsOfItsNeighboursForALine) {
 
 TEST(ConfigFile, SaysWhatIsWrongAndWhere) {
   EXPECT_THAT(Read("a = 1\nnothing\n")[0], HasSubstr("settings:2: expected a line 'name = value'"));
+  EXPECT_THAT(Read("\x1b[0m# a\n")[0], HasSubstr("not '\\x1b[0m# a'"));
   EXPECT_THAT(Read("[server]\na = 1\n")[0], HasSubstr("the file has no sections"));
   EXPECT_THAT(Read(std::string("\xff\xfe#\0#", 5))[0], HasSubstr("does not fit the encoding"));
   EXPECT_THAT(Read(std::string("a = 1\nb\0 = 2\n", 13))[0], HasSubstr("settings has zero bytes"));

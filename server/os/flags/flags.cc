@@ -123,7 +123,13 @@ absl::Status CheckFreeText(const Flag& flag, const Assignment& line, const Flags
   for (const std::string& part : parts) {
     const bool is_comment = is_dirs && absl::StrContains(WithoutComment(line.value), " ;") &&
                             !absl::StartsWith(part, "/");
-    if ((!HasStraySyntax(part) && !is_comment) || access(part.c_str(), F_OK) == 0) continue;
+    if (access(part.c_str(), F_OK) == 0) continue;
+    if (!IsUtf8(part)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(line.from, "flag --", flag.name, " names '", Visible(part),
+                       "', which is not there and is no UTF-8: save the file as UTF-8"));
+    }
+    if (!HasStraySyntax(part) && !is_comment) continue;
     return absl::InvalidArgumentError(absl::StrCat(
         line.from, "flag --", flag.name, " would take '", Visible(part), "' literally: write ",
         flag.value, " without brackets, ~, $ or stray quotes, and begin a comment with #"));

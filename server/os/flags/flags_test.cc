@@ -246,6 +246,7 @@ TEST(Flags, SyntaxOfOtherFilesNeverBecomesPartOfAPathOrLabel) {
     EXPECT_THAT(ErrorOf({Config(line)}), ContainsRegex("settings:1: flag .* would take '")) << line;
   }
   EXPECT_EQ(ErrorOf({Config("store-dirs = /a ; /b\nlocality = a=1 ; b=2\nhttp-host = [::1]")}), "");
+  EXPECT_THAT(ErrorOf({Config("storage-dir = /k\xf6ln")}), HasSubstr("save the file as UTF-8"));
   EXPECT_EQ(ParseFlags({"--storage-dir=/data;"})->storage_dir, "/data;");
   const std::string folder = std::string(getenv("TEST_TMPDIR")) + "/in use;";
   ASSERT_EQ(mkdir(folder.c_str(), 0700), 0);
