@@ -20,7 +20,7 @@ using Record = change::v1::Change;
 // It may move from the record. Its first error ends the reading.
 using TakeRecord = std::function<absl::Status(Record*)>;
 
-// This record precedes all keys of a keyspace. Among changes, released commands mark the end of a
+// This record precedes all keys of a keyspace. Among changes, older backups mark the end of a
 // load with it, of which they know only that it came before the record's version.
 inline constexpr char kDumpPosition[] = "dump";
 inline bool IsDump(const Record& record) {

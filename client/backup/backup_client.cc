@@ -52,8 +52,9 @@ absl::Status BackupClient::CheckClusterVersion() const {
           .status();
   if (!absl::IsUnimplemented(status)) return status;
   return absl::FailedPreconditionError(
-      "the cluster is below cluster version 15, so nothing was done; upgrade all nodes to 0.5.0 or "
-      "later and run `rasputin cluster upgrade --finish`, or use the `rasputin` of their release");
+      "nothing was done, because the cluster is below cluster version 15, or --endpoints names no "
+      "client port; upgrade all nodes to 0.5.0 or later and run `rasputin cluster upgrade "
+      "--finish`, or use the `rasputin` of their release");
 }
 
 absl::StatusOr<service::ReadChangesResponse> BackupClient::ReadChanges(
