@@ -25,10 +25,10 @@ absl::string_view BeginningOf(TextInput* text) {
   }
 }
 
-// Comments do not count, so that the error is about them and not about a header.
+// Comments and backticks do not count, so that the error is about them and not about a header.
 bool LooksLikeJson(TextInput* text) {
   const absl::string_view beginning = BeginningOf(text);
-  const auto is_comment = [](absl::string_view line) { return line[0] == '#' || line[0] == '/'; };
+  const auto is_comment = [](absl::string_view line) { return absl::StrContains("#/`", line[0]); };
   const auto is_json = [](absl::string_view line) { return line[0] == '{' || line[0] == '['; };
   if (beginning.empty() || !is_comment(beginning)) return beginning.empty() || is_json(beginning);
   const absl::string_view ahead = text->Ahead(kLeadingBlanksMax);

@@ -240,6 +240,7 @@ TEST(RowInput, NamesTheCauseOfWrongJson) {
            {R"({"key":"a","key":"b","value":"1"})", "twice"},
            {R"({"rows":[{"key":"a","value":"1"}]})", "jq .FIELD"},
            {"// rows\n[\n]", "no comments"},
+           {"```json\n[\n]", "1: it is not a JSON object"},
            {R"({"a":"1","b":"2"})", "jq to_entries"},
            {R"({"key":"a","value":"1)", "not closed"},
        }) {
