@@ -288,8 +288,7 @@ std::string RecoversAFrozenRange(uint64_t seed) {
                                          run.cluster.Now())
                    .value();
   const std::vector<range::StoreId> lost = {range::StoreId(1), range::StoreId(2)};
-  const auto plan = range::PlanRecovery({store->Survey(/*with_leased_keys=*/false).value()}, lost,
-                                        store->manifest().cluster_version());
+  const auto plan = range::PlanRecovery({store->Survey(/*with_leased_keys=*/false).value()}, lost);
   CHECK(range::Store::ForgetStores(&run.cluster.directory(3), lost).ok());
   CHECK(range::ExecutePlan(*plan, store.get(), [](const auto&) { return absl::OkStatus(); }).ok());
   store.reset();

@@ -17,7 +17,6 @@
 #include "google/protobuf/descriptor.h"
 #include "google/protobuf/message.h"
 #include "google/protobuf/text_format.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/lease/v1/lease.pb.h"
 #include "server/front/rpc_table.h"
@@ -54,7 +53,6 @@ class Cancellation : public testing::TestWithParam<CancelledCall> {
     options.front_ends = options.patient_connections = true;
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 4 << 20;
     options.sample_interval = kSecond;
-    options.cluster_version = range::kNewestClusterVersion;
     cluster_ = std::make_unique<Cluster>(options);
     cluster_->Start();
     cluster_->RunFor(5 * kSecond);

@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/change/v1/change.pb.h"
@@ -75,7 +74,6 @@ class ChangeCalls : public testing::Test {
     options_.store.log_segment_bytes = options_.store.log_reserve_bytes = 256 << 10;
     options_.front.history.subscription_hold = std::chrono::seconds(30);
     options_.sample_interval = kSecond;
-    options_.cluster_version = version_;
     cluster_ = std::make_unique<Cluster>(options_);
     cluster_->Start();
     Run(5 * kSecond);
@@ -154,7 +152,6 @@ class ChangeCalls : public testing::Test {
 
   ClusterOptions options_;
   server::SubscriptionOptions& limits_ = options_.front.subscriptions;
-  uint32_t version_ = range::kNewestClusterVersion;
   std::deque<Receiver> calls_;
   std::unique_ptr<Cluster> cluster_;
   int leader_ = 0;
@@ -392,8 +389,7 @@ TEST_F(Polls, AHoldIsInUseUntilThePollsStop) {
   EXPECT_FALSE(IsReadable(first));
 }
 
-TEST_F(ChangeCalls, OnlyPollsWorkAtClusterVersionThree) {
-  version_ = range::kTransactionsClusterVersion;
+TEST_F(ChangeCalls, APollBringsTheChangesAfterItsCursor) {
   Boot();
   backup::v1::ReadChangesRequest request;
   request.add_cursors()->set_collection_id(2);
@@ -404,8 +400,6 @@ TEST_F(ChangeCalls, OnlyPollsWorkAtClusterVersionThree) {
   request.mutable_cursors(0)->set_after(poll().floor());
   Write("ab");
   EXPECT_EQ(poll().changes_size(), 2);
-  EXPECT_EQ(Call(Rpc::kBackupListBackups, backup::v1::ListBackupsRequest()).code(),
-            StatusCode::kFailedPrecondition);
 }
 
 TEST_F(HoldsOfReaders, AReleasedHoldLastsOnlyWhileThereIsRoom) {
@@ -656,14 +650,9 @@ TEST_F(ChangeCalls, ANodeThatRestartsHoursBehindServesPositions) {
             StatusCode::kInvalidArgument);
 }
 
-TEST_F(ChangeCalls, OnlyAClusterWithoutOlderProgramsNamesItsHistory) {
-  for (const uint32_t version :
-       {range::kRecoveryClusterVersion - 1, range::kNewestClusterVersion}) {
-    version_ = version;
-    Boot();
-    const auto woken = Await(Watch("a", Write("a") - 1)).As<WatchResponse>();
-    EXPECT_EQ(woken.history(), version < range::kRecoveryClusterVersion ? "" : "7/2");
-  }
+TEST_F(ChangeCalls, AWatchNamesItsHistory) {
+  Boot();
+  EXPECT_EQ(Await(Watch("a", Write("a") - 1)).As<WatchResponse>().history(), "7/2");
   SubscribeRequest malformed;
   malformed.set_history("7");
   EXPECT_EQ(Subscribe(malformed).code(), StatusCode::kInvalidArgument);
@@ -687,13 +676,6 @@ TEST_F(ChangeCalls, BadAndSurplusRequestsAreRefused) {
   EXPECT_EQ(Subscribe().code(), StatusCode::kResourceExhausted);
   Watch(std::string(8192, 'k'), 0);
   EXPECT_EQ(Await(Watch("k", 0)).code(), StatusCode::kResourceExhausted);
-}
-
-TEST_F(ChangeCalls, BothCallsNeedAFinishedUpgrade) {
-  version_ = range::kRightsClusterVersion;
-  Boot();
-  EXPECT_EQ(Subscribe().code(), StatusCode::kFailedPrecondition);
-  EXPECT_EQ(Await(Watch("k", 0)).code(), StatusCode::kFailedPrecondition);
 }
 
 }  // namespace

@@ -16,7 +16,6 @@
 #include "kv/format/command.h"
 #include "kv/format/key.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "tests/sim/caller.h"
 #include "tests/sim/cluster.h"
@@ -40,15 +39,12 @@ ClusterOptions ClockRunOptions(uint64_t seed, bool rewinds, bool lone) {
   options.stores = seed % 3 == 0 ? 5 : 3;
   options.replacements = kReplacementsMax;
   options.clients = kWriters + 3;
-  options.cluster_version =
-      seed % 2 == 0 ? range::kNewestClusterVersion : range::kRecoveryClusterVersion;
   options.store.slice_rows = 1;
   options.store.lease_duration = std::chrono::milliseconds(800);
   options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
   options.store.rewinds_versions = rewinds;
   if (lone) {
     options.stores = options.replicas = 1;
-    options.cluster_version = range::kNewestClusterVersion;
     options.store.lease_duration = std::chrono::seconds(2);
     options.sample_interval = kSecond;
   }

@@ -27,7 +27,7 @@ using range::RangeId;
 constexpr uint64_t kSamplesPerLogSample = 40;
 
 // Simulated work takes no processor time. So each machine is at its limit, at ease, or without a
-// measurement like an older version, and that changes every eight seconds.
+// measurement, and that changes every eight seconds.
 std::optional<type::v1::ProcessorLoad> MadeUpProcessorLoad(uint64_t seed, int node,
                                                            consensus::Instant now) {
   const auto phase = static_cast<uint64_t>(now.time_since_epoch() / std::chrono::seconds(8));
@@ -195,19 +195,18 @@ storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
   return record;
 }
 
-void Cluster::Start() {
+void Cluster::Start(const std::set<int>& absent) {
   const storage::v1::BootstrapRecord record = MakeBootstrapRecord();
   first_ranges_.assign(record.ranges().begin(), record.ranges().end());
   for (const RangeDescriptor& range : first_ranges_) checkers_.OnDescriptor(0, range);
   for (auto& node : nodes_) {
     storage::v1::StoreManifest manifest;
-    manifest.set_format(1);
     manifest.set_cluster_id(record.cluster_id());
     manifest.set_store_id(static_cast<uint64_t>(node->number()) + 1);
     *manifest.mutable_bootstrap() = record;
     const absl::Status status = node->Bootstrap(manifest);
     CHECK(status.ok()) << status.ToString();
-    node->Start();
+    if (absent.count(node->number()) == 0) node->Start();
   }
   SampleRegularly();
 }

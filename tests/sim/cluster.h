@@ -11,9 +11,11 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "range/types/formats.h"
 #include "tests/sim/bit_flips.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/coverage.h"
@@ -60,10 +62,10 @@ struct ClusterOptions {
   uint64_t zones = 0;                // Named by the stores' labels, in turn; 0: no labels.
   bool prefers_zones = false;        // See ZonePreferences.
   server::FrontOptions front;        // The fields above replace their namesakes in it.
-  uint32_t cluster_version = 0;      // The cluster begins with it; 0 is the first.
   bool patient_connections = false;  // See NodeOptions.
   RealTime sample_interval = 25 * kMillisecond;  // How often all stores are looked at.
   bool tells_clocks = false;  // Each lease message carries its sender's time, as in the server.
+  uint32_t cluster_version = range::kNewestClusterVersion;  // The cluster is founded with it.
   bool trace = false;
 };
 
@@ -82,8 +84,8 @@ class Cluster : private NodeListener, private StoreView {
   explicit Cluster(const ClusterOptions& options);
   ~Cluster() override;
 
-  // Boots all machines. Runs nothing yet.
-  void Start();
+  // Gives all machines their manifests, and boots those that are not `absent`. Runs nothing yet.
+  void Start(const std::set<int>& absent = {});
 
   Scheduler& scheduler() { return scheduler_; }
   Network& network() { return network_; }

@@ -163,7 +163,6 @@ void DrawFront(server::FrontOptions* front, Random* random) {
   }
 }
 
-// Only a cluster of the newest version compares its replicas.
 void DrawIntegrity(uint64_t seed, ClusterOptions* cluster) {
   Random random = Random(seed).Fork(40);
   if (random.Chance(0.3)) cluster->flip_chance = 0.005;

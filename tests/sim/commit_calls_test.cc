@@ -13,7 +13,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/log/v1/log.pb.h"
@@ -35,15 +34,13 @@ class CommitCalls : public testing::Test {
  protected:
   using Pending = std::optional<FrontAnswer>;
 
-  static ClusterOptions Options(uint32_t cluster_version) {
+  static ClusterOptions Options() {
     ClusterOptions options;
     options.front_ends = options.patient_connections = true;
     options.sample_interval = kSecond;
-    options.cluster_version = cluster_version;
     return options;
   }
-  explicit CommitCalls(uint32_t cluster_version = range::kNewestClusterVersion)
-      : cluster_(Options(cluster_version)) {
+  CommitCalls() : cluster_(Options()) {
     cluster_.Start();
     cluster_.RunFor(5 * kSecond);
     Call(Rpc::kCollectionCreateCollection,
@@ -231,25 +228,6 @@ TEST_F(CommitCalls, AReaderAndBlindWritersOfOneKeyAllMakeProgress) {
     writing_ = false;
     cluster_.RunFor(3 * kSecond);
   }
-}
-
-class CommitCallsBeforeTheUpgrade : public CommitCalls {
- protected:
-  CommitCallsBeforeTheUpgrade() : CommitCalls(range::kGroupsClusterVersion - 1) {}
-};
-
-TEST_F(CommitCallsBeforeTheUpgrade, AReaderGetsThroughWithTurnsThatOlderNodesTake) {
-  EXPECT_EQ(Try("operations {set {key: 'k' keep_expiry: true}}").code,
-            absl::StatusCode::kFailedPrecondition);
-  EXPECT_LE(TurnIn(AwaitTurn(0)).size(), 64u);
-  const auto add = MessageFrom<txn::v1::CommitRequest>("operations {add {key: 'hot' amount: 1}}");
-  writing_ = true;
-  for (int writer = 0; writer < 12; ++writer) KeepWriting(writer % 3, Rpc::kTxnCommit, add);
-  cluster_.RunFor(100 * kMillisecond);
-  for (const std::string& more : {std::string(), Append("records {}")})
-    EXPECT_LT(RunsToRewrite(more), 8);
-  writing_ = false;
-  cluster_.RunFor(3 * kSecond);
 }
 
 }  // namespace

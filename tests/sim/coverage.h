@@ -112,7 +112,6 @@ enum class Situation : uint8_t {
   kRepeatAfterASplit,
   kRepeatAfterASnapshot,
   // Rights.
-  kRightsBeforeTheUpgrade,
   kRightsChangeRepeated,
   kRightsChangeOvertaken,
   kRightsUnconfirmed,
@@ -165,7 +164,6 @@ enum class Situation : uint8_t {
   kClientLeaseExpired,
   kLeasedKeyDeleted,
   kRealTimeOrder,
-  kRefusedBeforeTheUpgrade,
   kGroupCommitted,
   kGroupAborted,
   kGroupFinished,

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "range/types/merge.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -32,7 +31,6 @@ ClusterOptions FoundingOptionsOf(uint64_t seed, bool trace) {
   options.spares = options.stores - 3;
   options.zones = 2;
   options.front_ends = options.patient_connections = options.placement = true;
-  options.cluster_version = range::kNewestClusterVersion;
   options.sample_interval = 500 * kMillisecond;
   options.store.lease_duration = std::chrono::milliseconds(400);
   options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;

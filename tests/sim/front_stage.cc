@@ -57,8 +57,6 @@ Reply FrontStage::ReplyOf(FrontAnswer answer) {
   reply.unknown = client::OutcomeIsUnknown(status);
   ++(reply.unknown ? calls.unknown : calls.refused);
   if (reply.reason == v1::ERROR_REASON_CLOCKS_DIFFER) Hit(Situation::kClocksDiffer);
-  if (absl::StrContains(reply.message, "needs cluster version"))
-    Hit(Situation::kRefusedBeforeTheUpgrade);
   if (absl::IsInternal(status) || absl::IsUnimplemented(status) ||
       (absl::IsDataLoss(status) && !damaged))
     Violate("Errors", reply.message);

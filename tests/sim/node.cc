@@ -137,8 +137,6 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
   }
   range::StoreOptions verifying = options_.store;
   verifying.verifies_group_caches = true;
-  if (versions_ != nullptr)
-    verifying.cluster_version = [this] { return versions_->recorded().in_force; };
   return range::Store::Open(verifying, ports, Now());
 }
 

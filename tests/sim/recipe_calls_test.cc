@@ -15,7 +15,6 @@
 #include <utility>
 #include <vector>
 
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -37,12 +36,11 @@ class RecipeCalls : public testing::Test {
  protected:
   using Pending = std::optional<FrontAnswer>;
 
-  explicit RecipeCalls(uint32_t version = range::kNewestClusterVersion) {
+  RecipeCalls() {
     ClusterOptions options;
     options.front_ends = options.patient_connections = true;
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 256 << 10;
     options.sample_interval = kSecond;
-    options.cluster_version = version;
     options.front.logs.stall_duration = std::chrono::seconds(20);
     cluster_ = std::make_unique<Cluster>(options);
     cluster_->Start();
@@ -312,7 +310,6 @@ TEST_F(RecipeCalls, ATrimmedPositionFailsAPollUnlessItSkips) {
 // [C-40]
 class FailingMembers : public RecipeCalls {
  protected:
-  using RecipeCalls::RecipeCalls;
   using Place = std::pair<uint32_t, uint64_t>;  // A partition and an offset.
 
   // Waits for deliveries, and marks none.
@@ -643,25 +640,6 @@ TEST_F(FailingMembers, AThousandPartitionsWithBacklogsAreTakenOver) {
   PollRequest member = NewMember();
   EXPECT_EQ(Receive(&member).deliveries_size(), 1);
   EXPECT_EQ(Describe().claims_size(), 1024);
-}
-
-class FailingMembersBeforeTheUpgrade : public FailingMembers {
- protected:
-  FailingMembersBeforeTheUpgrade() : FailingMembers(range::kIntegrityClusterVersion - 1) {}
-};
-
-TEST_F(FailingMembersBeforeTheUpgrade, NothingIsCounted) {
-  CreateJobs(1);
-  Append(0);
-  for (int i = 0; i < 5; ++i) EXPECT_EQ(Crash(), 0u);
-}
-
-TEST_F(FailingMembersBeforeTheUpgrade, IsolationCannotBeTurnedOff) {
-  CreateJobs(1);
-  admin::v1::UpdateCollectionRequest update;
-  update.set_name("jobs");
-  update.mutable_options()->set_no_record_isolation(true);
-  EXPECT_EQ(CodeOf(Rpc::kCollectionUpdateCollection, update), StatusCode::kFailedPrecondition);
 }
 
 TEST_F(RecipeCalls, BadRequestsAreRefused) {

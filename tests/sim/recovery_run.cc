@@ -17,7 +17,6 @@
 #include "range/offline/offline_store.h"
 #include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -48,7 +47,7 @@ uint64_t TakeRows(const Reply& scan, CopiedRows* rows) {
 }
 
 // Keeps a copy of some keys, by a subscription or by a watch. It reads them anew only when it is
-// told to, and may stay away for long. Like a program of version 0.2.0, it knows only versions.
+// told to, and may stay away for long. It knows only versions, and names no history.
 class Copier {
  public:
   explicit Copier(FrontStage* stage) : stage_(stage), subscribes_(stage->random.Chance(0.6)) {
@@ -165,7 +164,6 @@ ClusterOptions RecoveryOptionsOf(uint64_t seed, bool trace) {
   options.seed = seed;
   options.trace = trace;
   options.front_ends = options.patient_connections = true;
-  options.cluster_version = range::kNewestClusterVersion;
   options.sample_interval = 500 * kMillisecond;
   options.store.lease_duration = std::chrono::milliseconds(400);
   options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
@@ -342,9 +340,7 @@ class RecoveryRun {
                                            node.mutable_engine(), node.clock()->At(stage_.now()))
                      .value();
     const range::RecoveryPlan plan =
-        range::PlanRecovery({store->Survey(/*with_leased_keys=*/true).value()}, lost_,
-                            store->manifest().cluster_version())
-            .value();
+        range::PlanRecovery({store->Survey(/*with_leased_keys=*/true).value()}, lost_).value();
     CHECK(range::Store::ForgetStores(node.directory(), lost_).ok());
     for (const auto& [id, verdict] : plan.verdicts) {
       stage_.totals["ranges that lost entries"] +=

@@ -13,7 +13,6 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/log/v1/log.pb.h"
@@ -206,7 +205,6 @@ class RepeatsRun {
     ClusterOptions options;
     options.seed = seed;
     options.front_ends = options.patient_connections = true;
-    options.cluster_version = range::kNewestClusterVersion;
     options.store.lease_duration = std::chrono::milliseconds(400);
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
     return options;

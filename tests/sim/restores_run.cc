@@ -15,7 +15,6 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
@@ -246,7 +245,6 @@ class RestoresRun {
     options.seed = seed;
     options.stores = 3;
     options.front_ends = options.patient_connections = true;
-    options.cluster_version = range::kNewestClusterVersion;
     options.store.lease_duration = std::chrono::milliseconds(400);
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
     return options;

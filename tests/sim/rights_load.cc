@@ -13,7 +13,6 @@
 #include "client/identity/identity.h"
 #include "client/route/full_key.h"
 #include "kv/format/command.h"
-#include "range/types/formats.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/access/request_check.h"
@@ -57,11 +56,7 @@ bool MayWrite(const storage::v1::AccessBook& book, const type::v1::User& user,
 }  // namespace
 
 RightsLoad::RightsLoad(Cluster* cluster, int endpoint, const Random& random)
-    : cluster_(cluster),
-      endpoint_(endpoint),
-      random_(random),
-      upgrader_(cluster, endpoint, random.Fork(0)),
-      truth_(&cluster->coverage()) {
+    : cluster_(cluster), endpoint_(endpoint), random_(random), truth_(&cluster->coverage()) {
   for (int node = 0; node < cluster->stores(); ++node) {
     nodes_.push_back(
         std::make_unique<NodeRights>(cluster, node, &truth_, random.Fork(nodes_.size() + 1)));
@@ -71,12 +66,6 @@ RightsLoad::RightsLoad(Cluster* cluster, int endpoint, const Random& random)
         if (range.value() == client::kMetaRangeId && index > applied_)
           OnApplied(node, index, entry);
       });
-}
-
-void RightsLoad::Start() {
-  const RealTime wait = random_.Chance(0.5) ? 0 : random_.Between(0, 8 * kSecond);
-  cluster_->scheduler().After(wait, "upgrade", 0, [this] { Upgrade(); });
-  Tick();
 }
 
 bool RightsLoad::Converged() const {
@@ -98,30 +87,10 @@ void RightsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& e
     if (range.range_id() == client::kMetaRangeId && range.generation() != header.generation) return;
   }
   const auto command = DecodeAnswer<storage::v1::MetaCommand>(header.body);
-  upgraded_ = upgraded_ || command.has_raise_version();
   if (command.has_retire_store()) maybe_retired_.insert(command.retire_store().store_id());
   if (!command.has_access()) return;
-  if (!upgraded_)
-    cluster_->checkers().Report("Upgrade", "rights were proposed at cluster version 1");
   truth_.Apply(command.access());
   if (!command.access().entry().has_token()) CheckChangesOf(command.access().entry().key());
-}
-
-void RightsLoad::Upgrade() {
-  if (upgraded_ || stopped_) return;
-  storage::v1::MetaCommand command;
-  command.mutable_raise_version()->set_version(range::kRightsClusterVersion);
-  for (uint64_t store = 1; store <= nodes_.size(); ++store) {
-    command.mutable_raise_version()->add_prepared_store_ids(store);
-  }
-  Call call;
-  call.operation = kv::Operation::kMeta;
-  call.body = absl::Cord(command.SerializeAsString());
-  call.first_key = call.last_key = client::KeyPrefix(client::kMetaCollectionId);
-  call.repeatable = true;
-  upgrader_.Start(std::move(call), [this](const CallResult&) {
-    cluster_->scheduler().After(kTickMean, "upgrade", 0, [this] { Upgrade(); });
-  });
 }
 
 void RightsLoad::Tick() {
@@ -185,9 +154,6 @@ void RightsLoad::Change(Rpc method, const Message& message, const std::string& k
 
 void RightsLoad::OnRefused(const std::string& key, Code code) {
   if (code == Code::kUnknown) return;
-  if (code == Code::kFailedPrecondition && !upgraded_) {
-    cluster_->coverage().Hit(Situation::kRightsBeforeTheUpgrade);
-  }
   --possible_changes_[key];
   CheckChangesOf(key);
 }

@@ -1,4 +1,4 @@
-// Raises the cluster version, changes rights through any front end, and writes as their users.
+// Changes rights through any front end, and writes as their users.
 //
 // Each call passes the real check of server/front/access on its node's copy, and is sent only once.
 // The class reports a verdict or an answer that contradicts rights_truth.h, and a user who gets the
@@ -20,7 +20,6 @@
 #include "absl/strings/cord.h"
 #include "server/front/ports/ports.h"
 #include "server/front/rpc_table.h"
-#include "tests/sim/caller.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/node_rights.h"
 #include "tests/sim/random.h"
@@ -33,7 +32,7 @@ class RightsLoad {
   // The cluster must have front ends, and must not have started yet.
   RightsLoad(Cluster* cluster, int endpoint, const Random& random);
 
-  void Start();
+  void Start() { Tick(); }
   void Stop() { stopped_ = true; }
   // Tells whether every running node enforces and has saved the newest rights.
   bool Converged() const;
@@ -54,7 +53,6 @@ class RightsLoad {
   };
 
   void OnApplied(int node, consensus::Index index, const absl::Cord& entry);
-  void Upgrade();
   void Tick();
   void ChangeRole();
   void ChangeUser();
@@ -77,11 +75,9 @@ class RightsLoad {
   Cluster* const cluster_;
   const int endpoint_;
   Random random_;
-  Caller upgrader_;
   RightsTruth truth_;
   std::vector<std::unique_ptr<NodeRights>> nodes_;
   bool stopped_ = false;
-  bool upgraded_ = false;
   consensus::Index applied_;          // The truth has seen the meta range's log up to here.
   std::set<uint64_t> maybe_retired_;  // Nobody waits for these stores to confirm.
   std::vector<Credential> tokens_;

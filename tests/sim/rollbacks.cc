@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/types/descriptor.h"
-#include "range/types/formats.h"
 #include "rasputin/storage/v1/lineage.pb.h"
 
 namespace rasputin::sim {
@@ -45,7 +44,6 @@ std::map<std::string, std::string> AllRowsOf(const kv::Engine& engine) {
 
 // Spares would hear too little of the others for a log to be put back often.
 void DrawRollbacks(ClusterOptions* cluster, WorkloadOptions*, FaultPlan* plan) {
-  cluster->cluster_version = range::kNewestClusterVersion;
   cluster->spares = 0;
   plan->rollbacks = true;
 }

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "tests/sim/front_stage.h"
 #include "tests/sim/nemesis.h"
@@ -63,7 +62,6 @@ class SettingsRun {
     options.seed = seed;
     options.stores = kNodes;
     options.front_ends = options.patient_connections = options.placement = true;
-    options.cluster_version = range::kNewestClusterVersion;
     options.store.lease_duration = std::chrono::milliseconds(400);
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
     options.settings = [this, seed](int node) { return SettingsOf(node, (seed >> node & 1) != 0); };

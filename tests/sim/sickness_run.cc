@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "range/types/health.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "tests/sim/front_stage.h"
@@ -70,7 +69,6 @@ ClusterOptions AilingCluster(uint64_t seed, bool trace, bool grouped) {
   options.placement_rules.replication_factor = options.replicas;
   options.placement_rules.move_pause = std::chrono::seconds(1);
   options.placement_rules.store_suspect_after = std::chrono::seconds(3);
-  options.cluster_version = range::kNewestClusterVersion;
   options.store.log_segment_bytes = 256 << 10;
   options.store.log_reserve_bytes = options.store.flush_bytes = 1 << 20;
   return options;

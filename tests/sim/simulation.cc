@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
 #include "client/route/full_key.h"
-#include "range/types/formats.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/harness/linearizability/instants.h"
 #include "tests/sim/cluster.h"
@@ -184,8 +183,7 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
     nemesis_->set_store_fates(fates_.get());
     if (plan_.voters_min >= kVotersMin) cluster_->checkers().set_voters_min(kVotersMin);
   }
-  if (cluster.placement && cluster.prefers_zones && cluster.zones > 1 &&
-      cluster.cluster_version >= range::kBackupsClusterVersion) {
+  if (cluster.placement && cluster.prefers_zones && cluster.zones > 1) {
     preferences_ = std::make_unique<ZonePreferences>(cluster_.get(), fates_.get(),
                                                      cluster_->ClientEndpoint(workload.clients + 3),
                                                      random_.Fork(20));
@@ -231,9 +229,8 @@ void SafetyRun::PlanPlacement(ClusterOptions* cluster) {
 // If the only sound replica were lost for good, the range would need a recovery.
 void SafetyRun::PlanWrongRows(ClusterOptions* cluster) const {
   Random random = Random(options_.seed).Fork(42);
-  if (!cluster->rights && random.Chance(0.7))
-    cluster->cluster_version = range::kNewestClusterVersion;
-  cluster->wrong_rows = cluster->cluster_version >= range::kIntegrityClusterVersion &&
+  random.Next();  // Skipping a number keeps the options that known seeds draw.
+  cluster->wrong_rows = !cluster->rights &&
                         cluster->store.compare_interval < std::chrono::minutes(1) &&
                         cluster->replacements == 0 && !plan_.store_losses &&
                         options_.without.count("wrong-rows") == 0 && random.Chance(0.5);

@@ -7,81 +7,32 @@
 #include <algorithm>
 #include <chrono>
 #include <deque>
-#include <functional>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "range/meta/meta_state.h"
 #include "range/startup/manifest.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/program.h"
 
 namespace rasputin::sim {
 
 namespace {
 
 constexpr uint32_t kNew = range::kNewestClusterVersion;
-constexpr uint32_t kOld = range::kFirstClusterVersion;
+constexpr uint32_t kOld = range::kOldestClusterVersion;
 constexpr int kFirstStores = 3;  // One more may join.
 constexpr int kRounds = 3;
-constexpr char kHoldFile[] = "HOLD";
-
-// The program that is installed on one machine, with its thread that writes the manifest.
-class Program final : public server::VersionPort {
- public:
-  Program(Cluster* cluster, int node, Random random)
-      : cluster_(cluster), node_(node), random_(random) {}
-
-  void Record(uint32_t prepared, uint32_t in_force) override {
-    if (cluster_->scheduler().now() < busy_until_) return;
-    Write([prepared, in_force](Node* node) {
-      range::RecordVersions(node->directory(), prepared, in_force).IgnoreError();
-    });
-  }
-  void Hold(uint32_t version) override {
-    if (options.known_version == kOld) return;
-    Write([version](Node* node) {
-      node->directory()->ReplaceFile(kHoldFile, std::to_string(version)).IgnoreError();
-    });
-  }
-  server::RecordedVersions recorded() const override {
-    auto* directory = cluster_->node(node_).directory();
-    const auto manifest = range::LoadManifest(directory).value();
-    const int held_at = std::stoi(directory->ReadFile(kHoldFile).value_or("0"));
-    return {manifest.format(), range::VersionOrFirst(manifest.cluster_version()), "",
-            options.known_version == kOld ? 0u : static_cast<uint32_t>(held_at)};
-  }
-
-  server::UpgradeOptions options{kNew, std::chrono::seconds(1), {}};
-
- private:
-  // Writes happen one after the other, unless the process dies first.
-  void Write(std::function<void(Node*)> write) {
-    Node* node = &cluster_->node(node_);
-    const RealTime now = cluster_->scheduler().now();
-    busy_until_ = std::max(busy_until_, now) + random_.Between(1, 400) * kMillisecond;
-    cluster_->scheduler().After(busy_until_ - now, "manifest", 0,
-                                [node, write = std::move(write), starts = node->counters().starts] {
-                                  if (node->alive() && node->counters().starts == starts)
-                                    write(node);
-                                });
-  }
-
-  Cluster* const cluster_;
-  const int node_;
-  Random random_;
-  RealTime busy_until_ = 0;
-};
 
 ClusterOptions OptionsOf(uint64_t seed) {
   ClusterOptions options;
   options.seed = seed;
+  options.cluster_version = kOld;
   options.stores = kFirstStores;
   options.replacements = 1;
   options.front_ends = true;
@@ -112,7 +63,7 @@ class UpgradeRun {
 
   UpgradeReport GoWithHold() {
     for (Program& program : programs_) program.options.finish_after = std::chrono::seconds(3);
-    random_.Chance(0.7) ? HoldAtTheLastMoment() : LoseTheFirstHolder();
+    random_.Chance(0.7) ? HoldAtTheLastMoment() : LoseTheFirstHolders();
     for (int round = 0; round < kRounds; ++round) {
       Fault();
       Run(2 * kSecond);
@@ -190,18 +141,22 @@ class UpgradeRun {
     }
   }
 
-  void LoseTheFirstHolder() {
+  // Only the store that was down during the hold keeps it, so that store must have copied it.
+  void LoseTheFirstHolders() {
     for (int i = 1; i < kFirstStores; ++i) programs_[i].options.known_version = kOld;
     cluster_.Start();
     Run(4 * kSecond);
+    Kill(2);
     const auto held = Hold(/*release=*/false);
     if (!held.has_value()) return Violate("a mixed cluster cannot be held");
     holders_ = {0, 1, 2};
     Heal(/*upgrade_chance=*/1);
     Run(10 * kSecond);
-    Kill(0);
-    cluster_.node(0).directory()->Remove(kHoldFile).IgnoreError();
-    Restart(0, kNew);
+    for (const int node : {0, 1}) {
+      Kill(node);
+      programs_[node].LoseHold();
+      Restart(node, kNew);
+    }
   }
 
   void Release() {
@@ -312,12 +267,7 @@ class UpgradeRun {
 
   // Holds one replica of the meta range against all machines.
   void Check(const Node& replica) {
-    storage::v1::MetaQuery query;
-    query.set_stores(true);
-    const auto read =
-        range::AnswerMetaQuery(absl::Cord(query.SerializeAsString()), replica.engine());
-    storage::v1::MetaQueryResult meta;
-    CHECK(meta.ParseFromString(std::string(read.value().response)));
+    const storage::v1::MetaQueryResult meta = StoresListedAt(replica);
     for (const auto& store : meta.stores()) {
       const int node = static_cast<int>(store.store_id()) - 1;
       uint32_t oldest = programs_[node].options.known_version;

@@ -21,9 +21,9 @@ struct UpgradeReport {
 
 UpgradeReport RunUpgrade(uint64_t seed);
 
-// Places a hold while the upgrade is about to finish by itself, or while only one store runs the
-// new program. It checks that no store that has saved the hold closes its way back, that the hold
-// outlives the first of them, and that a release or FinishUpgrade ends it.
+// Places a hold while the upgrade is about to finish by itself, or in a mixed cluster with a store
+// down. It checks that no store that has saved the hold closes its way back, that the hold
+// outlives those that saved it first, and that a release or FinishUpgrade ends it.
 UpgradeReport RunHeldUpgrade(uint64_t seed);
 
 }  // namespace rasputin::sim

@@ -34,7 +34,7 @@ TEST(UpgradeRun, AHoldKeepsTheWayBackOpenUntilItIsEnded) {
     refusals.insert(report.refusals.begin(), report.refusals.end());
   }
   for (const char* race :
-       {"finishing has begun", "without holds", "has not written", "may still hold"}) {
+       {"finishing has begun", "does not answer: repeat", "has not written", "may still hold"}) {
     EXPECT_THAT(refusals, testing::Contains(testing::HasSubstr(race)));
   }
 }

@@ -385,7 +385,7 @@ OPERATIONS = by_name(
     Kind(split, targets=_NOBODY, levels=(1, 3, 12)),
     Kind(follow, lambda shape: not shape.has_small_disks, _NOBODY,
          tuple(range(16)), is_lasting=True),
-    Kind(change_setting, lambda shape: not shape.mixed, _NOBODY),
+    Kind(change_setting, targets=_NOBODY),
     Kind(bench, targets=_NOBODY, levels=(1, 100)),
     Kind(lower_quota, targets=_NOBODY, is_lasting=True),
     Kind(withdraw, lambda shape: shape.nodes >= 3, _NOBODY, is_lasting=True),

@@ -13,7 +13,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "range/types/formats.h"
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
@@ -111,7 +110,6 @@ Setup DrawSetup(const SimulationOptions& options) {
   ClusterOptions& cluster = setup.cluster;
   FaultPlan& plan = setup.plan;
   DrawShortRun(options, &random, &cluster, &plan);
-  cluster.cluster_version = range::kNewestClusterVersion;
   cluster.speed.flush_mean = kMillisecond << random.Between(2, 7);
   for (const WorkloadKind& kind : setup.kinds) {
     setup.load.workloads.insert(kind.name);
@@ -137,7 +135,7 @@ Setup DrawSetup(const SimulationOptions& options) {
 class CollectionRun {
  public:
   explicit CollectionRun(const SimulationOptions& options)
-      : length_(options.length), setup_(DrawSetup(options)), manifests_(setup_.cluster.stores) {}
+      : length_(options.length), setup_(DrawSetup(options)) {}
   Report Go();
 
  private:
@@ -161,7 +159,6 @@ class CollectionRun {
 
   const RealTime length_;
   const Setup setup_;
-  std::vector<Manifest> manifests_;
   Stage stage_{setup_.cluster, setup_.load};
   Cluster& cluster_ = stage_.cluster;
   std::deque<Troupe> troupes_;
@@ -211,10 +208,6 @@ void CollectionRun::Tick() {
 }
 
 void CollectionRun::Prepare() {
-  for (int node = 0; node < cluster_.stores(); ++node) {
-    manifests_[node].Record(setup_.cluster.cluster_version, setup_.cluster.cluster_version);
-    cluster_.node(node).SetProgram(setup_.cluster.front.upgrade, &manifests_[node]);
-  }
   stage_.splits = setup_.plan.splits;
   cluster_.set_restart_after_failure(200 * kMillisecond);
   cluster_.set_applied_listener(

@@ -5,15 +5,13 @@
 #include <algorithm>
 #include <chrono>
 
-#include "range/types/formats.h"
 #include "tests/sim/random.h"
 
 namespace rasputin::sim {
 
 void DrawCrowd(ClusterOptions* cluster, WorkloadOptions* workload, FaultPlan* plan) {
   Random random = Random(cluster->seed).Fork(85);
-  cluster->cluster_version =
-      random.Chance(0.8) ? range::kNewestClusterVersion : range::kSeriesClusterVersion;
+  random.Next();  // Skipping a number keeps the options that known seeds draw.
   cluster->store.slice_rows = uint64_t{4} << random.Below(5);
   cluster->store.session_cache_bytes = uint64_t{1} << random.Between(8, 16);
   cluster->store.session_sweep_interval = std::chrono::milliseconds(random.Between(200, 2000));

@@ -21,7 +21,6 @@
 #include "kv/range_state/range_rows.h"
 #include "range/offline/plan_execution.h"
 #include "range/testing/merge_steps.h"
-#include "range/types/formats.h"
 #include "range/types/merge.h"
 #include "tests/sim/disasters/range_churn.h"
 
@@ -37,7 +36,7 @@ class DisasterRun {
     for (uint64_t steps = 10 + churn_.Below(300); steps > 0; --steps) churn_.Step();
     LoseStores();
     for (const int store : survivors_) Inspect(store);
-    plan_ = range::PlanRecovery(reports_, lost_, range::kNewestClusterVersion).value();
+    plan_ = range::PlanRecovery(reports_, lost_).value();
     CountSituations();
     if (!plan_.obstacle.empty()) return "";
     // The second round repeats the commands on a cluster that has served.

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "glog/logging.h"
 #include "range/testing/merge_steps.h"
-#include "range/types/formats.h"
 #include "range/types/merge.h"
 
 namespace rasputin::sim {
@@ -24,7 +23,6 @@ range::TestClusterOptions ChurnOptions(uint64_t seed) {
   options.stores = RangeChurn::kStores;
   options.store.lease_duration = std::chrono::milliseconds(100);
   options.complete_flushes = true;
-  options.cluster_version = range::kNewestClusterVersion;
   options.seed = seed;
   return options;
 }

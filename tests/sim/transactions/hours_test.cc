@@ -14,7 +14,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kv/format/key.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -36,7 +35,6 @@ constexpr uint64_t kDiskBytes = 1 << 30;
 ClusterOptions SmallBuffers() {
   ClusterOptions options;
   options.front_ends = options.patient_connections = true;
-  options.cluster_version = range::kTransactionsClusterVersion;
   options.sample_interval = kMinute;
   options.store.log_segment_bytes = options.store.log_reserve_bytes = kBufferBytes;
   options.store.flush_bytes = options.store.log_retain_bytes = kBufferBytes;

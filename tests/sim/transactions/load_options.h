@@ -51,8 +51,7 @@ struct LoadOptions {
   bool retention = false;   // The operator keeps changing the retention.
   bool ends_holds = false;  // The operator keeps ending all holds.
   bool real_time_order = false;
-  bool upgrade = false;        // The cluster begins at version 2.
-  bool before_groups = false;  // With `upgrade`, it begins at the last version without groups.
+  bool upgrade = false;        // The operator finishes an upgrade under the faults.
   bool drop = false;           // A second collection takes part in commits, and is dropped.
   bool await_garbage = false;  // The run lasts until all history is deleted.
 };

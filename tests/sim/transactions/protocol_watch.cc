@@ -12,7 +12,6 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
-#include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "tests/sim/transactions/replica_rows.h"
@@ -41,34 +40,10 @@ std::string BodyText(const kv::Command& command) {
   }
 }
 
-// Returns whether the command has anything that needs cluster version 15.
-bool NeedsGroups(kv::Operation operation, const absl::Cord& body) {
-  const auto keeps = [](const storage::v1::TxnOperation& step) { return step.keeps_expiry(); };
-  if (operation == kv::Operation::kCommit) {
-    const auto commit = Parse<storage::v1::Transaction>(body);
-    return std::ranges::any_of(commit.operations(), keeps) ||
-           std::ranges::any_of(commit.otherwise(), keeps);
-  }
-  if (operation != kv::Operation::kPrepare && operation != kv::Operation::kTxnRead) return false;
-  const auto part = Parse<storage::v1::TxnPart>(body);
-  for (const storage::v1::TxnParticipant& participant : part.participants()) {
-    if (keeps(participant.write())) return true;
-    for (const storage::v1::TxnComparison& comparison : participant.comparisons()) {
-      if (comparison.has_unchanged()) return true;
-    }
-  }
-  return part.of_group();
-}
-
 }  // namespace
 
-bool IsNew(kv::Operation operation) {
-  return (operation >= kv::Operation::kChanges && operation < kv::Operation::kSet) ||
-         (operation >= kv::Operation::kCommit && operation < kv::Operation::kSplit);
-}
-
 ProtocolWatch::ProtocolWatch(Stage* stage, Prepared prepared)
-    : stage_(stage), prepared_(std::move(prepared)), upgraded_(!stage->load.upgrade) {
+    : stage_(stage), prepared_(std::move(prepared)) {
   stage->cluster.set_applied_listener(
       [this](int, range::RangeId range, consensus::Index index, const absl::Cord& bytes) {
         if (index <= applied_[range]) return;
@@ -77,24 +52,6 @@ ProtocolWatch::ProtocolWatch(Stage* stage, Prepared prepared)
       });
   stage->cluster.AddDescriptorListener(
       [this](int node, const range::RangeDescriptor& range, bool) { OnDescriptor(node, range); });
-}
-
-void ProtocolWatch::CheckAllowed(kv::Operation operation, const absl::Cord& body) {
-  if (upgraded_) return;
-  bool is_new = IsNew(operation);
-  if (operation == kv::Operation::kSet)
-    is_new = Parse<kv::v1::SetRequest>(body).expires_after_ms() != 0;
-  if (operation == kv::Operation::kCas)
-    is_new = Parse<kv::v1::CasRequest>(body).expires_after_ms() != 0;
-  const auto is_old_read = [](const auto& read) {
-    return read.at() != 0 || read.staleness_max_ms() != 0;
-  };
-  if (operation == kv::Operation::kGet) is_new = is_old_read(Parse<kv::v1::GetRequest>(body));
-  if (operation == kv::Operation::kScan) is_new = is_old_read(Parse<kv::v1::ScanRequest>(body));
-  if (stage_->load.before_groups) is_new = NeedsGroups(operation, body);
-  if (!is_new) return;
-  stage_->Violate("Cluster Version", absl::StrCat("operation ", static_cast<int>(operation),
-                                                  " uses a new version before the upgrade"));
 }
 
 ProtocolWatch::Attempt& ProtocolWatch::Find(const storage::v1::TxnAttempt& id) {
@@ -108,7 +65,6 @@ ProtocolWatch::Attempt& ProtocolWatch::Find(const storage::v1::TxnAttempt& id) {
 }
 
 void ProtocolWatch::OnForward(int from, const server::ForwardRequest& request) {
-  CheckAllowed(request.payload.operation, request.payload.body);
   if (request.payload.operation != kv::Operation::kCheck || request.hops > 1) return;
   Attempt& attempt = Find(Parse<storage::v1::TxnCheck>(request.payload.body).attempt());
   if (from == attempt.coordinator || attempt.resolved) return;
@@ -123,13 +79,10 @@ void ProtocolWatch::OnCommand(range::RangeId range, const kv::Command& command) 
                      VersionText(command.version), ": ", BodyText(command)));
   }
   stage_->newest = std::max(stage_->newest, command.version);
-  CheckAllowed(command.operation, command.body);
   if (command.operation == kv::Operation::kCommit && command.session)
     OnRequest({command.session->client_id, command.session->sequence});
   if (command.operation == kv::Operation::kPrepare) OnPrepare(range, command);
   if (command.operation == kv::Operation::kResolve) OnResolve(range, command);
-  if (command.operation == kv::Operation::kMeta && !upgraded_)
-    upgraded_ = Parse<storage::v1::MetaCommand>(command.body).has_raise_version();
 }
 
 void ProtocolWatch::OnPrepare(range::RangeId range, const kv::Command& command) {

@@ -1,6 +1,6 @@
 // Watches logs, forwarded requests and counters, and recognises the situations of transactions.
 //
-// It also reports anything new that is sent before the cluster version allows it. Not thread-safe.
+// It judges nothing, and is not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_TRANSACTIONS_PROTOCOL_WATCH_H_
 #define RASPUTIN_TESTS_SIM_TRANSACTIONS_PROTOCOL_WATCH_H_
@@ -12,15 +12,11 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/cord.h"
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "tests/sim/transactions/stage.h"
 
 namespace rasputin::sim::transactions {
-
-// Returns whether the operation needs cluster version 3.
-bool IsNew(kv::Operation operation);
 
 class ProtocolWatch {
  public:
@@ -57,11 +53,9 @@ class ProtocolWatch {
   void OnGroupResolved(const Attempt& attempt, const storage::v1::TxnResolve& resolve);
   void OnRequest(const RequestName& request);
   void OnDescriptor(int node, const range::RangeDescriptor& range);
-  void CheckAllowed(kv::Operation operation, const absl::Cord& body);
 
   Stage* const stage_;
   const Prepared prepared_;
-  bool upgraded_;
   uint64_t splits_ = 0;
   uint64_t merges_ = 0;
   std::map<range::RangeId, consensus::Index> applied_;

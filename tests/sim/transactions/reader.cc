@@ -14,7 +14,6 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
@@ -66,8 +65,7 @@ void Reader::Scan(const Span& span, Moment moment, Done done) {
   request.set_staleness_max_ms(moment.staleness / kMillisecond);
   request.set_snapshot(moment.snapshot);
   if (stage_->random.Chance(0.2)) request.set_page_rows_max(2);
-  const bool reverse = stage_->journal.ops.size() % 3 == 0 &&
-                       stage_->cluster.options().cluster_version >= range::kIntegrityClusterVersion;
+  const bool reverse = stage_->journal.ops.size() % 3 == 0;
   request.set_reverse(reverse);
   const Op* op = Begin(reverse ? "reverse page" : "page", moment);
   stage_->Call(Rpc::kKvScan, request,

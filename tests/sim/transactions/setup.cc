@@ -42,7 +42,7 @@ LoadOptions DrawLoad(Random* random) {
   load.await_garbage = random->Chance(0.1);
   load.pause_mean = (100 * kMicrosecond) << random->Below(8);
   load.events = random->Chance(0.3);
-  load.before_groups = random->Chance(0.5);
+  random->Next();  // Skipping a number keeps the options that known seeds draw.
   return load;
 }
 
@@ -79,11 +79,10 @@ void Reconcile(Setup* setup) {
   ClusterOptions& cluster = setup->cluster;
   LoadOptions& load = setup->load;
   FaultPlan& plan = setup->plan;
-  cluster.cluster_version = !load.upgrade        ? range::kNewestClusterVersion
-                            : load.before_groups ? range::kGroupsClusterVersion - 1
-                                                 : range::kRightsClusterVersion;
-  if (cluster.cluster_version < range::kIntegrityClusterVersion) load.events = false;
-  if (load.upgrade) load.real_time_order = plan.store_losses = plan.decommissions = false;
+  if (load.upgrade) {
+    cluster.cluster_version = range::kOldestClusterVersion;
+    load.real_time_order = plan.store_losses = plan.decommissions = false;
+  }
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (load.real_time_order) {
     load.clock_offset_max = std::min(load.clock_offset_max, 20 * kMillisecond);

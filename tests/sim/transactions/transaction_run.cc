@@ -37,6 +37,12 @@ FaultPlan PlanOfNemesis(FaultPlan plan) {
   return plan;
 }
 
+// Returns true for the operations of transactions, history and change streams.
+bool MayComeLate(kv::Operation operation) {
+  return (operation >= kv::Operation::kChanges && operation < kv::Operation::kSet) ||
+         (operation >= kv::Operation::kCommit && operation < kv::Operation::kSplit);
+}
+
 class TransactionRun {
  public:
   explicit TransactionRun(const SimulationOptions& options);
@@ -92,7 +98,7 @@ TransactionRun::TransactionRun(const SimulationOptions& options)
   cluster_.set_start_listener([this](int node) { JournalReplicas(node, &stage_); });
   cluster_.set_forward_listener([this](int from, const server::ForwardRequest& request) {
     watch_.OnForward(from, request);
-    const bool late = !stage_.ending && IsNew(request.payload.operation) &&
+    const bool late = !stage_.ending && MayComeLate(request.payload.operation) &&
                       stage_.random.Chance(setup_.load.held_back);
     return late ? stage_.random.ExponentialNs(setup_.load.held_back_mean) : 0;
   });

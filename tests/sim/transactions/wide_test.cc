@@ -12,7 +12,6 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
@@ -48,10 +47,9 @@ CommitRequest GetAll() {
   return commit;
 }
 
-ClusterOptions AtVersion(uint32_t cluster_version) {
+ClusterOptions WideOptions() {
   ClusterOptions options;
   options.front_ends = options.patient_connections = true;
-  options.cluster_version = cluster_version;
   options.sample_interval = kSecond;
   return options;
 }
@@ -70,9 +68,6 @@ struct Tally {
 
 class Wide : public testing::Test {
  protected:
-  explicit Wide(uint32_t cluster_version = range::kRecoveryClusterVersion)
-      : stage_(AtVersion(cluster_version), LoadOptions()) {}
-
   void SetUp() override {
     cluster_.Start();
     cluster_.RunFor(5 * kSecond);
@@ -138,7 +133,7 @@ class Wide : public testing::Test {
                 gets_.Text().c_str());
   }
 
-  Stage stage_;
+  Stage stage_{WideOptions(), LoadOptions()};
   Cluster& cluster_ = stage_.cluster;
   Tally wide_;
   Tally pairs_;
@@ -208,21 +203,6 @@ TEST_F(Wide, TransactionsMayReadMoreFromOneRangeThanItsShareButNotFromAll) {
   kv::v1::GetRequest get;
   get.set_key(KeyOf(0));
   EXPECT_EQ(Parse<kv::v1::GetResponse>(Call(1, Rpc::kKvGet, get).body).value(), "first");
-}
-
-class WideBeforeTheUpgrade : public Wide {
- protected:
-  WideBeforeTheUpgrade() : Wide(range::kCollectionsClusterVersion) {}
-};
-
-// This also shows that the other tests are too hard for attempts in key order.
-TEST_F(WideBeforeTheUpgrade, TransactionsHaveNoRank) {
-  StartBystanders();
-  Repeat(
-      0, Rpc::kTxnCommit, [] { return SetAll("all"); }, kPatience, &wide_);
-  RunAndPrint(kPatience + 100 * kMillisecond);
-  EXPECT_EQ(wide_.failed, 1);
-  EXPECT_GE(gets_.longest, 3 * kSecond);
 }
 
 }  // namespace
