@@ -217,14 +217,6 @@ void ClientLeases(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   plan->length_mean = 800 * kMillisecond;
 }
 
-// Clients commit before the upgrade is finished.
-void Upgrade(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Calm(cluster, load, plan);
-  load->mix.mixes = 1;
-  load->clients = 1;
-  load->upgrade = true;
-}
-
 // Commits change several ranges between the reads of a run.
 void Runs(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
@@ -280,12 +272,6 @@ void FinishedGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan)
   load->actions = 3;
 }
 
-// Clients rush before the upgrade to the version with groups is finished.
-void EarlyGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Rushes(cluster, load, plan);
-  load->upgrade = load->before_groups = true;
-}
-
 constexpr Focus kFocuses[] = {
     {"finishers", Finishers},
     {"lost-votes", LostVotes},
@@ -304,14 +290,12 @@ constexpr Focus kFocuses[] = {
     {"merges", Merges},
     {"intervals", Intervals},
     {"client-leases", ClientLeases},
-    {"upgrade", Upgrade},
     {"late-resolves", LateResolves},
     {"runs", Runs},
     {"absent-keys", AbsentKeys},
     {"quiet-runs", QuietRuns},
     {"rushes", Rushes},
     {"finished-groups", FinishedGroups},
-    {"early-groups", EarlyGroups},
 };
 
 }  // namespace

@@ -22,6 +22,7 @@
 #include "tests/sim/compare/scenarios.h"
 #include "tests/sim/disasters/disaster_run.h"
 #include "tests/sim/founding_run.h"
+#include "tests/sim/older_directory_run.h"
 #include "tests/sim/recovery_run.h"
 #include "tests/sim/repeats_run.h"
 #include "tests/sim/restores_run.h"
@@ -127,6 +128,10 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
       return Simulated(hunt, seed);
     case Instrument::kUpgrades:
       return (*hunt.with == '\0' ? sim::RunUpgrade(seed) : sim::RunHeldUpgrade(seed)).violation;
+    case Instrument::kOlderStores: {
+      std::map<std::string, uint64_t> totals;
+      return sim::RunOlderDirectories(seed, &totals);
+    }
     case Instrument::kDisasters: {
       std::map<std::string, uint64_t> totals;
       return sim::RunDisaster(seed, &totals);

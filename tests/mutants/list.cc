@@ -229,9 +229,6 @@ constexpr MutantInfo kMutants[] = {
     {165, "half a version is delivered as a whole one", {kTxn, "streams", 200, true}},
     {166, "a mark is sent ahead of its changes", {kTxn, "streams", 200, true}},
     {167, "an interval lock is not repeated at a split", {kTxn, "intervals", 200, false}},
-    {168,
-     "new commands are sent before the cluster version allows them",
-     {kTxn, "upgrade", 200, true}},
     {169, "direct gets pass a lock", {kTxn, "locks", 200, true}},
     {170,
      "a read shows an expiry while a transaction that saw the row can commit",
@@ -426,13 +423,15 @@ constexpr MutantInfo kMutants[] = {
     {650, "a kept expiry counts from the later member", {kTxn, "rushes", 200, false}},
     {651, "a resolve lies only above the first member", {kTxn, "rushes", 200, false}},
     {652, "a set does not keep the expiry", {kTxn, "rushes", 200, false}},
-    {653, "groups are formed before the upgrade", {kTxn, "early-groups", 200, false}},
     {670, "a reused request id passes for a repeat", {Instrument::kRepeats, "", 20, false}},
     {671, "an idempotency key may be present", {Instrument::kRepeats, "", 20, false}},
     {672, "a repeat reports its own failed comparison", {Instrument::kRepeats, "", 20, false}},
     {680, "a promise is withdrawn as soon as its stream ends", {kSim, "resets", 200, false}},
     {681, "a leader reads by support that is only held", {kSim, "resets", 200, false}},
     {682, "a short request cuts a longer promise", {kLeases, "", 1000, true}},
+    {690, "commands overtake an older cluster's raise", {Instrument::kOlderStores, "", 50, false}},
+    {691, "an older cluster's raise needs all stores", {Instrument::kOlderStores, "", 50, false}},
+    {692, "an older directory keeps its format", {Instrument::kOlderStores, "", 50, false}},
 };
 
 }  // namespace
@@ -451,6 +450,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, transactions";
     case Instrument::kUpgrades:
       return "simulator, upgrades";
+    case Instrument::kOlderStores:
+      return "simulator, older directories";
     case Instrument::kDisasters:
       return "simulator, disasters";
     case Instrument::kRepeats:

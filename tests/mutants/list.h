@@ -16,6 +16,7 @@ enum class Instrument : uint8_t {
   kSimulator,     // Safety mode; `with`: the profile (profiles.h), empty: what the seed draws.
   kTopologies,    // The simulator's liveness mode.
   kUpgrades,      // An upgrade in the simulator (tests/sim/upgrade_run.h); `with`: "hold" or empty.
+  kOlderStores,   // tests/sim/older_directory_run.h
   kDisasters,     // tests/sim/disasters/disaster_run.h
   kSettings,      // tests/sim/settings_run.h
   kRestores,      // tests/sim/restores_run.h
