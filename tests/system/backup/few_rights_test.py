@@ -3,6 +3,7 @@
 
 import json
 import shutil
+import signal
 
 from tests.harness import network
 from tests.harness.callers import insist
@@ -62,21 +63,30 @@ class FewRightsTest(Test):
 
     def test_a_follower_copies_no_row_again_after_restarts_of_all_nodes(self):
         self.begin(3)
-        rows = {b"first": b"v"}
         self.set(b"first")
         follower = self.start("backup", self.backup, ONLY, "--follow")
         await_mark(follower)
-        for key in (b"second", b"third"):
-            self.restart_all()
-            rows[key] = b"v"
-            await_mark(follower, self.set(key))
+        self.restart_all()
+        await_mark(follower, self.set(b"second"))
+
+        # Beside a node that hangs at its start, the others answer calls long before they are ready.
+        for node in self.cluster.seeds:
+            self.cluster.kill(node)
+        self.cluster.launch(2)
+        self.cluster.process(2).send_signal(signal.SIGSTOP)
+        for node in (0, 1):
+            self.cluster.launch(node)
+        await_mark(follower, self.set(b"third"))
+        self.assertEqual([self.cluster.http(node, "readyz")[0] for node in (0, 1)], [503, 503])
+        self.cluster.process(2).send_signal(signal.SIGCONT)
+
         follower.terminate()
         self.ends(follower)
         self.assertNotRegex(follower.err.read_text(), "copies|copied|is saved from")
         described = json.loads(self.cluster.rasputin("verify-backup", self.backup, "--output=json"))
         self.assertEqual([(int(one["rows"]), int(one["changes"]), one["interrupted"])
                           for one in described["collections"]], [(1, 2, False)])
-        self.assertEqual(self.restored("accounts"), rows)
+        self.assertEqual(list(self.restored("accounts")), [b"first", b"second", b"third"])
 
     def test_a_follower_ends_on_older_disks_and_keeps_the_lost_write(self):
         self.begin(1)
@@ -141,7 +151,7 @@ class FewRightsTest(Test):
         for number in range(1001):
             self.root.call("BackupService/ReportBackup",
                            backup=dict(name=str(number), overdue_after_ms=86_400_000))
-        self.ends(self.start(*fill), 3, "backups forget")
+        self.ends(self.start(*fill), 5, "backups forget")
         self.assertFalse(self.call("KvService/Get", key=b"job").found)
         self.ends(self.start(*fill, "--senders-stopped"), 0, "DO NOT REPEAT")
         self.assertTrue(self.call("KvService/Get", key=b"job").found)

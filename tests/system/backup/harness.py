@@ -3,16 +3,19 @@
 The tests read and write through plain gRPC, so they share no code with the backup.
 """
 
+import base64
+import ctypes
 import json
 import os
 import pathlib
 import tempfile
 import unittest
+import zlib
 
 from google.protobuf import json_format
 
 from tests.harness import nodes
-from tests.harness.callers import Caller, insist
+from tests.harness.callers import PROTOS, Caller, insist
 from tests.harness.waiting import PATIENCE_SECONDS, until
 
 
@@ -50,6 +53,28 @@ def await_mark(follower, version=1):
         return max(marks_of(follower), default=0) >= version
     until(reached)
     return marks_of(follower)[-1]
+
+
+def remove_history(backup):
+    """Makes the manifest look as if it were of a cluster that could not name its history."""
+    head, rest = (backup / "MANIFEST").read_bytes().split(b"body ")
+    zstd, content = ctypes.CDLL("libzstd.so.1"), ctypes.create_string_buffer(1 << 20)
+
+    def convert(function, data, *level):
+        size = function(content, ctypes.c_size_t(len(content)), data, ctypes.c_size_t(len(data)),
+                        *level)
+        assert size > 0
+        return content.raw[:size]
+
+    manifest = PROTOS.message("rasputin.archive.v1.Manifest").FromString(
+        convert(zstd.ZSTD_decompress, base64.b64decode(rest.split()[0])[:-4]))
+    manifest.history = ""
+    frame = convert(zstd.ZSTD_compress, manifest.SerializeToString(), 1)
+    text = b"%sbody %s\n" % (
+        head, base64.b64encode(frame + zlib.crc32(head + frame).to_bytes(4, "big")))
+    (backup / "MANIFEST").write_bytes(b"%schecksum %d\n" % (text, zlib.crc32(text)))
+    for commit in backup.glob("0-commit-*"):
+        commit.unlink()
 
 
 def write_loss(caller, collections, folder):

@@ -201,6 +201,17 @@ class KeyspaceTest(harness.Test):
                            "--without-keyspace-users")
         self.assertEqual(Keyspace(self, 2382).content(), (self.first.keys()[1:], {}))
 
+    def test_an_empty_keyspace_with_users_of_its_own_keeps_them(self):
+        self.cluster.run("backup", self.backup)
+        second = self.create("second", 2380)
+        second.enable_authentication()
+        self.cluster.run("restore", self.backup, "--collection=first", "--into=second",
+                         "--with-leases")
+        self.assertRaisesRegex(grpc.RpcError, "user name is empty", Keyspace(self, 2380).keys)
+        second.log_in()
+        self.assertEqual(second.content(), self.first.content())
+        self.assertEqual(self.cluster.unfinished_restores(), [])
+
     def test_a_moment_within_a_pause_does_not_get_the_users_of_its_end(self):
         def catch_up():
             follower = self.cluster.start("backup", self.backup, "--follow")

@@ -1,40 +1,15 @@
 #!/usr/bin/python3
 """Clusters below version 15 are refused, and the backups that were taken of them stay of use."""
 
-import base64
 import concurrent.futures
-import ctypes
 import os
-import zlib
 
 import grpc
 
 from tests.harness import network
-from tests.harness.callers import PROTOS, Caller
+from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIN
-from tests.system.backup.harness import Cluster, Test, await_mark, write_loss
-
-
-def remove_history(backup):
-    """Makes the manifest look as if it were of a cluster that could not name its history."""
-    head, rest = (backup / "MANIFEST").read_bytes().split(b"body ")
-    zstd, content = ctypes.CDLL("libzstd.so.1"), ctypes.create_string_buffer(1 << 20)
-
-    def convert(function, data, *level):
-        size = function(content, ctypes.c_size_t(len(content)), data, ctypes.c_size_t(len(data)),
-                        *level)
-        assert size > 0
-        return content.raw[:size]
-
-    manifest = PROTOS.message("rasputin.archive.v1.Manifest").FromString(
-        convert(zstd.ZSTD_decompress, base64.b64decode(rest.split()[0])[:-4]))
-    manifest.history = ""
-    frame = convert(zstd.ZSTD_compress, manifest.SerializeToString(), 1)
-    text = b"%sbody %s\n" % (
-        head, base64.b64encode(frame + zlib.crc32(head + frame).to_bytes(4, "big")))
-    (backup / "MANIFEST").write_bytes(b"%schecksum %d\n" % (text, zlib.crc32(text)))
-    for commit in backup.glob("0-commit-*"):
-        commit.unlink()
+from tests.system.backup.harness import Cluster, Test, await_mark, remove_history, write_loss
 
 
 class OldNode(grpc.GenericRpcHandler):

@@ -317,6 +317,30 @@ class LostRangesTest(harness.Test):
                           cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
             self.assertEqual(cluster.set(b"order", idempotency_key="survives"), version)
 
+    def test_a_backup_without_a_history_fills_keys_unless_it_may_have_done_so(self):
+        cluster, names = Cluster(self, 3), ("untouched", "written", "emptied", "filled")
+        for name in names:
+            cluster.run("collection", "create", name)
+            cluster.set(b"job", b"1", collection=name)
+            cluster.move(cluster.ranges(name)[0], {3})
+        cluster.run("backup", self.backup)
+        harness.remove_history(self.backup)
+        cluster.kill([1, 2, 3])
+        cluster.use_only([1, 2])
+        recover = ["lost-majority", "--lost-stores=3", cluster.inspect([1, 2]), ACCEPT]
+        for store in (1, 2):
+            cluster.recover(store, *recover)
+        cluster.launch([1, 2])
+        for name, value in zip(names[1:], (b"2", b"1", b"1")):
+            cluster.set(b"job", value, collection=name)
+        cluster.call("KvService/Delete", collection="emptied", key=b"job")
+        fill = ("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json",
+                "--timeout=60s")
+        cluster.fails(1, "filled, because its lost ranges have", *fill, "--dry-run")
+        cluster.fails(1, "into emptied, because its lost ranges cannot", *fill)
+        self.assertEqual([cluster.rows(name) for name in names[:3]],
+                         [{b"job": b"1"}, {b"job": b"2"}, {}])
+
     def test_a_zone_with_the_majority_of_the_meta_range(self):
         cluster = Cluster(self, 6)
         cluster.run("collection", "create", "orders")
