@@ -43,9 +43,9 @@ inline constexpr uint64_t kStaleSampleBits = 0x7ff0000000000002;
 constexpr bool IsRecordable(double value) { return value >= -kValueMax && value <= kValueMax; }
 
 enum class CellFormat : uint8_t {
-  kShifted,   // It has only buckets of ln(1 + |v|), and all nodes can read it.
-  kRelative,  // It needs range::kSeriesClusterVersion.
-  kPacked,    // It is kRelative with packed samples, and needs range::kJournalClusterVersion.
+  kShifted,  // It has only buckets of ln(1 + |v|), and all nodes can read it.
+  kRelative,
+  kPacked,  // It is kRelative with packed samples.
 };
 
 // The numbers are stored. kSample is a series of Prometheus.
