@@ -274,7 +274,7 @@ for ((node = 1; node <= nodes; node++)); do await_node "$node"; done
   fail "the cluster could not be initialised; logs are under $folder"
 echo "The round of a key:"
 round
-# The cluster stays up without the keyspace, because the cure may be to finish its upgrade.
+# The cluster stays up without the keyspace, so that its user can look for the cause.
 if $etcd && ! await_keyspace && $check; then exit 1; fi
 
 for ((node = 1; node <= nodes; node++)); do
