@@ -150,6 +150,23 @@ TEST(RowInput, ReadsCsvAsPeopleTypeAndSaveIt) {
   EXPECT_THAT(Read("key, value\na, \" 5\"\" disk\r\n\"\n"), ElementsAre("a= 5\" disk\r\n"));
 }
 
+TEST(RowInput, KeepsDatesAndNumbersAsTheyAreSpelled) {
+  for (const std::string cell : {"01/02/2024", "31.01.2024", "31 Jan 2024", "45322", "1.234,5",
+                                 "1.2345E+03", "12.0", "(7.25)", "007", "#N/A", "NaN"}) {
+    EXPECT_THAT(Read("key;value\na;" + cell + "\n"), ElementsAre("a=" + cell));
+    EXPECT_THAT(Read("key,value\na,\"" + cell + "\"\n"), ElementsAre("a=" + cell));
+  }
+}
+
+TEST(RowInput, NamesWhatAReportHasAroundItsTable) {
+  EXPECT_THAT(Read("Source: shop\nDate: 2024-01-31\n\nkey,value\n,\na,1\n\n\n"),
+              ElementsAre("a=1", HasSubstr("line 4 names the columns")));
+  EXPECT_THAT(Read("Details,Values\nkey,value\na,1\n"), ElementsAre(HasSubstr("must come first")));
+  EXPECT_THAT(Read("```csv\nkey,value\na,1\n```\n"),
+              ElementsAre("a=1", HasSubstr("4: it has 1 columns"), HasSubstr("line 2 names")));
+  EXPECT_THAT(Read(std::string("PAR1\x15\0\x15", 7)), ElementsAre(HasSubstr("otherwise binary")));
+}
+
 TEST(RowInput, RemarksOnCsvThatMayNotBeMeantSo) {
   EXPECT_THAT(Read("Cities;\n\nkey;value\na;1\n"), ElementsAre("a=1", HasSubstr("line 3 names")));
   EXPECT_THAT(Read("key,value\na,1\n\uFEFFkey,value\nb,2\n"),
