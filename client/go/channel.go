@@ -31,11 +31,7 @@ type channel struct {
 	trouble atomic.Pointer[trouble]
 	keptFor atomic.Int64 // Up to this age, a failed call does not replace it.
 	lookout lookout
-
-	// Only the first connection to a leader is checked, so its channel makes no other [L-18].
-	toLeader bool
-	dialled  atomic.Bool
-	cluster  uint64 // Unless it is 0, each call carries it.
+	cluster uint64 // Unless it is 0, each call carries it [L-18].
 }
 
 // trouble says why the latest connection was not made.
@@ -91,9 +87,6 @@ func (ch *channel) open(address string, extra []grpc.DialOption) error {
 }
 
 func (ch *channel) dial(ctx context.Context, address string) (net.Conn, error) {
-	if ch.toLeader && ch.dialled.Swap(true) {
-		return nil, errors.New("the connection to the leader has ended")
-	}
 	if ch.ip != "" {
 		_, port, _ := net.SplitHostPort(address)
 		address = net.JoinHostPort(ch.ip, port)

@@ -5,8 +5,9 @@ package rasputin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
+
+	"google.golang.org/grpc/codes"
 
 	adminv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/admin/v1"
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
@@ -107,7 +108,7 @@ type CollectionInfo struct {
 type CollectionList struct {
 	// Collections are ordered by id.
 	Collections []CollectionInfo
-	// More says that a node is too old to list more than the first 1,000.
+	// More is always false, because the list is complete.
 	More bool
 }
 
@@ -151,19 +152,17 @@ func (c *Client) ListCollections(ctx context.Context, options ...Option) (Collec
 		var page adminv1.ListCollectionsResponse
 		err = c.call(ctx, s.plan, adminv1.CollectionService_ListCollections_FullMethodName,
 			&adminv1.ListCollectionsRequest{AfterId: lastID}, &page)
-		// An older node refuses AfterId, or ignores it and repeats the first page.
-		repeats := len(page.Collections) > 0 && page.Collections[0].Id <= lastID
-		if list.More && (repeats || errors.Is(err, ErrInvalidArgument)) {
-			return list, nil
-		}
 		if err != nil {
 			return CollectionList{}, err
+		}
+		if lastID != 0 && len(page.Collections) > 0 && page.Collections[0].Id <= lastID {
+			return CollectionList{}, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
+				upgradeAdvice+": the node repeats a page")
 		}
 		for _, one := range page.Collections {
 			list.Collections = append(list.Collections, collectionInfoOf(one))
 			lastID = one.Id
 		}
-		list.More = page.More
 		if !page.More || len(page.Collections) == 0 {
 			return list, nil
 		}

@@ -88,6 +88,9 @@ func nodeSilent(limit time.Duration) *failure {
 	return judge(codes.DeadlineExceeded, "the node has not answered for "+limit.String(), nil)
 }
 
+// upgradeAdvice begins the error of a node that does not know a call or a field [L-36].
+const upgradeAdvice = "upgrade the cluster, because this client needs at least version 0.5.0"
+
 func judge(code codes.Code, message string, detail *rasputinv1.ErrorDetail) *failure {
 	f := &failure{err: &Error{
 		Code:          code,
@@ -101,14 +104,14 @@ func judge(code codes.Code, message string, detail *rasputinv1.ErrorDetail) *fai
 	switch {
 	case detail == nil:
 		f.verdict = verdictWithoutDetail(code)
-		if code == codes.Unimplemented {
-			f.err.Message = "the node does not know this call, so upgrade the cluster: " + message
-		}
 	case known && detail.Reason != rasputinv1.ErrorReason_ERROR_REASON_UNSPECIFIED:
 		f.err.Reason = Reason(strings.TrimPrefix(name, "ERROR_REASON_"))
 		f.verdict = verdictOfReason[f.err.Reason]
 	default:
 		f.verdict = verdictOfNewReason(code)
+	}
+	if code == codes.Unimplemented || strings.HasSuffix(message, "is the client newer?") {
+		f.err.Message = upgradeAdvice + ": " + message
 	}
 	return f
 }

@@ -5,7 +5,6 @@ package rasputin
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/connectivity"
@@ -57,7 +56,7 @@ func (c *Client) lookUpLeader(t target, former string) {
 		found.address = ""
 	}
 	cluster := response.ClusterId
-	if cluster == 0 && !c.endpoints.has(found.address) { // Nothing could prove where it leads.
+	if cluster == 0 { // Nothing could prove where it leads.
 		found.address = ""
 	}
 	node := c.endpoints.unconnectedLeader(found.address, cluster, credentials)
@@ -69,18 +68,15 @@ func (c *Client) lookUpLeader(t target, former string) {
 
 // connectLeader returns an established channel, or nil. A node may name an address that means
 // another cluster on this machine, such as 127.0.0.1:8880 behind a tunnel. So the leader must tell
-// the same cluster id. Nodes up to version 0.3.0 tell none, which will do for an endpoint [L-18].
+// the same cluster id [L-18].
 func (c *Client) connectLeader(ctx context.Context, node *endpoint, cluster uint64,
 	credentials *credentialSet, t target) *channel {
-	ch := &channel{tls: credentials.tls, toLeader: true, cluster: cluster}
+	ch := &channel{tls: credentials.tls, cluster: cluster}
 	if ch.open(node.address, c.endpoints.dialOptions) != nil {
 		return nil
 	}
-	if answer := (link{channel: ch, credentials: credentials}).lookUp(ctx, t); answer != nil {
-		told := cluster != 0 && answer.ClusterId != 0
-		if told && answer.ClusterId == cluster || !told && c.endpoints.has(node.address) {
-			return ch
-		}
+	if (link{channel: ch, credentials: credentials}).lookUp(ctx, t).GetClusterId() == cluster {
+		return ch
 	}
 	ch.release()
 	return nil
@@ -106,11 +102,6 @@ func (l link) weigh(f *failure) *failure {
 	weighed := *f
 	weighed.repeat, weighed.moveOn = repeatAlways, true
 	return &weighed
-}
-
-// has reports whether the user has named the address.
-func (e *endpoints) has(address string) bool {
-	return slices.ContainsFunc(e.names, func(n *name) bool { return n.address == address })
 }
 
 // established returns the leader's channel if it can be used. The caller holds the mutex.
@@ -156,7 +147,7 @@ func (e *endpoints) unconnectedLeader(address string, cluster uint64,
 	defer e.mu.Unlock()
 	for _, node := range e.leaders {
 		ch := node.established(credentials)
-		foreign := ch != nil && ch.cluster != 0 && cluster != 0 && ch.cluster != cluster
+		foreign := ch != nil && ch.cluster != cluster
 		if foreign || ch == nil && time.Now().After(node.avoidedUntil) {
 			if channels := node.channels[shortCalls]; len(channels) > 0 {
 				e.retire(node, channels[0])

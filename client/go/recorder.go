@@ -8,7 +8,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -300,14 +299,7 @@ func (r *Recorder) record(cells []*waitingCell) (refusals []*tsv1.Refusal, again
 	var response tsv1.RecordResponse
 	err = c.call(r.lifetime, p, tsv1.TimeseriesService_Record_FullMethodName, request, &response)
 	var e *Error
-	if errors.As(err, &e) && strings.Contains(e.Message, "field 10 of Histogram is unknown") {
-		// The node has version 0.2.0. The cells keep their places and their id, so each counts once.
-		for _, cell := range request.Cells {
-			cell.Histogram.Exact = nil
-		}
-		err = c.call(r.lifetime, p, tsv1.TimeseriesService_Record_FullMethodName, request, &response)
-	}
-	again = e != nil && !e.OutcomeUnknown && (e.Code == codes.Unavailable ||
+	again = errors.As(err, &e) && !e.OutcomeUnknown && (e.Code == codes.Unavailable ||
 		e.Code == codes.DeadlineExceeded || e.Reason == ReasonOverloaded || e.Reason == ReasonConflict)
 	return response.Refusals, again, err
 }

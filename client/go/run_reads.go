@@ -5,9 +5,7 @@ package rasputin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 
@@ -22,7 +20,6 @@ type runReads struct {
 	// The summary stands for so many of the first reads.
 	summary    []*txnv1.Comparison
 	summarised int
-	olderNode  bool
 	// lost is set once a read is out of date, which ends the run.
 	lost error
 	// All reads hold at version, unless that is 0. They include all changes up to readVersion.
@@ -101,14 +98,10 @@ func (r *runReads) check(ctx context.Context, s *settings, p plan, step Commit) 
 		if err != nil {
 			return nil, err
 		}
-		if !r.olderNode {
-			request.WithinRun, request.Turn = true, r.turn.granted
-			request.Comparisons = slices.Concat(r.summary, request.Comparisons)
-		}
+		request.WithinRun, request.Turn = true, r.turn.granted
+		request.Comparisons = slices.Concat(r.summary, request.Comparisons)
 		response := new(txnv1.CommitResponse)
 		switch err := r.client.call(ctx, p, commitMethod, request, response); {
-		case !r.olderNode && isFromOlderNode(err):
-			r.olderNode = true
 		case err != nil:
 			return nil, err
 		case response.Success:
@@ -121,15 +114,6 @@ func (r *runReads) check(ctx context.Context, s *settings, p plan, step Commit) 
 		}
 		r.summary, r.summarised = nil, 0
 	}
-}
-
-// isFromOlderNode recognises the refusal of within_run. A node names only one unknown field, which
-// is the first that it meets, and so may be that of a summary.
-func isFromOlderNode(err error) bool {
-	var refusal *Error
-	return errors.As(err, &refusal) && refusal.Code == codes.InvalidArgument &&
-		(strings.Contains(refusal.Message, "field 8 of CommitRequest") ||
-			strings.Contains(refusal.Message, "field 8 of Comparison"))
 }
 
 // finalVersion returns the version of a run that has only read. No failure matters any more.

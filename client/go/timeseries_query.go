@@ -70,7 +70,7 @@ type Point struct {
 	Quantiles []float64
 	// QuantileError e means that a quantile with the true value v is off by at most e |v|.
 	QuantileError float64
-	// QuantileLows and QuantileHighs bound the true value of each quantile. Older nodes give none.
+	// QuantileLows and QuantileHighs bound the true value of each quantile.
 	QuantileLows, QuantileHighs []float64
 	// Total is the sum of the last values of the series, which is the figure for a gauge.
 	Total float64

@@ -9,9 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 )
@@ -39,31 +36,6 @@ func TestABurstOfCommitsWaitsUnsent(t *testing.T) {
 	close(released)
 	for range cap(ends) {
 		check(t, <-ends)
-	}
-}
-
-func TestARunGoesOnAtAnOlderNodeThatRefusesItsSummary(t *testing.T) {
-	c := connect(t, fakeNode{
-		kvv1.KvService_Get_FullMethodName: always[kvv1.GetRequest](&kvv1.GetResponse{}),
-		commitMethod: unary(func(_ context.Context, r *txnv1.CommitRequest) (
-			*txnv1.CommitResponse, error) {
-			if len(r.Comparisons[0].GetUnchanged()) > 0 {
-				return nil, status.Error(codes.InvalidArgument, "field 8 of Comparison is unknown")
-			}
-			response := &txnv1.CommitResponse{Success: true, Version: uint64(len(r.Comparisons)),
-				Results: []*kvv1.BatchResult{{Result: &kvv1.BatchResult_Get{Get: &kvv1.GetResponse{}}}}}
-			if r.WithinRun {
-				response.Summary = []*txnv1.Comparison{
-					{Expected: &txnv1.Comparison_Unchanged{Unchanged: []byte("s")}}}
-			}
-			return response, nil
-		})})
-	version, err := c.Transact(background, func(tx *Tx) error {
-		return errors.Join(errorOf(tx.Get(background, "a")), errorOf(tx.Get(background, "b")),
-			errorOf(tx.Get(background, "c")))
-	})
-	if check(t, err); version != 2 {
-		t.Errorf("the last read has compared %d earlier ones", version)
 	}
 }
 

@@ -66,12 +66,11 @@ func appendVarints(out []byte, numbers ...uint64) []byte {
 	return out
 }
 
-// A valueCounter counts in both scales, because neither follows from the other without loss, and
-// older clusters read only the shifted one. Its zero value is ready.
+// A valueCounter counts values of each sign by their magnitude. Its zero value is ready.
 type valueCounter struct {
-	count, zeros, lastMs        uint64
-	sum, min, max, last         float64
-	shifted, positive, negative bucketCounts
+	count, zeros, lastMs uint64
+	sum, min, max, last  float64
+	positive, negative   bucketCounts
 }
 
 // add takes a value that is at most valueMax away from 0.
@@ -84,7 +83,6 @@ func (c *valueCounter) add(value float64, timeMs uint64) {
 	}
 	c.count, c.sum, c.last, c.lastMs = c.count+1, c.sum+value, value, timeMs
 	magnitude, relative := math.Abs(value), 0
-	shifted := int(100*math.Log(1+magnitude) + 0.5)
 	if magnitude >= 1/valueMax {
 		relative = int(100*math.Log(magnitude) + (bucketOfOne + 0.5))
 	}
@@ -93,11 +91,9 @@ func (c *valueCounter) add(value float64, timeMs uint64) {
 		c.positive.add(relative)
 	case value < 0:
 		c.negative.add(relative)
-		shifted = -shifted
 	default:
 		c.zeros++
 	}
-	c.shifted.add(shifted)
 }
 
 func (c *valueCounter) histogram() *tsv1.Histogram {
@@ -106,7 +102,6 @@ func (c *valueCounter) histogram() *tsv1.Histogram {
 		exact = binary.BigEndian.AppendUint64(append(exact, 3), math.Float64bits(number))
 	}
 	exact = c.negative.appendTo(c.positive.appendTo(appendVarints(exact, c.lastMs, c.zeros)))
-	buckets, counts := c.shifted.used()
 	return &tsv1.Histogram{Count: c.count, Sum: c.sum, Min: c.min, Max: c.max, Last: c.last,
-		Buckets: buckets, Counts: counts, Exact: exact}
+		Exact: exact}
 }

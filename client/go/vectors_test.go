@@ -187,20 +187,16 @@ func TestTheVersionIsThatOfTheRepository(t *testing.T) {
 
 func TestValuesGiveTheirHistogram(t *testing.T) {
 	for _, c := range vectors[struct {
-		Values  []float64
-		TimeMs  uint64 `json:"time_ms"`
-		Buckets []int32
-		Counts  []uint64
-		Exact   string
+		Values []float64
+		TimeMs uint64 `json:"time_ms"`
+		Exact  string
 	}](t, "histograms") {
 		var counter valueCounter
 		for _, value := range c.Values {
 			counter.add(value, c.TimeMs)
 		}
-		h := counter.histogram()
-		if !slices.Equal(h.Buckets, c.Buckets) || !slices.Equal(h.Counts, c.Counts) ||
-			hex.EncodeToString(h.Exact) != c.Exact {
-			t.Errorf("%v: got %v, %v and %x", c.Values, h.Buckets, h.Counts, h.Exact)
+		if exact := counter.histogram().Exact; hex.EncodeToString(exact) != c.Exact {
+			t.Errorf("%v: got %x", c.Values, exact)
 		}
 	}
 }

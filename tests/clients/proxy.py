@@ -90,7 +90,6 @@ class Node(grpc.GenericRpcHandler):
         self._script = script
         self.serves = None  # Health checks get this answer. With None, they are not implemented.
         self.health_checks = 0
-        self.released = False  # It knows no more names of methods than version 0.3.0.
         limit = [("grpc.max_concurrent_streams", streams_max)] if streams_max else []
         self._server = grpc.server(concurrent.futures.ThreadPoolExecutor(64), [self],
                                    options=_OPTIONS + limit)
@@ -114,9 +113,6 @@ class Node(grpc.GenericRpcHandler):
             self.health_checks += 1
             return grpc.unary_unary_rpc_method_handler(
                 lambda *_: b"\x08\x01" if self.serves else b"\x08\x02")
-        headers = dict(handler_call_details.invocation_metadata)
-        if "rasputin-cluster" in headers and not self.released:
-            path = path.removesuffix("InCluster")
         if path not in _METHODS:
             return None
         request_type = PROTOS.message(_METHODS[path][1].input_type[1:])

@@ -43,7 +43,7 @@ function changeOf(change, keysOnly) {
  * @param {Caller} caller
  * @param {api.SubscribeOptions} options
  * @param {{history?: string | undefined}} origin keeps the history of the versions for a later
- *   subscription. It is never empty, because that would be sent, and older nodes refuse the field.
+ *   subscription.
  * @returns {Cursor<api.ChangeBatch>}
  */
 function subscribe(caller, options, origin = {}) {
@@ -83,7 +83,7 @@ function subscribe(caller, options, origin = {}) {
 async function awaitChange(caller, place, from, waitMs, plan) {
   const until = performance.now() + waitMs;
   let after = from;
-  /** @type {string | undefined} An empty one would be sent, and older nodes refuse the field. */
+  /** @type {string | undefined} */
   let history;
   let leastMs = WATCH_MIN_MS;
   let answered = false;

@@ -3,7 +3,7 @@
 
 const check = require('./arguments');
 const { SETTINGS, unmetSettings } = require('./collection-settings');
-const { InvalidArgumentError, invalid } = require('./errors');
+const { UPGRADE_ADVICE, invalid, unmet } = require('./errors');
 const { EMPTY, decode, namesOf, root, service, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -121,17 +121,14 @@ class Collections {
     const collections = page.collections.map(infoOf);
     while (page.more && page.collections.length > 0) {
       const afterId = page.collections.at(-1).id;
-      // An older node refuses the id, or ignores it and repeats the first page.
-      const next = await ask({ afterId }).catch((error) => {
-        if (error instanceof InvalidArgumentError) return page;
-        throw error;
-      });
-      const [first] = next.collections;
-      if (first && toBigInt(first.id) <= toBigInt(afterId)) break;
-      page = next;
+      page = await ask({ afterId });
+      const [first] = page.collections;
+      if (first && toBigInt(first.id) <= toBigInt(afterId)) {
+        throw unmet(`${UPGRADE_ADVICE}: the node repeats a page`);
+      }
       collections.push(...page.collections.map(infoOf));
     }
-    return { collections, incomplete: page.more };
+    return { collections, incomplete: false };
   }
 
   /** @type {api.Catalog['update']} */

@@ -71,6 +71,9 @@ function refusal(message, details) {
   return new (byReason ?? CLASS_OF_CODE[details.code] ?? RasputinError)(message, details);
 }
 
+// It begins the error of a node that does not know a call or a field [L-36].
+const UPGRADE_ADVICE = 'upgrade the cluster, because this client needs at least version 0.5.0';
+
 // From such a clause on, a message denies a write or advises a repeat [L-6].
 const DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/s;
 
@@ -133,6 +136,7 @@ module.exports = {
   PermissionDeniedError,
   RasputinError,
   ResourceExhaustedError,
+  UPGRADE_ADVICE,
   UnauthenticatedError,
   UnavailableError,
   closed,

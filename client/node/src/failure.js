@@ -2,7 +2,7 @@
 'use strict';
 
 const { status } = require('@grpc/grpc-js');
-const { refusal, unknownOutcome } = require('./errors');
+const { UPGRADE_ADVICE, refusal, unknownOutcome } = require('./errors');
 const { decode, namesOf, toBigInt, toNumber, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -179,9 +179,9 @@ class Failure {
    * @param {boolean} unknown Some attempt of a write may have been executed.
    */
   toError(unknown) {
-    const isUnserved = this.details.code === 'UNIMPLEMENTED';
-    const advice = isUnserved ? '; if the cluster is older than this library, upgrade it' : '';
-    const error = refusal(this.message + advice, this.details);
+    const { message, details } = this;
+    const tooOld = details.code === 'UNIMPLEMENTED' || message.endsWith('is the client newer?');
+    const error = refusal(tooOld ? `${UPGRADE_ADVICE}: ${message}` : message, details);
     return unknown && error.reason !== 'INVALID_ARGUMENT' ? unknownOutcome(error) : error;
   }
 }

@@ -126,7 +126,8 @@ class Leaders {
       const [start, end] = intervalOf(answer);
       if (isBelow(question.key, start) || (end.length > 0 && !isBelow(question.key, end))) return;
       const cluster = toBigInt(answer.clusterId);
-      const leader = leaderOf(answer);
+      // Without an id, nothing could prove where an address leads.
+      const leader = cluster ? leaderOf(answer) : undefined;
       this.#dropLinks(cluster);
       const news = this.#routes.learn(question.collection, [start, end], leader?.text ?? '');
       this.#eagerLookups = news ? LOOKUPS_AFTER_NEWS : Math.max(this.#eagerLookups - 1, 0);
@@ -168,8 +169,7 @@ class Leaders {
    */
   #dropLinks(cluster) {
     for (const [leader, route] of this.#connected) {
-      const isForeign = cluster && route.link.cluster && route.link.cluster !== cluster;
-      if (this.serves(route) && !isForeign) continue;
+      if (this.serves(route) && route.link.cluster === cluster) continue;
       route.endpoint.retire();
       this.#connected.delete(leader);
       this.#avoidedUntil.set(leader, route.endpoint.avoidedUntil);
@@ -180,7 +180,7 @@ class Leaders {
   }
 
   /**
-   * The leader must tell the same cluster id. An endpoint need not tell any.
+   * The leader must tell the same cluster id [L-18].
    * @param {Address} leader
    * @param {bigint} cluster
    * @param {Message} question
@@ -189,18 +189,15 @@ class Leaders {
   async #connect(leader, cluster, question, scope) {
     const endpoint = new Endpoint(leader, this.#scope, this.#interceptors);
     try {
-      const isEndpoint = await scope.race(this.#isEndpoint(leader));
-      // Without an id, nothing could prove where another address than an endpoint leads.
-      if (!isEndpoint && !(this.#forced && cluster)) return;
+      if (!this.#forced && !(await scope.race(this.#isEndpoint(leader)))) return;
       const credentials = this.#files.current();
       await scope.race(endpoint.dial(credentials.tls));
       const link = endpoint.link(credentials.tls, false);
       if (link === undefined) return;
-      link.bind(cluster);
+      link.cluster = cluster;
       const route = { endpoint, credentials, link, direct: true };
       const told = toBigInt((await this.#ask(route, question, scope)).clusterId);
-      const isOurs = told && cluster ? told === cluster : isEndpoint;
-      if (isOurs) this.#connected.set(leader.text, route);
+      if (told === cluster) this.#connected.set(leader.text, route);
     } finally {
       if (!this.#connected.has(leader.text)) {
         endpoint.retire();

@@ -58,7 +58,7 @@ class Link {
   lasting = 0;
   /** A single call or a pipeline has got an answer. */
   answered = false;
-  /** Unless this is 0, each call carries it, and a node of another cluster refuses. */
+  /** Unless this is 0, each call carries it, and a node of another cluster refuses [L-18]. */
   cluster = 0n;
   /** The link then had its last answer, or got a watched call while it had none [L-35]. */
   quietSince = 0;
@@ -104,15 +104,6 @@ class Link {
       state = this.#channel.getConnectivityState(true);
     }
     if (state !== READY) throw new Error('the connection broke while it was made');
-  }
-
-  /**
-   * Ties a leader's link to its cluster, and to the present connection [L-18].
-   * @param {bigint} cluster
-   */
-  bind(cluster) {
-    this.cluster = cluster;
-    this.#channel.watchConnectivityState(READY, Infinity, () => this.retire());
   }
 
   get usable() {

@@ -23,9 +23,6 @@ const { toBuffer } = require('./wire');
  * @property {(error: unknown) => void} reject
  */
 
-// A node names the first unknown field that it meets, which may be that of a summary.
-const FROM_OLDER_NODE = /field 8 of (CommitRequest|Comparison)/;
-
 /**
  * Says whether some gets of a refused call may succeed by themselves.
  * @param {unknown} error
@@ -56,7 +53,6 @@ class RunReads {
   #summary = [];
   /** The summary stands for so many of the first reads. */
   #summarised = 0;
-  #olderNode = false;
   /** @type {WaitingGet[]} */
   #waiting = [];
   /** @type {Promise<unknown>} */
@@ -149,40 +145,25 @@ class RunReads {
   async #check(parts, operations) {
     while (!this.lost) {
       const comparisons = [...this.#summary, ...this.all.slice(this.#summarised), ...parts];
-      const response = await this.#send({ comparisons, operations });
-      if (response?.success) {
+      const request = { comparisons, operations, withinRun: true, turn: this.turn };
+      const response = await this.#caller.call(txn.Commit, request, this.#plan, operations[0]?.get);
+      if (response.success) {
         this.#summary = response.summary;
         const count = this.all.length + parts.length + operations.length;
         this.#summarised = response.summary.length > 0 ? count : 0;
         return response;
       }
-      if (response && response.failedComparison >= this.#summary.length) this.#lose(response);
+      if (response.failedComparison >= this.#summary.length) this.#lose(response);
       this.#summary = [];
       this.#summarised = 0;
     }
     throw this.lost;
   }
 
-  /**
-   * Returns nothing if the request must be sent again for an older node.
-   * @param {Message} request
-   */
-  async #send(request) {
-    const sent = this.#olderNode ? request : { ...request, withinRun: true, turn: this.turn };
-    try {
-      return await this.#caller.call(txn.Commit, sent, this.#plan, request.operations[0]?.get);
-    } catch (error) {
-      const older = error instanceof InvalidArgumentError && FROM_OLDER_NODE.test(error.message);
-      if (this.#olderNode || !older) throw error;
-      this.#olderNode = true;
-      return undefined;
-    }
-  }
-
   /** @param {Message} response */
   #lose(response) {
     this.defeat = response;
-    if (!this.#olderNode) this.turn = undefined;
+    this.turn = undefined;
     this.lost = conflict(
       'others have changed what this run has read; let this error leave the function of the ' +
         'transaction, which then runs again',

@@ -101,7 +101,7 @@ export interface Collections {
 export interface Catalog extends Collections {
   /** Describes a collection. */
   get(name: string, options?: CallOptions): Promise<CollectionInfo>;
-  /** Describes the collections by id. It is `incomplete` if an older node stops at 1,000. */
+  /** Describes the collections by id. The list is never `incomplete`. */
   list(options?: CallOptions): Promise<{ collections: CollectionInfo[]; incomplete: boolean }>;
   /**
    * Changes the settings that are given. It rejects with a `FailedPreconditionError` if another

@@ -93,7 +93,7 @@ export interface Point extends Histogram {
   quantiles: number[];
   /** A quantile with the true value v is off by at most `error * |v|`. */
   error: number;
-  /** The true value of each quantile is not below these. Older nodes give none. */
+  /** The true value of each quantile is not below these. */
   quantileLows: number[];
   /** It is not above these. */
   quantileHighs: number[];

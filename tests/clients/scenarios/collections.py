@@ -45,7 +45,7 @@ def a_creation_warns_if_the_collection_keeps_other_options(s):
 
 
 @scenario
-def a_list_has_all_pages_or_the_first_of_an_older_node(s):
+def a_list_has_all_pages_or_fails(s):
     def page(*ids, more=True):
         return answer(dict(more=more, collections=[
             dict(id=one, name=f"c{one}", type="COLLECTION_TYPE_KV", options={}) for one in ids]))
@@ -57,10 +57,12 @@ def a_list_has_all_pages_or_the_first_of_an_older_node(s):
     call = "Collection/ListCollections"
     same(listed(page(7), page(9, more=False)), ["c2", "c5", "c7", "c9"])
     same([request.after_id for request in s.requests(call)[-3:]], [0, 5, 7])
-    for second in (page(more=False), page(2, 5), refuse("INVALID_ARGUMENT")):
-        same(listed(second), ["c2", "c5"])
-    s.on(call, page(2, 5), refuse("PERMISSION_DENIED"))
-    s.refused("PERMISSION_DENIED", "list_collections")
+    same(listed(page(more=False)), ["c2", "c5"])
+    s.on(call, page(2, 5), page(2, 5))
+    assert "0.5.0" in s.refused("FAILED_PRECONDITION", "list_collections").message
+    for reason in ("INVALID_ARGUMENT", "PERMISSION_DENIED"):
+        s.on(call, page(2, 5), refuse(reason))
+        s.refused(reason, "list_collections")
 
 
 @scenario

@@ -250,6 +250,20 @@ def another_service_executes_nothing(s):
 
 
 @scenario
+def a_node_that_lacks_a_call_or_a_field_must_be_upgraded(s):
+    """The refusal of the field has the words of a real node [L-36]."""
+    field = ("field 8 of CommitRequest is unknown to this server or has a wrong type: "
+             "is the client newer?")
+    steps = [dict(op="get", key=s.prefix + name) for name in (b"a", b"b")]
+    for code, fault in (("UNIMPLEMENTED", refuse(None, "UNIMPLEMENTED")),
+                        ("INVALID_ARGUMENT", refuse("INVALID_ARGUMENT", message=field))):
+        s.always("Txn/Commit", fault)
+        error = s.refused(code, "transaction", steps=[*steps, dict(op="delete", key=s.key)])
+        assert "upgrade the cluster" in error.message and "0.5.0" in error.message, error
+    assert all(request.within_run for request in s.requests("Txn/Commit"))
+
+
+@scenario
 def waits_for_its_only_node_to_come_back(s):
     s.connect(s.nodes[:1])
     s.node_in_use().relay.close()

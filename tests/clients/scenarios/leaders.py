@@ -1,6 +1,6 @@
 """Addresses that nodes name, which may lead to another cluster [L-17] [L-18].
 
-The proxies ignore the cluster's id in a call, as the nodes of early releases do.
+The proxies do not judge the cluster's id in a call, so each scenario says what they answer.
 """
 
 import time
@@ -10,9 +10,9 @@ from tests.clients.driver import result_of
 from tests.clients.scene import same, scenario, until
 
 LOOKUP = "Directory/LookupRange"
-UNTOLD = 0  # Nodes up to version 0.3.0 tell no id.
+UNTOLD = 0
 OURS, THEIRS = 2**63 + 1, 2
-# No release of these libraries has called a node that was not among its endpoints.
+# By default, these libraries call no node that is not among their endpoints.
 KEEP_TO_ENDPOINTS = ("python", "node", "ruby")
 OTHERS = ("go", "java", "c", "cpp")
 
@@ -33,6 +33,7 @@ def name_leader(s, address, clusters, followers=()):
                                     locality=labels if number > 1 else {})
             yield response
     s.always(LOOKUP, fault)
+    return fault
 
 
 def requests_at(s, node, names=("Kv/Set", "Kv/Get", "Kv/Pipeline", "Kv/Scan", "Txn/Commit")):
@@ -138,43 +139,19 @@ def a_pipeline_leaves_a_leader_that_refuses_the_clusters_id(s):
 
 
 @scenario
-def a_leader_is_checked_again_after_a_reconnect(s):
+def a_node_in_a_leaders_place_gets_no_request_without_the_clusters_id(s):
     endpoint, leader, stranger = s.nodes
     address = s.add_relay(leader.address)
-    stranger.released = True
-    name_leader(s, address.address, {endpoint: OURS, leader: OURS, stranger: UNTOLD})
+    lookup = name_leader(s, address.address, {endpoint: OURS, leader: OURS})
+    refuse = faults.refuse("HISTORY_GONE")
+    s.always(LOOKUP, lambda call: (refuse if call.node is stranger else lookup)(call))
+    s.always("Kv/Set", faults.at([stranger], refuse))
     s.connect([endpoint], routing=True)
     reach(s, leader)
     address.target_port = stranger.relay.port
     address.cut()
     use_until_the_next_lookups(s, endpoint)
-    same(requests_at(s, stranger), [])
-
-
-# Python and Ruby can miss a new connection. A change of the node behind the old one looks the same.
-@scenario(without=("node", *OTHERS))
-def a_released_node_in_a_leaders_place_executes_nothing(s):
-    endpoint, leader = s.nodes[:2]
-    name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
-    for use in (write, write_in_a_pipeline):
-        leader.released = False
-        before = len(requests_at(s, leader))
-        s.connect([endpoint], routing=True)
-        until(lambda: write(s) or requests_at(s, leader)[before:], "a call at the leader")
-        leader.released = True
-        before = len(requests_at(s, leader))
-        use(s)
-        same(requests_at(s, leader)[before:], [])
-
-
-@scenario
-def a_released_leader_is_used_if_it_is_an_endpoint(s):
-    s.always(LOOKUP, faults.refuse("NOT_FOUND"))
-    s.connect(routing=True)
-    used = s.node_in_use()
-    leader = next(node for node in s.nodes if node is not used)
-    name_leader(s, leader.address, dict.fromkeys(s.nodes, UNTOLD))
-    reach(s, leader)
+    same({call.cluster for call in requests_at(s, stranger)} - {str(OURS)}, set())
 
 
 @scenario(without=OTHERS)
@@ -185,12 +162,12 @@ def only_leaders_among_the_endpoints_are_called_by_default(s):
     s.connect([endpoint], usual_routing=True)
     use_until_the_next_lookups(s, endpoint)
     same(requests_at(s, leader) + requests_at(s, leader, [LOOKUP]), [])
-    for host, cluster in (("127.0.0.1", OURS), ("localhost", OURS), ("localhost", UNTOLD)):
+    for host in ("127.0.0.1", "localhost"):
         s.always(LOOKUP, faults.refuse("NOT_FOUND"))
         s.connect(usual_routing=True)
         used = s.node_in_use()
         leader = next(node for node in s.nodes if node is not used)
-        name_leader(s, f"{host}:{leader.relay.port}", dict.fromkeys(s.nodes, cluster))
+        name_leader(s, f"{host}:{leader.relay.port}", dict.fromkeys(s.nodes, OURS))
         until(lambda: write(s) or s.calls("Kv/Set")[-1].node is leader, "a call at the leader")
 
 
@@ -279,7 +256,8 @@ def a_leader_gets_no_read_of_an_older_state(s):
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
     s.connect([endpoint], routing=True)
     reach(s, leader)
-    reads = [dict(at=str(s.put(s.key))), dict(staleness_ms=1000), {}]
+    at = s.call("snapshot", prefix=s.prefix, hold_ms=60000).version
+    reads = [dict(at=at), dict(staleness_ms=1000), {}]
     for options in reads:
         s.call("get", key=s.key, **options)
     same([call.node for call in s.calls("Kv/Get")], [endpoint, endpoint, leader])

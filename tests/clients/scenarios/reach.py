@@ -179,7 +179,7 @@ def each_call_and_field_is_reachable_or_excused(s):
     tour_timeseries(s)
     collections.a_creation_and_an_update_carry_every_option(s)
     collections.an_update_changes_only_the_named_options(s)
-    collections.a_list_has_all_pages_or_the_first_of_an_older_node(s)
+    collections.a_list_has_all_pages_or_fails(s)
     tour_leases(s, lease)
     calls, words = s.calls(), api_reach.words_of(s.language)
     found = api_reach.complaints(s.language, calls, words)

@@ -57,13 +57,6 @@ def with_summary(*tokens):
     return edited(edit)
 
 
-def older_node(call):
-    if call.request.within_run:
-        return faults.refuse("INVALID_ARGUMENT", message=(
-            "this node does not know field 8 of CommitRequest; upgrade it"))(call)
-    return forward(call)
-
-
 @contextlib.contextmanager
 def steady_writes(write):
     """Calls `write` with rising numbers, thirty times a second."""
@@ -193,15 +186,6 @@ def a_long_run_notices_only_changes_of_what_it_has_read(s):
     s.on(COMMIT, *[forward] * 20, preceded(lambda: s.put(keys[1], b"new")))
     done = s.call("transaction", steps=list(map(get, keys)))
     same((done.runs, done.all_reads), (2, keys[:21] + [keys[0], b"new"] + keys[2:]))
-
-
-@scenario
-def a_run_sees_one_state_on_older_nodes_too(s):
-    a, b, c = replaced_after_the_first(s, "Kv/Get", 3)
-    s.always(COMMIT, older_node)
-    done = s.call("transaction", steps=[get(a), get(b), get(c), dict(op="scan", prefix=a), add(c)])
-    same((values(done.all_reads), s.stored(c)), ([b"1", b"2", b"2", b"2", [b"2"]], b"3"))
-    same(sum(one.within_run for one in s.requests(COMMIT)), done.runs)
 
 
 @scenario

@@ -92,7 +92,8 @@ def a_recorder_counts_each_value_once_and_within_half_a_percent(s):
     same(use_recorder(s, small=small, wide=[*wide, 1e30]), (1, True))
     first, _, repeat, *_ = requests = s.requests("Timeseries/Record")
     same(repeat, first)
-    assert not any(cell.values for request in requests for cell in request.cells)
+    assert not any(cell.values or cell.histogram.buckets
+                   for request in requests for cell in request.cells)
     for host, values in dict(small=small, wide=wide).items():
         ranks = range(0, len(values), len(values) // 10)
         (point,) = s.call("timeseries_query", conditions=[dict(label="host", values=[host])],
@@ -102,17 +103,6 @@ def a_recorder_counts_each_value_once_and_within_half_a_percent(s):
              (len(values), values[0], values[-1], values[-1]))
         for rank, estimate in zip(ranks, point.quantiles, strict=True):
             assert abs(estimate - values[rank]) <= 0.00502 * abs(values[rank]), (rank, point)
-
-
-@scenario(without=("node", "ruby", "c"))
-def a_recorder_gives_an_older_node_its_buckets_under_the_same_id(s):
-    s.on("Timeseries/Record", faults.refuse(
-        "INVALID_ARGUMENT", message="field 10 of Histogram is unknown to this server"))
-    same(use_recorder(s, a=[-40, 0, 0.001, 300, 5000]), (0, False))
-    first, second, *_ = s.requests("Timeseries/Record")
-    same((second.request_id, second.cells[0].histogram.exact), (first.request_id, b""))
-    (point,) = s.call("timeseries_query", quantiles=[0.7], **metric(s)).points
-    assert point["count"] == 5 and abs(point.quantiles[0] - 300) < 1.6, point
 
 
 @scenario(without=("node", "ruby", "c"))

@@ -132,7 +132,4 @@ class Attempts:
                 f"{problem} at {', '.join(self._rotation.endpoints)}, so {advice}; "
                 f"the last cause: {failure.message}"
             )
-        elif failure.code is Code.UNIMPLEMENTED and failure.detail is None:
-            advice = "the nodes do not know this call, so upgrade the cluster"
-            failure = Failure(failure.code, f"{advice}: {failure.message}")
         return failure.error(unknown=self.unknown)

@@ -30,11 +30,6 @@ def metadata(credentials: Credentials, cluster: int) -> tuple[tuple[str, str], .
     return (*(credentials.metadata or ()), ("rasputin-cluster", str(cluster)))
 
 
-def method_suffix(address: Address) -> str:
-    """Returns the end of each method's name. Nodes that ignore the id know no such name [L-18]."""
-    return "InCluster" if address.learned else ""
-
-
 def open_channel(
     module: Any, address: Address, credentials: Credentials, sole: bool = False, **more: Any
 ) -> Any:

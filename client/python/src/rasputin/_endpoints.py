@@ -58,8 +58,6 @@ class Address(NamedTuple):
 
     endpoint: str
     ip: str = ""
-    # A node has named it, and it is none of the client's endpoints [L-18].
-    learned: bool = False
 
     @property
     def target(self) -> str:

@@ -12,6 +12,9 @@ from google.protobuf.message import DecodeError
 from rasputin import _protocol, errors
 from rasputin.errors import Code, RasputinError, Reason
 
+# It begins the error of a node that does not know a call or a field [L-36].
+UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.5.0"
+
 
 class Repeat(enum.Enum):
     """Whether a call is repeated."""
@@ -128,7 +131,8 @@ class Failure(Exception):
             if self.reason is Reason.SESSION_EXPIRED:
                 error.reason = self.reason
             return error
-        error = self._kind()(self.message)
+        too_old = self.code is Code.UNIMPLEMENTED or self.message.endswith("is the client newer?")
+        error = self._kind()(f"{UPGRADE_ADVICE}: {self.message}" if too_old else self.message)
         error.code, error.reason = self.code, self.reason
         if self.reason is Reason.HISTORY_GONE:
             error.oldest_version = self.detail.oldest_version

@@ -35,24 +35,19 @@ def _exact_buckets(counts: Mapping[int, int]) -> bytearray:
 
 
 class ValueCounter:
-    """Counts in both scales, because neither follows from the other without loss.
-
-    Older clusters read only the shifted one. The class is not thread-safe.
-    """
+    """Counts values of each sign by their magnitude. The class is not thread-safe."""
 
     def __init__(self, start_ms: int) -> None:
         self.start_ms = start_ms
         self.count = self.last_ms = self._zeros = 0
         self._sum = self._last = 0.0
         self._min, self._max = math.inf, -math.inf
-        self._shifted: dict[int, int] = collections.defaultdict(int)
         self._positive: dict[int, int] = collections.defaultdict(int)
         self._negative: dict[int, int] = collections.defaultdict(int)
 
     def add(self, value: float, time_ms: int) -> None:
         """Takes a value that is at most VALUE_MAX away from 0."""
         magnitude = abs(value)
-        shifted = math.floor(100.0 * math.log1p(magnitude) + 0.5)
         relative = 0
         if magnitude >= _MAGNITUDE_MIN:
             relative = math.floor(100.0 * math.log(magnitude) + _OFFSET)
@@ -61,10 +56,8 @@ class ValueCounter:
             self._positive[relative] += 1
         elif value < 0.0:
             self._negative[relative] += 1
-            shifted = -shifted
         else:
             self._zeros += 1
-        self._shifted[shifted] += 1
         if value < self._min:
             self._min = value
         if value > self._max:
@@ -82,11 +75,4 @@ class ValueCounter:
             exact += struct.pack(">Bd", 3, number)
         exact += _varints(self.last_ms, self._zeros)
         exact += _exact_buckets(self._positive) + _exact_buckets(self._negative)
-        buckets = sorted(self._shifted)
-        return {
-            "count": self.count,
-            **summary,
-            "buckets": buckets,
-            "counts": [self._shifted[bucket] for bucket in buckets],
-            "exact": bytes(exact),
-        }
+        return {"count": self.count, **summary, "exact": bytes(exact)}

@@ -108,7 +108,7 @@ class CollectionInfo:
 
 @dataclass(frozen=True, slots=True)
 class CollectionList:
-    """The collections by id. There are `more` if an old node stops at 1,000."""
+    """The collections by id. The list is complete, so `more` is always false."""
 
     collections: tuple[CollectionInfo, ...]
     more: bool

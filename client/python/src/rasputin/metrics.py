@@ -101,7 +101,7 @@ class Point:
         histogram: The values. It has buckets only if the query asked for them.
         quantiles: The quantiles of the query, in its order.
         error: A quantile with the true value v is off by at most error * |v|.
-        quantile_lows: The true value of each quantile is not below these. Older nodes give none.
+        quantile_lows: The true value of each quantile is not below these.
         quantile_highs: It is not above these.
         total: The sum of the last values of the series, which is the figure for a gauge. The
             counters and histograms of OpenTelemetry have none.

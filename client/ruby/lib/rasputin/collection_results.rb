@@ -22,7 +22,7 @@ module Rasputin
   # @!attribute [r] collections
   #   @return [Array<CollectionInfo>] ordered by id
   # @!method incomplete?
-  #   @return [Boolean] whether a node is too old to list more than the first 1,000
+  #   @return [Boolean] always false, because the list is complete
   class CollectionList < Value
     fields :collections, :incomplete?
   end

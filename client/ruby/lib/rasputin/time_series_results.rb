@@ -63,7 +63,7 @@ module Rasputin
   # @!attribute [r] quantile_lows
   #   @return [Array<Float>] the true value of each quantile is not below these
   # @!attribute [r] quantile_highs
-  #   @return [Array<Float>] it is not above these; older nodes give neither
+  #   @return [Array<Float>] it is not above these
   # @!attribute [r] total
   #   @return [Float, nil] the figure for a gauge: the sum of the last values of the series
   # @!attribute [r] total_series

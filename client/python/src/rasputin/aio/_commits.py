@@ -39,11 +39,9 @@ class RunCommits:
         # The answer with which the run has met a conflict. It may name a queue.
         self.conflict: Message | None = None
 
-    async def read(self, *, within_run: bool, **fields: object) -> Message:
+    async def read(self, **fields: object) -> Message:
         """Checks reads, and perhaps makes another. That keeps the turn, unless it is a conflict."""
-        if within_run:
-            fields.update(within_run=True, turn=self._turn)
-        request = protocol.COMMIT.request(**fields)
+        request = protocol.COMMIT.request(within_run=True, turn=self._turn, **fields)
         return await self.caller.call(protocol.COMMIT, request, self.timeout)
 
     async def commit(self, **fields: object) -> Message:
@@ -52,11 +50,10 @@ class RunCommits:
         self._turn = b""
         return await send_commit(self.caller, request, self.timeout, self._queued_deadline)
 
-    def lose(self, response: Message, *, within_run: bool = False) -> None:
-        """Notes the conflict with which the run is over."""
+    def lose(self, response: Message) -> None:
+        """Notes the conflict with which the run and its turn are over."""
         self.conflict = response
-        if within_run:
-            self._turn = b""
+        self._turn = b""
 
     async def end_turn(self) -> None:
         """Lets the next transaction run, if this one still has its turn."""

@@ -44,7 +44,7 @@ _NAME_POLL_SECONDS = 0.001
 class Link:
     """A connection to a node with certain credentials.
 
-    A link to a leader is `direct`. It gets a `cluster`, which is 0 if the nodes tell no id.
+    A link to a leader is `direct`. Only such a one has a `cluster` other than 0.
     """
 
     def __init__(
@@ -53,12 +53,12 @@ class Link:
         credentials: Credentials,
         interceptors: Sequence[object],
         limit: ConnectLimit,
-        cluster: int | None = None,
+        cluster: int = 0,
     ) -> None:
         self.address = address
         self.credentials = credentials
-        self.direct = cluster is not None
-        self.cluster = cluster or 0
+        self.direct = cluster != 0
+        self.cluster = cluster
         self.avoided_until = -math.inf
         self.connection = runtime.Connection(
             address, credentials, interceptors, self.cluster, sole=limit.has_sole_address()

@@ -352,7 +352,6 @@ class Connection:
             grpc.aio, address, credentials, sole, interceptors=interceptors
         )
         self._metadata = _channels.metadata(credentials, cluster)
-        self._suffix = _channels.method_suffix(address)
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
         _forks.asyncio_was_used = True
@@ -382,7 +381,7 @@ class Connection:
         self._check()
         method = self._methods.get(path)
         if method is None:
-            method = self._methods[path] = self._channel.unary_unary(path + self._suffix)
+            method = self._methods[path] = self._channel.unary_unary(path)
         call = method(request, timeout=timeout, metadata=self._metadata)
         self._calls.add(call)
         cancellations = _cancellations()
@@ -402,7 +401,6 @@ class Connection:
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
         """Begins a call with one request."""
         self._check()
-        path += self._suffix
         call = self._channel.unary_stream(path)(request, timeout=timeout, metadata=self._metadata)
         return Stream(call, self._calls, None)
 
@@ -411,14 +409,12 @@ class Connection:
         if not self._intercepted:
             return self.open(path, request, timeout)
         self._check()
-        path += self._suffix
         call = self._channel.unary_unary(path)(request, timeout=timeout, metadata=self._metadata)
         return Stream(_SingleCall(call), self._calls, None)
 
     def open_duplex(self, path: str, requests: AsyncIterator[bytes]) -> Stream:
         """Begins a call that takes the next request whenever it can send one."""
         self._check()
-        path += self._suffix
         call = self._channel.stream_stream(path)(metadata=self._metadata)
         return Stream(call, self._calls, requests)
 

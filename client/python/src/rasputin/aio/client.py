@@ -16,6 +16,7 @@ from rasputin._collection_messages import (
     warn_of_unmet_options,
 )
 from rasputin._credentials import CredentialFiles, Path
+from rasputin._failure import UPGRADE_ADVICE
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._draining import draining
@@ -30,7 +31,7 @@ from rasputin.aio.logs import Logs, PartitionCounts
 from rasputin.aio.objects import Objects
 from rasputin.aio.timeseries import TimeSeries
 from rasputin.collection import CollectionInfo, CollectionList, CollectionOptions
-from rasputin.errors import InvalidArgumentError
+from rasputin.errors import FailedPreconditionError, InvalidArgumentError
 from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
 
@@ -263,19 +264,13 @@ class Client(KeyCalls, TransactionCalls):
         """Describes the collections."""
         method = protocol.COLLECTION_LIST
         page = await self._caller.call(method, method.request(), timeout)
-        found, more = list(page.collections), page.more
-        while more and page.collections:
-            request = method.request(after_id=found[-1].id)
-            # An older node refuses the id, or ignores it and repeats the first page.
-            try:
-                page = await self._caller.call(method, request, timeout)
-            except InvalidArgumentError:
-                break
-            if page.collections and page.collections[0].id <= request.after_id:
-                break
+        found = list(page.collections)
+        while page.more and page.collections:
+            page = await self._caller.call(method, method.request(after_id=found[-1].id), timeout)
+            if page.collections and page.collections[0].id <= found[-1].id:
+                raise FailedPreconditionError(f"{UPGRADE_ADVICE}: the node repeats a page")
             found.extend(page.collections)
-            more = page.more
-        return CollectionList(tuple(map(collection_info, found)), more)
+        return CollectionList(tuple(map(collection_info, found)), more=False)
 
     async def drop_collection(self, name: str, *, timeout: Duration | None = None) -> None:
         """Drops a collection with all its data. Raises `NotFoundError` if there is none."""

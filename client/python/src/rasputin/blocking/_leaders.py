@@ -106,11 +106,7 @@ class Leaders:
                 if (endpoint := self._nodes.established_link()) is None:
                     return
                 link = endpoint
-            answer = self._ask(link, request)
-            if link.direct and link.cluster and answer.cluster_id != link.cluster:
-                link.avoid()
-            else:
-                self._learn(request, answer)
+            self._learn(request, self._ask(link, request))
         except Exception as error:
             # It may be that of an interceptor. The routes stay, and a later call asks again.
             logger.debug("a lookup of a leader at %s has failed: %r", link.address, error)
@@ -124,7 +120,9 @@ class Leaders:
         start, end = _routes.interval_of(answer)
         if request.key < start or (end and request.key >= end):
             return
-        leader, cluster = _routes.leader_of(answer), answer.cluster_id
+        cluster = answer.cluster_id
+        # Without an id, nothing could prove where an address leads.
+        leader = _routes.leader_of(answer) if cluster else ""
         self._drop_links(cluster)
         news = self._routes.learn(request.collection, start, end, leader, time.monotonic())
         if leader and leader not in self._links and leader not in self._avoided_until:
@@ -135,20 +133,18 @@ class Leaders:
         if self._eager_lookups and time.monotonic() < self._eager_until:
             self._calm, self._uses_left = False, 0
 
-    def _ways_to(self, leader: str, cluster: int) -> list[Address]:
+    def _ways_to(self, leader: str) -> list[Address]:
         """Returns the addresses at which a leader may be called, and prefers the endpoints'."""
         rotation = self._nodes.rotation
         if leader in rotation.endpoints:
             return self._addresses_of(leader)
-        # Without an id, nothing could prove where another address than an endpoint leads.
-        may_learn = self._forced and cluster != 0
         port = ":" + leader.rpartition(":")[2]
-        if not may_learn and not any(one.endswith(port) for one in rotation.endpoints):
+        if not self._forced and not any(one.endswith(port) for one in rotation.endpoints):
             return []
         found = self._addresses_of(leader)
         targets = {one.target for one in found}
         given = [one for one in rotation.addresses if one.target in targets]
-        return given + [one._replace(learned=True) for one in found if may_learn]
+        return given + found if self._forced else given
 
     def _addresses_of(self, endpoint: str) -> list[Address]:
         found, end = _endpoints.begin_lookup(endpoint), time.monotonic() + _LOOKUP_SECONDS
@@ -159,7 +155,7 @@ class Leaders:
     def _drop_links(self, cluster: int) -> None:
         """Drops those that have failed, and those of a cluster that the endpoints have left."""
         for leader, link in list(self._links.items()):
-            if not self.serves(link) or (cluster and link.cluster not in (0, cluster)):
+            if not self.serves(link) or link.cluster != cluster:
                 del self._links[leader]
                 self._avoided_until[leader] = link.avoided_until
                 self._nodes.retire_direct(link)
@@ -168,13 +164,12 @@ class Leaders:
         self._nodes.close_retired()
 
     def _connect(self, leader: str, cluster: int, request: Message) -> None:
-        """The leader must tell the same cluster id. An endpoint need not tell any."""
+        """The leader must tell the same cluster id [L-18]."""
         try:
-            for address in self._ways_to(leader, cluster):
+            for address in self._ways_to(leader):
                 link = self._nodes.open_direct(address, cluster)
                 try:
-                    told = (self._ask(link, request)).cluster_id
-                    if told == cluster if told and cluster else not address.learned:
+                    if (self._ask(link, request)).cluster_id == cluster:
                         link.established = True
                         self._links[leader] = link
                         return

@@ -21,8 +21,6 @@ _INTERVAL_ROWS_MAX = 1000
 _KEY_BYTES_MAX = 1 << 20
 _HOLD_SECONDS_MIN = 60.0
 _HOLD_SECONDS_MAX = 600.0
-# With these words, an older node refuses `within_run`.
-_UNKNOWN_FIELD = "field 8 of CommitRequest"
 
 
 def _interval_comparisons(
@@ -56,7 +54,6 @@ class CheckedReads:
         self._values: dict[tuple[str, bytes], bytes | None] = {}
         # If this is not empty, it stands for all the comparisons.
         self._summary: Sequence[Message] = ()
-        self._within_run = True
         # The last scan has read these keys at one instant.
         self._covered: Message | None = None
 
@@ -113,22 +110,14 @@ class CheckedReads:
     def _check(self, further: list[Fields], gets: list[Fields]) -> Message:
         while True:
             summary, self._summary = self._summary, ()
-            try:
-                response = self._commits.read(
-                    within_run=self._within_run,
-                    comparisons=[*(summary or self.comparisons), *further],
-                    operations=gets,
-                )
-            except InvalidArgumentError as error:
-                if not self._within_run or _UNKNOWN_FIELD not in error.message:
-                    raise
-                self._within_run = False
-                continue
+            response = self._commits.read(
+                comparisons=[*(summary or self.comparisons), *further], operations=gets
+            )
             if response.success:
                 self._summary = response.summary
                 return response
             if response.failed_comparison >= len(summary):
-                self._commits.lose(response, within_run=self._within_run)
+                self._commits.lose(response)
                 self.check_running()
 
 

@@ -267,7 +267,6 @@ class Connection:
         self.closed = False
         self._address = address
         self._metadata = _channels.metadata(credentials, cluster)
-        self._suffix = _channels.method_suffix(address)
         self._methods: dict[str, Any] = {}
         # This has one item for each thread in a call. Appending and popping need no lock.
         self._callers: list[None] = []
@@ -306,7 +305,7 @@ class Connection:
             method = self._methods.get(path)
             if method is None:
                 channel = grpc.intercept_channel(self._channel, *self._interceptors)
-                method = self._methods[path] = channel.unary_unary(path + self._suffix)
+                method = self._methods[path] = channel.unary_unary(path)
             response: bytes = method(request, timeout=timeout, metadata=self._metadata)
         except grpc.RpcError as error:
             raise Interrupted(sent=True) if self.closed else _failure.of_rpc(error) from None
@@ -321,7 +320,6 @@ class Connection:
     def open(self, path: str, request: bytes, timeout: float | None) -> Stream:
         """Begins a call with one request."""
         options = {"timeout": timeout, "metadata": self._metadata}
-        path += self._suffix
         return self._open(lambda channel: channel.unary_stream(path)(request, **options))
 
     def open_single(self, path: str, request: bytes, timeout: float) -> Stream:
@@ -329,14 +327,12 @@ class Connection:
         if not self._interceptors:
             return self.open(path, request, timeout)
         options = {"timeout": timeout, "metadata": self._metadata}
-        path += self._suffix
         return self._open(
             lambda channel: [channel.unary_unary(path).future(request, **options).result()]
         )
 
     def open_duplex(self, path: str, requests: Iterator[bytes]) -> Stream:
         """Begins a call that takes the next request whenever it can send one."""
-        path += self._suffix
         return self._open(
             lambda channel: channel.stream_stream(path)(requests, metadata=self._metadata)
         )

@@ -19,7 +19,6 @@ from rasputin.blocking._scope import Scope
 from rasputin.errors import (
     ClosedError,
     FailedPreconditionError,
-    InvalidArgumentError,
     OutcomeUnknownError,
     RasputinError,
 )
@@ -228,28 +227,12 @@ class Recorder:
         self._wake()
 
     def _record(self, request: Message, scope: Scope, seconds: float) -> Message:
-        def call() -> Message:
+        ids = self._caller.ids
+        ticket = ids.begin(request.request_id, 1)
+        try:
             method = protocol.TIMESERIES_RECORD
             return self._caller.call(
                 method, request, seconds, write=True, scope=scope, outlasts_overload=True
             )
-
-        ids = self._caller.ids
-        ticket = ids.begin(request.request_id, 1)
-        try:
-            return call()
-        except InvalidArgumentError as error:
-            if "field 10 of Histogram is unknown" not in error.message:
-                raise
-            # The node has version 0.2.0. The cells keep their places and their id, so each counts
-            # once. They must not take a new id, because another node may have recorded them.
-            for cell in request.cells:
-                cell.histogram.ClearField("exact")
-            try:
-                return call()
-            except RasputinError as second:
-                if _failure.is_outage(second):
-                    raise OutcomeUnknownError(second.message) from None
-                raise
         finally:
             ids.end(ticket)

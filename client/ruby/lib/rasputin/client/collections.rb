@@ -72,11 +72,12 @@ module Rasputin
       # @return [CollectionList]
       def list_collections(timeout: nil)
         collections = []
-        while (page = collections_after(collections.last&.id || 0, timeout))
+        loop do
+          page = collections_after(collections.last&.id || 0, timeout)
           page.collections.each { |one| collections << Internal::CollectionMessages.info(one) }
           break if !page.more || page.collections.empty?
         end
-        CollectionList.new(collections:, incomplete: page.nil? || page.more)
+        CollectionList.new(collections:, incomplete: false)
       end
 
       # Drops a collection with all its data.
@@ -101,12 +102,14 @@ module Rasputin
 
       private
 
-      # Returns nil if an older node refuses the id, or ignores it and repeats the first page.
       def collections_after(after_id, timeout)
         page = @transport.call(Internal::Api::COLLECTION[:list_collections], { after_id: }, timeout)
-        page if page.collections.all? { |one| one.id > after_id }
-      rescue InvalidArgumentError
-        raise if after_id.zero?
+        return page if page.collections.all? { |one| one.id > after_id }
+
+        raise FailedPreconditionError.new(
+          "#{Internal::Failure::UPGRADE_ADVICE}: the node repeats a page",
+          code: :failed_precondition, reason: :failed_precondition
+        )
       end
 
       def read_collection(name, timeout)

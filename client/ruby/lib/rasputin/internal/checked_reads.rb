@@ -10,8 +10,6 @@ module Rasputin
       # These limits are those of rasputin/txn/v1/txn.proto.
       INTERVAL_ROWS = 1000
       KEY_BYTES = 1 << 20
-      # With these words, an older node refuses within_run.
-      UNKNOWN_FIELD = "field 8 of CommitRequest"
 
       attr_reader :comparisons
 
@@ -24,7 +22,6 @@ module Rasputin
         @comparisons = []
         # If this is not empty, it stands for all the comparisons.
         @summary = []
-        @within_run = true
         @scan = nil
       end
 
@@ -83,25 +80,16 @@ module Rasputin
       def check(further, operations)
         summary = @summary
         @summary = []
-        response = ask((summary.empty? ? @comparisons : summary) + further, operations)
-        if response&.success
+        comparisons = (summary.empty? ? @comparisons : summary) + further
+        response = @commits.read(comparisons:, operations:)
+        if response.success
           @summary = response.summary.to_a
           return response
         end
-        return check(further, operations) if !response || response.failed_comparison < summary.size
+        return check(further, operations) if response.failed_comparison < summary.size
 
-        @commits.lose(response, within_run: @within_run)
+        @commits.lose(response)
         check_running
-      end
-
-      # Returns nil if the node turns out to be an older one.
-      def ask(comparisons, operations)
-        @commits.read(within_run: @within_run, comparisons:, operations:)
-      rescue InvalidArgumentError => e
-        raise unless @within_run && e.message.include?(UNKNOWN_FIELD)
-
-        @within_run = false
-        nil
       end
     end
   end

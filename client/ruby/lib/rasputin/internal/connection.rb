@@ -27,8 +27,6 @@ module Rasputin
       # there.
       SOLE_OPTIONS = OPTIONS.merge("grpc.min_reconnect_backoff_ms" => 5000).freeze
       PROBE = "/grpc.health.v1.Health/Check"
-      # Nodes that ignore the cluster's id know no method with this at the end of its name [L-18].
-      CHECKED_SUFFIX = "InCluster"
       HANDSHAKE = /(ssl|tls) handshake failed|peer certificate|verif(y|ication)|SSL_ERROR/i
       POLL_MAX = 0.02
       # A connection on which a call fails is replaced unless it is younger than this.
@@ -43,7 +41,7 @@ module Rasputin
       # Why a connection cannot be used.
       Cause = Struct.new(:text, :handshake)
 
-      # Only a connection to a leader has a cluster, which is 0 if the nodes tell no id [L-18].
+      # Only a connection to a leader has a cluster [L-18].
       attr_reader :address, :tls, :cluster, :avoided_until
       attr_accessor :users
 
@@ -53,7 +51,7 @@ module Rasputin
         @workers = workers
         @waiting = waiting
         @cluster = cluster
-        @header = { "rasputin-cluster" => cluster.to_s }.freeze if cluster&.nonzero?
+        @header = { "rasputin-cluster" => cluster.to_s }.freeze if cluster
         @avoided_until = 0
         @users = 0
         @streams = ObjectSpace::WeakMap.new
@@ -69,7 +67,6 @@ module Rasputin
       end
 
       def call(path, seconds, scope)
-        path += CHECKED_SUFFIX if address.learned && path != PROBE
         call = Call.new(@channel, path, seconds, @workers, scope)
         @streams[call] = call if @waiting && seconds.nil?
         call

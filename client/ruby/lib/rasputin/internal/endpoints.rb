@@ -15,11 +15,8 @@ module Rasputin
       NUMERIC = /\A(\[.*\]|[\d.]+):\d+\z/
       FORM = /\A(?<host>\[[\h:.]+(?:%[\w.-]+)?\]|[\w.-]+)(?::(?<port>\d{1,5}))?\z/
 
-      # An endpoint, or one IP address of it once its name has been looked up. An address is
-      # learned if a node has named it, and it is none of the client's endpoints [L-18].
-      Address = Struct.new(:endpoint, :ip, :learned) do
-        def as_learned = Address.new(endpoint, ip, true)
-
+      # An endpoint, or one IP address of it once its name has been looked up.
+      Address = Struct.new(:endpoint, :ip) do
         def target
           host, _, port = endpoint.rpartition(":")
           host = ip || host.delete("[]")

@@ -11,6 +11,8 @@ module Rasputin
                  unimplemented internal unavailable data_loss unauthenticated].freeze
       # From such a clause on, a message denies a write or advises a repeat [L-6].
       DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/m
+      # It begins the error of a node that does not know a call or a field [L-36].
+      UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.5.0"
       UNCERTAIN_CODES = %i[cancelled deadline_exceeded unknown internal].freeze
 
       # A row of the table. The repeat is :yes, :no, :overload or :each_endpoint.
@@ -151,8 +153,8 @@ module Rasputin
         return unknown_outcome if maybe_written && reason != :invalid_argument
 
         type = closed? ? ClosedError : CLASS_BY_REASON[reason] || CLASS_BY_CODE[code] || Error
-        advice = "; if the cluster is older than this library, upgrade it" if code == :unimplemented
-        type.new("#{message}#{advice}", code:, reason:, **bounds)
+        too_old = code == :unimplemented || message.end_with?("is the client newer?")
+        type.new(too_old ? "#{UPGRADE_ADVICE}: #{message}" : message, code:, reason:, **bounds)
       end
 
       private

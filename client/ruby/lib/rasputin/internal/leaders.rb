@@ -95,12 +95,12 @@ module Rasputin
       def look_up(asked, question)
         answer = ask(asked, question)
         return drop_connections(0) unless answer
-        return asked.leave if asked.cluster&.nonzero? && asked.cluster != answer.cluster_id
 
         start, stop = Routes.interval_of(answer)
         return if question[:key] < start || Interval.empty?(question[:key], stop)
 
-        leader = Routes.leader_of(answer)
+        # Without an id, nothing could prove where an address leads.
+        leader = Routes.leader_of(answer) if answer.cluster_id.nonzero?
         drop_connections(answer.cluster_id)
         news = @routes.learn(question[:collection], start, stop, leader)
         wanted = leader && !@connected.key?(leader) && !@avoided_until.key?(leader)
@@ -127,24 +127,22 @@ module Rasputin
       end
 
       # Returns the addresses at which a leader may be called, and prefers those of the endpoints.
-      def ways_to(leader, cluster)
+      def ways_to(leader)
         return Endpoints.addresses_of(leader) if @endpoints.given.include?(leader)
 
-        # Without an id, nothing could prove where another address than an endpoint leads.
-        may_learn = @forced && cluster.nonzero?
         port = leader[/:\d+\z/]
-        return [] unless may_learn || @endpoints.given.any? { |one| one.end_with?(port) }
+        return [] unless @forced || @endpoints.given.any? { |one| one.end_with?(port) }
 
         found = Endpoints.addresses_of(leader)
         targets = found.map(&:target)
         given = @endpoints.addresses.select { |one| targets.include?(one.target) }
-        may_learn ? given + found.map(&:as_learned) : given
+        @forced ? given + found : given
       end
 
       # Drops those that have failed, and those of a cluster that the endpoints have left.
       def drop_connections(cluster)
         @connected.to_a.each do |leader, connection|
-          foreign = cluster.nonzero? && ![0, cluster].include?(connection.cluster)
+          foreign = cluster.nonzero? && connection.cluster != cluster
           next if !foreign && attempt(connection, @credentials.current, 0, @scope) { true }
 
           @connected.delete(leader)
@@ -155,7 +153,7 @@ module Rasputin
       end
 
       def connect(leader, cluster, question)
-        ways_to(leader, cluster).each do |address|
+        ways_to(leader).each do |address|
           connection = @connections.open_direct(address, @credentials.current.tls, cluster) or break
           break @connected[leader] = connection if ours?(connection, question)
         ensure
@@ -165,13 +163,10 @@ module Rasputin
         @avoided_until[leader] = Clock.now + Endpoints::AVOID_SECONDS unless @connected.key?(leader)
       end
 
-      # The leader must tell the same cluster id. An endpoint need not tell any.
+      # The leader must tell the same cluster id [L-18].
       def ours?(connection, question)
         @connections.lend(connection) { connection.establish(LOOKUP_SECONDS, @scope) }
-        told = ask(connection, question)&.cluster_id or return false
-        return told == connection.cluster if told.nonzero? && connection.cluster.nonzero?
-
-        !connection.address.learned
+        ask(connection, question)&.cluster_id == connection.cluster
       end
     end
   end

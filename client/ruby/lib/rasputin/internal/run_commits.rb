@@ -37,8 +37,8 @@ module Rasputin
       end
 
       # Checks reads, and perhaps makes another. That keeps the turn, unless it is a conflict.
-      def read(within_run:, **fields)
-        fields.update(within_run:, turn: @turn) if within_run
+      def read(**fields)
+        fields.update(within_run: true, turn: @turn)
         @transport.call(Api::TXN[:commit], fields, @timeout)
       end
 
@@ -52,10 +52,10 @@ module Rasputin
         @transport.commit_gate.pass(@transport.scope, seconds) { send_commit(fields, place: _1) }
       end
 
-      # Notes the conflict with which the run is over.
-      def lose(response, within_run: false)
+      # Notes the conflict with which the run and its turn are over.
+      def lose(response)
         @conflict = response
-        @turn = nil if within_run
+        @turn = nil
       end
 
       # Lets the next transaction run, if this one still has its turn.

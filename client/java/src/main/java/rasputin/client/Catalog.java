@@ -34,7 +34,7 @@ public final class Catalog {
    * The collections of a cluster.
    *
    * @param collections They are ordered by id.
-   * @param more A node is too old to list more than the first 1,000.
+   * @param more It is always false, because the list is complete.
    */
   public record Listing(List<CollectionInfo> collections, boolean more) {}
 
@@ -134,24 +134,23 @@ public final class Catalog {
   }
 
   private Work<Listing> startList() {
-    List<CollectionInfo> all = new ArrayList<>();
-    return listAfter(0, all).map(more -> new Listing(List.copyOf(all), more));
+    return listAfter(0, new ArrayList<>());
   }
 
-  /** Adds the collections behind an id to a list. The result says whether some are missing. */
-  private Work<Boolean> listAfter(long id, List<CollectionInfo> all) {
+  /** Adds the collections behind an id to those that are known. */
+  private Work<Listing> listAfter(long id, List<CollectionInfo> all) {
     var request = AdminProto.ListCollectionsRequest.newBuilder().setAfterId(id).build();
-    Work<Boolean> rest = caller.read(LIST, request, page -> page).then(page -> {
+    return caller.read(LIST, request, page -> page).then(page -> {
       var listed = page.getCollectionsList();
-      // An older node refuses the id, or ignores it and repeats the first page.
       if (id != 0 && !listed.isEmpty() && listed.get(0).getId() <= id) {
-        return Work.done(true);
+        throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION,
+            Failure.UPGRADE_ADVICE + ": the node repeats a page").toException();
       }
       listed.forEach(one -> all.add(CollectionInfo.of(one)));
       return page.getMore() && !listed.isEmpty()
-          ? listAfter(listed.get(listed.size() - 1).getId(), all) : Work.done(page.getMore());
+          ? listAfter(listed.get(listed.size() - 1).getId(), all)
+          : Work.done(new Listing(List.copyOf(all), false));
     });
-    return id == 0 ? rest : rest.recover(RasputinException.InvalidArgument.class, true);
   }
 
   private Work<Void> startCreateLog(String name, int partitions) {

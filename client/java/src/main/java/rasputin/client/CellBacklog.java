@@ -224,34 +224,12 @@ final class CellBacklog {
     Session session = caller.cluster().session;
     request.setRequestId(session.begin(1, System.currentTimeMillis()));
     try {
-      return call(request);
-    } catch (RasputinException.InvalidArgument e) {
-      if (!e.getMessage().contains("field 10 of Histogram is unknown")) {
-        throw e;
-      }
-      return callWithoutExact(request);
+      var call =
+          new UnaryCall<>(caller, TimeseriesCollection.RECORD, true, request.build(), done -> done);
+      call.repeats.outlastOverload();
+      return caller.await(call::start);
     } finally {
       session.end(request.getRequestId());
     }
-  }
-
-  /**
-   * Serves a node of version 0.2.0. The cells keep their places and their id, so each counts once.
-   * They must not take a new id, because another node may have recorded them.
-   */
-  private SeriesProto.RecordResponse callWithoutExact(SeriesProto.RecordRequest.Builder request) {
-    request.getCellsBuilderList().forEach(cell -> cell.getHistogramBuilder().clearExact());
-    try {
-      return call(request);
-    } catch (RasputinException e) {
-      throw isOutage(e) ? Failure.bare(e.code(), e.getMessage()).toException(true) : e;
-    }
-  }
-
-  private SeriesProto.RecordResponse call(SeriesProto.RecordRequest.Builder request) {
-    var call =
-        new UnaryCall<>(caller, TimeseriesCollection.RECORD, true, request.build(), done -> done);
-    call.repeats.outlastOverload();
-    return caller.await(call::start);
   }
 }

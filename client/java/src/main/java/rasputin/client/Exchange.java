@@ -19,6 +19,8 @@ import java.util.concurrent.TimeUnit;
  */
 final class Exchange<R> {
   private static final long CONNECT_NANOS = TimeUnit.SECONDS.toNanos(1);
+  private static final Metadata.Key<String> CLUSTER_HEADER =
+      Metadata.Key.of("rasputin-cluster", Metadata.ASCII_STRING_MARSHALLER);
 
   /** Hears of the exchange until it has ended or is cancelled. */
   interface Observer<R> {
@@ -67,13 +69,14 @@ final class Exchange<R> {
       CallOptions options = nanos == 0
           ? CallOptions.DEFAULT
           : CallOptions.DEFAULT.withDeadlineAfter(nanos, TimeUnit.NANOSECONDS);
+      Metadata headers = route.credentials().headers();
       if (route.direct) {
-        options = options.withCallCredentials(route.node().guard);
+        headers.put(CLUSTER_HEADER, Long.toUnsignedString(route.node().clusterId));
       }
       var described = established && oneRequest ? method.single() : method.streaming();
       call = ClientInterceptors.interceptForward(connection.channel, cluster.interceptors)
           .newCall(described, options);
-      call.start(new Events(), route.credentials().headers());
+      call.start(new Events(), headers);
       if (established) {
         connect();
       } else {

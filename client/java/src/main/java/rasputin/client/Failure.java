@@ -22,6 +22,10 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
   static final Failure SILENT = bare(Code.DEADLINE_EXCEEDED, "the node did not answer in time");
   static final Failure CUT_SHORT = bare(Code.UNAVAILABLE, "the node ended the call too early");
 
+  /** It begins the error of a node that does not know a call or a field [L-36]. */
+  static final String UPGRADE_ADVICE =
+      "upgrade the cluster, because this client needs at least version 0.5.0";
+
   /** From such a clause on, a message denies a write or advises a repeat [L-6]. */
   private static final Pattern DENIAL =
       Pattern.compile("(?s)[:;]?[^:;]*\\b(executed|again|retry|repeat|nothing)\\b.*");
@@ -53,9 +57,6 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
   static Failure of(Status status, Metadata trailers) {
     String message = Objects.requireNonNullElse(status.getDescription(), status.getCode().name());
     Code code = Code.of(status.getCode().value());
-    if (code == Code.UNIMPLEMENTED) {
-      message = "the node does not know this call, so upgrade the cluster: " + message;
-    }
     ErrorDetail detail = detailIn(trailers);
     // A port with TLS refuses the first call in plaintext, and ends the others with this GOAWAY.
     if (code == Code.PERMISSION_DENIED
@@ -101,7 +102,9 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
   }
 
   RasputinException toException() {
-    return RasputinException.of(this);
+    boolean tooOld = code == Code.UNIMPLEMENTED || message.endsWith("is the client newer?");
+    return RasputinException.of(
+        tooOld ? new Failure(code, UPGRADE_ADVICE + ": " + message, detail, cause) : this);
   }
 
   /** Returns what the user sees if this failure ends a call [L-6]. */

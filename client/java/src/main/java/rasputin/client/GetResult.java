@@ -13,7 +13,7 @@ import rasputin.client.internal.KvProto;
  *     {@link ChangeWait#after} to miss no later one.
  */
 public record GetResult(Optional<Entry> entry, long readVersion) {
-  /** A cluster in an upgrade may tell no version. A lower one can only cause a change too many. */
+  /** A batch tells no version. A lower one can only cause a change too many. */
   static GetResult of(Optional<Entry> entry, KvProto.GetResponse got) {
     return new GetResult(entry, Math.max(got.getReadVersion(), Math.max(got.getVersion(), 1)));
   }

@@ -84,31 +84,29 @@ final class Leaders {
     mayRoute = mayRoute || namesAnEndpoint(found);
     long clusterId = found.getClusterId();
     Endpoint leader = found.getStoresList().stream()
-        .filter(store -> mayRoute && store.getStoreId() == found.getRoute().getLeaderStoreId())
-        .map(store -> Endpoint.parse(store.getClientAddress()))
-        .filter(address -> clusterId != 0 || isEndpoint(address)).findAny().orElse(null);
+        .filter(store -> mayRoute && clusterId != 0)
+        .filter(store -> store.getStoreId() == found.getRoute().getLeaderStoreId())
+        .map(store -> Endpoint.parse(store.getClientAddress())).findAny().orElse(null);
     long now = System.nanoTime();
     avoidedUntil.values().removeIf(until -> now - until >= 0);
     connected.values().stream()
-        .filter(node -> !node.isEstablished(known.credentials()) || isForeign(node, clusterId))
+        .filter(node -> !node.isEstablished(known.credentials()) || node.clusterId != clusterId)
         .forEach(this::drop);
     table.learn(collection, range, leader, now);
     if (leader != null && !connected.containsKey(leader) && !avoidedUntil.containsKey(leader)) {
-      connect(new Node(leader, "", new ClusterGuard(clusterId)), request.build());
+      connect(new Node(leader, "", clusterId), request.build());
     }
   }
 
   /**
    * A node may name an address that means another cluster on this machine, such as 127.0.0.1:8880
-   * behind a tunnel. So the leader must tell the same cluster id. Nodes up to version 0.3.0 tell
-   * none, which will do for an endpoint [L-18].
+   * behind a tunnel. So the leader must tell the same cluster id [L-18].
    */
   private void connect(Node leader, AdminProto.LookupRangeRequest request) {
     boolean fit = false;
     try {
-      long ours = leader.guard.clusterId;
-      long theirs = Probe.ask(cluster, cluster.route(leader), LOOKUP, request).getClusterId();
-      fit = ours != 0 && theirs != 0 ? ours == theirs : isEndpoint(leader.endpoint);
+      var answer = Probe.ask(cluster, cluster.route(leader), LOOKUP, request);
+      fit = answer.getClusterId() == leader.clusterId;
     } finally {
       if (fit) {
         connected.put(leader.endpoint, leader);
@@ -139,15 +137,6 @@ final class Leaders {
       return Stream.of(own);
     }
     return Stream.of(own, new Endpoint(own.host(), own.port() - Integer.parseInt(number) + 1));
-  }
-
-  private boolean isEndpoint(Endpoint address) {
-    return cluster.rotation.endpoints.contains(address);
-  }
-
-  /** Tells whether the leader belongs to a cluster that the endpoints no longer lead to. */
-  private static boolean isForeign(Node leader, long clusterId) {
-    return clusterId != 0 && leader.guard.clusterId != 0 && leader.guard.clusterId != clusterId;
   }
 
   private void drop(Node leader) {

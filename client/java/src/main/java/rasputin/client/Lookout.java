@@ -101,7 +101,7 @@ final class Lookout {
 
   /** Returns the code of the failure, or null after an answer. */
   private static Code ping(Cluster cluster, Node node, long nanos) {
-    Route route = new Route(node, 0, cluster.credentials(), node.guard != null);
+    Route route = new Route(node, 0, cluster.credentials(), node.clusterId != 0);
     try {
       Probe.ask(cluster, route, Nearest.HEALTH_CHECK, Empty.getDefaultInstance(), nanos);
       return null;

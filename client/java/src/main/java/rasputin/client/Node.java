@@ -30,19 +30,19 @@ final class Node {
   final Endpoint endpoint;
   /** This is empty unless the endpoint's name has several addresses. */
   final String ip;
-  /** This is null unless the address is that of a leader. */
-  final ClusterGuard guard;
+  /** This is 0 unless the address is that of a leader. Each call then carries it [L-18]. */
+  final long clusterId;
   /** Replaced connections stay here until their calls have ended. */
   private final List<Connection> connections = new ArrayList<>();
   private boolean retired;
   private boolean closed;
 
   Node(Endpoint endpoint, String ip) {
-    this(endpoint, ip, null);
+    this(endpoint, ip, 0);
   }
 
-  Node(Endpoint endpoint, String ip, ClusterGuard guard) {
-    this.guard = guard;
+  Node(Endpoint endpoint, String ip, long clusterId) {
+    this.clusterId = clusterId;
     this.endpoint = endpoint;
     this.ip = ip;
   }
@@ -72,9 +72,6 @@ final class Node {
 
   /** Tells whether a short call would get a connection that is established. */
   synchronized boolean isEstablished(Credentials credentials) {
-    if (guard != null && guard.hasReconnected()) {
-      return false;
-    }
     for (Connection known : connections) {
       if (!known.replaced && !known.lasting && known.generation >= credentials.tlsGeneration()) {
         return known.isReady();

@@ -16,7 +16,7 @@ import rasputin.client.internal.SeriesProto;
  * @param summary The values.
  * @param quantiles The quantiles of the query, in its order.
  * @param error A quantile with the true value v is off by at most error times |v|.
- * @param quantileLows The true value of each quantile is not below these. Older nodes give none.
+ * @param quantileLows The true value of each quantile is not below these.
  * @param quantileHighs It is not above these.
  * @param total The sum of the last values of the series, which is the figure for a gauge. The
  *     counters and histograms of OpenTelemetry have none.

@@ -15,7 +15,6 @@ final class Reads {
   /** The summary stands for so many of the first reads. */
   private int summarised;
   private List<TxnProto.Comparison> summary = List.of();
-  private boolean olderNode;
   private boolean lost;
 
   Reads(Turn turn) {
@@ -78,37 +77,21 @@ final class Reads {
   /** Runs a step behind the earlier reads, and returns only a success. */
   private TxnProto.CommitResponse check(Caller caller, Commit step) {
     while (true) {
-      var request = TxnProto.CommitRequest.newBuilder();
-      if (!olderNode) {
-        request.setWithinRun(true).setTurn(turn.granted()).addAllComparisons(summary);
-      }
+      var request = TxnProto.CommitRequest.newBuilder()
+          .setWithinRun(true).setTurn(turn.granted()).addAllComparisons(summary);
       all.subList(summarised, all.size()).forEach(read -> request.addComparisons(read.encode("")));
       request.mergeFrom(step.request(caller.collection()).build());
-      try {
-        var response = caller.await(() -> Commit.call(caller, request.build(), turn).start());
-        if (response.getSuccess()) {
-          return response;
-        }
-        if (response.getFailedComparison() >= summary.size()) {
-          turn.noteAnswer(response, !olderNode);
-          lost = true;
-          throw conflict();
-        }
-      } catch (RasputinException.InvalidArgument e) {
-        if (olderNode || !isFromOlderNode(e)) {
-          throw e;
-        }
-        olderNode = true;
+      var response = caller.await(() -> Commit.call(caller, request.build(), turn).start());
+      if (response.getSuccess()) {
+        return response;
+      }
+      if (response.getFailedComparison() >= summary.size()) {
+        turn.noteAnswer(response);
+        lost = true;
+        throw conflict();
       }
       summary = List.of();
       summarised = 0;
     }
-  }
-
-  /** A node names the first unknown field that it meets, which may be that of a summary. */
-  private static boolean isFromOlderNode(RasputinException refusal) {
-    String message = refusal.getMessage();
-    return message.contains("field 8 of CommitRequest")
-        || message.contains("field 8 of Comparison");
   }
 }

@@ -195,7 +195,7 @@ final class TransactionRun {
   private TxnProto.CommitResponse send(Commit commit) {
     try {
       var response = caller.await(() -> commit.send(caller, turn));
-      turn.noteAnswer(response, true);
+      turn.noteAnswer(response);
       return response;
     } catch (RasputinException e) {
       throw e.code() == Code.ALREADY_EXISTS && !idempotencyKey.isEmpty() ? committedBefore() : e;

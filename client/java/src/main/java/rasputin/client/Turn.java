@@ -31,13 +31,11 @@ final class Turn {
     return granted;
   }
 
-  /** Takes the answer that has ended a run, and with it the turn if the call carried that. */
-  void noteAnswer(TxnProto.CommitResponse response, boolean carried) {
+  /** Takes the answer that has ended a run, and with it the turn. */
+  void noteAnswer(TxnProto.CommitResponse response) {
     queue = response.getQueue();
     tooSlow = response.getTooSlow();
-    if (carried) {
-      granted = ByteString.EMPTY;
-    }
+    granted = ByteString.EMPTY;
   }
 
   /** Hands on the turn of a run without a commit, if it has one. */

@@ -8,16 +8,12 @@ import java.nio.ByteBuffer;
 import java.util.stream.IntStream;
 import rasputin.client.internal.SeriesProto;
 
-/**
- * Counts in both scales, because neither follows from the other without loss, and older clusters
- * read only the shifted one. It is not thread-safe.
- */
+/** Counts values of each sign by their magnitude. It is not thread-safe. */
 final class ValueCounter {
   static final double VALUE_MAX = 0x1p64;
   /** This is the relative bucket of the magnitude 1. */
   private static final int BUCKET_OF_ONE = 4437;
 
-  private final Buckets shifted = new Buckets();
   private final Buckets positive = new Buckets();
   private final Buckets negative = new Buckets();
   private long count;
@@ -86,8 +82,6 @@ final class ValueCounter {
     last = value;
     lastMillis = timeMillis;
     double magnitude = Math.abs(value);
-    int number = (int) (100 * Math.log(1 + magnitude) + 0.5);
-    shifted.add(value < 0 ? -number : number);
     if (value == 0) {
       zeros++;
     } else {
@@ -115,17 +109,14 @@ final class ValueCounter {
     varints(exact, lastMillis, zeros);
     positive.writeTo(exact);
     negative.writeTo(exact);
-    var histogram = SeriesProto.Histogram.newBuilder()
+    return SeriesProto.Histogram.newBuilder()
         .setCount(count)
         .setSum(sum)
         .setMin(min)
         .setMax(max)
         .setLast(last)
-        .setExact(ByteString.copyFrom(exact.toByteArray()));
-    for (int bucket : shifted.used()) {
-      histogram.addBuckets(bucket).addCounts(shifted.at(bucket));
-    }
-    return histogram.build();
+        .setExact(ByteString.copyFrom(exact.toByteArray()))
+        .build();
   }
 
   private static void varints(ByteArrayOutputStream out, long... numbers) {

@@ -53,18 +53,6 @@ abstract class Work<T> extends CompletableFuture<T> implements Cluster.Abortable
     return chain;
   }
 
-  /** Returns work that has the given result if this one fails with an error of that kind. */
-  final Work<T> recover(Class<? extends RasputinException> kind, T result) {
-    Chain<T> chain = new Chain<>() {
-      @Override
-      public boolean completeExceptionally(Throwable error) {
-        return kind.isInstance(error) ? complete(result) : super.completeExceptionally(error);
-      }
-    };
-    chain.follow(this, chain::complete);
-    return chain;
-  }
-
   /** Work of several steps, of which one runs at a time. */
   static class Chain<T> extends Work<T> {
     private volatile Work<?> step;

@@ -59,8 +59,6 @@ class VectorsTest {
       row.getAsJsonArray("values")
           .forEach(value -> counter.add(value.getAsDouble(), row.get("time_ms").getAsLong()));
       var histogram = counter.histogram();
-      assertEquals(row.get("buckets"), JsonParser.parseString("" + histogram.getBucketsList()));
-      assertEquals(row.get("counts"), JsonParser.parseString("" + histogram.getCountsList()));
       assertEquals(row.get("exact").getAsString(),
           HexFormat.of().formatHex(histogram.getExact().toByteArray()));
     }
