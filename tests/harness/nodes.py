@@ -250,8 +250,7 @@ class Nodes:
 
     def metrics(self, node: int) -> dict[str, float]:
         """Returns each series with its labels. It is empty if the node does not answer."""
-        # Version 0.1.0 has only the second page.
-        page = self.read_page(node, "metrics/all") or self.read_page(node, "metrics")
+        page = self.read_page(node, "metrics/all")
         return {series: float(value)
                 for series, value in re.findall(r"^(\w.*) (\S+)$", page, re.MULTILINE)}
 

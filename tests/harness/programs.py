@@ -12,6 +12,11 @@ from typing import NamedTuple, Union
 
 Path = Union[str, "os.PathLike[str]"]
 
+# The last release is the only one whose programs may run beside today's.
+RELEASE = "4447a99"
+RELEASED_CLUSTER_VERSION = 15
+NEWEST_CLUSTER_VERSION = 16
+
 
 class Programs(NamedTuple):
     """The two programs of one version."""
@@ -35,11 +40,8 @@ def bin_folder() -> str:
 
 
 @functools.cache
-def released(commit: str = "56288b8") -> Programs:
-    """Returns those of a release. The first use builds them.
-
-    The default is the last release with an older cluster version, whose upgrade can be finished.
-    """
+def released(commit: str = RELEASE) -> Programs:
+    """Returns those of a release. The first use builds them."""
     script = os.path.join(os.path.dirname(os.path.realpath(__file__)), "../released/programs.sh")
     done = subprocess.run([script, commit], stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode == 77:

@@ -8,6 +8,8 @@ behind.
 import re
 import sys
 
+_RELEASE = "4447a99"  # It is RELEASE of tests/harness/programs.py.
+
 
 class Step:
     """One step.
@@ -89,24 +91,26 @@ def _full_size(name, module, measure, amount, *arguments):
                 environment={"RASPUTIN_BIN": "{bin}", "TMPDIR": "{folder}"}.items())
 
 
-def _from_release(commit, suffix):
-    """The steps in which the programs of that release meet today's."""
-    return (Step("upgrades" + suffix, "replacements", 2,
-                 (*_PROGRAMS, "//tests/released:upgrade_load"),
-                 ["tests/released/upgrade.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
-                  "{amount}", "--commit", commit], alone=True, amounts=r"^(\d+) replacements, ",
-                 violations=r"^\d+ replacements, (\d+) wrong",
-                 also=(("operations", r", history of (\d+) "),), seconds_max=2 * 3600,
-                 release=commit),
-            Step("finish" + suffix, "finishes", 1, _PROGRAMS,
-                 ["tests/released/finish_test.py", "--bin", "{bin}", "--commit", commit],
-                 alone=True, amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release=commit))
+def _replacements(name, script, **more):
+    """A step in which nodes go from the last release to today's program and back."""
+    return Step(name, "replacements", 2, (*_PROGRAMS, "//tests/released:upgrade_load"),
+                ["tests/released/" + script, "--bin", "{bin}", "--folder", "{folder}", "--rounds",
+                 "{amount}"], alone=True, amounts=r"^(\d+) replacements, ",
+                violations=r"^\d+ replacements, (\d+) wrong", seconds_max=2 * 3600,
+                release=_RELEASE, **more)
 
 
-def _released_drivers(commit, libraries, suffix):
-    """A step in which the drivers of that release play with those libraries."""
-    return Step(f"{libraries}-libraries{suffix}", "released-scenarios", 1, _PROGRAMS,
-                ["tests/released/libraries.sh", commit, libraries], alone=True,
+def _mixed(name, release, script, *arguments):
+    """A test of tests/released in which the programs of that release take part."""
+    return Step(name, "finishes", 1, _PROGRAMS, ["tests/released/" + script, *arguments],
+                alone=True, amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release=release,
+                environment={"RASPUTIN_BIN": "{bin}"}.items())
+
+
+def _released_drivers(libraries):
+    """A step in which the drivers of the last release play with those libraries."""
+    return Step(f"{libraries}-libraries", "released-scenarios", 1, _PROGRAMS,
+                ["tests/released/libraries.sh", libraries], alone=True,
                 amounts=r"^clients: (\d+) passed", violations=r"^clients: \d+ passed, (\d+) failed",
                 seconds_max=2 * 3600, skip_code=_SKIPPED,
                 environment={"RASPUTIN_BIN": "{bin}"}.items())
@@ -179,16 +183,11 @@ STEPS = (
          violations=r"lost increments (\d+), with doubled ones (\d+); other wrong answers (\d+)|"
                     r"not noticed, (\d+) not repaired",
          also=(("operations", r"^  history of (\d+) operations"),)),
-    *_from_release("fef9d64", ""), *_from_release("8a8308a", "-from-0.2.0"),
-    *_from_release("055c51e", "-from-0.3.0"), *_from_release("56288b8", "-from-0.4.0"),
-    Step("rollback", "replacements", 2, (*_PROGRAMS, "//tests/released:upgrade_load"),
-         ["tests/released/rollback.py", "--bin", "{bin}", "--folder", "{folder}", "--rounds",
-          "{amount}"], alone=True, amounts=r"^(\d+) replacements, ",
-         violations=r"^\d+ replacements, (\d+) wrong", seconds_max=3600, release="055c51e"),
-    *(_released_drivers(commit, libraries, suffix)
-      for commit, suffix in (("8a8308a", ""), ("055c51e", "-from-0.3.0"),
-                             ("56288b8", "-from-0.4.0"))
-      for libraries in ("released", "today")),
+    _replacements("upgrades", "upgrade.py", also=(("operations", r", history of (\d+) "),)),
+    _replacements("rollback", "rollback.py"),
+    _mixed("finish", _RELEASE, "finish_test.py", "--mixed"),
+    _mixed("older-cluster", "56288b8", "older_test.py", "--commit", "56288b8"),
+    _released_drivers("released"), _released_drivers("today"),
     Step("released-examples", "released-scenarios", 1, _PROGRAMS,
          ["tests/released/manual_tools.py"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=3600, skip_code=_SKIPPED, environment={"RASPUTIN_BIN": "{bin}"}.items()),
@@ -199,7 +198,7 @@ STEPS = (
          ["tests/packaging/install/run.sh"], alone=True, amounts=r"^Ran (\d+) tests",
          seconds_max=2 * 3600, skip_code=_SKIPPED),
     Step("kubelet", "installations", 1, (), ["tests/packaging/kubelet/run.sh"], alone=True,
-         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release="56288b8"),
+         amounts=r"^Ran (\d+) tests", seconds_max=2 * 3600, release=_RELEASE),
     *(Step(f"first-run-{debian}-{user}", "installations", 1, (),
            ["tests/packaging/install/first_run.sh", debian, user], alone=True, seconds_max=3600,
            skip_code=_SKIPPED)

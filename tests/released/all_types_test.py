@@ -9,26 +9,22 @@ import contextlib
 import json
 import math
 import os
-import pathlib
 import re
-import struct
 import subprocess
-import tempfile
-import time
 import unittest
 
 from tests.harness import nodes
 from tests.harness.callers import Caller, request_of
-from tests.harness.programs import TODAY, bin_folder
+from tests.harness.programs import bin_folder
 from tests.harness.waiting import until
 from tests.system.collections.prometheus_case import READ, WRITE, series_of
 from tests.system.collections.prometheus_server import post_write
+import recordings
 
-RECORDINGS = sorted(pathlib.Path("tests/released").absolute().glob("*/types"))
-SHIM = os.path.join(bin_folder(), "tests/system/problems/fault_shim.so")
+RECORDINGS = sorted(recordings.FOLDER.glob("*/types"))
 EDIT_ROWS = os.path.join(bin_folder(), "tests/system/problems/edit_rows")
 # The directories name their addresses.
-BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400, "56288b8": 27600}
+BASE_PORTS = {"8a8308a": 27200, "055c51e": 27400, "56288b8": 27600, "4447a99": 27900}
 SPAN = ("--from=2026-12-01T00:00:00Z", "--to=2027-02-01T00:00:00Z")  # It covers all recordings.
 SAMPLED = b"node_load"
 FIRST = "8a8308a"  # This release has no keyspaces, no relative buckets and no Prometheus samples.
@@ -38,25 +34,10 @@ UNPACKED = (FIRST, "055c51e")  # Later releases pack samples as they arrive.
 class AllTypesTest(unittest.TestCase):
     def begin(self, recording, count=3, seconds=600):
         """Returns nodes that have not started, so many seconds after the recording."""
-        folder = pathlib.Path(self.enterContext(
-            tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
-        self.recorded = (int((recording / "snapshot.txt").read_text()) >> 16) // 1000
-        faults = folder / "faults"
-        shift = self.recorded + seconds - int(time.time())
-        faults.write_bytes(struct.pack("q", shift).ljust(64, b"\0"))
-        self.then = ["env", f"LD_PRELOAD={SHIM}", f"RASPUTIN_TEST_FAULTS={faults}"]
-        self.rasputin = folder / "rasputin"
-        self.rasputin.write_text(f'#!/bin/sh\nexec {" ".join(self.then)} {TODAY.rasputin} "$@"\n')
-        self.rasputin.chmod(0o755)
-        base = BASE_PORTS[recording.parent.name]
-        self.etcd_port = base + 30
-        return nodes.Nodes(str(folder), base, count)
-
-    def start(self, cluster):
-        for node in range(cluster.count):
-            cluster.kill(node)
-        for node in range(cluster.count):
-            cluster.start(node, TODAY, [f"--etcd-ports={self.etcd_port + node}"], prefix=self.then)
+        folder = recordings.scratch(self)
+        recorded = (int((recording / "snapshot.txt").read_text()) >> 16) // 1000
+        return recordings.Cluster(folder, BASE_PORTS[recording.parent.name], count,
+                                  recordings.at_time(folder, recorded + seconds))
 
     def output(self, *command):
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
@@ -65,16 +46,15 @@ class AllTypesTest(unittest.TestCase):
         return done.stdout
 
     def do(self, cluster, *words):
-        return self.output(self.rasputin, "--endpoints", cluster.endpoints(), "--timeout=60s",
-                           *words)
+        return cluster.check(*words).stdout.decode()
 
     def expect(self, cluster, recording, name, *arguments):
         is_first = recording.parent.name == FIRST
         if not is_first:
-            arguments = (f"{cluster.host(0)}:{self.etcd_port}", *arguments)
-        self.assertEqual(
-            self.output(recording / "show.sh", self.rasputin, cluster.endpoints(), *arguments),
-            (recording / name).read_text())
+            arguments = (cluster.etcd_endpoint(), *arguments)
+        self.assertEqual(self.output(recording / "show.sh", cluster.programs.rasputin,
+                                     cluster.endpoints(), *arguments),
+                         (recording / name).read_text())
         self.expect_quantiles(cluster, is_first)
         if "--user" in (recording / "show.sh").read_text():
             self.expect_rights(arguments[0])
@@ -105,29 +85,33 @@ class AllTypesTest(unittest.TestCase):
         # The first release stated 0.5% of 1 + v, which is 0.6% of the least quantile.
         self.assertAlmostEqual(point["error"], math.expm1(0.005) * (6 / 5 if is_first else 1), 4)
 
-    def finish_upgrade(self, cluster):
-        """Returns whether the cluster version has risen."""
-        def version(*flags):
-            done = cluster.cli("cluster", "upgrade", "--output=json", *flags)
-            return done.returncode == 0 and json.loads(done.stdout)["cluster_version"]
-        before = until(version, cluster.log_tails)
-        return until(lambda: version("--finish"), cluster.log_tails) > before
-
-    def test_directories_hold_the_same_before_and_after_the_upgrade_is_finished(self):
+    def test_directories_hold_the_same_at_once_and_at_the_newest_cluster_version(self):
         self.assertTrue(RECORDINGS)
         for recording in RECORDINGS:
             with self.subTest(recording.parent.name), self.begin(recording) as cluster:
-                for node in range(cluster.count):
-                    nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
-                self.start(cluster)
+                cluster.unpack(recording)
+                cluster.restart()
                 self.expect(cluster, recording, "content.txt")
-                if self.finish_upgrade(cluster):
-                    self.start(cluster)
-                    self.expect(cluster, recording, "content.txt")
-                self.verify(cluster)
-                self.assertEqual(self.halted(cluster), set(), "an upgrade raises no false alarm")
-                if recording.parent.name not in UNPACKED:  # The others need an unfinished upgrade.
-                    self.pack(cluster, recording)
+                cluster.reach_newest_version()
+                cluster.restart()
+                self.expect(cluster, recording, "content.txt")
+                cluster.verify()
+                self.assertEqual(cluster.halted(), set(), "an upgrade raises no false alarm")
+                self.pack(cluster, recording)
+
+    def go_on_without(self, late):
+        for recording in RECORDINGS:
+            with self.subTest(recording.parent.name, late=late), self.begin(recording) as cluster:
+                cluster.unpack(recording)
+                cluster.start_with_a_late_node(
+                    late, lambda: self.expect(cluster, recording, "content.txt"))
+
+    def test_directories_hold_the_same_with_one_node_down(self):
+        self.go_on_without(0)
+
+    def test_any_other_node_may_be_down(self):
+        for late in (1, 2):
+            self.go_on_without(late)
 
     def sums(self, cluster, collection):
         """Returns what no roll-up may change, for each metric."""
@@ -166,7 +150,6 @@ class AllTypesTest(unittest.TestCase):
                 f"--levels={first}:0:1,{2 * level.levels[0].interval_ms}ms:0:1")
         caller.ok("TimeseriesService/Record", collection="ageing", replace=True,
                   cells=scan("metrics"))
-        self.finish_upgrade(cluster)
         self.do(cluster, "collection", "update", "ageing",
                 f"--levels={first}:{first}:1,{2 * level.levels[0].interval_ms}ms:0:1")
         until(lambda: all(cell.level == 1 for cell in scan("ageing")), cluster.log_tails)
@@ -181,24 +164,7 @@ class AllTypesTest(unittest.TestCase):
         self.assertIn("rtt", packed("metrics"))
         self.assertEqual((self.sums(cluster, "metrics"), samples("metrics")), before)
         self.expect_quantiles(cluster, recording.parent.name == FIRST)
-        self.verify(cluster)
-
-    def test_series_read_the_same_after_they_were_packed(self):
-        for recording in (one for one in RECORDINGS if one.parent.name in UNPACKED):
-            with self.subTest(recording.parent.name), self.begin(recording) as cluster:
-                for node in range(cluster.count):
-                    nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
-                self.start(cluster)
-                self.pack(cluster, recording)
-
-    def verify(self, cluster):
-        """Compares until all replicas have taken part and are equal."""
-        until(lambda: cluster.run(TODAY, ["range", "verify"]).returncode == 0, cluster.log_tails)
-
-    def halted(self, cluster):
-        """Returns the node and the range of each file of evidence."""
-        return {(node, int(file.name.split("-")[1])) for node in range(cluster.count)
-                for file in cluster.storage(node).glob("evidence/*")}
+        cluster.verify()
 
     def test_a_changed_added_or_removed_row_of_each_type_is_found_and_healed(self):
         for recording in (one for one in RECORDINGS if one.parent.name != FIRST):
@@ -207,11 +173,10 @@ class AllTypesTest(unittest.TestCase):
 
     def damage_and_heal(self, recording):
         with self.begin(recording) as cluster:
-            for node in range(cluster.count):
-                nodes.unpack(recording / f"node{node}.tar.xz", cluster.folder)
-            self.start(cluster)
-            self.finish_upgrade(cluster)
-            self.verify(cluster)
+            cluster.unpack(recording)
+            cluster.restart()
+            cluster.reach_newest_version()
+            cluster.verify()
             listed = json.loads(self.do(cluster, "collection", "ls", "--output=json"))
             chosen = {one["type"]: one["id"] for one in listed}
             self.assertEqual(len(chosen), 5)
@@ -221,9 +186,9 @@ class AllTypesTest(unittest.TestCase):
             for node, edit in enumerate(("change", "add", "remove")):
                 cluster.stop(node)
                 self.output(EDIT_ROWS, cluster.storage(node), edit, *map(str, ids))
-                cluster.start(node, TODAY, [f"--etcd-ports={self.etcd_port + node}"], self.then)
-                self.verify(cluster)
-                found = [owners[one] for where, one in self.halted(cluster) if where >= node]
+                cluster.start(node)
+                cluster.verify()
+                found = [owners[one] for where, one in cluster.halted() if where >= node]
                 self.assertCountEqual(found, ids, edit)
             self.expect(cluster, recording, "content.txt")
 
@@ -232,49 +197,72 @@ class AllTypesTest(unittest.TestCase):
             with self.subTest(recording.parent.name), self.begin(recording) as cluster:
                 nodes.unpack(recording / "backup.tar.xz", cluster.folder)
                 backup = os.path.join(cluster.folder, "backup")
-                self.start(cluster)
+                cluster.restart()
                 self.do(cluster, "cluster", "init")
                 self.do(cluster, "verify-backup", backup)
                 self.do(cluster, "restore", backup)
                 self.expect(cluster, recording, "restored.txt", "restored")
+                cluster.verify()
+                cluster.kill(2)
+                self.expect(cluster, recording, "restored.txt", "restored")
+                cluster.start(2)
                 self.pack(cluster, recording)
 
-    def test_a_follower_copies_the_series_again_at_its_start_and_at_the_finish(self):
+    def test_a_follower_copies_all_collections_again_once_if_an_older_program_saved_them(self):
         (recording,) = (one for one in RECORDINGS if one.parent.name == "56288b8")
         with self.begin(recording, seconds=-10) as cluster:  # No restart hides a rollback.
-            for name in ("node0", "node1", "node2", "backup"):
-                nodes.unpack(recording / f"{name}.tar.xz", cluster.folder)
-            self.start(cluster)
+            cluster.unpack(recording)
+            nodes.unpack(recording / "backup.tar.xz", cluster.folder)
+            cluster.restart()
+            cluster.reach_newest_version()
             backup = os.path.join(cluster.folder, "backup")
-            for finishes, copied in ((False, ["metrics"]), (True, ["metrics"]), (False, [])):
-                with nodes.spawn([self.rasputin, "--endpoints", cluster.endpoints(), "backup",
-                                  backup, "--follow", "--timeout=60s"], stdout=subprocess.PIPE,
-                                 stderr=subprocess.PIPE, text=True) as follower:
+            saved = ["accounts", "default", "events", "fast", "files", "metrics"]
+            for copied in (saved, []):
+                with nodes.spawn(cluster.command_line("backup", backup, "--follow", "--timeout=1m"),
+                                 stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                                 text=True) as follower:
                     for _ in range(2):
                         follower.stdout.readline()
-                    if finishes:
-                        self.finish_upgrade(cluster)
                     follower.terminate()
                     notes = follower.communicate()[1]
                 self.assertEqual(follower.returncode, 0, notes)
-                self.assertEqual(re.findall(r"'(\w+)' is saved from", notes), copied, notes)
+                self.assertCountEqual(re.findall(r"'(\w+)' is saved from", notes), copied, notes)
             self.do(cluster, "restore", backup, "--collection=metrics", "--into=copy")
             self.assertEqual(self.sums(cluster, "copy"), self.sums(cluster, "metrics"))
 
     def test_the_encrypted_continuous_backup_is_restored_only_with_its_key(self):
-        recordings = [one for one in RECORDINGS if (one / "window.tar.xz").exists()]
-        self.assertTrue(recordings)
-        for recording in recordings:
+        with_window = [one for one in RECORDINGS if (one / "window.tar.xz").exists()]
+        self.assertTrue(with_window)
+        for recording in with_window:
             with self.subTest(recording.parent.name), self.begin(recording, count=1) as cluster:
                 nodes.unpack(recording / "window.tar.xz", cluster.folder)
                 window = os.path.join(cluster.folder, "window")
                 key = f"--key-file={recording}/window_key.txt"
-                self.start(cluster)
+                cluster.restart()
                 self.do(cluster, "cluster", "init")
                 self.assertIn(b"--key-file", cluster.check("restore", window, code=4).stderr)
                 self.do(cluster, "verify-backup", window, key)
                 self.do(cluster, "restore", window, key)
                 self.expect(cluster, recording, "window.txt", "restored")
+
+    def test_a_restore_tells_of_samples_that_a_backup_of_0_4_0_may_bring_back(self):
+        recording = recordings.FOLDER / "56288b8/samples_back"
+        with self.begin(recording, count=1) as cluster:
+            nodes.unpack(recording / "backups.tar.xz", cluster.folder)
+            cluster.start_cluster()
+
+            def restore(name, code=0):
+                return cluster.check("restore", f"{cluster.folder}/backups/{name}",
+                                     "--collection=t", "--into", name, code=code).stderr
+            restore("overtaken")
+            self.assertIn(b"MAY COME BACK in 1 series of 't', such as m{host=\"a\"}",
+                          restore("deleted", code=1))
+            with contextlib.closing(Caller(cluster.endpoint(0))) as caller:
+                cells = caller.ok("TimeseriesService/Scan", collection="deleted").cells
+            self.assertEqual(sorted(cell.labels["host"] for cell in cells)[:2], ["a", "b"])
+            restore("grown")
+            self.assertIn(b"REPLACED SAMPLES MAY COME BACK in 't', such as those of m{",
+                          restore("replaced", code=1))
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Exits with 77 and says why, unless the releases up to 0.3.0 can be built here.
+# Exits with 77 and says why, unless the releases can be built here.
 set -euo pipefail
 if ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release ||
   ! "$(dirname "${BASH_SOURCE[0]}")/../../third_party/install.sh" --possible build; then

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Plays a release's own scenarios with its own drivers against today's server.
+# Plays the last release's own scenarios with its own drivers against today's server.
 #
-#   tests/released/libraries.sh COMMIT released|today [LANGUAGE...] [--only REGEX] [--driver REGEX]
+#   tests/released/libraries.sh released|today [LANGUAGE...] [--only REGEX] [--driver REGEX]
 #
 #   released  the drivers use the libraries of that release
 #   today     the drivers are built, unchanged, with today's libraries
@@ -10,12 +10,12 @@
 # arguments, all languages with a package play. That of C contains the C++ client.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
-if [[ ! "${2:-}" =~ ^(released|today)$ ]]; then
+if [[ ! "${1:-}" =~ ^(released|today)$ ]]; then
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self" >&2
   exit 2
 fi
-commit="$1" libraries="$2"
-shift 2
+commit=4447a99 libraries="$1"
+shift
 [[ $# -gt 0 ]] || set -- python go java node ruby c
 root="$(realpath "$(dirname "$self")/../..")"
 RASPUTIN_BIN="$(realpath "${RASPUTIN_BIN:-$root/bazel-bin}")"
@@ -32,7 +32,7 @@ flock 9
 rm -rf "$tree"
 mkdir "$tree"
 git archive "$commit" | tar -x -C "$tree"
-# The suite of 0.3.0 asks git for the files of a library.
+# The suite asks git for the files of a library.
 git init -q "$tree"
 chosen=()
 if [[ "$libraries" == today ]]; then
@@ -40,22 +40,20 @@ if [[ "$libraries" == today ]]; then
   git ls-files -z --cached --others --exclude-standard api client VERSION |
     tar -c --null --files-from=- --ignore-failed-read | tar -x -C "$tree"
   git archive "$commit" client/test.sh | tar -x -C "$tree"
-  # A run now checks its reads as it goes [L-31], so no commit follows a failed function.
-  left_out='a_failed_function_writes_nothing|a_failed_function_hands_its_turn_on'
-  echo "left out, because they await a commit after a failed function: ${left_out/|/ and }"
-  left_out+='|each_call_and_field_is_reachable_or_excused'
-  echo "left out, because old drivers cannot reach new fields: ${left_out##*|}"
-  if [[ "$(git show "$commit:VERSION")" == 0.3.0 ]]; then
-    breaks=appends_without_a_key_take_the_partitions_in_turn
-    breaks+='|a_file_that_changes_meanwhile_is_not_published'
-    echo "left out, because they demand what broke programs of 0.2.0: ${breaks/|/ and }"
-    left_out+="|$breaks"
-  fi
+  # Released drivers cannot reach new fields.
+  left_out=each_call_and_field_is_reachable_or_excused
+  # These scenarios demand what only nodes before 0.5.0 needed.
+  left_out+='|a_list_has_all_pages_or_the_first_of_an_older_node'
+  left_out+='|a_run_sees_one_state_on_older_nodes_too'
+  left_out+='|a_recorder_gives_an_older_node_its_buckets_under_the_same_id'
+  left_out+='|a_leader_is_checked_again_after_a_reconnect'
+  left_out+='|a_released_node_in_a_leaders_place_executes_nothing'
+  left_out+='|a_released_leader_is_used_if_it_is_an_endpoint'
+  left_out+='|only_leaders_among_the_endpoints_are_called_by_default'
+  echo "left out: ${left_out//|/, }"
   chosen=(--only "^(?!$left_out)")
-  if [[ "$(git show "$commit:VERSION")" != 0.2.0 ]]; then
-    # Today's BUILD files need today's rules, so the C library is built with CMake, as it ships.
-    sed -i 's/^long=.*/long=true/' "$tree/tests/clients/c/run.sh"
-  fi
+  # Today's BUILD files need today's rules, so the C library is built with CMake, as it ships.
+  sed -i 's/^long=.*/long=true/' "$tree/tests/clients/c/run.sh"
 fi
 
 # Both kinds of libraries then get the same flags of Go, and share a cache that is not today's.

@@ -113,7 +113,9 @@ class Desk(contextlib.ExitStack):
         return output.strip()
 
     def find(self, pattern: str) -> list[Example]:
-        return [one for one in self.examples if re.search(pattern, one.text)]
+        found = [one for one in self.examples if re.search(pattern, one.text)]
+        assert found, f"no example has the pattern {pattern}"
+        return found
 
     def play(self, pattern: str, *placeholders: tuple[str, str], shows: str = "") -> None:
         """Plays the commands in which the pattern occurs. Their output must contain `shows`."""

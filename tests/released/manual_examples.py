@@ -13,12 +13,12 @@ import textwrap
 from typing import NamedTuple
 
 FOLDER = pathlib.Path(__file__).absolute().parent
-RELEASES = sorted(path.parent.name for path in FOLDER.glob("*/manual.json"))
+RELEASES = [path.parent.name for path in FOLDER.glob("*/manual.json")]  # Only the last has one.
 # The cases of manual_tools.py run the blocks whose labelled text has these patterns.
 WITH_TOOLS = {
-    "credentials": r"^client/\w+/(?s:.*)node1(?s:.*)certs/|^api/\S+ (go|js) (?s:.*)node1",
     "etcd": r"kube-apiserver|etcdutl|--from https://etcd1",
-    "metrics": r"OTEL_|remote_write:|prometheus --",
+    "grpcurl": r"^docs/guide/grpcurl",
+    "metrics": r"OTEL_|remote_(write|read):|prometheus --",
     "s3": r"rasputin backup s3://|credential_process",
     "tarball": r"tar -xf",
     "fixtures": r"rasputin\.testing|rasputintest\.",
@@ -26,7 +26,7 @@ WITH_TOOLS = {
 # tests/packaging/kubernetes/overlays_test.py runs each block with only the first of these patterns.
 FOR_KUBERNETES = r"kubectl |^(resources|components|patches):"
 BEYOND_CONTROL_PLANE = r"buildah push|kubectl .*\b(exec|logs|port-forward) |cert_manager"
-_PAGE = re.compile(r"(?!ARCHITECTURE|STYLE|CONTRIBUTING)\w+\.md|(docs|deploy)/.*\.md|"
+_PAGE = re.compile(r"README\.md|(docs|deploy)/.*\.md|"
                    r"(api|client(/(c|go|java|node|python|ruby))?)/README\.md")
 _BLOCK = re.compile(r"(?m)^( *)```(\w*)\n((?s:.*?))^\1```$|(?<=\n\n)((?: {4,}\S.*\n)+)")
 

@@ -1,6 +1,6 @@
-"""Sets up what the examples of the released manuals presuppose, and plays them in a fitting order.
+"""Sets up what the examples of the released manual presuppose, and plays them in a fitting order.
 
-A scene finds examples by their text, so it serves every release that has them.
+A scene finds examples by their text.
 """
 
 import re
@@ -28,15 +28,22 @@ def _found(desk: Desk, stores: int = 3) -> None:
         _await_store(desk, store)
 
 
+def _page(example: Example) -> str:
+    """The Python of this reference continues that of the guide to logs."""
+    if (example.page, example.language) == ("docs/reference/collections.md", "python"):
+        return "docs/guide/logs.md, continued"
+    return example.page
+
+
 def is_of_guide(example: Example) -> bool:
-    return bool(re.fullmatch(r"\w+\.md|docs/guide/.*", example.page) and
+    return bool(re.fullmatch(r"README\.md|docs/guide/(?!grpcurl).*", _page(example)) and
                 example.language in ("console", "python") and
                 not re.search(r"stub\.|pytest", example.text))
 
 
 def guides(desk: Desk) -> None:
     desk.do(f"{_SINGLE}; {_SERVES}")
-    for example in sorted(desk.examples, key=lambda one: (one.page, one.language)):
+    for example in sorted(desk.examples, key=lambda one: (_page(one), one.language)):
         if is_of_guide(example):
             desk.play_with_output(example)
 
@@ -53,8 +60,7 @@ def one_node(desk: Desk) -> None:
         for name in orders copy photos; do rasputin collection create $name; done
         rasputin kv set eu/1 paid --collection orders
         printf 'id;name\n7;Ada\n' >people.csv""")
-    desk.play(r"^rasputin kv set greeting", shows="hello")
-    desk.play(r"^rasputin (kv export|collection update photos|cluster upgrade|bench)")
+    desk.play(r"^rasputin (kv export|collection update photos|cluster (upgrade|settings)|bench)")
     desk.play(r"^rasputin (--help|collection holds)")
     desk.do("kill $!; wait $!")
     desk.play(r"^rasputind verify")
@@ -79,8 +85,6 @@ def tutorial(desk: Desk) -> None:
 
 
 def keyspace(desk: Desk) -> None:
-    if not desk.find("etcdctl put"):
-        return
     desk.do(f"{_SINGLE} --etcd-keyspace=k8s; await 'etcdctl get greeting'")
     desk.play_with_output(*desk.find("etcdctl put"))
     desk.do("rasputin backup monday")
@@ -88,8 +92,6 @@ def keyspace(desk: Desk) -> None:
 
 
 def keyspace_security(desk: Desk) -> None:
-    if not desk.find("--etcd-tls"):
-        return
     desk.do(f"{_SINGLE} --etcd-keyspace=k8s; await 'etcdctl get greeting'")
     desk.play(r"^etcdctl user add", ("user add", "user add --new-user-password=secret"),
               ("auth enable", "auth enable\netcdctl --user=app:secret put /app/a 1"))
@@ -106,8 +108,6 @@ def keyspace_security(desk: Desk) -> None:
 
 
 def backups(desk: Desk) -> None:
-    if not desk.find("rasputin backup"):
-        return
     empty = f"crash new1; rm -r new1; ON=new1 {_SINGLE}; {_NEW_IS_READY}\n"
     desk.do(f"""ON=new1 {_SINGLE}; {_SINGLE}; {_SERVES}; rasputin collection create orders
         rasputin kv set eu/1 paid --collection orders; {_NEW_IS_READY}""")
@@ -127,30 +127,12 @@ def backups(desk: Desk) -> None:
               ("2026-03-17T09:41:00Z", "$moment"), ("-10m", "$moment"))
 
 
-def loopback_cluster(desk: Desk) -> None:
-    if not desk.find("^bazel-bin/server"):
-        return
-    desk.do(f"""mkdir -p _rasputin_test/node4
-        for n in 0 1 2; do
-          bin/rasputind --seed-peers=127.0.0.1:7770,127.0.0.1:7771,127.0.0.1:7772 \
-            --advertise-host=127.0.0.1 --peer-port=777$n --cli-port=888$n --http-port=909$n \
-            --storage-dir=data$n &>log$n &
-        done
-        rasputin --timeout 1m cluster init; {_SERVES}""")
-    desk.play(r"^bazel-bin/client")
-    desk.play(r"^bazel-bin/server", ("&\n", "&\nawait 'curl -fs 127.0.0.1:9093/readyz'\n"))
-
-
 def maintenance(desk: Desk) -> None:
-    first = r"^rasputind --advertise-host=node1"
-    if not desk.find(first):
-        return
     desk.do(f"for n in 2 3; do ON=node$n rasputind {_SEEDS}; done")
-    desk.play(first)
-    desk.play(r"^until curl|^rasputin store drain 3")
+    desk.play(r"^rasputind --advertise-host=node1")
+    desk.play(r"^until rasputin store ok-to-stop|^rasputin store drain 3")
     desk.do("rasputin collection create orders; rasputin plan pause")
-    desk.play(r"^rasputind --advertise-host=node4.*\nrasputin store ls")
-    desk.do(f"[ -e node4 ] || ON=node4 rasputind {_SEEDS}")
+    desk.do(f"ON=node4 rasputind {_SEEDS}")
     _await_store(desk, 4)
     neighbours = "$(rasputin range ls --collection orders | awk 'NR > 1 {print $1}')"
     # The halves must stay on the same stores, so the cluster moves replicas again only at the end.
@@ -159,25 +141,21 @@ def maintenance(desk: Desk) -> None:
 
 
 def retirement(desk: Desk) -> None:
-    if desk.find("^rasputin store decommission"):
-        _found(desk, stores=4)
-        desk.do("rasputin plan resume")
-        desk.play("^rasputin store decommission")
+    _found(desk, stores=4)
+    desk.do("rasputin plan resume")
+    desk.play("^rasputin store decommission")
 
 
 def retirement_by_name(desk: Desk) -> None:
-    if desk.find("decommission node3"):
-        _found(desk, stores=4)
-        desk.do("rasputin collection create orders")
-        desk.play("RANGE remove STORE", ("NAME", "orders"), ("STORE", "2"),
-                  ("RANGE", "$(rasputin range ls --collection orders | awk 'NR == 2 {print $1}')"))
-        desk.do("rasputin plan resume")
-        desk.play("decommission node3")
+    _found(desk, stores=4)
+    desk.do("rasputin collection create orders")
+    desk.play("RANGE remove STORE", ("NAME", "orders"), ("STORE", "2"),
+              ("RANGE", "$(rasputin range ls --collection orders | awk 'NR == 2 {print $1}')"))
+    desk.do("rasputin plan resume")
+    desk.play("decommission node3")
 
 
 def zones(desk: Desk) -> None:
-    if not desk.find("--prefer-leaders"):
-        return
     for node, zone in enumerate("abcab", 1):
         desk.do(f"ON=node{node} rasputind {_SEEDS} --locality=region=eu,zone={zone}")
     desk.do("export RASPUTIN_ENDPOINTS=node1:8880; rasputin --timeout 1m cluster init")
@@ -191,8 +169,6 @@ def zones(desk: Desk) -> None:
 
 
 def dead_node(desk: Desk) -> None:
-    if not desk.find("^rasputin store withdraw"):
-        return
     _found(desk)
     desk.do(f"crash node3; {_SERVES}")
     desk.play(r"^rasputin store withdraw")
@@ -207,18 +183,11 @@ def lost_majority(desk: Desk) -> None:
     desk.do("crash node1 node2 node3; ON=node1")
     folder = ("=disk ", "=disk/data ")
     desk.play(r"recover inspect .*=2,3 ", folder, shows="HAS LOST ITS MAJORITY")
-    desk.play(r"recover lost-majority .*=2,3 ", folder,
-              ("[--reports=$HOME/store1.json,$HOME/store4.json]", ""), shows="Done")
+    desk.play(r"recover lost-majority .*=2,3 ", folder, shows="Done")
     assert desk.do(f"rasputind {_SEEDS}; rasputin --timeout 1m kv get greeting") == "hello"
-    if desk.find("add 1000004"):
-        desk.do(f"ON=node4 rasputind {_SEEDS}")
-        _await_store(desk, 1000004)
-        desk.play("add 1000004")
 
 
 def lost_zone(desk: Desk) -> None:
-    if not desk.find("LOST.json"):
-        return
     _found(desk, stores=6)
     # Range 2 is lost only once store 1 has deleted its replica for good.
     desk.do("""held() { curl -s node1:9090/metrics | sed -n 's/^rasputin_replicas //p'; }
@@ -239,8 +208,6 @@ def _generate_stubs(desk: Desk) -> None:
 
 
 def security(desk: Desk) -> None:
-    if not desk.find("^rasputind --certs-dir"):
-        return
     desk.play(r"^rasputin certs create .*\nfor node")
     for node in ("node1", "node2", "node3"):
         desk.do(f"ON={node}")
@@ -283,13 +250,9 @@ except grpc.RpcError as error:
 
 
 def stubs(desk: Desk) -> None:
-    if not desk.find("^API="):
-        return
     desk.do(f"""{_SINGLE}; {_SERVES}; rasputin collection create files --type object
         cp --no-preserve=mode api/examples/*.py .""")
     _generate_stubs(desk)
-    desk.play_file(r'^"""Sets a key', "sh -c 'python3 $0 127.0.0.1:8880' safe_write.py",
-                   shows="value hello")
     desk.play(r"^python3 \w+\.py")
     desk.play_file(r"^def messages", "python3 objects.py", _OBJECTS, shows="the report")
     desk.play_file(r"def error_detail", "python3 errors.py", _ERRORS, shows="INVALID_ARGUMENT")
@@ -312,5 +275,5 @@ def several_stores(desk: Desk) -> None:
 
 
 ALL = (guides, python_library, one_node, throwaway_node, tutorial, keyspace, keyspace_security,
-       backups, loopback_cluster, maintenance, retirement, retirement_by_name, zones, dead_node,
-       lost_majority, lost_zone, security, stubs, flag_file, several_stores)
+       backups, maintenance, retirement, retirement_by_name, zones, dead_node, lost_majority,
+       lost_zone, security, stubs, flag_file, several_stores)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Plays the examples of the released manuals that need downloaded tools or a built package.
+"""Plays the examples of the released manual that need downloaded tools or a built package.
 
 Usage: [RASPUTIN_BIN=FOLDER] tests/released/manual_tools.py [-k CASE]...
 
@@ -20,6 +20,7 @@ sys.path.insert(0, os.getcwd())
 
 from tests.etcd.programs import supplies
 from tests.harness import control_plane, downloads, network, s3
+from tests.harness.programs import RELEASE
 from tests.released import manual_examples
 from tests.released.manual_desk import MACHINES, Desk
 
@@ -27,28 +28,9 @@ _ROOT = pathlib.Path.cwd()
 _PATTERNS = manual_examples.WITH_TOOLS
 _SINGLE = "rasputind --single-node --storage-dir=disk/data"
 _SERVES = "await 'rasputin kv set greeting hello'"
-_GO = """package main
-import ("context"; "fmt"; rasputin "rasputin.example/rasputin.git/client/go")
-func main() {
-%s
-if err != nil { panic(err) }
-entry, err := client.Get(context.Background(), "greeting")
-fmt.Println(string(entry.Value), err)
-}"""
 _GO_TEST = """package main
 import ("context"; "testing"; "rasputin.example/rasputin.git/client/go/rasputintest")
 %s"""
-_JAVA = """import java.nio.file.Path; import java.time.Duration; import java.util.Optional;
-import java.util.concurrent.CompletableFuture; import rasputin.client.*;
-class Main { public static void main(String[] arguments) {
-%s
-System.out.println(client.get("greeting").orElseThrow().value().utf8());
-client.close();
-}}"""
-_NODE = """import { Client } from 'rasputin-client';
-%s
-console.log(String((await client.get('greeting')).value));
-await client.close();"""
 _SENDER = """
 from opentelemetry.exporter.otlp.proto.grpc.metric_exporter import OTLPMetricExporter
 from opentelemetry.sdk.metrics import MeterProvider, export
@@ -59,13 +41,14 @@ _TOOLS: dict[str, pathlib.Path] = {}
 
 
 def setUpModule() -> None:
-    for language in ("go", "java", "node"):
-        downloads.run(f"tests/clients/{language}/run.sh", "prepare")
+    downloads.run("tests/clients/go/run.sh", "prepare")
     downloads.run("third_party/install.sh", "deploy")
     with contextlib.suppress(unittest.SkipTest):  # Only test_s3 is skipped then.
         s3.install()
     library_tools = subprocess.check_output(["tests/clients/python/run.sh", "tools"], text=True)
+    grpcurl = subprocess.check_output(["third_party/conda.sh", "--lock", "grpcurl"], text=True)
     _TOOLS.update(
+        grpcurl=pathlib.Path(grpcurl.strip()),
         library_python=pathlib.Path(library_tools.strip(), "python"),
         etcd=supplies.etcd(), etcdutl=supplies.etcdutl(), kubernetes=control_plane.install(),
         python=downloads.python_with("otel-python", _ROOT / "tests/senders/requirements.txt"))
@@ -79,9 +62,9 @@ class ToolsTest(unittest.TestCase):
     def setUp(self) -> None:
         pattern = _PATTERNS[self._testMethodName.removeprefix("test_")]
         self.results: dict[manual_examples.Example, str] = {}
-        by_text = {one.text: one for commit in manual_examples.RELEASES
-                   for one in manual_examples.load(commit) if re.search(pattern, one.labelled())}
-        self.desk = self.enterContext(Desk(list(by_text.values()), self.results))
+        self.desk = self.enterContext(Desk(
+            [one for one in manual_examples.load(RELEASE) if re.search(pattern, one.labelled())],
+            self.results))
 
     def tearDown(self) -> None:
         self.assertTrue(self.desk.examples)
@@ -99,38 +82,10 @@ class ToolsTest(unittest.TestCase):
             export RASPUTIN_ENDPOINTS=node1:8880 RASPUTIN_CERTS_DIR=certs/root
             rasputin --timeout 1m cluster init; {_SERVES}""")
 
-    def build_go(self, name: str, text: str, verb: str = "build") -> None:
-        source = self.desk.home / f"{name}.go"
-        source.write_text(text)
-        subprocess.run(["bash", "-ec", 'source client/go/toolchain.sh; use_go; '
-                        'cd tests/clients/go; go $1 -o "${0%.go}" "$0"', source, verb], check=True)
-
-    def test_credentials(self) -> None:
-        desk = self.desk
-        self.start_with_tls()
-        desk.do(f"""rasputin role create shop --allow read:default
-            rasputin user create web --role shop; rasputin certs user web
-            rasputin token create web --out web.token --wait
-            unset RASPUTIN_ENDPOINTS RASPUTIN_CERTS_DIR
-            export XDG_CACHE_HOME={downloads.TOOLS.parent}
-            ln -s api protos; ln -s {downloads.TOOLS}/clients/node/newest/node_modules .""")
-        self.build_go("library", _GO % desk.find("CertsDir: ")[0].text)
-        self.build_go("stubs", desk.find("^package main")[0].text.replace(
-            "example.com/app", "rasputin.example/rasputin.git/client/go/gen"))
-        as_web = "RASPUTIN_CERTS_DIR=certs/web"
-        stand_ins = _ROOT / "tests/system/examples/stand_ins"
-        for pattern, command, around in (
-                ("CertsDir: ", "./library unused", "%s"),
-                ("^package main", f"{as_web} ./stubs unused", "%s"),
-                ("^const fs", f"{as_web} node stubs.js", "%s"),
-                ("^const client", "node library.mjs", _NODE),
-                (r"^RasputinClient\.", f"{_ROOT}/tests/clients/java/run.sh try Main.java",
-                 _JAVA % "RasputinClient client = %s"),
-                ("^client =", f"PYTHONPATH={_ROOT}/client/python/src:{stand_ins} python3 -B a.py",
-                 "import rasputin\n%sprint(client.get('greeting').value)"),
-                ("^Rasputin::", f"ruby -I {_ROOT}/client/ruby/lib -r rasputin a.rb",
-                 "puts %%q(%s).lines.map { eval(_1).get('greeting').text }")):
-            desk.play_file(pattern, command, around, shows="hello")
+    def test_grpcurl(self) -> None:
+        self.desk.do(f"{_SINGLE}; {_SERVES}; ln -s {_TOOLS['grpcurl']}/bin/grpcurl bin")
+        for example in self.desk.examples:
+            self.desk.play_with_output(example)
 
     def test_etcd(self) -> None:
         desk = self.desk
@@ -145,11 +100,6 @@ class ToolsTest(unittest.TestCase):
             await 'etcdctl --endpoints=https://node1:2379 $tls get moved'""")
         desk.play("etcd import k8s --follow", ("client.key", """client.key &>import.log &
             await 'grep "caught up" import.log'; kill -USR1 $!; wait $!"""))
-        self.assertIn("yes", desk.do("etcdctl --endpoints=https://node1:2379 $tls get moved"))
-        desk.do("""rasputin collection drop k8s --yes
-            await 'rasputin collection create k8s --type etcd'
-            await 'etcdctl --endpoints=https://node1:2379 $tls get moved'""")
-        desk.play("etcd import(?! k8s --follow)")
         self.assertIn("yes", desk.do("etcdctl --endpoints=https://node1:2379 $tls get moved"))
         desk.do("rasputin etcd export k8s k8s.db")
         desk.play("^etcdutl", ("/var/lib/etcd", "restored"))
@@ -176,15 +126,19 @@ class ToolsTest(unittest.TestCase):
             ask() {{ await "curl -s 127.0.0.1:9099/api/v1/query?query=$1 | grep $2"; }}
             both_ways() {{
               prometheus --config.file=$1 --web.listen-address=127.0.0.1:9099 &>log &
-              rasputin metrics record sent 7 --label by=hand --collection web && ask sent hand &&
+              rasputin metrics record sent 7 --label by=hand --label prometheus=berlin \
+                --label prometheus_replica=a --collection web && ask sent hand &&
                 await 'rasputin metrics query up --collection web' && kill $! && wait $! &&
                 rasputin metrics delete up --yes --collection web
             }}""")
         desk.play_file("OTLP_ENDPOINT", "send metrics variables", shows="4217")
-        desk.play_file("OTLP_METRICS_ENDPOINT", "send web variables", shows="4217")
+        desk.play_file("OTEL_RESOURCE", "send metrics variables",
+                       "%s" + desk.find("OTLP_ENDPOINT")[0].text, shows="4217")
         desk.play("^prometheus", ("\n", " &>log &\nask rasputin_replicas node1; kill $!; wait $!"))
-        desk.play_file("remote_write:", "both_ways remote.yaml", "%sscrape_configs: [{job_name: a,"
-                       " scrape_interval: 1s, static_configs: [{targets: ['node1:9090']}]}]")
+        scrapes = ("scrape_configs: [{job_name: a, scrape_interval: 1s, "
+                   "static_configs: [{targets: ['node1:9090']}]}]")
+        for half, other in (("remote_write:", "remote_read:"), ("remote_read:", "remote_write:")):
+            desk.play_file(half, "both_ways remote.yaml", f"%s{desk.find(other)[0].text}{scrapes}")
 
     def test_s3(self) -> None:
         desk = self.desk
@@ -216,7 +170,10 @@ class ToolsTest(unittest.TestCase):
         desk.play_file("^pytest_plugins", pytest, shows="1 passed")
         desk.play_file("^import pytest", pytest, "%s" + desk.find("^pytest_plugins")[0].text,
                        shows="1 passed")
-        self.build_go("order_test", _GO_TEST % desk.find("^func Test")[0].text, "test -c")
+        source = desk.home / "order_test.go"
+        source.write_text(_GO_TEST % desk.find("^func Test")[0].text)
+        subprocess.run(["bash", "-ec", 'source client/go/toolchain.sh; use_go; '
+                        'cd tests/clients/go; go test -c -o "${0%.go}" "$0"', source], check=True)
         desk.play_file("^func Test", "./order_test -test.v unused", shows="--- PASS")
 
     def test_tarball(self) -> None:
@@ -231,6 +188,6 @@ class ToolsTest(unittest.TestCase):
 
 if __name__ == "__main__":
     if os.environ.get("RASPUTIN_TEST_TOOLS") == "locked":
-        print("SKIPPED: the examples of the released manuals use Debian's packages")
+        print("SKIPPED: the examples of the released manual use Debian's packages")
         sys.exit(77)
     unittest.main(verbosity=2)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the examples of each release's own manual with today's programs, and accounts for all."""
+"""Runs the examples of the last release's manual with today's programs, and accounts for all."""
 
 import collections
 import pathlib
@@ -7,15 +7,14 @@ import re
 import unittest
 
 from tests.harness import network
+from tests.harness.programs import RELEASE
 from tests.released import manual_examples, manual_scenes
 from tests.released.manual_desk import MACHINES, Desk
-from tests.released.manual_examples import RELEASES
 
 # Other tests run the code of these files. A block whose "PAGE LANGUAGE" has the pattern counts as
 # theirs only while one of the files holds it word for word.
 ELSEWHERE = (
-    (r"^client/\w+/", ("tests/released/*/samples/*.txt", "tests/released/fragments/*.txt"),
-     "the step `install` of tests/clients"),
+    (r"^client/\w+/", ("tests/released/*/samples/*.txt",), "the step `install` of tests/clients"),
     (r" cpp$", ("client/examples/*.cc",), "tests/system/examples or timeseries_test"),
     (r" (cpp|python)$", ("docs/operate/install.md",), "workspace_test of tests/packaging"),
     (r"^(api/README|docs/reference/grpc)", ("docs/reference/grpc.md", "api/examples/*.go"),
@@ -23,38 +22,23 @@ ELSEWHERE = (
 )
 # These say why no test runs a block. The first pattern found in "PAGE LANGUAGE TEXT" counts.
 NOT_RUN = (
-    (r"^client/\w+/(?!.*package\.sh)(?s:.*)(rasputin\.git.*v0\.2\.0|v0\.2\.0 https|<version>)",
+    (r"^client/java/\S+ xml ",
      "It installs that release's own library by its version, and so uses nothing of today."),
     (r"^client/\w+/(?s:.*)(install|go get)",
      "It installs a library, which tests/clients does with the commands of today's README."),
-    (r"ofMillis\(200\)", "Its first call has 200 ms, so it depends on the machine's speed."),
     (r"pip install rasputin_server-", "It installs that release's own server by its version."),
     (r"arn:aws:|DESTINATION=s3:", "It holds settings for an account at Amazon."),
     (r"event=|^\S+ (json|text) |^\S+  (\[3 s\]|The cluster can lose|at store 1,)",
      "It shows output, and has nothing to run."),
-    (r"toolchain\.sh install", "It builds that release's sources."),
+    (r"build_programs\.sh", "It builds that release's sources."),
     (manual_examples.BEYOND_CONTROL_PLANE, "A line needs a kubelet, a registry or cert-manager."),
-    (r"^\S+ cpp |@rasputin//",
+    (r"@rasputin//",
      "It needs a Bazel workspace of its own; the release's program.cc makes the same calls."),
-    (r"tests/|test\.sh", "It runs the tests or benchmarks of that release's sources."),
     (r"package\.sh|image/build\.sh|apt install|docker |systemctl |ssh root@",
      "It changes the machine as root; tests/packaging does the like in systems of its own."),
-    (r"pkill ", "It signals every rasputind of the machine."),
 )
-# These pass only with a change. Each has its reason, and pairs of the text then and now.
-CHANGED = {
-    "8a8308a LOGS.md:85": (
-        "The table of groups has two more columns at its end, as the manual of 0.3.0 shows.",
-        ("MEMBER\n", "MEMBER EXPIRING LOST\n"), (" -\n", " - 0 0\n")),
-    "8a8308a TIMESERIES.md:7": (
-        "Relative buckets give other estimates, within the error that is shown.",
-        ("501.7  991.3", "497.7  992.3")),
-    "8a8308a TIMESERIES.md:38": (
-        "Standard error may carry a note that the span was widened.",
-        ("--quantile 0.5\n", "--quantile 0.5 2>/dev/null\n")),
-}
-# This block of a guide waits through the pauses of a partition, so only the long tier plays it.
-SLOW = "def ship_or_set_aside"
+# The blocks of this page wait through timeouts and pauses, so only the long tier plays them.
+SLOW = "docs/reference/collections.md"
 
 
 def setUpModule():
@@ -83,55 +67,38 @@ def why_not_run(example):
 
 class ManualsTest(unittest.TestCase):
 
-    def play(self, commit, examples, scenes):
-        """Returns the examples that ran, and the others."""
-        examples, results, changed = list(examples), {}, {}
-        for index, example in enumerate(examples):
-            if change := CHANGED.get(f"{commit} {example}"):
-                for old, new in change[1:]:
-                    example = example._replace(text=example.text.replace(old, new))
-                examples[index], changed[example] = example, change[0]
+    def play(self, examples, scenes):
+        """Returns the examples that ran."""
+        results = {}
         for scene in scenes:
-            with self.subTest(f"{commit} {scene.__name__}"), Desk(examples, results) as desk:
+            with self.subTest(scene.__name__), Desk(examples, results) as desk:
                 scene(desk)
-        passed = [one for one, wrong in results.items() if not wrong and one not in changed]
-        print(f"\n{commit}: {len(examples)} examples, {len(results)} ran, {len(passed)} passed")
+        print(f"\n{len(examples)} examples, {len(results)} ran")
         for example, wrong in results.items():
-            if example in changed:
-                print(f"  {example} ran with a change. {changed[example]}")
-            with self.subTest(f"{commit} {example}"):
+            with self.subTest(str(example)):
                 self.assertTrue(not wrong, f"\n{example.text}{wrong}")
-        return list(results), [one for one in examples if one not in results]
+        return list(results)
 
     def test_the_guides_print_what_they_show(self):
-        """The blocks of a page build on each other, so it is played whole if any is new."""
-        texts, pages = set(), set()
-        guides = {commit: [one for one in manual_examples.load(commit)
-                           if manual_scenes.is_of_guide(one) and SLOW not in one.text]
-                  for commit in RELEASES}
-        for commit, examples in sorted(guides.items(), key=lambda pair: -len(pair[1])):
-            if new := {one.page for one in examples if one.text not in texts}:
-                ran, _ = self.play(commit, [one for one in examples if one.page in new],
-                                   [manual_scenes.guides])
-                texts.update(one.text for one in ran)
-                pages.update(one.page for one in ran)
-        self.assertLessEqual({"LOGS.md", "docs/guide/logs.md"}, pages)
+        guides = [one for one in manual_examples.load(RELEASE)
+                  if manual_scenes.is_of_guide(one) and one.page != SLOW]
+        ran = self.play(guides, [manual_scenes.guides])
+        self.assertIn("docs/guide/logs.md", {one.page for one in ran})
 
     def test_each_example_passes_or_has_a_reason(self):
-        self.assertGreaterEqual(len(RELEASES), 4)
-        for commit in RELEASES:
-            others, exceptions = collections.defaultdict(list), collections.defaultdict(list)
-            for example in self.play(commit, manual_examples.load(commit), manual_scenes.ALL)[1]:
-                if test := other_test(example):
-                    others[test].append(str(example))
-                else:
-                    exceptions[why_not_run(example)].append(str(example))
-            for test, places in others.items():
-                print(f"  {len(places)} are run by {test}.\n    {' '.join(places)}")
-            for why, places in exceptions.items():
-                print(f"  {len(places)} did not run. {why}\n    {' '.join(places)}", flush=True)
-            with self.subTest(commit):
-                self.assertEqual(exceptions[None], [], "give these a scene or a reason")
+        examples = manual_examples.load(RELEASE)
+        ran = self.play(examples, manual_scenes.ALL)
+        others, exceptions = collections.defaultdict(list), collections.defaultdict(list)
+        for example in (one for one in examples if one not in ran):
+            if test := other_test(example):
+                others[test].append(str(example))
+            else:
+                exceptions[why_not_run(example)].append(str(example))
+        for test, places in others.items():
+            print(f"  {len(places)} are run by {test}.\n    {' '.join(places)}")
+        for why, places in exceptions.items():
+            print(f"  {len(places)} did not run. {why}\n    {' '.join(places)}", flush=True)
+        self.assertEqual(exceptions[None], [], "give these a scene or a reason")
 
 
 if __name__ == "__main__":

@@ -1,30 +1,17 @@
 #!/usr/bin/python3
-"""A node advertises an address that leads to another cluster, as it does behind a tunnel [L-18].
+"""A node advertises an address that leads to another cluster, as behind a tunnel [L-18]."""
 
-Usage: other_cluster_test.py [--commit COMMIT] [ARGUMENTS OF UNITTEST]
-
-With --commit, either cluster also runs the programs of that release.
-"""
-
-import argparse
 import json
 import os
 import pathlib
-import subprocess
-import sys
 import tempfile
 import unittest
 
 import grpc
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import callers, nodes
-from tests.harness.programs import TODAY, Programs
 from tests.harness.waiting import until
 
-PARSER = argparse.ArgumentParser()
-PARSER.add_argument("--commit")
-ARGUMENTS, REST = PARSER.parse_known_args()
 COMMANDS = """
 kv del --prefix old/ --yes
 kv import FOLDER/rows.csv
@@ -62,8 +49,8 @@ def set_in_cluster(cluster, flag):
         return call.code().name
 
 
-class TwoClusters(unittest.TestCase):
-    def start(self, remote_programs=TODAY, local_programs=TODAY, tls=False):
+class OtherClusterTest(unittest.TestCase):
+    def start(self, tls=False):
         """Both advertise the local one's client address. With TLS they share an authority."""
         self.folder = pathlib.Path(self.enterContext(
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
@@ -74,12 +61,12 @@ class TwoClusters(unittest.TestCase):
         if tls:
             local.check("certs", "create", "--nodes=node0+127.0.0.1+127.0.0.2", "--dir",
                         local.certs)
-        for cluster, programs in ((remote, remote_programs), (local, local_programs)):
+        for cluster in (remote, local):
             if tls:
                 cluster.flags.append(f"--certs-dir={local.certs_of(0)}")
                 cluster.client_flags.append(f"--certs-dir={local.certs}/root")
             cluster.seeds = range(0)
-            cluster.start(0, programs, ["--single-node"])
+            cluster.start(0, flags=["--single-node"])
             cluster.await_page(0, "readyz")
             cluster.check("kv", "set", "old/key", "value")
         return remote, local
@@ -102,8 +89,6 @@ class TwoClusters(unittest.TestCase):
         self.assertIn("clicks", found["log"])
         self.assertIn("report", found["object"])
 
-
-class TodayTest(TwoClusters):
     def test_commands_stay_with_their_endpoint(self):
         self.expect_commands_to_stay(*self.start())
 
@@ -136,26 +121,6 @@ class TodayTest(TwoClusters):
               and remote.metrics(0).get("rasputin_direct_gets_total"), "a direct get")
 
 
-class MixedTest(TwoClusters):
-    @classmethod
-    def setUpClass(cls):
-        script = pathlib.Path(__file__).with_name("programs.sh")
-        cls.old = Programs.of(
-            subprocess.check_output([script, ARGUMENTS.commit], text=True).strip())
-
-    def test_the_endpoint_is_of_the_release(self):
-        self.expect_commands_to_stay(*self.start(remote_programs=self.old))
-
-    def test_the_other_cluster_is_of_the_release(self):
-        self.expect_commands_to_stay(*self.start(local_programs=self.old))
-
-    def test_the_release_refuses_the_longer_name_of_a_method(self):
-        remote, local = self.start(local_programs=self.old)
-        self.assertEqual(set_in_cluster(local, flag_of(remote)), "UNIMPLEMENTED")
-        local.check("kv", "get", "checked", code=1)
-
-
 if __name__ == "__main__":
     nodes.enter_own_network()
-    unittest.main(argv=sys.argv[:1] + REST, verbosity=2,
-                  defaultTest=None if ARGUMENTS.commit else "TodayTest")
+    unittest.main(verbosity=2)

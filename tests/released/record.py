@@ -72,11 +72,19 @@ def content(cluster: nodes.Nodes, programs: nodes.Programs) -> Dict[str, Any]:
     return rows
 
 
+def _lines(value: Any) -> str:
+    """Returns JSON in which each row or command has one line."""
+    if isinstance(value, dict):
+        return "{\n%s}" % ",\n".join(f'"{name}": {_lines(one)}' for name, one in value.items())
+    if isinstance(value, list) and value and isinstance(value[0], dict):
+        return "[\n%s]" % ",\n".join(json.dumps(one, ensure_ascii=False) for one in value)
+    return json.dumps(value)
+
+
 def write_json(value: Any, path: str) -> None:
     """A JSON file that can be read."""
     with open(path, "w", encoding="utf-8") as out:
-        json.dump(value, out, ensure_ascii=False, indent=0)
-        out.write("\n")
+        out.write(_lines(value) + "\n")
 
 
 def pack(folder: str, archive: str) -> None:
@@ -125,7 +133,7 @@ def main(programs_folder: str, api: str, folder: str) -> None:
     write_json(record_session(programs, folder), os.path.join(folder, "session.json"))
     write_json(session.flags_by_command(programs.rasputin), os.path.join(folder, "commands.json"))
     with open(os.path.join(folder, "rasputind.txt"), "wb") as out:
-        subprocess.run([programs.rasputind, "--help"], stdout=out, check=True)
+        subprocess.run([programs.rasputind, "--help-all"], stdout=out, check=True)
     protos = [os.path.relpath(os.path.join(path, name), api)
               for path, _, names in os.walk(api) for name in names if name.endswith(".proto")]
     subprocess.run(["protoc", "-I" + api, "-I" + _GOOGLEAPIS, "--include_imports", "-o",

@@ -1,46 +1,44 @@
 #!/usr/bin/python3
-"""Whatever was written for a released version, or by it, works with today's programs.
+"""The directories of every release, and all that was written for the last one, work today.
 
-Each folder of a version holds store directories with what they must contain, the protos, flags and
-command line of then, and a C++ program. The nodes run at the addresses that the directories name,
-in a network of this test's own.
+The folder of the last release also holds the protos, flags and command line of then, and a C++
+program. The nodes run at the addresses that the directories name, in a network of this test's own.
 """
 
-import glob
+import itertools
 import json
 import os
 import re
 import subprocess
 import sys
-import tempfile
 import unittest
 
 sys.dont_write_bytecode = True
 # pylint: disable=wrong-import-position
 from tests.harness import nodes
-from tests.harness.programs import TODAY
+from tests.harness.programs import RELEASE, TODAY, bin_folder
 OWN_NETWORK = nodes.enter_own_network()  # Before anything starts a thread.
+import recordings
 import session
 import stubs
 
-HERE = os.path.abspath("tests/released")
-VERSIONS = sorted(os.path.dirname(one) for one in glob.glob(os.path.join(HERE, "*/session.json")))
+VERSIONS = sorted(one.parent for one in recordings.FOLDER.glob("*/killed.json"))
+LAST = recordings.FOLDER / RELEASE
+PROGRAM = os.path.join(bin_folder(), "tests/released/program")
 # Recorded directories, and where the ports of their nodes begin.
 STORED = {"content": ("node", 26000), "killed": ("killed", 26100)}
 FLAG = re.compile(r"^  --([a-z-]+)(?:=\S+)?\n(.*)$", re.M)
 DEFAULT = re.compile(r"[Dd]efault: ([0-9.]*[0-9]|true)")
+# These flags of rasputind did nothing, and CHANGELOG.md says to remove them.
+REMOVED_FLAGS = {"turn-threads", "range-series-max"}
 
 
-def load(*path):
-    """The JSON value of a file."""
-    with open(os.path.join(*path), encoding="utf-8") as content:
-        return json.load(content)
+def load(path):
+    return json.loads(path.read_text("utf-8"))
 
 
-def read(*path):
-    """The text of a file."""
-    with open(os.path.join(*path), encoding="utf-8") as content:
-        return content.read()
+def flags_in_help(*command):
+    return set(re.findall(r"^ +(--[a-z-]+)", subprocess.check_output(command, text=True), re.M))
 
 
 def is_row(found, recorded):
@@ -54,61 +52,60 @@ def is_row(found, recorded):
 class ReleasedTest(unittest.TestCase):
     """All versions, one after the other."""
 
-    def setUp(self):
-        scratch = tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))
-        self.addCleanup(scratch.cleanup)
-        self.folder = scratch.name
-        self.assertTrue(VERSIONS)
-
-    def start(self, version, kind):
-        """Today's nodes on copies of directories of that version."""
+    def begin(self, version, kind):
+        """Returns today's nodes, not yet started, on copies of directories of that version."""
         archive, base = STORED[kind]
-        folder = tempfile.mkdtemp(dir=self.folder)
-        cluster = nodes.Nodes(folder, base)
-        self.addCleanup(cluster.__exit__)
-        for node in range(cluster.count):
-            nodes.unpack(os.path.join(version, "%s%d.tar.xz" % (archive, node)), folder)
-            cluster.start(node, TODAY)
+        cluster = recordings.Cluster(recordings.scratch(self), base)
+        cluster.unpack(version, archive)
         return cluster
-
-    def run_today(self, cluster, *arguments):
-        """What today's command line prints; it must succeed."""
-        done = cluster.run(TODAY, ["--timeout", "60s"] + list(arguments))
-        self.assertEqual(done.returncode, 0, "%s %s\n%s" % (
-            arguments, done.stderr.decode(), read(cluster.log(0))[-3000:]))
-        return done.stdout.decode()
 
     def expect_content(self, cluster, version, kind):
         """Every collection has exactly the rows that were recorded."""
-        for collection, recorded in load(version, kind + ".json").items():
-            found = json.loads(self.run_today(cluster, "kv", "scan", "--collection", collection,
-                                              "--output", "json"))
+        for collection, recorded in load(version / f"{kind}.json").items():
+            found = cluster.json("kv", "scan", "--collection", collection)
             wrong = [one["key"] for one, then in zip(found, recorded) if not is_row(one, then)]
             self.assertEqual((len(found), wrong), (len(recorded), []), collection)
 
-    def test_directories_of_killed_nodes_hold_all_that_was_acknowledged(self):
-        for version in VERSIONS:
-            with self.subTest(version=os.path.basename(version)), \
-                    self.start(version, "killed") as cluster:
-                self.expect_content(cluster, version, "killed")
+    def test_directories_hold_all_that_was_acknowledged(self):
+        self.assertGreaterEqual(len(VERSIONS), 5)
+        for version, kind in itertools.product(VERSIONS, STORED):
+            with self.subTest(version.name, kind=kind), self.begin(version, kind) as cluster:
+                cluster.restart()
+                self.expect_content(cluster, version, kind)
+                cluster.reach_newest_version()
+                cluster.verify()
+                self.assertEqual(cluster.halted(), set())
 
-    def test_directories_programs_and_scripts_go_on(self):
+    def go_on_without(self, late, kind):
         for version in VERSIONS:
-            cluster = self.start(version, "content")
-            with self.subTest(version=os.path.basename(version), what="directories"):
-                self.expect_content(cluster, version, "content")
-            with self.subTest(version=os.path.basename(version), what="stubs"):
-                self.call_everything(cluster, stubs.Protos(os.path.join(version, "protos.binpb")))
-            with self.subTest(version=os.path.basename(version), what="command line"):
-                self.play(cluster, load(version, "session.json"))
-            cluster.__exit__()  # The next version has the same addresses.
+            with self.subTest(version.name, late=late), self.begin(version, kind) as cluster:
+                cluster.start_with_a_late_node(
+                    late, lambda: self.expect_content(cluster, version, kind))
 
-    def play(self, cluster, recorded):
-        """The recorded session comes to the same."""
-        value = session.write_files(cluster.folder)
-        for then in recorded:
-            now = session.play(lambda words: cluster.run(TODAY, words), value, then["command"])
-            self.assertEqual(session.differences(then, now), [], "rasputin " + then["command"])
+    def test_killed_nodes_hold_the_same_with_one_node_down(self):
+        self.go_on_without(0, "killed")
+
+    def test_any_other_node_may_be_down(self):
+        for late, kind in itertools.product(range(3), STORED):
+            self.go_on_without(late, kind)
+
+    def test_stubs_programs_and_scripts_go_on(self):
+        with nodes.Nodes(recordings.scratch(self), STORED["content"][1]) as cluster:
+            for node in range(cluster.count):
+                nodes.unpack(LAST / f"node{node}.tar.xz", cluster.folder)
+                cluster.start(node)
+            cluster.check("kv", "get", "key001")
+            with self.subTest("stubs"):
+                self.call_everything(cluster, stubs.Protos(LAST / "protos.binpb"))
+            with self.subTest("C++ program"):
+                done = subprocess.run([PROGRAM, cluster.endpoints()], stdin=subprocess.DEVNULL,
+                                      stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+                self.assertEqual(done.returncode, 0, done.stdout.decode())
+            value = session.write_files(cluster.folder)
+            for then in load(LAST / "session.json"):
+                with self.subTest("rasputin " + then["command"]):
+                    now = session.play(lambda words: cluster.cli(*words), value, then["command"])
+                    self.assertEqual(session.differences(then, now), [])
 
     def call_everything(self, cluster, protos):
         """Every method that clients had is there, and keys are served as then."""
@@ -122,28 +119,21 @@ class ReleasedTest(unittest.TestCase):
             self.assertEqual(stubs.wrong_steps(protos, channel), [])
 
     def test_every_command_is_there_with_its_flags(self):
-        today = session.flags_by_command(TODAY.rasputin)
-        recorded = glob.glob(os.path.join(HERE, "*/commands.json"))
-        self.assertTrue(recorded)
-        for path in recorded:
-            for command, flags in load(path).items():
-                self.assertIn(command, today)
-                self.assertEqual(set(flags) - set(today[command]), set(), command)
+        for command, flags in load(LAST / "commands.json").items():
+            today = flags_in_help(TODAY.rasputin, *command.split(), "--help")
+            self.assertEqual(set(flags) - today, set(), command)
 
     def test_every_flag_is_understood(self):
-        for version in VERSIONS:
-            with self.subTest(version=os.path.basename(version)):
-                help_text = read(version, "rasputind.txt")
-                today = subprocess.run([TODAY.rasputind, "--help"], stdout=subprocess.PIPE,
-                                       check=True).stdout.decode()
-                then = dict(FLAG.findall(help_text))
-                self.assertGreater(len(then), 10)
-                self.assertEqual(set(then) - set(dict(FLAG.findall(today))), set())
-                self.start_with_every_default(then)
+        then = dict(FLAG.findall((LAST / "rasputind.txt").read_text()))
+        self.assertGreater(len(then), 100)
+        today = flags_in_help(TODAY.rasputind, "--help-all")
+        self.assertEqual({name for name in then if "--" + name not in today}, REMOVED_FLAGS)
+        self.start_with_every_default({name: text for name, text in then.items()
+                                       if name not in REMOVED_FLAGS})
 
     def start_with_every_default(self, flags):
         """One node that is given each flag with its documented default, half of them in a file."""
-        folder = tempfile.mkdtemp(dir=self.folder)
+        folder = recordings.scratch(self)
         with nodes.Nodes(folder, 26200, count=1, flags=()) as cluster:
             given = {word.split("=")[0][2:] for word in cluster.command(0)}
             defaults = [(name, found.group(1)) for name, found in (
@@ -154,7 +144,7 @@ class ReleasedTest(unittest.TestCase):
                 out.writelines("%s = %s\n" % one for one in defaults[::2])
             cluster.start(0, TODAY, ["--config=" + config, "--locality=zone=a,rack=b"] +
                           ["--%s=%s" % one for one in defaults[1::2]])
-            self.run_today(cluster, "cluster", "init")
+            cluster.check("cluster", "init")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,11 @@
 #!/usr/bin/python3
-"""Takes a cluster from 0.3.0 to today's version and back, while its engines are compacting.
+"""Takes a cluster from the last release to today's version and back, while its engines compact.
 
 The flags, the loads and the last line are those of upgrade.py. Here the tables are small, and a
 further load keeps overwriting rows and dropping collections, which deletes spans of keys. Replicas
-are copied between the versions. In the first round, each node is killed on both ways. A node of
-0.3.0 must then serve from the store that it finds [C-36]. This shows most with packaged programs,
-whose RocksDB differs from that of 0.3.0.
+are copied between the versions. In the first round, each node is killed on both ways. A released
+node must then serve from the store that it finds [C-36]. This shows most with packaged programs,
+whose RocksDB differs from Debian's.
 """
 
 import concurrent.futures
@@ -94,4 +94,4 @@ class Rollback(upgrade.Upgrade):
 
 
 if __name__ == "__main__":
-    upgrade.main(Rollback, "055c51e", __doc__)
+    upgrade.main(Rollback, __doc__)

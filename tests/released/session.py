@@ -217,6 +217,28 @@ restore FILE.sealed --key-file FILE.key --into space-again --with-leases --witho
 backups ls
 backups ls --output json
 backups forget nightly --output json
+cluster settings
+cluster settings store-dead-after-seconds 15m --output json
+cluster settings store-dead-after-seconds --reset
+cluster settings --output json
+store ok-to-stop 1,2
+store ok-to-stop 1,2 --output json
+kv set brief changed --keep-expiry --idempotency-key first
+kv cas brief again --expect changed --keep-expiry --idempotency-key second
+kv add visits 3 --idempotency-key third
+kv add visits 3 --idempotency-key third --output json
+kv get visits
+kv del brief --idempotency-key fourth
+txn --file FILE.txn --idempotency-key fifth --output json
+kv import FILE.jsonl --collection blobs --keep-expiry --output json
+kv import FILE.csv --collection blobs --separator ; --one-header --output json
+kv get visits --collection --raw
+collection update events --no-record-isolation --output json
+collection update events --record-isolation
+collection open orders --yes
+restore FILE.plain --into orders-fourth --discard-unfinished --senders-stopped --output json
+collection drop space-again --yes
+restore FILE.sealed --key-file FILE.key --revision-min 5000000000 --output json
 """
 
 _NUMBER = re.compile(r"\d+")
@@ -226,7 +248,7 @@ _NUMBER = re.compile(r"\d+")
 _FILES = {"": "of a file", ".csv": "key;value\na;1\nb;2\n",
           ".txn": "if once absent\nset once 1\nget key002\nelse\nget once\n",
           ".sums": "add visits 1\ncollection events\nappend clicks fourth --key a\n",
-          ".key": "5a" * 32}
+          ".jsonl": '{"key": "c", "value": "3"}\n', ".key": "5a" * 32}
 
 
 def write_files(folder: str) -> str:

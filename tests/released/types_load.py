@@ -1,4 +1,4 @@
-"""The load of upgrade.py on all that version 0.2.0 has added to plain keys.
+"""The load of upgrade.py on everything but plain keys.
 
 Usage: types_load.py ENDPOINTS CERTS FOLDER RELEASED_RASPUTIN TODAYS_RASPUTIN
 

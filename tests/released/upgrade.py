@@ -1,8 +1,7 @@
 #!/usr/bin/python3
-"""Takes a cluster under load from a released version to today's and back, node by node.
+"""Takes a cluster under load from the last release to today's and back, node by node.
 
-Usage: upgrade.py [--rounds N] [--commit COMMIT] [--released DIR] [--bin DIR] [--programs DIR]
-                  [--folder DIR]
+Usage: upgrade.py [--rounds N] [--released DIR] [--bin DIR] [--programs DIR] [--folder DIR]
 
 A round replaces the program of each of three nodes by today's, then by the released one again: in
 an orderly way in the first round, by a kill in the next, and so on. After each replacement, with
@@ -10,8 +9,7 @@ both versions in the cluster, rows are scanned through every node, leaderships a
 one version to the other, ranges split and merge, collections come and go, all by the command lines
 of both versions. Today's program would finish the upgrade after a second, but one hold, placed at
 the first replacement, must keep the way back open. After the last round the upgrade is made again,
-and finished. Counters are incremented all the while. From version 0.2.0 on, the cluster has TLS,
-and types_load.py runs too.
+and finished. The cluster has TLS. Counters are incremented all the while, and types_load.py runs.
 
 Last line: `N replacements, M wrong`; exit code 1 if anything was.
 """
@@ -27,18 +25,17 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
-from typing import Any, Callable, Dict, List, Optional, Sequence, Type
+from typing import Any, Callable, Dict, List, Optional, Type
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 # pylint: disable=wrong-import-position
 import stubs
 from tests.harness import nodes
-from tests.harness.waiting import until
+from tests.harness.programs import RELEASE, released as released_programs
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
 _ROOT = os.path.join(_HERE, "../..")
-_COMMIT = "fef9d64"  # This release has only plain keys, and no TLS.
 _BASE = 26400
 ROWS = {"row%04d" % number: "value %d" % number for number in range(3000)}  # Three pages of a scan.
 _BATCH = 1000
@@ -47,7 +44,6 @@ _DONE, _WAITING = 6000, 3
 _READY_SECONDS = 120
 _SOON = ["--finish-upgrade-after-seconds=1"]
 _HELD_SECONDS = 25  # The meta range's leader looks at an unfinished upgrade every ten seconds.
-_REPEATS_MAX = 3
 
 
 def _build_of(programs: nodes.Programs) -> str:
@@ -57,11 +53,6 @@ def _build_of(programs: nodes.Programs) -> str:
 
 def _version_of(programs: nodes.Programs) -> str:
     return re.findall(r"\d+\.\d+\.\d+", _build_of(programs))[0]
-
-
-def _gave_up_early(words: Sequence[str], done: subprocess.CompletedProcess) -> bool:
-    """Released commands may end so, though all nodes serve, if a change takes more than 5 s."""
-    return tuple(words[:2]) == ("range", "replicas") and b"no node could be reached" in done.stderr
 
 
 class Upgrade:
@@ -98,7 +89,7 @@ class Upgrade:
 
     def _batch(self, collection: str, operations: List[Dict[str, Any]]) -> None:
         """Many operations, by the stubs of the released version."""
-        protos = stubs.Protos(os.path.join(_HERE, _COMMIT, "protos.binpb"))
+        protos = stubs.Protos(os.path.join(_HERE, RELEASE, "protos.binpb"))
         with stubs.connect(self._cluster.endpoint(0), self._certs) as channel:
             call, request = protos.methods("rasputin.kv.v1.KvService", channel)["Batch"]
             for first in range(0, len(operations), _BATCH):
@@ -144,8 +135,7 @@ class Upgrade:
         self._check_held()
         done = self._cluster.run(self._today, ["--timeout=60s", "cluster", "upgrade", "--finish"])
         print((done.stdout + done.stderr).decode(errors="replace"), end="", flush=True)
-        wanted = b"older programs cannot run" if self._can_rise(0) else b" already"
-        if wanted not in done.stdout:
+        if b"older programs cannot run" not in done.stdout:
             self._fail("the upgrade was not finished")
         self._use_both(0)
         self._await("the doctor still speaks of versions", lambda: not self._version_problems(0))
@@ -164,14 +154,6 @@ class Upgrade:
                 return
             time.sleep(0.5)
 
-    def _can_rise(self, node: int) -> bool:
-        """Returns whether today's program, which the node runs, has a newer cluster version."""
-        def known() -> List[int]:
-            stores = self._ask(node, "cluster", "upgrade").get("stores", [])
-            return [one["known_version"] for one in stores
-                    if str(one["store_id"]) == self._stores[node] and one["known_version"]]
-        return until(known, self._cluster.log_tails)[0] > self._first_version
-
     def _holders(self, node: int) -> List[str]:
         upgrade = self._ask(node, "cluster", "upgrade")
         return sorted(str(store) for store in upgrade.get("holding_store_ids", []))
@@ -184,8 +166,6 @@ class Upgrade:
 
     def _check_held(self) -> None:
         """All nodes run today's program, and would long have finished without the hold."""
-        if not self._can_rise(0):
-            return
         time.sleep(_HELD_SECONDS)
         self._await("not all stores hold", lambda: self._holders(0) == sorted(self._stores))
         upgrade = self._ask(0, "cluster", "upgrade")
@@ -203,7 +183,7 @@ class Upgrade:
         if self._today not in self._runs:
             return
         node = self._runs.index(self._today)
-        problems = ["upgrade-not-finished"] if self._can_rise(node) else []
+        problems = ["upgrade-not-finished"]
         if len(set(map(_build_of, self._runs))) > 1:
             problems = ["versions-differ"]
         self._await("the doctor does not say just %s" % problems,
@@ -292,13 +272,7 @@ class Upgrade:
         """Runs a command by the versions in turn."""
         self._commands += 1
         programs = (self._released, self._today)[self._commands % 2]
-        arguments = ["--timeout", "60s"] + list(words)
-        done = self._cluster.run(programs, arguments, endpoints)
-        for _ in range(_REPEATS_MAX):
-            if programs is self._today or not _gave_up_early(words, done):
-                break
-            print("repeated, because the released command gave up: " + " ".join(words), flush=True)
-            done = self._cluster.run(programs, arguments, endpoints)
+        done = self._cluster.run(programs, ["--timeout=60s", *words], endpoints)
         if done.returncode != 0:
             self._fail("rasputin %s: exit code %d, %s" % (
                 " ".join(words), done.returncode, done.stderr.decode(errors="replace").strip()))
@@ -311,37 +285,30 @@ class Upgrade:
         self.wrong += 1
 
 
-def _released_python(commit: str, folder: str) -> List[str]:
-    """Returns the command of a Python that imports the library of this release."""
+def _released_python(folder: str) -> List[str]:
+    """Returns the command of a Python that imports the library of the release."""
     tools = subprocess.check_output([os.path.join(_ROOT, "tests/clients/python/run.sh"), "tools"],
                                     text=True).strip()
-    archive = subprocess.check_output(["git", "archive", commit + ":client/python/src"], cwd=_ROOT)
+    archive = subprocess.check_output(["git", "archive", RELEASE + ":client/python/src"], cwd=_ROOT)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     return ["env", "PYTHONPATH=" + folder, os.path.join(tools, "python"), "-B"]
 
 
 def run(arguments: argparse.Namespace, kind: Type[Upgrade]) -> int:
     """All rounds; the number of what was wrong."""
-    released = nodes.Programs.of(arguments.released or subprocess.check_output(
-        [os.path.join(_HERE, "programs.sh"), arguments.commit], text=True).strip())
+    released = nodes.Programs.of(arguments.released) if arguments.released else released_programs()
     today = nodes.Programs.of(arguments.programs or arguments.bin)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir=arguments.folder))
-        has_types = _version_of(released) != "0.1.0"
-        if has_types and arguments.commit == _COMMIT:
-            sys.exit("these programs are not of %s; name theirs with --commit" % _COMMIT)
-        python = _released_python(arguments.commit, folder) if has_types else []
+        python = _released_python(folder)
         nodes.enter_own_network()  # After all downloads, and before anything starts a thread.
         cluster = stack.enter_context(nodes.Nodes(folder, _BASE, programs=released))
+        cluster.use_tls()
+        certs = str(cluster.certs / "root")
         commands = [[os.path.join(arguments.bin, "tests/released/upgrade_load"),
-                     cluster.endpoints()]]
-        certs = ""
-        if has_types:
-            cluster.use_tls()
-            certs = str(cluster.certs / "root")
-            commands[0].append(certs)
-            commands.append([*python, os.path.join(_HERE, "types_load.py"), cluster.endpoints(),
-                             certs, folder, released.rasputin, today.rasputin])
+                     cluster.endpoints(), certs],
+                    [*python, os.path.join(_HERE, "types_load.py"), cluster.endpoints(), certs,
+                     folder, released.rasputin, today.rasputin]]
         upgrade = kind(cluster, released, today, certs)
         upgrade.begin()
         with contextlib.ExitStack() as running:  # It closes the input of each load, and waits.
@@ -354,13 +321,11 @@ def run(arguments: argparse.Namespace, kind: Type[Upgrade]) -> int:
         return upgrade.wrong
 
 
-def main(kind: Type[Upgrade] = Upgrade, commit: str = _COMMIT,
-         about: Optional[str] = __doc__) -> None:
+def main(kind: Type[Upgrade] = Upgrade, about: Optional[str] = __doc__) -> None:
     """Reads the command line."""
     parser = argparse.ArgumentParser(description=(about or "").splitlines()[0])
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--commit", default=commit, help="the released version")
-    parser.add_argument("--released", help="folder with its programs, instead of building them")
+    parser.add_argument("--released", help="folder with the released programs, if they are built")
     parser.add_argument("--bin", default="bazel-bin", help="where bazel puts today's programs")
     parser.add_argument("--programs", help="folder with packaged programs to use instead of those")
     parser.add_argument("--folder", help="for data; it is emptied again")

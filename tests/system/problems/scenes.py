@@ -24,6 +24,7 @@ from typing import Callable, Dict, List, NamedTuple, Sequence
 
 from tests.harness import nodes
 from tests.harness.callers import Caller
+from tests.harness.programs import RELEASE
 from tests.harness.remote_write import HEADERS, write_of
 from tests.harness.waiting import until
 from tests.system.problems.repeating import repeating
@@ -686,8 +687,8 @@ def _versions_differ(stage: Stage, watch: Watch) -> None:
 
 @scene("upgrade-not-finished")
 def _upgrade_not_finished(stage: Stage, watch: Watch) -> None:
-    """This scene begins with the directories of version 0.1.0."""
-    watch.see("upgrade-not-finished", r"still uses version 1.* by itself in 2[34]")
+    """This scene begins with the directories of the last release."""
+    watch.see("upgrade-not-finished", r"still uses version 15.* by itself in 2[34]")
     stage.do("cluster upgrade --hold")
     watch.see("upgrade-not-finished", "upgrade is paused")
     stage.do("cluster upgrade --finish")
@@ -760,7 +761,7 @@ def _with_tls(stage: Stage, watch: Watch) -> None:
 
 def _released(stage: Stage, _: Watch) -> None:
     for node in range(stage.count):
-        nodes.unpack(f"tests/released/fef9d64/node{node}.tar.xz", stage.folder)
+        nodes.unpack(f"tests/released/{RELEASE}/node{node}.tar.xz", stage.folder)
         stage.restart(node)
 
 

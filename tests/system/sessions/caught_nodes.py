@@ -36,7 +36,7 @@ def kill_until_no_quorum(nodes):
 
 def run(nodes, today):
     nodes.start_cluster()
-    first, results = swappers.swap(nodes.endpoint(0), 104, acknowledge=True)[0]
+    last, results = swappers.swap(nodes.endpoint(0), 104, acknowledge=True)[-1]
     with spawn(nodes.command_line("range", "split", "key-064")) as split:
         kill_until_no_quorum(nodes)
         split.kill()
@@ -48,9 +48,9 @@ def run(nodes, today):
     nodes.programs = today
     for node in range(3):
         nodes.start(node)
-    # At cluster version 7, both halves answer even an acknowledged request.
+    # Both halves still answer the request that its client has not acknowledged.
     nodes.check("kv", "set", "right-half", "serves")
-    assert swappers.repeat(nodes.endpoint(0), first) == results
+    assert swappers.repeat(nodes.endpoint(0), last) == results
     nodes.check("collection", "create", "other")
     ranges = nodes.check("range", "ls").stdout.decode()
     assert "key-064" in ranges, ranges
