@@ -41,7 +41,8 @@ admin::v1::DrainStoreRequest Want(uint64_t store, type::v1::StoreState state) {
   return request;
 }
 
-// The first three of four stores hold the ranges. Store 1 leads them.
+// The first three of four stores hold the ranges. Store 1 leads them. The controller splits off a
+// vacant third range.
 class PlacementTest : public ::testing::Test {
  protected:
   void SetUp() override { Lead(1); }
@@ -208,7 +209,7 @@ TEST_F(PlacementTest, PausedItSaysWhatItWouldDo) {
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 3)) << "another controller reads that it is paused";
   const admin::v1::GetPlanResponse plan = Plan(4);
   EXPECT_TRUE(plan.paused());
-  ASSERT_THAT(plan.planned(), SizeIs(2));
+  ASSERT_THAT(plan.planned(), SizeIs(3));
   EXPECT_THAT(plan.planned(0).reason(), HasSubstr("store 3 is being decommissioned"));
   pause.set_paused(false);
   ASSERT_TRUE(cluster_.Call(3, Rpc::kClusterSetPlacement, pause).ok());
@@ -229,7 +230,7 @@ TEST_F(PlacementTest, ANewControllerGoesOnWithACopyThatWasBegun) {
   cluster_.copies_catch_up = true;
   RunFor(seconds(10));
   EXPECT_THAT(Members(2), ElementsAre(1, 2, 4));
-  EXPECT_EQ(cluster_.steps_taken, 2 * 2);
+  EXPECT_EQ(cluster_.steps_taken, 3 * 2);
 }
 
 TEST_F(PlacementTest, RefusesToEmptyAStoreWhoseReplicasHaveNowhereToGo) {
@@ -253,8 +254,8 @@ TEST_F(PlacementTest, RefusesWhatIsNoStateAndNoStore) {
 }
 
 TEST_F(PlacementTest, ARangeWhoseMoveFailsRestsAndTheReasonIsShown) {
-  // Each of two ranges gives up after ten refusals.
-  cluster_.handovers_to_refuse = 20;
+  // Each of three ranges gives up after ten refusals.
+  cluster_.handovers_to_refuse = 30;
   ASSERT_TRUE(
       cluster_.Call(4, Rpc::kClusterDrainStore, Want(1, type::v1::STORE_STATE_DRAINING)).ok());
   std::string reason;

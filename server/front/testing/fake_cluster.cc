@@ -534,6 +534,8 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
       return FromKv(kv::Survey(scope, request.body, &engine_));
     case kv::Operation::kComparisonRead:
       return {};  // The comparison is under way.
+    case kv::Operation::kClose:
+      return {};  // The range has no window of history.
     case kv::Operation::kMetaRead:
       return FromKv(range::AnswerMetaQuery(request.body, engine_));
     case kv::Operation::kSplit:

@@ -148,6 +148,13 @@ class Transactions : public ::testing::Test {
     node->front = std::make_unique<FrontEnd>(options_, ports);
   }
   void LearnRoutes(int id) { Commit(id, Txn("a i q")); }
+  // Gives each commit of node 2 an attempt of its own, as if it could join no group.
+  void ForbidGroups() {
+    options_.transactions.group_members_max = 1;
+    Restart(2);
+    LearnRoutes(2);
+    sent_.clear();
+  }
 
   bool RunUntil(const std::function<bool()>& done, int ms = 20'000) {
     for (; ms > 0 && !done(); --ms) {
@@ -252,6 +259,7 @@ TEST_F(Transactions, MeanTheSameInOneRangeAndInSeveral) {
 }
 
 TEST_F(Transactions, CostTwoEntriesInEachRangeAndShareTheirEnd) {
+  ForbidGroups();
   Start(2, Txn("a=1 b=1 i=1 q=1"));
   Start(2, Txn("c=1 j=1 r=1"));
   RunFor(80);
@@ -586,6 +594,7 @@ TEST_F(Transactions, OnHotKeysWasteFewAttempts) {
 }
 
 TEST_F(Transactions, KeepTheirPlaceIfTheirComparisonsHoldAfterTheCommitBefore) {
+  ForbidGroups();
   Commit(2, Txn("a=0 i=0 q=0"));
   RunFor(80);
   sent_.clear();
@@ -602,6 +611,7 @@ TEST_F(Transactions, KeepTheirPlaceIfTheirComparisonsHoldAfterTheCommitBefore) {
 }
 
 TEST_F(Transactions, PassTheirKeysOnWhenTheHomeIsResolved) {
+  ForbidGroups();
   HoldReplies(Operation::kResolve, "a");
   FakeCall& first = Start(2, Txn("a=1 i=1"));
   FakeCall& second = Start(2, Txn("?i=1 a=2 i=2"));
@@ -627,6 +637,7 @@ TEST_F(Transactions, LoseNothingIfAPrepareOvertakesTheResolveBeforeIt) {
 }
 
 TEST_F(Transactions, AreJudgedByTheRangesAlthoughTheyKeptTheirPlace) {
+  ForbidGroups();
   HoldReplies(Operation::kResolve, "a");
   FakeCall& first = Start(2, Txn("a=1 i=1"));
   FakeCall& second = Start(2, Txn("?a=1 a=2 i=2"));
@@ -639,8 +650,7 @@ TEST_F(Transactions, AreJudgedByTheRangesAlthoughTheyKeptTheirPlace) {
 
 TEST_F(Transactions, AreCleanedUpAfterACancelAndRefusedBeyondTheLimit) {
   options_.transactions.transactions_max = 2;
-  Restart(2);
-  LearnRoutes(2);
+  ForbidGroups();
   const FakeCall& running = Start(2, Txn("a=1 i=1"));
   const FakeCall& queued = Start(2, Txn("a=2 i=2"));
   nodes_[2]->front->Run(stores_.Now());

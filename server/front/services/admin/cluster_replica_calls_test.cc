@@ -6,6 +6,7 @@
 #include "client/route/full_key.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -267,6 +268,7 @@ peer::v1::JoinRequest Join(uint64_t token) {
   peer::v1::JoinRequest request;
   request.set_cluster_id(99);
   request.set_join_token(token);
+  request.set_known_version(range::kNewestClusterVersion);
   request.mutable_store()->set_peer_address("new:7770");
   request.mutable_store()->set_client_address("new:8880");
   return request;
@@ -328,6 +330,7 @@ TEST(ListOfStores, IsReadWholeByWhoeverReadsIt) {
   for (uint64_t id = 4; id <= kStores; ++id) {
     storage::v1::MetaCommand put;
     put.mutable_put_store()->mutable_store()->set_peer_address("p" + std::to_string(id));
+    put.mutable_put_store()->set_known_version(range::kNewestClusterVersion);
     cluster.ApplyToMeta(put);
   }
   for (int second = 0; second <= 11; ++second) cluster.Advance(seconds(1));

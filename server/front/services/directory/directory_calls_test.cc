@@ -8,6 +8,7 @@
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -172,6 +173,7 @@ TEST(FollowRanges, SendsAllRangesAndAllStores) {
   for (uint64_t i = 0; i < kMore; ++i) {
     storage::v1::MetaCommand store;
     store.mutable_put_store()->mutable_store()->set_peer_address("p" + std::to_string(i));
+    store.mutable_put_store()->set_known_version(range::kNewestClusterVersion);
     cluster.ApplyToMeta(store);
   }
   cluster.Advance(seconds(5));

@@ -174,7 +174,7 @@ class NativeWriteTest : public WriteReaderTest {
     storage::v1::RunningTotal total;
     EXPECT_TRUE(kv::DecodeTotal(cells_[0].total(), &total));
     sent->clear_timestamp();
-    EXPECT_EQ(total.native(), sent->SerializeAsString());
+    EXPECT_EQ(NativeOfTotal(total).value().SerializeAsString(), sent->SerializeAsString());
     return absl::StrCat(total.count(), " at ", total.scale(), " from ", total.positive().offset(),
                         ": ", absl::StrJoin(total.positive().counts(), " "),
                         absl::StrJoin(total.counts(), " "));
