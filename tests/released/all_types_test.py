@@ -245,25 +245,6 @@ class AllTypesTest(unittest.TestCase):
                 self.do(cluster, "restore", window, key)
                 self.expect(cluster, recording, "window.txt", "restored")
 
-    def test_a_restore_tells_of_samples_that_a_backup_of_0_4_0_may_bring_back(self):
-        recording = recordings.FOLDER / "56288b8/samples_back"
-        with self.begin(recording, count=1) as cluster:
-            nodes.unpack(recording / "backups.tar.xz", cluster.folder)
-            cluster.start_cluster()
-
-            def restore(name, code=0):
-                return cluster.check("restore", f"{cluster.folder}/backups/{name}",
-                                     "--collection=t", "--into", name, code=code).stderr
-            restore("overtaken")
-            self.assertIn(b"MAY COME BACK in 1 series of 't', such as m{host=\"a\"}",
-                          restore("deleted", code=1))
-            with contextlib.closing(Caller(cluster.endpoint(0))) as caller:
-                cells = caller.ok("TimeseriesService/Scan", collection="deleted").cells
-            self.assertEqual(sorted(cell.labels["host"] for cell in cells)[:2], ["a", "b"])
-            restore("grown")
-            self.assertIn(b"REPLACED SAMPLES MAY COME BACK in 't', such as those of m{",
-                          restore("replaced", code=1))
-
 
 if __name__ == "__main__":
     nodes.enter_own_network()

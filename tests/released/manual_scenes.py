@@ -159,7 +159,9 @@ def zones(desk: Desk) -> None:
     for node, zone in enumerate("abcab", 1):
         desk.do(f"ON=node{node} rasputind {_SEEDS} --locality=region=eu,zone={zone}")
     desk.do("export RASPUTIN_ENDPOINTS=node1:8880; rasputin --timeout 1m cluster init")
-    _await_store(desk, 5)
+    for store in (4, 5):  # A store is listed before it answers.
+        _await_store(desk, store)
+        desk.do(f"await 'curl -fs node{store}:9090/readyz'")
     desk.play("create orders --replicas 5")
     desk.do("rasputin collection drop orders --yes")
     desk.play("--prefer-leaders")

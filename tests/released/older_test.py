@@ -12,16 +12,19 @@ import os
 import pathlib
 import re
 import shutil
+import subprocess
 import sys
 import time
 import unittest
+import urllib.request
 
 import grpc
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
-from tests.harness import network
-from tests.harness.callers import PROTOS
+from tests.harness import network, nodes
+from tests.harness.callers import PROTOS, Caller
 from tests.harness.programs import released
+from tests.harness.remote_write import HEADERS, write_of
 from tests.harness.waiting import PATIENCE_SECONDS, until
 import recordings
 
@@ -179,6 +182,76 @@ class ReleaseTest(Case):
         cluster.kill(0)
         self.assertEqual(cluster.json("kv", "get", "missed")["value"], news)
         self.assertEqual(len(cluster.json("store", "ls")), 3)
+
+
+@unittest.skipUnless(ARGUMENTS.commit == "56288b8", "only 0.4.0 saves waiting samples in cells")
+class OldBackupTest(unittest.TestCase):
+    """The release backs up its own cluster, and today's programs restore that into another."""
+
+    def setUp(self):
+        self.old, self.today = (
+            self.enterContext(nodes.Nodes(recordings.scratch(self), count=1, **options))
+            for options in ({"programs": released(ARGUMENTS.commit)}, {}))
+        for cluster in (self.old, self.today):
+            cluster.start_cluster()
+        self.old.check("collection", "create", "t", "--type=timeseries")
+        self.caller = Caller(self.old.endpoint(0))
+        self.backup = os.path.join(self.old.folder, "backup")
+
+    def scrape(self, time_ms):
+        body = write_of([({"__name__": "m", "host": host}, 1) for host in "ab"], time_ms)
+        urllib.request.urlopen(urllib.request.Request(
+            f"http://{self.old.endpoint(0)}/api/v1/write?collection=t", body, HEADERS)).close()
+
+    def follow(self, deed):
+        with nodes.spawn(self.old.command_line("backup", self.backup, "--follow"),
+                         stdout=subprocess.PIPE) as follower:
+            try:
+                follower.stdout.readline()
+                deed()
+            finally:
+                follower.terminate()
+            self.assertEqual(follower.wait(PATIENCE_SECONDS), 0)
+
+    def restore(self, name, code=0):
+        return self.today.check("restore", self.backup, "--collection=t", "--into", name,
+                                code=code).stderr
+
+    def test_a_restore_tells_of_deleted_samples(self):
+        now = int(time.time()) * 1000
+
+        def overtake():  # Beside a snapshot, samples go straight into the finest cells.
+            self.caller.ok("TxnService/Snapshot", intervals=[dict(collection="t")], hold_ms=60_000)
+            self.scrape(now)
+
+        for time_ms in (now - 86_400_000, now):  # Only the second one goes to the journal.
+            self.scrape(time_ms)
+        self.follow(overtake)
+        self.restore("early")
+        self.follow(lambda: self.old.check("metrics", "delete", "m", "--label=host=a",
+                                           "--collection=t", "--yes"))
+        self.assertIn(b"MAY COME BACK in 1 series of 't', such as m{host=\"a\"}",
+                      self.restore("late", code=1))
+        cells = Caller(self.today.endpoint(0)).ok("TimeseriesService/Scan", collection="late").cells
+        self.assertEqual(sorted(cell.labels["host"] for cell in cells)[:2], ["a", "b"])
+
+    def test_a_restore_tells_of_replaced_samples(self):
+        hour, states = (int(time.time()) // 3600 - 30) * 3_600_000, []
+        for time_ms in (hour, hour + 1000):
+            self.scrape(time_ms)
+            states.append(self.caller.ok("TimeseriesService/Scan", collection="t").cells)
+
+        def replace(state):
+            self.caller.ok("TimeseriesService/Record", collection="t", replace=True,
+                           cells=states[state])
+
+        replace(0)  # It empties the journal, so the backups get none of its entries.
+        self.follow(lambda: replace(1))
+        self.restore("early")
+        self.backup += "-late"
+        self.follow(lambda: replace(0))
+        self.assertIn(b"REPLACED SAMPLES MAY COME BACK in 't', such as those of m{",
+                      self.restore("late", code=1))
 
 
 if __name__ == "__main__":
