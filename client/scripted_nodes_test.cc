@@ -192,6 +192,23 @@ class Node : public Script,
   SCRIPTED(txn, Commit, Single)
   SCRIPTED(txn, Snapshot, Single)
 
+  // It takes only gets, and answers each by the script of the single call.
+  grpc::Status Pipeline(grpc::ServerContext* context,
+                        grpc::ServerReaderWriter<kv::v1::PipelineResponse, kv::v1::PipelineRequest>*
+                            stream) override {
+    for (kv::v1::PipelineRequest request; stream->Read(&request);) {
+      kv::v1::PipelineResponse response;
+      for (const kv::v1::PipelineOperation& operation : request.operations()) {
+        kv::v1::PipelineResult* const result = response.add_results();
+        result->set_id(operation.id());
+        grpc::Status status = Play("Get", context, operation.get(), result->mutable_get());
+        if (!status.ok()) return status;
+      }
+      stream->Write(response);
+    }
+    return grpc::Status::OK;
+  }
+
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };
