@@ -164,6 +164,9 @@ class RowParser final : public nlohmann::json_sax<Json> {
           "the file was cut short";
     } else if (in_text) {
       cause = "a text has a tab, a backslash or half a character that is not escaped right";
+    } else if (last == '\\') {
+      cause =
+          "a backslash stands outside of quotes; if the file is rich text, save it as plain text";
     } else if (last == '/' || last == '#') {
       cause = "JSON has no comments";
     } else if (absl::StrContains("NITF", last) || absl::StrContains(said, "invalid number") ||

@@ -258,6 +258,7 @@ TEST(RowInput, NamesTheCauseOfWrongJson) {
            {R"({"rows":[{"key":"a","value":"1"}]})", "jq .FIELD"},
            {"// rows\n[\n]", "no comments"},
            {"```json\n[\n]", "1: it is not a JSON object"},
+           {R"({\rtf1\ansi a})", "rich text"},
            {R"({"a":"1","b":"2"})", "jq to_entries"},
            {R"({"key":"a","value":"1)", "not closed"},
        }) {
