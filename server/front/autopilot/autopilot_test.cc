@@ -394,7 +394,7 @@ TEST(Autopilot, NeighboursOnDifferentStoresAreBroughtTogetherByPlacementAndMerge
   options.placement = true;
   FakeCluster cluster(4, options, 3);
   const uint64_t right = SplitApart(&cluster);
-  for (int i = 0; i < 400 && cluster.RangeCount() > 2; ++i) {
+  for (int i = 0; i < 400 && cluster.RangeOf(Full("m"))->range_id() == right; ++i) {
     // A new leader has measured nothing yet.
     if (cluster.Leader(right) != 4) {
       cluster.reviews[right].load.set_age_seconds(1);
@@ -402,7 +402,7 @@ TEST(Autopilot, NeighboursOnDifferentStoresAreBroughtTogetherByPlacementAndMerge
     }
     cluster.Advance(milliseconds(100));
   }
-  EXPECT_EQ(cluster.RangeCount(), 2u);
+  EXPECT_EQ(cluster.RangeOf(Full("m"))->range_id(), 2u);
   const FakeCall call = cluster.Call(2, Rpc::kClusterGetPlan, admin::v1::GetPlanRequest());
   const auto plan = call.Body<admin::v1::GetPlanResponse>();
   int aligned = 0;
@@ -441,7 +441,7 @@ TEST(Autopilot, NothingIsMovedForAMergeThatIsNotWanted) {
   const uint64_t right = SplitApart(&cluster);
   cluster.reviews[right].load.set_size_bytes(100 << 20);
   for (int i = 0; i < 300; ++i) cluster.Advance(milliseconds(100));
-  EXPECT_EQ(cluster.RangeCount(), 3u);
+  EXPECT_EQ(cluster.RangeOf(Full("m"))->range_id(), right);
   EXPECT_TRUE(client::HasMember(*cluster.RangeOf(Full("m")), 4));
 }
 

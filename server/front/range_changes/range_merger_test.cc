@@ -121,6 +121,8 @@ TEST_F(RangeMergerTest, AFormerLeaderThatNoLongerHoldsTheRangeIsAskedOnlyOnce) {
   int refusals = 0;
   cluster_.intercept = [&](StoreId store,
                            const range::Request& request) -> std::optional<range::Response> {
+    // The guard's question must not reveal the new leader first.
+    if (request.operation == Operation::kClose) return range::Response();
     if (store != StoreId(1) || request.operation != Operation::kMergeBegin) return std::nullopt;
     ++refusals;
     range::Response absent;

@@ -13,6 +13,7 @@
 #include "client/route/router.h"
 #include "kv/format/key.h"
 #include "kv/pairs/state_machine.h"
+#include "kv/txn/txn_commands.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
 #include "range/meta/meta_state.h"
@@ -530,12 +531,17 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
                                  bounded ? range::UserKey(range.end_key()) : absl::string_view(),
                                  request.body, engine_));
     }
+    case kv::Operation::kTxnRead:
+      return FromKv(kv::TxnRead(scope, request.body, engine_));
+    case kv::Operation::kPrepare:
+      return Refusal("a fake range keeps no locks");
     case kv::Operation::kSurvey:
       return FromKv(kv::Survey(scope, request.body, &engine_));
     case kv::Operation::kComparisonRead:
       return {};  // The comparison is under way.
     case kv::Operation::kClose:
-      return {};  // The range has no window of history.
+    case kv::Operation::kJournalRead:
+      return {};  // The range has neither a window of history nor samples.
     case kv::Operation::kMetaRead:
       return FromKv(range::AnswerMetaQuery(request.body, engine_));
     case kv::Operation::kSplit:
@@ -609,7 +615,10 @@ Response FakeCluster::ExecuteWrite(const range::Request& request, const RangeDes
     command.session = request.id;
     command.operation = request.operation;
     command.body = request.body;
-    response = FromKv(kv::TypeOf(scope).Apply(scope, command, &batch));
+    const bool is_of_transaction =
+        request.operation >= kv::Operation::kCommit && request.operation <= kv::Operation::kEnd;
+    response = FromKv(is_of_transaction ? kv::ApplyTxn(scope, command, &batch)
+                                        : kv::TypeOf(scope).Apply(scope, command, &batch));
   }
   CHECK(batch.Commit().ok());
   return response;

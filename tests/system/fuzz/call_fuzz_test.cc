@@ -14,6 +14,7 @@
 
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
@@ -109,6 +110,7 @@ void MakeLikely(Random* random, Request* request) {
 void MakeLikely(Random* random, peer::v1::JoinRequest* request) {
   if ((*random)() % 4 == 0) return;
   request->set_cluster_id(99);
+  request->set_known_version(range::kNewestClusterVersion);
   request->mutable_store()->clear_store_id();
 }
 void MakeLikely(Random* random, backup::v1::ReadChangesRequest* request) {
@@ -178,13 +180,12 @@ TEST(FuzzCalls, VerifyRange) {
   Fuzz<admin::v1::VerifyRangeRequest, admin::v1::VerifyRangeResponse>(Rpc::kClusterVerifyRange);
 }
 
-// The fake ranges have no windows, so they answer like a range without holds and changes.
-void AllowHolds(server::FakeCluster* cluster) {
+// The fake ranges keep no history, so they answer like a range without changes.
+void AnswerChanges(server::FakeCluster* cluster) {
   cluster->intercept = [](consensus::StoreId,
                           const range::Request& request) -> std::optional<range::Response> {
-    range::Response response;
-    if (request.operation == kv::Operation::kClose) return response;
     if (request.operation != kv::Operation::kChanges) return std::nullopt;
+    range::Response response;
     storage::v1::ChangesResult none;
     none.set_next_version(std::numeric_limits<uint64_t>::max());
     response.body = absl::Cord(none.SerializeAsString());
@@ -193,34 +194,32 @@ void AllowHolds(server::FakeCluster* cluster) {
 }
 
 TEST(FuzzCalls, ListHolds) {
-  Fuzz<admin::v1::ListHoldsRequest, admin::v1::ListHoldsResponse>(Rpc::kCollectionListHolds,
-                                                                  AllowHolds);
+  Fuzz<admin::v1::ListHoldsRequest, admin::v1::ListHoldsResponse>(Rpc::kCollectionListHolds);
 }
 
 TEST(FuzzCalls, EndHolds) {
-  Fuzz<admin::v1::EndHoldsRequest, admin::v1::EndHoldsResponse>(Rpc::kCollectionEndHolds,
-                                                                AllowHolds);
+  Fuzz<admin::v1::EndHoldsRequest, admin::v1::EndHoldsResponse>(Rpc::kCollectionEndHolds);
 }
 
 TEST(FuzzCalls, ReadChanges) {
   Fuzz<backup::v1::ReadChangesRequest, backup::v1::ReadChangesResponse>(Rpc::kBackupReadChanges,
-                                                                        AllowHolds);
+                                                                        AnswerChanges);
 }
 
 TEST(FuzzCalls, ReportBackup) {
   Fuzz<backup::v1::ReportBackupRequest, backup::v1::ReportBackupResponse>(Rpc::kBackupReportBackup,
-                                                                          AllowHolds);
+                                                                          AnswerChanges);
 }
 
 TEST(FuzzCalls, ListBackups) {
   Fuzz<backup::v1::ListBackupsRequest, backup::v1::ListBackupsResponse>(Rpc::kBackupListBackups,
-                                                                        AllowHolds);
+                                                                        AnswerChanges);
 }
 
 TEST(FuzzCalls, ReadJournal) {
   Fuzz<backup::v1::ReadJournalRequest, backup::v1::ReadJournalResponse>(
       Rpc::kBackupReadJournal, [](server::FakeCluster* cluster) {
-        AllowHolds(cluster);
+        AnswerChanges(cluster);
         admin::v1::CreateCollectionRequest create;
         create.set_name("samples");
         create.set_type(type::v1::COLLECTION_TYPE_TIMESERIES);
@@ -233,7 +232,7 @@ TEST(FuzzCalls, ReadJournal) {
 
 TEST(FuzzCalls, ForgetBackup) {
   Fuzz<backup::v1::ForgetBackupRequest, backup::v1::ForgetBackupResponse>(Rpc::kBackupForgetBackup,
-                                                                          AllowHolds);
+                                                                          AnswerChanges);
 }
 
 #define RASPUTIN_ADMIN_CALL(service, name)                                            \

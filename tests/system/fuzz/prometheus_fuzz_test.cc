@@ -51,6 +51,7 @@ TEST(FuzzPrometheus, AWriteIsRefusedOrEachOfItsSamplesIsInACellOrInARefusal) {
     while (!reader.AtEnd()) {
       const server::CellPortion portion = reader.Next();
       for (const auto& cell : portion.cells) {
+        if (cell.stream() != 0) continue;  // The next test checks native histograms.
         api::Histogram samples;
         ASSERT_TRUE(samples.AddEncoded(cell.histogram()));
         ASSERT_EQ(samples.samples().at(0).time_ms, cell.time_ms());
