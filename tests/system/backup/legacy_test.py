@@ -43,7 +43,7 @@ class LegacyTest(Test):
         for words in (["backup", new], ["backup", new, "--keep=1"], ["backup", new, "--window=1h"],
                       ["backup", self.backup, "--follow"], ["restore", self.backup],
                       ["restore", self.backup, "--lost", self.loss_of("default")],
-                      ["etcd", "import", "keys", "--snapshot", self.backup / "MANIFEST"]):
+                      ["etcd", "import", "keys", self.backup / "MANIFEST"]):
             with self.subTest(words):
                 self.ends(self.spawn([RASPUTIN, f"--endpoints={network.LOOPBACK}:{port}", *words]),
                           4, "below cluster version 15")
