@@ -238,6 +238,11 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
   const uint64_t gone_after =
       std::max({listed_at_ + 1, closed_at_, std::min(until, LocalVersion())}) - 1;
   if (absl::Status noted = NoteUnseen(gone_after); !noted.ok()) return noted;
+  // It may also have existed until the list was read, which can be long after the poll.
+  const auto delay =
+      std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - polled_at_);
+  const uint64_t hidden_until =
+      std::max(gone_after, std::min(until + VersionAtMs(delay.count()), LocalVersion()));
   for (auto next = tracks_.begin(); next != tracks_.end();) {
     const auto track = next++;
     // Any grant puts a collection on the list, also one that does not let the user read it.
@@ -247,7 +252,7 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
     const absl::StatusOr<bool> ended = EndIfDropped(&track->second);
     if (!ended.ok()) return ended.status();
     if (!*ended) continue;
-    track->second.saved->set_hidden_until(gone_after);
+    track->second.saved->set_hidden_until(hidden_until);
     tracks_.erase(track);
   }
   for (SavedCollection& saved : *manifest_->mutable_collections()) {
@@ -259,7 +264,7 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
     }
     saved.set_interrupted(*exists);
     saved.set_dropped(!saved.interrupted());
-    saved.set_hidden_until(gone_after);
+    saved.set_hidden_until(hidden_until);
   }
   std::vector<Track*> added;
   for (const auto& [id, collection] : *listed) {

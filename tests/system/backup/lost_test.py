@@ -583,16 +583,29 @@ class LostJournalTest(harness.Test):
 
 class LateListTest(harness.Test):
     def test_a_collection_that_is_dropped_between_a_poll_and_its_list_is_missed(self):
+        self.drop_before_the_list(is_tracked=False)
+
+    def test_so_is_one_that_the_backup_had_already(self):
+        self.drop_before_the_list(is_tracked=True)
+
+    def drop_before_the_list(self, is_tracked):
         cluster = Cluster(self, 3)
         for one in cluster.ranges(""):
             cluster.move(one, {1})
         cluster.move(cluster.ranges("default")[0], {2})
         cluster.use_only([1])
+
+        def create():
+            cluster.run("collection", "create", "brief")
+            cluster.move(cluster.ranges("brief")[0], {1})
+
+        if is_tracked:
+            create()
         follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
         harness.await_mark(follower, cluster.set(b"k"))
         follower.send_signal(signal.SIGSTOP)
-        cluster.run("collection", "create", "brief")
-        cluster.move(cluster.ranges("brief")[0], {1})
+        if not is_tracked:
+            create()
         cluster.process(2).send_signal(signal.SIGSTOP)  # The next poll waits for it.
         follower.send_signal(signal.SIGCONT)
         time.sleep(1.5)
@@ -600,8 +613,8 @@ class LateListTest(harness.Test):
         cluster.call("CollectionService/DropCollection", name="brief")
         cluster.process(2).send_signal(signal.SIGCONT)
         harness.await_mark(follower, cluster.set(b"k"))
-        harness.Cluster(self).fails(1, "may be missing", "restore", self.backup, "--dry-run",
-                                    "--at", lacking)
+        harness.Cluster(self).fails(1, "brief" if is_tracked else "may be missing", "restore",
+                                    self.backup, "--dry-run", "--at", lacking)
 
 
 if __name__ == "__main__":
