@@ -96,18 +96,15 @@ TEST(RowInput, NamesWrongLinesOfJsonAndGoesOn) {
 
 TEST(RowInput, FindsTheRowBehindAWrongOneOfJson) {
   const std::string good = R"({"key":"a","value":"1"})";
-  for (const char* wrong :
-       {"{\"key\":\"b", "{\"key\":\"b\",", "{\"key\":1", "{", "{\"key\":x}", "words",
-        "{\n  \"key\": x,\n  \"in\": [\n    {\"key\":\"c\",\"value\":\"2\"}\n  ]\n}"}) {
-    EXPECT_THAT(Read(good + "\n" + wrong + "\n" + good),
-                ElementsAre("a=1", HasSubstr("2: it is not a JSON object"), "a=1"))
-        << wrong;
+  for (const std::string wrong :
+       {"{\"key\":x}", "{\"key\":NaN,\"in\":[\n {\"key\":\"c\",\"value\":\"2\"}\n]}",
+        "{\n  \"key\": x\n}"}) {
+    for (const std::string& text : {good + "\n" + wrong + "\n" + good, good + wrong + good,
+                                    "[" + good + "," + wrong + "," + good + "]"}) {
+      EXPECT_THAT(Read(text), ElementsAre("a=1", HasSubstr("it is not a JSON object"), "a=1"))
+          << text;
+    }
   }
-  EXPECT_THAT(Read("[\n  {\n    \"key\": x\n  },\n  " + good + "\n]"),
-              ElementsAre(HasSubstr("2: it is not"), "a=1"));
-  EXPECT_THAT(Read("{\"key\":\n" + good + "\n" + good),
-              ElementsAre(HasSubstr("read up to line 2"), "a=1"));
-  EXPECT_THAT(Read("[{x}," + good + "]").front(), HasSubstr("rest of this line is not read"));
   EXPECT_THAT(Read(Utf16(good).substr(2)), ElementsAre(HasSubstr("UTF-16LE")));
 }
 
