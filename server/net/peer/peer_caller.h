@@ -34,6 +34,9 @@ using PeerCaller = std::function<absl::Status(const std::string& address, const 
                                               google::protobuf::MessageLite* response,
                                               consensus::Duration timeout)>;
 
+// The error of a call has this payload if something at the address has accepted the connection.
+inline constexpr char kAcceptedPayload[] = "rasputin/accepted";
+
 // Calls a method of PeerService, such as "Probe", at `address`.
 using PeerServiceCaller = std::function<absl::Status(
     const std::string& address, const std::string& method,

@@ -3,6 +3,7 @@
 #include "server/net/peer/peer_client.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <future>
 #include <memory>
@@ -15,6 +16,7 @@
 #include "consensus/wire/checksum.h"
 #include "server/net/peer/connect.h"
 #include "server/net/peer/damaged_messages.h"
+#include "server/net/peer/peer_caller.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/name_lookup.h"
 #include "server/net/transport/socket.h"
@@ -34,6 +36,12 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
 
   std::future<absl::StatusOr<absl::Cord>> result() { return result_.get_future(); }
 
+  // Any thread may call this.
+  absl::Status Mark(absl::Status error) const {
+    if (was_accepted_) error.SetPayload(kAcceptedPayload, absl::Cord());
+    return error;
+  }
+
   void LookUp() {
     const auto done = [self = shared_from_this()](const NameLookup::Result& found) {
       if (!found.ok()) return self->End(absl::UnavailableError(found.status().message()));
@@ -52,10 +60,11 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     // An address that is silent must leave time for the others.
     const consensus::Duration each =
         (call_.deadline - Now()) / std::min(static_cast<int>(found.size()), 3);
-    ConnectToNode(queue_, {call_.authority, found, each, handshaker_},
-                  [self = shared_from_this()](absl::StatusOr<Socket> socket) {
-                    self->Speak(std::move(socket));
-                  });
+    NodeTarget target{call_.authority, found, each, handshaker_};
+    target.on_accepted = [self = shared_from_this()] { self->was_accepted_ = true; };
+    ConnectToNode(queue_, target, [self = shared_from_this()](absl::StatusOr<Socket> socket) {
+      self->Speak(std::move(socket));
+    });
   }
   void Speak(absl::StatusOr<Socket> socket) {
     if (ended_) return;
@@ -63,6 +72,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
       return End(absl::UnavailableError(
           absl::StrCat("cannot connect to ", call_.authority, ": ", socket.status().message())));
     }
+    was_accepted_ = true;
     auto connection = std::make_unique<UnaryConnection>(
         *std::move(socket), call_, [self = shared_from_this()](absl::StatusOr<absl::Cord> result) {
           self->End(std::move(result));
@@ -81,6 +91,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   std::promise<absl::StatusOr<absl::Cord>> result_;
   UnaryConnection* connection_ = nullptr;
   bool ended_ = false;
+  std::atomic<bool> was_accepted_ = false;
 };
 
 }  // namespace
@@ -98,17 +109,17 @@ absl::Status PeerClient::Call(const std::string& address, const std::string& pat
   thread_.Run([exchange] { exchange->LookUp(); });
   if (result.wait_for(timeout) != std::future_status::ready) {
     thread_.Run([exchange] { exchange->Cancel(); });
-    return absl::DeadlineExceededError("Deadline Exceeded");
+    return exchange->Mark(absl::DeadlineExceededError("Deadline Exceeded"));
   }
   const absl::StatusOr<absl::Cord> received = result.get();
-  if (!received.ok()) return received.status();
+  if (!received.ok()) return exchange->Mark(received.status());
   const absl::StatusOr<absl::Cord> answer = consensus::wire::ChecksumReader().Read(*received);
   if (!answer.ok()) {
     CountDamagedMessage(address);
-    return answer.status();
+    return exchange->Mark(answer.status());
   }
   if (!response->ParseFromString(std::string(*answer))) {
-    return absl::InternalError("an answer that cannot be parsed");
+    return exchange->Mark(absl::InternalError("an answer that cannot be parsed"));
   }
   return absl::OkStatus();
 }

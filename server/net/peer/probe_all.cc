@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include <algorithm>
+#include <chrono>
 #include <mutex>
 #include <set>
 #include <thread>
@@ -14,6 +15,8 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kThreadsMax = 16;
+// This allows three round trips over a long distance.
+constexpr std::chrono::milliseconds kProbeTimeout(600);
 
 }  // namespace
 
@@ -44,10 +47,10 @@ Probes ProbeAll(const std::vector<std::string>& addresses,
 }
 
 Probes ProbeOthers(const PeerCaller& call_peer, std::vector<std::string> addresses,
-                   const std::string& own_address, consensus::Duration timeout) {
+                   const std::string& own_address) {
   addresses.erase(std::remove(addresses.begin(), addresses.end(), own_address), addresses.end());
   return ProbeAll(addresses, [&](const std::string& address, peer::v1::ProbeResponse* response) {
-    return call_peer(address, kProbePath, peer::v1::ProbeRequest(), response, timeout);
+    return call_peer(address, kProbePath, peer::v1::ProbeRequest(), response, kProbeTimeout);
   });
 }
 

@@ -6,7 +6,6 @@
 #ifndef RASPUTIN_SERVER_NET_PEER_PROBE_ALL_H_
 #define RASPUTIN_SERVER_NET_PEER_PROBE_ALL_H_
 
-#include <chrono>
 #include <functional>
 #include <map>
 #include <string>
@@ -26,11 +25,9 @@ Probes ProbeAll(const std::vector<std::string>& addresses,
                 const std::function<absl::Status(const std::string& address,
                                                  peer::v1::ProbeResponse* response)>& probe);
 
-// Calls PeerService.Probe at all addresses except `own_address`. The default timeout allows three
-// round trips over a long distance.
+// Calls PeerService.Probe, with a short timeout, at all addresses except `own_address`.
 Probes ProbeOthers(const PeerCaller& call_peer, std::vector<std::string> addresses,
-                   const std::string& own_address,
-                   consensus::Duration timeout = std::chrono::milliseconds(600));
+                   const std::string& own_address);
 
 // Calls ListStores at the client address of a probed node. It fails if that address leads to
 // another cluster, whose list could make a node retire or delete its store [L-18].

@@ -152,21 +152,29 @@ absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) con
 // Opening the store cannot be undone, so a slow node gets more time than at other starts.
 absl::Status IdentityCheck::CheckOlderProgramsAreStopped(
     const StoreManifest& manifest, const std::vector<std::string>& addresses) const {
-  for (const auto& [address, probe] :
-       ProbeOthers(call_peer_, addresses, node_.peer_address, kPatientProbeTimeout)) {
-    if (probe.cluster_id() != manifest.cluster_id() ||
-        probe.known_version() >= range::kNewestClusterVersion) {
-      continue;
-    }
-    return absl::FailedPreconditionError(absl::StrCat(
-        "--storage-dir ", node_.storage_dir, " has cluster version ",
-        range::VersionOrFirst(manifest.cluster_version()), ", and the node at ", address,
-        " still runs an older program; a rolling upgrade needs cluster version ",
-        range::kOldestClusterVersion,
-        ", so stop all nodes before you start this program on any, or start the older program "
-        "here again; nothing was changed"));
-  }
-  return absl::OkStatus();
+  // The guard fails closed, so only the addresses that are no obstacle are left out of the result.
+  const Probes obstacles =
+      ProbeAll(addresses, [&](const std::string& address, peer::v1::ProbeResponse* probe) {
+        if (address == node_.peer_address) return absl::CancelledError();
+        const absl::Status asked =
+            call_peer_(address, kProbePath, peer::v1::ProbeRequest(), probe, kPatientProbeTimeout);
+        const bool is_obstacle = asked.ok()
+                                     ? probe->cluster_id() == manifest.cluster_id() &&
+                                           probe->known_version() < range::kNewestClusterVersion
+                                     : asked.GetPayload(kAcceptedPayload).has_value();
+        return is_obstacle ? absl::OkStatus() : absl::CancelledError();
+      });
+  if (obstacles.empty()) return absl::OkStatus();
+  const auto& [address, probe] = *obstacles.begin();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "--storage-dir ", node_.storage_dir, " has cluster version ",
+      range::VersionOrFirst(manifest.cluster_version()), ", and the node at ", address,
+      probe.cluster_id() != 0 ? " still runs an older program"
+                              : " may still run an older program, because it takes connections but "
+                                "gives no answer (compare --certs-dir)",
+      "; a rolling upgrade needs cluster version ", range::kOldestClusterVersion,
+      ", so stop all nodes before you start this program on any, or start the older program "
+      "here again; nothing was changed"));
 }
 
 bool IdentityCheck::IsTwin(const StoreManifest& manifest,

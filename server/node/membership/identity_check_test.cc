@@ -81,6 +81,9 @@ TEST_F(IdentityCheckTest, RefusesAnOlderDirectoryWhileItsClusterRunsAnOlderProgr
   *book.mutable_stores() = older.bootstrap().stores();
   peers_.Add("n2:1", kOtherCluster, 2).set_known_version(11);
   EXPECT_TRUE(check_.Check(older, book).ok());
+  peers_.mute_address = "n3:1";
+  EXPECT_THAT(check_.Check(older, book).ToString(), HasSubstr("n3:1 may still run"));
+  peers_.mute_address = "none";
   peers_.Add("n3:1", kTestCluster, 3).set_known_version(range::kOldestClusterVersion);
   EXPECT_THAT(check_.Check(older, book).ToString(), HasSubstr("n3:1 still runs an older program"));
   EXPECT_EQ(Refusal(), "");

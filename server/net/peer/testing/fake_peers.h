@@ -36,6 +36,11 @@ struct FakePeers {
     return [this](const std::string& address, const std::string& path, const auto& request,
                   auto* response, auto /*timeout*/) {
       ++calls;
+      if (address == mute_address) {
+        absl::Status error = absl::UnavailableError("the handshake has failed");
+        error.SetPayload(kAcceptedPayload, absl::Cord());
+        return error;
+      }
       const auto node = nodes.find(address);
       if (node == nodes.end()) return absl::UnavailableError("nobody listens");
       if (path == kProbePath) {
@@ -69,6 +74,7 @@ struct FakePeers {
   }
 
   std::map<std::string, peer::v1::ProbeResponse> nodes;
+  std::string mute_address = "none";  // It takes connections, but answers no call.
   uint32_t cluster_version = range::kNewestClusterVersion;
   admin::v1::CheckStopResponse stop;  // Without an obstacle it is a yes.
   admin::v1::ListStoresResponse list;
