@@ -94,11 +94,10 @@ void FrontStage::Call(Rpc method, const google::protobuf::Message& request, Repl
     body = server::SealOtlp(metrics_collection, std::move(body));
   }
   const int turns = ending ? 0 : cluster.DrawPatience();
-  cluster.network().Send(client, node, "call", false,
-                         [this, node, method, patience, answered, body, turns] {
-                           cluster.node(node).Call(method, body, patience, answered, nullptr,
-                                                   nullptr, keyspace, turns);
-                         });
+  cluster.network().Send(
+      client, node, "call", false, [this, node, method, patience, answered, body, turns] {
+        cluster.node(node).Call(method, body, patience, answered, caller, nullptr, keyspace, turns);
+      });
   After(patience + 20 * kMillisecond, [finish] {
     finish({{absl::StatusCode::kDeadlineExceeded, "no answer in time", {}, {}}, {}, {}});
   });

@@ -98,6 +98,7 @@ struct FrontStage {
     uint64_t unknown = 0;
     uint64_t refused = 0;
   } calls;
+  FrontDesk::Admitted caller;              // All calls are made as this user; null means anonymous.
   uint64_t keyspace = 0;                   // Its port takes the calls of etcd's API.
   std::string metrics_collection;          // It takes the calls of OTLP and Prometheus.
   bool ending = false;                     // The faults are over.

@@ -4,9 +4,11 @@
 
 #include <chrono>
 #include <deque>
+#include <memory>
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "client/identity/identity.h"
 #include "client/route/full_key.h"
 #include "kv/format/command.h"
 #include "range/types/formats.h"
@@ -29,10 +31,15 @@ class OlderDirectoryRun {
     }
     for (int64_t i = random_.Between(1, cluster_.stores() / 2); i > 0; --i)
       absent_.insert(static_cast<int>(random_.Below(cluster_.stores())));
+    server::Caller root;
+    root.user = client::kRootUser;
+    root.credential_id = std::string(64, 'f');
+    root.is_admin = root.operates = true;
+    stage_.caller = std::make_shared<server::Caller>(root);
     cluster_.set_restart_after_failure(kSecond);
     cluster_.set_applied_listener(
-        [this](int, range::RangeId range, consensus::Index, const absl::Cord& entry) {
-          if (range.value() == client::kMetaRangeId) OnMetaEntry(entry);
+        [this](int node, range::RangeId range, consensus::Index, const absl::Cord& entry) {
+          if (range.value() == client::kMetaRangeId) OnMetaEntry(node, entry);
         });
   }
 
@@ -84,11 +91,11 @@ class OlderDirectoryRun {
 
   void Violate(const std::string& what) { stage_.Violate("Older Directories", what); }
 
-  void OnMetaEntry(const absl::Cord& entry) {
+  void OnMetaEntry(int node, const absl::Cord& entry) {
     const kv::Command command = kv::DecodeCommand(entry).value();
-    if (raised_ || command.operation != kv::Operation::kMeta) return;
-    raised_ = Parse<storage::v1::MetaCommand>(command.body).has_raise_version();
-    if (!raised_) Violate("a command of the meta range precedes the raise");
+    if (command.operation != kv::Operation::kMeta) return;
+    if (Parse<storage::v1::MetaCommand>(command.body).has_raise_version()) raised_at_.insert(node);
+    if (raised_at_.empty()) Violate("a command of the meta range precedes the raise");
   }
 
   // A call may fail for the faults, but the cluster has no reason to refuse it.
@@ -113,7 +120,7 @@ class OlderDirectoryRun {
 
   void KeepChanging(Rpc method) {
     if (stage_.ending) return;
-    Change(method, stage_.SomeNode(), [this, method, early = !raised_](bool done) {
+    Change(method, stage_.SomeNode(), [this, method, early = raised_at_.empty()](bool done) {
       stage_.totals["changes that waited for the raise"] += early && done;
       stage_.After(random_.ExponentialNs(100 * kMillisecond), [=, this] { KeepChanging(method); });
     });
@@ -144,7 +151,7 @@ class OlderDirectoryRun {
     if (!node.alive()) return node.Start();
     if (programs_[number].recorded().prepared != kNewest)
       Violate(absl::StrCat("store ", number + 1, " runs, and older programs can open it"));
-    ++stage_.totals[raised_ ? "faults after the raise" : "faults before the raise"];
+    ++stage_.totals[raised_at_.empty() ? "faults before the raise" : "faults after the raise"];
     const int other = stage_.SomeNode();
     switch (random_.Below(4)) {
       case 0:
@@ -183,6 +190,7 @@ class OlderDirectoryRun {
   void BringBackTheAbsent() {
     if (stage_.Failed()) return;
     cluster_.RunFor(random_.Between(0, 10) * kSecond);
+    const int late = *absent_.begin();
     const int leaving = stage_.SomeNode();
     for (const int node : absent_) cluster_.node(node).Start();
     if (absent_.count(leaving) == 0 && random_.Chance(0.5)) {
@@ -191,14 +199,8 @@ class OlderDirectoryRun {
     } else {
       absent_.clear();
     }
-    ++stage_.totals["late starts"];
-    const auto installed = [this] {
-      return cluster_.coverage()
-          .counts()[static_cast<size_t>(Situation::kSnapshotToALaggingMember)];
-    };
-    const uint64_t before = installed();
     AwaitService();
-    stage_.totals["late starts with a snapshot"] += installed() > before;
+    ++stage_.totals[raised_at_.count(late) != 0 ? "raises from the log" : "raises by a snapshot"];
   }
 
   FrontStage stage_;
@@ -206,7 +208,7 @@ class OlderDirectoryRun {
   Random& random_ = stage_.random;
   std::deque<Program> programs_;
   std::set<int> absent_;
-  bool raised_ = false;  // Some replica has applied the raise.
+  std::set<int> raised_at_;  // These stores have applied a raise from their logs.
 };
 
 }  // namespace

@@ -21,10 +21,9 @@ TEST(OlderDirectories, ReachTheNewestVersionWithOnlyAQuorum) {
   }
   for (const char* name :
        {"runs without commands", "changes that waited for the raise", "faults before the raise",
-        "faults after the raise", "late starts with a snapshot"}) {
+        "faults after the raise", "raises from the log", "raises by a snapshot"}) {
     EXPECT_GT(totals[name], 0u) << name;
   }
-  EXPECT_GT(totals["late starts"], totals["late starts with a snapshot"]);
 }
 
 }  // namespace
