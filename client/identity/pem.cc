@@ -38,7 +38,7 @@ absl::Status Encrypted() {
 
 // Explains why a file holds no `what`.
 absl::Status Lacks(absl::string_view what, absl::string_view bytes) {
-  const std::string text = api::DecodeText(bytes).value_or("");
+  const std::string text = api::DecodeText(bytes).value_or(std::string(bytes));
   const char* hint = "put one there, in PEM (`openssl pkcs12` and `openssl pkcs7` unpack bundles)";
   if (absl::StripAsciiWhitespace(text).empty()) {
     hint = "it is empty, so copy it again";
@@ -56,6 +56,8 @@ absl::Status Lacks(absl::string_view what, absl::string_view bytes) {
 // authority would then be missing from ca.crt.
 absl::StatusOr<std::vector<Block>> SplitBlocks(absl::string_view bytes) {
   const absl::StatusOr<std::string> decoded = api::DecodeText(bytes);
+  // A bundle in DER begins so. It has no blocks, and saving it as text would destroy it.
+  if (!decoded.ok() && absl::StartsWith(bytes, "\x30")) return std::vector<Block>();
   if (!decoded.ok()) return decoded.status();
   // Behind a part in UTF-16, a block in ASCII would pass for a comment in Chinese.
   if (absl::StrContains(bytes, '\0') && absl::StrContains(bytes, kBegin))

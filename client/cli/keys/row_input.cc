@@ -25,10 +25,10 @@ absl::string_view BeginningOf(TextInput* text) {
   }
 }
 
-// Comments and backticks do not count, so that the error is about them and not about a header.
+// Comments do not count, so that the error is about them and not about a header.
 bool LooksLikeJson(TextInput* text) {
   const absl::string_view beginning = BeginningOf(text);
-  const auto is_comment = [](absl::string_view line) { return absl::StrContains("#/`", line[0]); };
+  const auto is_comment = [](absl::string_view line) { return line[0] == '#' || line[0] == '/'; };
   const auto is_json = [](absl::string_view line) { return line[0] == '{' || line[0] == '['; };
   if (beginning.empty() || !is_comment(beginning)) return beginning.empty() || is_json(beginning);
   const absl::string_view ahead = text->Ahead(kLeadingBlanksMax);
@@ -47,6 +47,14 @@ bool LooksLikeJson(TextInput* text) {
 
 absl::StatusOr<std::unique_ptr<RowInput>> RowInput::Open(const RowInputOptions& options,
                                                          TextInput* text) {
+  // Their first lines would pass for a title or for the names of columns.
+  const absl::string_view beginning = BeginningOf(text);
+  if (absl::StartsWith(beginning, "```")) {
+    return absl::InvalidArgumentError(
+        "the file is in a fence of Markdown: remove the lines with backticks");
+  }
+  if (absl::StartsWith(beginning, "<?xml"))
+    return absl::InvalidArgumentError("the file is XML: convert it to CSV or JSON");
   const bool is_json = options.format.empty() ? LooksLikeJson(text) : options.format == "jsonl";
   if (is_json) return OpenJsonRows(options, text);
   if (options.needs_lives) {

@@ -159,8 +159,8 @@ TEST(RowInput, NamesWhatAReportHasAroundItsTable) {
   EXPECT_THAT(Read("Source: shop\nDate: 2024-01-31\n\nkey,value\n,\na,1\n\n\n"),
               ElementsAre("a=1", HasSubstr("line 4 names the columns")));
   EXPECT_THAT(Read("Details,Values\nkey,value\na,1\n"), ElementsAre(HasSubstr("must come first")));
-  EXPECT_THAT(Read("```csv\nkey,value\na,1\n```\n"),
-              ElementsAre("a=1", HasSubstr("4: it has 1 columns"), HasSubstr("line 2 names")));
+  EXPECT_THAT(Read("```csv\nkey,value\na,1\n```\n"), ElementsAre(HasSubstr("Markdown")));
+  EXPECT_THAT(Read("<?xml version=\"1.0\"?>\n<rows/>"), ElementsAre(HasSubstr("is XML")));
   EXPECT_THAT(Read(std::string("PAR1\x15\0\x15", 7)), ElementsAre(HasSubstr("otherwise binary")));
 }
 
@@ -254,7 +254,7 @@ TEST(RowInput, NamesTheCauseOfWrongJson) {
            {R"({"key":"a","key":"b","value":"1"})", "twice"},
            {R"({"rows":[{"key":"a","value":"1"}]})", "jq .FIELD"},
            {"// rows\n[\n]", "no comments"},
-           {"```json\n[\n]", "1: it is not a JSON object"},
+           {"```json\n[\n]", "Markdown"},
            {R"({\rtf1\ansi a})", "rich text"},
            {R"({"a":"1","b":"2"})", "jq to_entries"},
            {R"({"key":"a","value":"1)", "not closed"},

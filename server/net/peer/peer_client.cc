@@ -72,7 +72,6 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
       return End(absl::UnavailableError(
           absl::StrCat("cannot connect to ", call_.authority, ": ", socket.status().message())));
     }
-    was_accepted_ = true;
     auto connection = std::make_unique<UnaryConnection>(
         *std::move(socket), call_, [self = shared_from_this()](absl::StatusOr<absl::Cord> result) {
           self->End(std::move(result));

@@ -273,6 +273,8 @@ class FoldersTest(CertsCase):
                 (KEY, openssl(f"pkey -aes128 {encrypt}"), "is encrypted"),
                 (KEY, openssl(f"pkey -aes128 -traditional {encrypt}"), "is encrypted"),
                 (KEY, openssl(f"pkcs8 -topk8 -outform DER {encrypt}"), "is encrypted"),
+                (CA, openssl(f"crl2pkcs7 -nocrl -certfile {CA} -outform DER"),
+                 "holds no certificate; put one there"),
                 (CA, b"", "holds no certificate; it is empty"),
                 (CA, base64.b64encode(CA.read_bytes()), "holds no certificate; it is wrapped"),
                 (CA, CERTIFICATE.read_bytes(), "holds the certificate"),
