@@ -235,14 +235,27 @@ TEST(Flags, AFileMeansTheSameHoweverItWasSaved) {
 }
 
 TEST(Flags, SyntaxOfOtherFilesNeverBecomesPartOfAPathOrLabel) {
-  for (const std::string line :
-       {"storage-dir = \"/data", "storage-dir = /data'", "storage-dir = \u201c/data\"",
-        "storage-dir = \"/data\",", "storage-dir = /data;", "storage-dir = /data ; disk",
-        "storage-dir = /data // disk", "storage-dir = ~/data", "storage-dir = $HOME/data",
-        "storage-dir := /data", "storage-dir = /data verbose = true", "store-dirs = [/a, /b]",
-        "store-dirs = /a ; second disk", "store-dirs = \u201c/a\u201d, \u201c/b\u201d",
-        "locality = zone=a rack=b", "locality = \"zone=a\", \"rack=b\"",
-        "advertise-host = \u201cnode1"}) {
+  for (const std::string line : {"storage-dir = \"/data",
+                                 "storage-dir = /data'",
+                                 "storage-dir = \u201c/data\"",
+                                 "storage-dir = \"/data\",",
+                                 "storage-dir = /data;",
+                                 "storage-dir = /data ; disk",
+                                 "storage-dir = data/$HOSTNAME",
+                                 "locality = zone=$ZONE",
+                                 "storage-dir = /data\t; old",
+                                 "storage-dir = /data\t// old",
+                                 "storage-dir = /data // disk",
+                                 "storage-dir = ~/data",
+                                 "storage-dir = $HOME/data",
+                                 "storage-dir := /data",
+                                 "storage-dir = /data verbose = true",
+                                 "store-dirs = [/a, /b]",
+                                 "store-dirs = /a ; second disk",
+                                 "store-dirs = \u201c/a\u201d, \u201c/b\u201d",
+                                 "locality = zone=a rack=b",
+                                 "locality = \"zone=a\", \"rack=b\"",
+                                 "advertise-host = \u201cnode1"}) {
     EXPECT_THAT(ErrorOf({Config(line)}), ContainsRegex("settings:1: flag .* would take '")) << line;
   }
   EXPECT_EQ(ErrorOf({Config("store-dirs = /a ; /b\nlocality = a=1 ; b=2\nhttp-host = [::1]")}), "");

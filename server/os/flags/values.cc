@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/str_replace.h"
 #include "server/os/flags/text.h"
 
 namespace rasputin::server {
@@ -82,10 +83,10 @@ bool HasStraySyntax(absl::string_view value) {
     const bool is_apostrophe = (c == '\'' || c == 0x2019) && at > 0 && at + length < value.size();
     if (length > 0 && IsQuote(c) && !is_apostrophe) return true;
   }
-  const size_t blank = value.find(' ');
-  return absl::StrContains("=>[{~$`", value.front()) || absl::StrContains(",;", value.back()) ||
-         absl::StrContains(value, " ;") || absl::StrContains(value, " //") ||
-         value.find('=', blank) != absl::string_view::npos;
+  const std::string spaced = absl::StrReplaceAll(value, {{"\t", " "}});
+  return absl::StrContains("=>[{~`", value.front()) || absl::StrContains(",;", value.back()) ||
+         absl::StrContains(value, '$') || absl::StrContains(spaced, " ;") ||
+         absl::StrContains(spaced, " //") || spaced.find('=', spaced.find(' ')) != spaced.npos;
 }
 
 std::string NormalizedName(absl::string_view name) {
