@@ -216,7 +216,7 @@ class AllTypesTest(unittest.TestCase):
             cluster.restart()
             cluster.reach_newest_version()
             backup = os.path.join(cluster.folder, "backup")
-            saved = ["accounts", "default", "events", "fast", "files", "metrics"]
+            saved = ["accounts", "default", "events", "fast", "files", "k8s", "metrics"]
             for copied in (saved, []):
                 with nodes.spawn(cluster.command_line("backup", backup, "--follow", "--timeout=1m"),
                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE,

@@ -32,11 +32,12 @@ PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--commit")
 ARGUMENTS, REST = PARSER.parse_known_args()
 NEW_NODE = 2
+SPARE = "spare.unfinished"  # This half-made file holds nothing, and every start removes it.
 
 
 def files_of(folder):
     return {path: path.is_file() and (path.read_bytes(), path.stat().st_mtime_ns)
-            for path in folder.rglob("*")}
+            for path in folder.rglob("*") if path.name != SPARE}
 
 
 class Case(unittest.TestCase):
@@ -59,13 +60,15 @@ class Case(unittest.TestCase):
     def expect_refusal_without_data(self, cluster):
         """Such a node has nothing to lose, so it waits for the others to be upgraded."""
         shutil.rmtree(cluster.storage(NEW_NODE))
+        added = self.enterContext(nodes.Nodes(recordings.scratch(self), count=1))
         advice = "below cluster version 15: upgrade its nodes first"
-        for flags in ([], ["--join-as-new-store"]):
-            cluster.start(NEW_NODE, flags=flags)
-            cluster.await_page(NEW_NODE, "readyz", 503, advice)
-            cluster.kill(NEW_NODE)
-            self.assertIn(advice, cluster.said(NEW_NODE))
-            self.assertFalse((cluster.storage(NEW_NODE) / "log/MANIFEST").exists())
+        for group, node, flag in ((added, 0, f"--seed-peers={cluster.peer_endpoint(0)}"),
+                                  (cluster, NEW_NODE, "--join-as-new-store")):
+            group.start(node, flags=[flag])
+            group.await_page(node, "readyz", 503, advice)
+            until(lambda: advice in group.said(node), group.log_tails)
+            group.kill(node)
+            self.assertFalse((group.storage(node) / "log/MANIFEST").exists())
 
 
 class StandInTest(Case):
