@@ -25,6 +25,7 @@
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "server/front/directory/directory_follower.h"
 #include "server/front/directory/settings_follower.h"
 #include "server/front/ports/ports.h"
@@ -214,6 +215,9 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
       runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log,
                     crashes_.get());
   if (!opened.ok()) return opened.status();
+  LOG_IF(WARNING, range::VersionOrFirst(manifest.cluster_version()) < range::kOldestClusterVersion)
+      << "The store is from an older cluster. No older program opens it again or talks to it, so "
+         "start this program on all other nodes. event=older-directory-claimed";
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
   front.settings = SettingsOptionsOf(flags_, opened->get());

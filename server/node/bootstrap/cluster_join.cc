@@ -89,9 +89,10 @@ std::vector<peer::v1::ProbeResponse> ClusterJoin::ProbeSeeds(std::vector<std::st
 absl::Status ClusterJoin::Join(const peer::v1::ProbeResponse& seed) {
   // The cluster would list a store that can never talk to it, so this is asked beforehand.
   if (seed.known_version() < range::kOldestClusterVersion) return RefuseOlderCluster();
-  if (seed.known_version() < range::kNewestClusterVersion && ports_.is_older_cluster != nullptr &&
-      ports_.is_older_cluster(seed)) {
-    return RefuseOlderCluster();
+  if (seed.known_version() < range::kNewestClusterVersion && ports_.read_version != nullptr) {
+    const absl::StatusOr<uint32_t> version = ports_.read_version(seed);
+    if (!version.ok()) return version.status();
+    if (*version < range::kOldestClusterVersion) return RefuseOlderCluster();
   }
   peer::v1::JoinRequest request;
   request.set_cluster_id(seed.cluster_id());

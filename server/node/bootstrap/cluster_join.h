@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/net/peer/peer_caller.h"
@@ -31,9 +32,8 @@ class ClusterJoin {
 
   struct Ports {
     PeerServiceCaller call_peer;
-    // Returns whether the seed says that its cluster is below range::kOldestClusterVersion. It may
-    // be null if this node was a member of the cluster before.
-    std::function<bool(const peer::v1::ProbeResponse& seed)> is_older_cluster;
+    // Asks a seed for its cluster version. It may be null if this node was a member before.
+    std::function<absl::StatusOr<uint32_t>(const peer::v1::ProbeResponse& seed)> read_version;
     std::function<bool()> has_store;
     // Makes this node the store of the manifest and begins to serve it.
     std::function<absl::Status(const storage::v1::StoreManifest&)> adopt;

@@ -49,12 +49,16 @@ ClusterJoin::Ports JoinPorts(LocalStore* store, ClusterInit* init, const PeerCal
   ClusterJoin::Ports ports;
   ports.call_peer =
       BindPeerService(call_peer, ClusterJoin::kProbeTimeout, ClusterJoin::kJoinTimeout);
-  ports.is_older_cluster = [call_peer](const peer::v1::ProbeResponse& seed) {
+  ports.read_version =
+      [call_peer](const peer::v1::ProbeResponse& seed) -> absl::StatusOr<uint32_t> {
     admin::v1::GetStatusResponse status;
     const absl::Status asked = call_peer(seed.client_address(), kGetStatusPath,
                                          admin::v1::GetStatusRequest(), &status, kStatusTimeout);
-    return asked.ok() && status.cluster_id() == seed.cluster_id() && status.has_upgrade() &&
-           status.upgrade().cluster_version() < range::kOldestClusterVersion;
+    if (asked.ok() && status.cluster_id() == seed.cluster_id() && status.has_upgrade())
+      return status.upgrade().cluster_version();
+    return absl::UnavailableError(absl::StrCat(
+        "its client port ", seed.client_address(), " has not told the cluster version (",
+        asked.message(), "): let this node reach that port, or upgrade the seed first"));
   };
   ports.has_store = [store] { return store->manifest().has_value(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };

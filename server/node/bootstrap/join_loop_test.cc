@@ -69,6 +69,11 @@ TEST_F(JoinLoopTest, AsksNoOlderClusterForAnId) {
     EXPECT_THAT(peers_.join_tokens, IsEmpty());
   }
   peers_.cluster_version = range::kOldestClusterVersion;
+  peers_.nodes["n2:1"].set_client_address("hidden:2");
+  scheduler_.Advance(2000);
+  EXPECT_THAT(loop_.waiting_text(), HasSubstr("has not told the cluster version"));
+  EXPECT_THAT(peers_.join_tokens, IsEmpty());
+  peers_.nodes["n2:1"].set_client_address("n2:1");
   scheduler_.Advance(2000);
   EXPECT_TRUE(store->is_open());
 }

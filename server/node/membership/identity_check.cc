@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
+#include "server/os/clock/clock.h"
 
 namespace rasputin::server {
 namespace {
@@ -29,15 +31,18 @@ constexpr consensus::Duration kIdentityListTimeout = std::chrono::seconds(1);
 constexpr consensus::Duration kPatientProbeTimeout = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kRecheckPeriod = std::chrono::seconds(3);
 constexpr int kRechecks = 20;
+constexpr std::chrono::milliseconds kMutePause(200);
 
 }  // namespace
 
 IdentityCheck::IdentityCheck(NodeInfo node, WorkScheduler* scheduler, PeerCaller call_peer,
-                             std::function<void(const absl::Status&)> end_process)
+                             std::function<void(const absl::Status&)> end_process,
+                             consensus::Duration mute_wait)
     : node_(std::move(node)),
       scheduler_(scheduler),
       call_peer_(std::move(call_peer)),
-      end_process_(std::move(end_process)) {}
+      end_process_(std::move(end_process)),
+      mute_wait_(mute_wait) {}
 
 absl::Status IdentityCheck::Check(const StoreManifest& manifest,
                                   const storage::v1::StoreBook& book) {
@@ -149,29 +154,43 @@ absl::Status IdentityCheck::CheckNotForgotten(const StoreManifest& manifest) con
   return absl::OkStatus();
 }
 
-// Opening the store cannot be undone, so a slow node gets more time than at other starts.
-absl::Status IdentityCheck::CheckOlderProgramsAreStopped(
-    const StoreManifest& manifest, const std::vector<std::string>& addresses) const {
-  // The guard fails closed, so only the addresses that are no obstacle are left out of the result.
-  const Probes obstacles =
-      ProbeAll(addresses, [&](const std::string& address, peer::v1::ProbeResponse* probe) {
-        if (address == node_.peer_address) return absl::CancelledError();
-        const absl::Status asked =
-            call_peer_(address, kProbePath, peer::v1::ProbeRequest(), probe, kPatientProbeTimeout);
-        const bool is_obstacle = asked.ok()
-                                     ? probe->cluster_id() == manifest.cluster_id() &&
-                                           probe->known_version() < range::kNewestClusterVersion
-                                     : asked.GetPayload(kAcceptedPayload).has_value();
-        return is_obstacle ? absl::OkStatus() : absl::CancelledError();
-      });
-  if (obstacles.empty()) return absl::OkStatus();
-  const auto& [address, probe] = *obstacles.begin();
+// Returns the nodes that run an older program of this cluster. Those that take a connection but
+// give no answer are among them, with an empty response.
+Probes IdentityCheck::FindOlderPrograms(const StoreManifest& manifest,
+                                        const std::vector<std::string>& addresses) const {
+  return ProbeAll(addresses, [&](const std::string& address, peer::v1::ProbeResponse* probe) {
+    if (address == node_.peer_address) return absl::CancelledError();
+    const absl::Status asked =
+        call_peer_(address, kProbePath, peer::v1::ProbeRequest(), probe, kPatientProbeTimeout);
+    const bool is_older = probe->cluster_id() == manifest.cluster_id() &&
+                          probe->known_version() < range::kNewestClusterVersion;
+    const bool counts = asked.ok() ? is_older : asked.GetPayload(kAcceptedPayload).has_value();
+    return counts ? absl::OkStatus() : absl::CancelledError();
+  });
+}
+
+// Opening the store cannot be undone. A proxy takes connections for a node that has yet to
+// start, and that node asks this one in turn. So mute nodes are awaited for a while.
+absl::Status IdentityCheck::CheckOlderProgramsAreStopped(const StoreManifest& manifest,
+                                                         std::vector<std::string> addresses) const {
+  const consensus::Instant until = Now() + mute_wait_;
+  Probes found = FindOlderPrograms(manifest, addresses);
+  const auto has_answered = [](const auto& node) { return node.second.cluster_id() != 0; };
+  while (!found.empty() && std::ranges::none_of(found, has_answered) && Now() < until) {
+    std::this_thread::sleep_for(kMutePause);
+    std::erase_if(addresses, [&](const std::string& address) { return !found.contains(address); });
+    found = FindOlderPrograms(manifest, addresses);
+  }
+  if (found.empty()) return absl::OkStatus();
+  const auto older = std::ranges::find_if(found, has_answered);
+  const auto& [address, probe] = older != found.end() ? *older : *found.begin();
   return absl::FailedPreconditionError(absl::StrCat(
       "--storage-dir ", node_.storage_dir, " has cluster version ",
       range::VersionOrFirst(manifest.cluster_version()), ", and the node at ", address,
-      probe.cluster_id() != 0 ? " still runs an older program"
-                              : " may still run an older program, because it takes connections but "
-                                "gives no answer (compare --certs-dir)",
+      probe.cluster_id() != 0
+          ? " still runs an older program"
+          : " may still run an older program, because it takes connections but "
+            "gives no answer (start this program there, close its proxy, or compare --certs-dir)",
       "; a rolling upgrade needs cluster version ", range::kOldestClusterVersion,
       ", so stop all nodes before you start this program on any, or start the older program "
       "here again; nothing was changed"));

@@ -12,11 +12,13 @@
 #ifndef RASPUTIN_SERVER_NODE_MEMBERSHIP_IDENTITY_CHECK_H_
 #define RASPUTIN_SERVER_NODE_MEMBERSHIP_IDENTITY_CHECK_H_
 
+#include <chrono>
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "consensus/core/types.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/net/peer/peer_caller.h"
@@ -29,9 +31,11 @@ namespace rasputin::server {
 class IdentityCheck {
  public:
   // `end_process` is called on a background thread if WatchLateSeeds finds a conflict. The
-  // scheduler must outlive this object.
+  // scheduler must outlive this object. With an older directory, Check waits up to `mute_wait` for
+  // a node that takes connections but gives no answer.
   IdentityCheck(NodeInfo node, WorkScheduler* scheduler, PeerCaller call_peer,
-                std::function<void(const absl::Status&)> end_process);
+                std::function<void(const absl::Status&)> end_process,
+                consensus::Duration mute_wait = std::chrono::seconds(30));
 
   // Returns FAILED_PRECONDITION if the store must not be opened. `book` is its list of stores.
   absl::Status Check(const storage::v1::StoreManifest& manifest,
@@ -53,8 +57,10 @@ class IdentityCheck {
   // Returns whether the stores that `survivor` calls lost have a quorum of the meta range.
   bool LostStoresStillServe(const peer::v1::ProbeResponse& survivor) const;
   absl::Status CheckNotForgotten(const storage::v1::StoreManifest& manifest) const;
+  Probes FindOlderPrograms(const storage::v1::StoreManifest& manifest,
+                           const std::vector<std::string>& addresses) const;
   absl::Status CheckOlderProgramsAreStopped(const storage::v1::StoreManifest& manifest,
-                                            const std::vector<std::string>& addresses) const;
+                                            std::vector<std::string> addresses) const;
   absl::Status CheckRunsNowhereElse(const storage::v1::StoreManifest& manifest,
                                     const std::string& old_address) const;
   // Returns whether another process has answered for this store.
@@ -68,6 +74,7 @@ class IdentityCheck {
   WorkScheduler* const scheduler_;
   const PeerCaller call_peer_;
   const std::function<void(const absl::Status&)> end_process_;
+  const consensus::Duration mute_wait_;
   Probes first_probes_;
   // The cluster has no other node, so foreign seeds can only mean that this one is to join them.
   bool is_alone_ = false;

@@ -38,7 +38,7 @@ class IdentityCheckTest : public ::testing::Test {
   ManualScheduler scheduler_;
   absl::Status ended_;
   IdentityCheck check_{TestNode({"n1:1", "n2:1", "n3:1"}), &scheduler_, peers_.Caller(),
-                       [this](const absl::Status& error) { ended_ = error; }};
+                       [this](const absl::Status& error) { ended_ = error; }, /*mute_wait=*/{}};
 };
 
 TEST_F(IdentityCheckTest, ClaimsMustOutnumberSilentSeedsAndBeUncontested) {
@@ -83,7 +83,17 @@ TEST_F(IdentityCheckTest, RefusesAnOlderDirectoryWhileItsClusterRunsAnOlderProgr
   EXPECT_TRUE(check_.Check(older, book).ok());
   peers_.mute_address = "n3:1";
   EXPECT_THAT(check_.Check(older, book).ToString(), HasSubstr("n3:1 may still run"));
-  peers_.mute_address = "none";
+  // Behind a proxy, a node is mute until it starts.
+  int mute_calls = 4;
+  const auto through_proxy = [&](const std::string& address, auto&&... rest) {
+    if (address != "n3:1") return absl::UnavailableError("nobody listens");
+    if (--mute_calls == 0) peers_.mute_address = "none";
+    return peers_.Caller()(address, rest...);
+  };
+  IdentityCheck patient(TestNode({"n1:1", "n2:1", "n3:1"}), &scheduler_, through_proxy, nullptr,
+                        std::chrono::hours(1));
+  EXPECT_TRUE(patient.Check(older, book).ok());
+  EXPECT_EQ(mute_calls, 0);
   peers_.Add("n3:1", kTestCluster, 3).set_known_version(range::kOldestClusterVersion);
   EXPECT_THAT(check_.Check(older, book).ToString(), HasSubstr("n3:1 still runs an older program"));
   EXPECT_EQ(Refusal(), "");
