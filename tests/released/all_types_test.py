@@ -30,6 +30,9 @@ SAMPLED = b"node_load"
 FIRST = "8a8308a"  # This release has no keyspaces, no relative buckets and no Prometheus samples.
 UNPACKED = (FIRST, "055c51e")  # Later releases pack samples as they arrive.
 
+# By default, etcdctl waits only two seconds for a connection, and five for an answer.
+os.environ.update(ETCDCTL_DIAL_TIMEOUT="60s", ETCDCTL_COMMAND_TIMEOUT="60s")
+
 
 class AllTypesTest(unittest.TestCase):
     def begin(self, recording, count=3, seconds=600):
@@ -39,12 +42,6 @@ class AllTypesTest(unittest.TestCase):
         return recordings.Cluster(folder, BASE_PORTS[recording.parent.name], count,
                                   recordings.at_time(folder, recorded + seconds))
 
-    def output(self, *command):
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              check=False)
-        self.assertEqual(done.returncode, 0, f"{command}: {done.stderr}")
-        return done.stdout
-
     def do(self, cluster, *words):
         return cluster.check(*words).stdout.decode()
 
@@ -52,9 +49,12 @@ class AllTypesTest(unittest.TestCase):
         is_first = recording.parent.name == FIRST
         if not is_first:
             arguments = (cluster.etcd_endpoint(), *arguments)
-        self.assertEqual(self.output(recording / "show.sh", cluster.programs.rasputin,
-                                     cluster.endpoints(), *arguments),
-                         (recording / name).read_text())
+        shown = subprocess.run(
+            [recording / "show.sh", cluster.programs.rasputin, cluster.endpoints(), *arguments],
+            stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        # The script goes on after some failures, and then prints the hash of nothing.
+        self.assertEqual((shown.returncode, shown.stdout), (0, (recording / name).read_text()),
+                         shown.stderr + cluster.log_tails())
         self.expect_quantiles(cluster, is_first)
         if "--user" in (recording / "show.sh").read_text():
             self.expect_rights(arguments[0])
@@ -185,7 +185,7 @@ class AllTypesTest(unittest.TestCase):
                       for one in json.loads(self.do(cluster, "range", "ls", "--output=json"))}
             for node, edit in enumerate(("change", "add", "remove")):
                 cluster.stop(node)
-                self.output(EDIT_ROWS, cluster.storage(node), edit, *map(str, ids))
+                subprocess.run([EDIT_ROWS, cluster.storage(node), edit, *map(str, ids)], check=True)
                 cluster.start(node)
                 cluster.verify()
                 found = [owners[one] for where, one in cluster.halted() if where >= node]

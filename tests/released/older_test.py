@@ -10,7 +10,6 @@ import argparse
 import concurrent.futures
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
@@ -166,7 +165,7 @@ class ReleaseTest(Case):
         cluster.check("kv", "set", "missed", news)
         cluster.reach_newest_version()
         self.start_old(late)
-        until(lambda: re.search("REFUSED", cluster.said(late)), cluster.log_tails)
+        until(lambda: "start a newer program there" in cluster.said(late), cluster.log_tails)
         for _ in range(50):  # Leaders would long have sent it their entries.
             cluster.check("kv", "set", "missed", news, endpoints=cluster.endpoint(0))
             time.sleep(0.1)
