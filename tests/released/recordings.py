@@ -15,7 +15,6 @@ from tests.harness.waiting import until
 
 FOLDER = pathlib.Path(__file__).absolute().parent
 _SHIM = os.path.join(bin_folder(), "tests/system/problems/fault_shim.so")
-_SETTING = ("cluster", "settings", "replicas")
 
 
 def scratch(test: unittest.TestCase) -> pathlib.Path:
@@ -90,8 +89,8 @@ class Cluster(nodes.Nodes):
         for node in (first, second):
             self.start(node)
         expect_content()
-        self.check(*_SETTING, 1)
-        self.check(*_SETTING, 3)
+        (setting,) = self.json("cluster", "settings", "autopilot", "true")
+        assert setting["pinned"], setting
         self.check("collection", "create", "meanwhile")
         self.check("kv", "set", "missed", "yes", "--collection=meanwhile")
         if self._is_older:
