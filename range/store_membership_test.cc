@@ -253,18 +253,22 @@ TEST_F(FourVoters, WhoLedLeavesADeadMemberUnreleased) {
 // [H-7]: nobody else can, and they would stay bound for as long as its store is there.
 TEST(StoreMembership, AStoreReleasesThoseWhoAreBoundToAReplicaThatItDoesNotHave) {
   TestCluster cluster(Small(3, 3));
+  // A store hears only messages with their sender's stamp [S-10], so the query takes a real one.
+  consensus::Message query;
+  cluster.drop = [&](const consensus::Message& message) {
+    query = message;
+    return false;
+  };
   Set(&cluster, 2, "a", "1");
   cluster.RunFor(3000);
-  consensus::Message query;
+  cluster.drop = nullptr;
   query.range = RangeId(99);
   query.from = ReplicaId(2);
   query.to = ReplicaId(1);
-  query.from_store = StoreId(2);
-  query.to_store = StoreId(1);
   query.term = consensus::Term(5);
   query.body = consensus::ReleaseQuery{consensus::Term(5)};
   const uint64_t before = cluster.messages_sent();
-  cluster.store(1).Step(cluster.Now(), {query});
+  cluster.store(static_cast<int>(query.to_store.value())).Step(cluster.Now(), {query});
   cluster.RunFor(1);
   EXPECT_EQ(cluster.messages_sent(), before + 1);
 }

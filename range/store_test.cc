@@ -487,8 +487,9 @@ TEST(Store, AnIdleClusterKeepsItsLeadersAndItsLog) {
   const uint64_t records = cluster.store(leader).log()->stats().records;
   cluster.RunFor(30000);
   EXPECT_EQ(cluster.Leader(2), leader);
-  // Nothing but the disk probes of [S-7], at most one in D/4, however many ranges there are.
-  EXPECT_LE(cluster.store(leader).log()->stats().records, records + 30000 / 500);
+  // Nothing but the disk probes of [S-7], at most one in D/4, however many ranges there are. The
+  // store also notes how far those of its two peers have come [S-10].
+  EXPECT_LE(cluster.store(leader).log()->stats().records, records + 3 * 30000 / 500);
 }
 
 // Followers learn from the leader how far the slowest member is: without that their logs only grow.

@@ -116,6 +116,8 @@ TEST_F(BulkEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenItMay) {
   options.may_separate = false;
   Restart();
   Fill(1);
+  ASSERT_TRUE(rows.StartFlush().ok());
+  rows.CompleteFlush();
   options.may_separate = true;
   Restart();
   for (const std::string& key : {DataKey(1, "meta"), RangeRowKey(5, 1)}) {

@@ -237,10 +237,14 @@ TEST_F(OfflineStoreTest, LookingChangesNothing) {
   Set(2, "a", "1");
   cluster_->RunFor(1000);
   cluster_->Crash(1);
-  const auto first = Inspect(1);
+  auto first = Inspect(1);
   ASSERT_TRUE(first.ok()) << first.status();
-  const auto second = Inspect(1);
+  auto second = Inspect(1);
   ASSERT_TRUE(second.ok()) << second.status();
+  // Each look counts as a start [S-10].
+  EXPECT_EQ(second->start_counts().at(1), first->start_counts().at(1) + 1);
+  first->clear_start_counts();
+  second->clear_start_counts();
   EXPECT_EQ(first->SerializeAsString(), second->SerializeAsString());
   ASSERT_EQ(first->replicas_size(), 2);
   EXPECT_EQ(first->replicas(1).members_size(), 3);

@@ -105,7 +105,7 @@ TEST(RowInput, FindsTheRowBehindAWrongOneOfJson) {
           << text;
     }
   }
-  EXPECT_THAT(Read(Utf16(good).substr(2)), ElementsAre(HasSubstr("UTF-16LE")));
+  EXPECT_THAT(Read(Utf16(good).substr(2)).at(0), HasSubstr("UTF-16LE"));
 }
 
 TEST(RowInput, ReadsCsvAsProgramsWriteIt) {

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "range/testing/test_cluster.h"
+#include "range/types/formats.h"
 #include "server/loop/turn/lease_rules.h"
 #include "server/telemetry/logging/event_recorder.h"
 
@@ -31,6 +32,7 @@ class LeaseThreadTest : public ::testing::Test {
     hello.cluster = consensus::ClusterId(cluster_.store(1).manifest().cluster_id());
     hello.store = consensus::StoreId(2);
     hello.to_store = consensus::StoreId(1);
+    hello.known_version = range::kNewestClusterVersion;
     hello.lease_duration = rules.lease_duration;
     hello.clock_rate_error_max_ppb = rules.clock_rate_error_max_ppb;
     return thread_.OnFrame(++stream_, true, wire::EncodeLeaseHelloFrame(hello));
