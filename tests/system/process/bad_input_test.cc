@@ -384,10 +384,12 @@ TEST_F(BadInputTest, MessagesOfStrangersAreRefusedByThePeerPort) {
   grpc::Status status = CallRaw(peer, service + "Bootstrap", bootstrap.SerializeAsString(), false);
   Say("Bootstrap with an empty manifest", ToString(status));
   EXPECT_FALSE(status.ok());
-  bootstrap.mutable_manifest()->set_cluster_id(4711);
-  bootstrap.mutable_manifest()->set_store_id(1);
-  bootstrap.mutable_manifest()->mutable_bootstrap()->set_cluster_id(4711);
-  auto* store = bootstrap.mutable_manifest()->mutable_bootstrap()->add_stores();
+  auto* manifest = bootstrap.mutable_versioned_manifest();
+  manifest->set_cluster_id(4711);
+  manifest->set_store_id(1);
+  manifest->mutable_bootstrap()->set_cluster_id(4711);
+  manifest->mutable_bootstrap()->set_cluster_version(15);
+  auto* store = manifest->mutable_bootstrap()->add_stores();
   store->set_store_id(1);
   store->set_peer_address(peer);
   status = CallRaw(peer, service + "Bootstrap", bootstrap.SerializeAsString(), false);
