@@ -12,6 +12,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "range/placement/demands.h"
+#include "range/types/descriptor.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/directory/store_poll.h"
 
