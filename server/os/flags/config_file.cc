@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "api/text/decoding.h"
@@ -36,7 +37,11 @@ absl::StatusOr<std::string> ReadConfigText(const std::string& path) {
   if (bytes.size() > kConfigBytesMax)
     return RefuseConfig(path, "has more than 1 MiB: is it the right one?");
   const absl::StatusOr<std::string> text = api::DecodeText(bytes);
-  return text.ok() ? text : RefuseConfig(path, text.status().message());
+  if (!text.ok()) return RefuseConfig(path, text.status().message());
+  // Behind UTF-16, lines that a shell has appended would pass for the rest of a comment.
+  if (absl::EndsWith(bytes, "\n") && !absl::EndsWith(*text, "\n"))
+    return RefuseConfig(path, "has parts in different encodings; save all of it as UTF-8");
+  return text;
 }
 
 }  // namespace

@@ -53,6 +53,8 @@ TEST(ConfigFile, ReadsEveryEncodingThatAByteOrderMarkNames) {
   EXPECT_THAT(Read("\xef\xbb\xbf" + text), ElementsAre("a=1@2"));
   for (const bool big : {false, true}) {
     EXPECT_THAT(Read((big ? "\xfe\xff" : "\xff\xfe") + Utf16(text, big)), ElementsAre("a=1@2"));
+    EXPECT_THAT(Read((big ? "\xfe\xff" : "\xff\xfe") + Utf16("# a comment", big) + "b = 2\n"),
+                ElementsAre(HasSubstr("different encodings")));
     EXPECT_THAT(Read(Utf16(text, big)),
                 ElementsAre(HasSubstr("UTF-16 without a byte order mark; save it as UTF-8")));
   }
