@@ -31,12 +31,11 @@ PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--commit")
 ARGUMENTS, REST = PARSER.parse_known_args()
 NEW_NODE = 2
-SPARE = "spare.unfinished"  # This half-made file holds nothing, and every start removes it.
 
 
 def files_of(folder):
     return {path: path.is_file() and (path.read_bytes(), path.stat().st_mtime_ns)
-            for path in folder.rglob("*") if path.name != SPARE}
+            for path in folder.rglob("*")}
 
 
 class Case(unittest.TestCase):

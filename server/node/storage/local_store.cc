@@ -89,7 +89,8 @@ absl::Status LocalStore::Adopt(const StoreManifest& manifest) {
         absl::StrCat("the store of this node in ", path_,
                      " is damaged: it is replaced, or restored, before the node serves again"));
   }
-  absl::Status status = range::Store::Bootstrap(log_directory_.get(), manifest);
+  absl::Status status = open_ ? absl::OkStatus() : log_directory_->RemoveLeftovers();
+  if (status.ok()) status = range::Store::Bootstrap(log_directory_.get(), manifest);
   if (!status.ok() || open_) return status;
   const absl::StatusOr<StoreManifest> written = range::Store::ReadManifest(log_directory_.get());
   if (!written.ok()) return written.status();

@@ -222,16 +222,20 @@ absl::StatusOr<std::unique_ptr<PosixDirectory>> PosixDirectory::At(const std::st
     close(parent);
     if (synced != 0) return ErrnoStatus(error, absl::StrCat("sync the folder of ", path));
   }
-  absl::StatusOr<std::vector<std::string>> names = directory->List();
-  if (!names.ok()) return names.status();
-  for (const std::string& name : *names) {
-    if (!absl::EndsWith(name, kUnfinished)) continue;
-    if (absl::Status status = directory->Remove(name); !status.ok()) return status;
-  }
   // A process that was killed may have given names that no sync has followed, and a later sync of a
   // file's data need not write them.
   if (absl::Status status = directory->SyncNames(); !status.ok()) return status;
   return directory;
+}
+
+absl::Status PosixDirectory::RemoveLeftovers() {
+  const absl::StatusOr<std::vector<std::string>> names = List();
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    if (!absl::EndsWith(name, kUnfinished)) continue;
+    if (absl::Status status = Remove(name); !status.ok()) return status;
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::vector<std::string>> PosixDirectory::List() {

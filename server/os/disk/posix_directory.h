@@ -25,11 +25,13 @@ class BlankFile;
 
 class PosixDirectory final : public consensus::log::SegmentDirectory {
  public:
-  // Of the folder `path`, which is created (not its parents) if it is not there; leftovers of calls
-  // that a crash interrupted are removed, and the names that are left are durable. Errors name the
-  // path and what the system said.
+  // Of the folder `path`, which is created (not its parents) if it is not there. No file changes,
+  // and the names that are found are durable. Errors name the path and what the system said.
   static absl::StatusOr<std::unique_ptr<PosixDirectory>> At(const std::string& path);
   ~PosixDirectory() override;
+
+  // Removes the half-made files that an earlier process left. Call it before the first write.
+  absl::Status RemoveLeftovers();
 
   // Regular files only. Names given to the calls below must be plain (CHECK: no slash, not hidden).
   absl::StatusOr<std::vector<std::string>> List() override;

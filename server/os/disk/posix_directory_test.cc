@@ -119,10 +119,13 @@ TEST_F(PosixDirectoryTest, ReplacedFilesHoldTheNewContentWhole) {
   EXPECT_EQ(*directory->ReadFile("manifest"), "second");
 }
 
-TEST_F(PosixDirectoryTest, LeftoversOfACrashAreRemovedAtStart) {
+TEST_F(PosixDirectoryTest, LeftoversOfACrashStayUntilTheyAreRemoved) {
   At();
   std::ofstream(path_ + "/segment-1.unfinished") << "half";
-  EXPECT_EQ(*At()->List(), std::vector<std::string>());
+  const auto directory = At();
+  EXPECT_EQ(*directory->List(), std::vector<std::string>{"segment-1.unfinished"});
+  ASSERT_TRUE(directory->RemoveLeftovers().ok());
+  EXPECT_EQ(*directory->List(), std::vector<std::string>());
 }
 
 // Whoever died after a rename and before the sync that was to follow left a name in memory only.
