@@ -50,6 +50,7 @@
 #include "server/node/supervisor/supervisor.h"
 #include "server/os/flags/flags.h"
 #include "server/os/flags/log_format.h"
+#include "server/os/flags/plaintext_warning.h"
 #include "server/os/flags/text.h"
 #include "server/os/processor/kernel_files.h"
 #include "server/telemetry/logging/log_line.h"
@@ -289,6 +290,13 @@ Flags ReadFlags(int argc, char** argv) {
       RefuseUsage("cannot use this machine's name: say --advertise-host", 1);
     }
     flags->advertise_host = name;
+  }
+  if (const absl::Status open = rasputin::server::CheckNotOpenByAccident(*flags); !open.ok()) {
+    RefuseUsage(std::string(open.message()), 2);
+  }
+  if (!flags->is_listen_host_given && !rasputin::server::IsLoopback(flags->listen_host)) {
+    flags->listen_host = rasputin::server::AddressesToListenAt(flags->advertise_host);
+    if (!flags->is_http_host_given) flags->http_host = flags->listen_host;
   }
   return *std::move(flags);
 }

@@ -82,8 +82,8 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
            &registry_, &slow_work_),
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
-      keyspace_pages_(&runtime_, /*shows_names=*/flags.certs_dir.empty(), api::Version(),
-                      api::Commit(), tls_.caller()),
+      keyspace_pages_(&runtime_, /*shows_names=*/!flags.is_secured(), api::Version(), api::Commit(),
+                      tls_.caller()),
       listeners_(&registry_, runtime_.access()),
       links_(info_.peer_address, LeaseRulesOf(flags), &registry_, runtime_.loop(),
              runtime_.lease_thread(), tls_.handshaker(), PeerQueueBytes(flags.memory_bytes)),
@@ -111,7 +111,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       file_watch_(&slow_work_, FileWatchPorts()),
       operator_service_(flags.storage_dir, flags.lease_duration_ms, &slow_work_, OperatorPorts()),
       readiness_(&slow_work_, ReadinessPorts()),
-      metrics_page_(&registry_, &runtime_, /*shows_names=*/flags.certs_dir.empty()),
+      metrics_page_(&registry_, &runtime_, /*shows_names=*/!flags.is_secured()),
       reporter_(&flags_, absl::StrCat(api::Version(), " (", api::Commit(), ")"), info_.Descriptor(),
                 &runtime_, ReporterPorts()),
       inspector_(
@@ -177,7 +177,7 @@ absl::Status Node::Start() {
 
 absl::StatusOr<LocalStore::Contents> Node::OpenStorageDir() {
   if (absl::Status status = store_.Lock(); !status.ok()) return status;
-  if (!flags_.certs_dir.empty()) audit_.Start(flags_.storage_dir, &registry_);
+  if (flags_.is_secured()) audit_.Start(flags_.storage_dir, &registry_);
   rejoiner_.AddMetrics(&registry_);
   replacement_.AddMetrics(&registry_);
   scrubber_.AddMetrics(&registry_);
@@ -557,7 +557,7 @@ Listeners::Handlers Node::PortHandlers() {
     return std::make_unique<DirectReader>(kv::Limits(), loop->permits()->AddTable(), loop,
                                           ReportToMetrics(&registry_));
   };
-  if (!flags_.certs_dir.empty()) {
+  if (flags_.is_secured()) {
     handlers.guard = {&rights_,
                       &audit_,
                       &registry_,

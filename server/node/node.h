@@ -169,7 +169,7 @@ class Node {
                           return inspector_.StartClientCall(path, request, finish);
                         },
                         [this](const std::string& name) { return flags_.etcd_tls.contains(name); }};
-  client::Console console_{{/*shows_keys=*/flags_.certs_dir.empty(), info_.peer_address},
+  client::Console console_{{/*shows_keys=*/!flags_.is_secured(), info_.peer_address},
                            page_calls_.port()};
 };
 

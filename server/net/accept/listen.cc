@@ -13,7 +13,10 @@
 #include <set>
 
 #include "absl/status/status.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/string_view.h"
 #include "client/route/host_port.h"
 
 namespace rasputin::server {
@@ -107,7 +110,32 @@ void CloseAll(const std::vector<int>& fds) {
   for (const int fd : fds) close(fd);
 }
 
+// Returns the address as text if other machines can reach this one there, or an empty string.
+std::string OwnAddressText(const Address& address) {
+  char text[NI_MAXHOST] = {};
+  if (getnameinfo(reinterpret_cast<const sockaddr*>(&address.address), address.size, text,
+                  sizeof(text), nullptr, 0, NI_NUMERICHOST) != 0) {
+    return "";
+  }
+  const std::string host = text;
+  // Debian gives a machine's own name the address 127.0.1.1.
+  if (absl::StartsWith(host, "127.") || host == "::1" || IsEverywhere(host)) return "";
+  const int fd = ListenAt(address.address, address.size);
+  if (fd < 0) return "";
+  close(fd);
+  return host;
+}
+
 }  // namespace
+
+std::string AddressesToListenAt(const std::string& advertised_host) {
+  std::string addresses;
+  for (const Address& address : Resolve(advertised_host)) {
+    const std::string own = OwnAddressText(address);
+    if (!own.empty()) absl::StrAppend(&addresses, own, ",");
+  }
+  return addresses.empty() ? "0.0.0.0" : addresses + "127.0.0.1,::1";
+}
 
 int PortOf(int fd) {
   sockaddr_storage address{};
@@ -136,8 +164,11 @@ absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
                                           const std::string& port_flag) {
   const std::string name = client::WithoutBrackets(host);
   // One socket of IPv6 takes IPv4 as well; without IPv6 in the kernel there is one of IPv4.
-  const std::vector<Address> addresses =
-      IsEverywhere(name) ? std::vector<Address>{Resolve("::")} : Resolve(name);
+  const std::string names = IsEverywhere(name) ? "::" : name;
+  std::vector<Address> addresses;
+  for (const absl::string_view one : absl::StrSplit(names, ',')) {
+    for (const Address& address : Resolve(std::string(one))) addresses.push_back(address);
+  }
   std::vector<int> fds;
   int cause = EADDRNOTAVAIL;
   const auto listen_at = [&](Address address) {
@@ -160,8 +191,9 @@ absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
   }
   if (!fds.empty() && cause != EADDRINUSE) return fds;
   CloseAll(fds);
-  return absl::UnavailableError(absl::StrCat("cannot listen on ", client::JoinHostPort(name, port),
-                                             ": ", CauseText(cause, name, port_flag)));
+  const std::string first = name.substr(0, name.find(','));
+  return absl::UnavailableError(absl::StrCat("cannot listen on ", client::JoinHostPort(first, port),
+                                             ": ", CauseText(cause, first, port_flag)));
 }
 
 }  // namespace rasputin::server

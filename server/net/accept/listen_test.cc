@@ -41,13 +41,20 @@ bool ConnectsBySix(int port) {
   return Connects(reinterpret_cast<sockaddr*>(&six), sizeof(six));
 }
 
+TEST(AddressesToListenAt, AreAllIfOthersCannotReachThisMachineByTheHost) {
+  for (const char* host : {"192.0.2.1", "127.0.1.1", "localhost", "::"}) {
+    EXPECT_EQ(AddressesToListenAt(host), "0.0.0.0") << host;
+  }
+}
+
 TEST(ListenOn, TakesEveryWayInWhichAHostIsNamed) {
   const struct {
     const char* host;
     bool four, six;
   } kCases[] = {
-      {"127.0.0.1", true, false}, {"::1", false, true}, {"[::1]", false, true},
-      {"0.0.0.0", true, true},    {"::", true, true},   {"[::]", true, true},
+      {"127.0.0.1", true, false},    {"::1", false, true}, {"[::1]", false, true},
+      {"0.0.0.0", true, true},       {"::", true, true},   {"[::]", true, true},
+      {"127.0.0.1,::1", true, true},
   };
   for (const auto& c : kCases) {
     const absl::StatusOr<std::vector<int>> fds = ListenOn(c.host, 0, "--cli-port");

@@ -329,8 +329,8 @@ std::vector<Flag> AddressFlags() {
       Host("advertise-host", &Flags::advertise_host,
            "Name or address at which others reach this node (default: the host name)."),
       Host("listen-host", &Flags::listen_host,
-           "Address to listen on (default: 0.0.0.0). It is 127.0.0.1 instead if --advertise-host "
-           "is a loopback address, or if --dev or --single-node is given without a host."),
+           "Address to listen on; 0.0.0.0 means all. By default the node listens on the loopback "
+           "and where it advertises, or on all addresses if that is none of this machine's."),
       Host("http-host", &Flags::http_host,
            "Address on which the HTTP port listens (default: that of --listen-host)."),
       Locality(),
@@ -354,18 +354,41 @@ Flag Choice(const char* name, Value Flags::*field,
           }};
 }
 
+Flag TlsHosts() {
+  return {"tls-hosts", "HOST,...",
+          "Further names and addresses by which clients call a node with --secret-file, such as an "
+          "address that is forwarded to it.",
+          [](const Flags& flags) { return absl::StrJoin(flags.tls_hosts, ","); },
+          [](const std::string& text, Flags* flags) -> std::string {
+            flags->tls_hosts.clear();
+            for (const absl::string_view one : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
+              const std::string& host = flags->tls_hosts.emplace_back(
+                  client::WithoutBrackets(std::string(absl::StripAsciiWhitespace(one))));
+              if (!WrongInHost(host).empty()) return "must be names or addresses without ports";
+            }
+            return "";
+          }};
+}
+
 std::vector<Flag> SecurityFlags() {
   return {
+      Path("secret-file", "FILE", &Flags::secret_file,
+           "File with the secret that all nodes share. It switches on encryption, authentication "
+           "and rights, and is read every ten seconds. `rasputin secret create` makes one, and so "
+           "does a new --single-node. It is not used with --certs-dir or --tls=off."),
+      TlsHosts(),
+      Switch("accept-new-secret", &Flags::accept_new_secret,
+             "Lets a secured store start with a secret that it has never had."),
       Path("certs-dir", "DIR", &Flags::certs_dir,
            "Folder with ca.crt, tls.crt and tls.key, as `rasputin certs create` makes it. It "
-           "switches on encryption, authentication and rights, and is read every ten seconds."),
+           "takes the place of --secret-file, and is read every ten seconds."),
       Choice("tls", &Flags::tls,
              {{"required", TlsMode::kRequired},
               {"optional", TlsMode::kOptional},
               {"off", TlsMode::kOff}},
-             "With required, the gRPC ports take only TLS (default with --certs-dir). With "
-             "optional they also take plaintext from anybody, for a move to or from TLS. With off "
-             "they take only plaintext, and the node does not warn of that."),
+             "With required, the gRPC ports take only TLS (default with a secret or certificates). "
+             "With optional they also take plaintext from anybody, for a move to or from TLS. With "
+             "off, whoever reaches a port can read and change all data."),
       EtcdTls(),
       Choice("client-auth", &Flags::client_certificate_required,
              {{"any", false}, {"certificate", true}},

@@ -253,7 +253,7 @@ std::string DescribeDefault(const ScaledFlag& scaled) {
 constexpr absl::string_view kCommonFlags =
     "config storage-dir seed-peers single-node dev replace-lost-store "
     "advertise-host listen-host peer-port cli-port http-port locality "
-    "certs-dir tls etcd-keyspace etcd-ports etcd-tls "
+    "secret-file certs-dir tls etcd-keyspace etcd-ports etcd-tls "
     "memory-bytes memory-percent stores store-dirs logfile log-format verbose "
     "help help-all version";
 
@@ -333,7 +333,7 @@ std::string WrongInHost(const std::string& host) {
 std::string DescribeFlags(bool all) {
   std::string text =
       "rasputind, the server of Rasputin.\n\n"
-      "  rasputind --seed-peers=node1:7770,node2:7770,node3:7770 --storage-dir=DIR\n"
+      "  rasputind --seed-peers=node1:7770,node2:7770,node3:7770 --secret-file=FILE\n"
       "  rasputind --single-node --storage-dir=DIR\n"
       "  rasputind --dev\n"
       "  rasputind verify --help     (checks the files of a store; the node stopped)\n"

@@ -19,8 +19,8 @@ namespace rasputin::server {
 
 // Says which connections the gRPC ports take.
 enum class TlsMode : uint8_t {
-  kUnset,     // Plaintext only, with a warning if others can reach a port.
-  kOff,       // Plaintext only, without a warning.
+  kUnset,     // Plaintext only, which a node serves only on the loopback.
+  kOff,       // Plaintext only, at any address.
   kOptional,  // TLS and plaintext.
   kRequired,  // TLS only.
 };
@@ -48,6 +48,9 @@ struct StorePlace {
 
 // What rasputind was asked to do. The defaults are those of the flags.
 struct Flags {
+  // Tells whether the node has TLS, users and rights.
+  bool is_secured() const { return !secret_file.empty() || !certs_dir.empty(); }
+
   // Addresses.
   int peer_port = 7770;
   int cli_port = 8880;
@@ -57,9 +60,11 @@ struct Flags {
   int etcd_port_last = 0;
   std::string etcd_keyspace;
   // Names or addresses, valid UTF-8, IPv6 without brackets.
-  std::string listen_host;     // After parsing never empty; see DescribeFlags().
+  std::string listen_host;  // After parsing never empty. The node may make it a list for ListenOn.
   std::string advertise_host;  // Empty: the host name of this machine.
   std::string http_host;       // After parsing, `listen_host` is the default.
+  bool is_listen_host_given = false;
+  bool is_http_host_given = false;
   std::vector<std::string> seed_peers;
   std::map<std::string, std::string> locality;  // Valid UTF-8.
 
@@ -76,8 +81,11 @@ struct Flags {
   bool verbose = false;
 
   // Security.
+  std::string secret_file;  // After parsing, it is empty with `certs_dir` or with kOff.
   std::string certs_dir;
-  TlsMode tls = TlsMode::kUnset;  // After parsing, `certs_dir` makes kRequired the default.
+  std::vector<std::string> tls_hosts;
+  bool accept_new_secret = false;
+  TlsMode tls = TlsMode::kUnset;  // After parsing, kRequired is the default of a secured node.
   bool client_certificate_required = false;
   std::map<std::string, KeyspaceTlsPaths> etcd_tls;  // The key is the name of a keyspace.
   uint64_t rights_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.

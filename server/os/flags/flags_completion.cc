@@ -26,7 +26,9 @@ std::string SingleNodeHost(const std::string& listen_host) {
 // Flags that contradict each other are refused, so that no node is more open than it seems.
 absl::Status CompleteSecurity(Flags* flags) {
   const bool has_folder = !flags->certs_dir.empty();
-  if (has_folder && flags->tls == TlsMode::kUnset) flags->tls = TlsMode::kRequired;
+  // The package and the image name a secret by default, so an operator's own choice comes first.
+  if (has_folder || flags->tls == TlsMode::kOff) flags->secret_file.clear();
+  if (flags->is_secured() && flags->tls == TlsMode::kUnset) flags->tls = TlsMode::kRequired;
   if (has_folder && flags->tls == TlsMode::kOff) {
     return absl::InvalidArgumentError(
         "--certs-dir switches TLS on and --tls=off switches it off: remove one of them");
@@ -35,9 +37,9 @@ absl::Status CompleteSecurity(Flags* flags) {
                      : flags->tls == TlsMode::kOptional   ? "--tls=optional"
                      : flags->client_certificate_required ? "--client-auth=certificate"
                                                           : nullptr;
-  if (!has_folder && wish != nullptr) {
+  if (!flags->is_secured() && wish != nullptr) {
     return absl::InvalidArgumentError(absl::StrCat(
-        wish, " needs --certs-dir: run `rasputin certs create` and name this node's folder"));
+        wish, " needs --secret-file or --certs-dir: `rasputin secret create FILE` makes a secret"));
   }
   if (flags->client_certificate_required && flags->tls == TlsMode::kOptional) {
     return absl::InvalidArgumentError(
@@ -128,6 +130,8 @@ absl::Status CompleteFlags(Flags* flags) {
   if (flags->single_node && flags->advertise_host.empty()) {
     flags->advertise_host = SingleNodeHost(flags->listen_host);
   }
+  flags->is_listen_host_given = !flags->listen_host.empty();
+  flags->is_http_host_given = !flags->http_host.empty();
   if (flags->listen_host.empty()) {
     flags->listen_host = IsLoopback(flags->advertise_host) ? flags->advertise_host : "0.0.0.0";
   }

@@ -86,7 +86,7 @@ TEST(Flags, AFolderOfCertificatesRequiresTlsUnlessToldOtherwise) {
 
 TEST(Flags, RefusesSecurityThatWouldNotHold) {
   for (const char* flag : {"--tls=required", "--tls=optional", "--client-auth=certificate"}) {
-    EXPECT_THAT(ErrorOf({flag}), HasSubstr("needs --certs-dir"));
+    EXPECT_THAT(ErrorOf({flag}), HasSubstr("needs --secret-file or --certs-dir"));
   }
   EXPECT_THAT(ErrorOf({"--certs-dir="}), HasSubstr("must not be empty"));
   EXPECT_THAT(ErrorOf({"--certs-dir=c", "--tls=off"}), HasSubstr("remove one"));
@@ -95,14 +95,26 @@ TEST(Flags, RefusesSecurityThatWouldNotHold) {
   EXPECT_THAT(ErrorOf({"--tls=true"}), HasSubstr("must be required or optional or off"));
 }
 
-TEST(Flags, PlaintextBeyondTheLoopbackEarnsAWarningUnlessItIsMeant) {
-  EXPECT_THAT(PlaintextWarning(*ParseFlags({})), HasSubstr("anybody who reaches 0.0.0.0:8880"));
-  EXPECT_NE(PlaintextWarning(*ParseFlags({"--listen-host=127.example"})), "");
-  EXPECT_THAT(PlaintextWarning(*ParseFlags({"--certs-dir=c", "--tls=optional"})),
-              HasSubstr("without --tls=optional"));
-  for (const char* flag : {"--tls=off", "--certs-dir=c", "--dev", "--listen-host=::1"}) {
+TEST(Flags, ASecretYieldsToCertificatesAndToTlsOff) {
+  EXPECT_EQ(ParseFlags({"--secret-file=s"})->tls, TlsMode::kRequired);
+  EXPECT_EQ(ParseFlags({"--secret-file=s", "--certs-dir=c"})->secret_file, "");
+  EXPECT_FALSE(ParseFlags({"--secret-file=s", "--tls=off"})->is_secured());
+  EXPECT_THAT(ParseFlags({"--tls-hosts=a, [::1]"})->tls_hosts, ElementsAre("a", "::1"));
+  EXPECT_THAT(ErrorOf({"--tls-hosts=a:8880"}), HasSubstr("without ports"));
+}
+
+TEST(Flags, PlaintextBeyondTheLoopbackIsRefusedUnlessItIsMeant) {
+  for (const char* flag : {"--verbose", "--listen-host=127.example", "--advertise-host=node1"}) {
+    EXPECT_FALSE(CheckNotOpenByAccident(*ParseFlags({flag})).ok()) << flag;
+  }
+  EXPECT_FALSE(CheckNotOpenByAccident(*ParseFlags({"--dev", "--listen-host=0.0.0.0"})).ok());
+  for (const char* flag :
+       {"--tls=off", "--secret-file=s", "--certs-dir=c", "--dev", "--listen-host=::1"}) {
+    EXPECT_TRUE(CheckNotOpenByAccident(*ParseFlags({flag})).ok()) << flag;
     EXPECT_EQ(PlaintextWarning(*ParseFlags({flag})), "") << flag;
   }
+  EXPECT_THAT(PlaintextWarning(*ParseFlags({"--certs-dir=c", "--tls=optional"})),
+              HasSubstr("without --tls=optional"));
 }
 
 TEST(Flags, TheHttpPortListensWhereTheOthersDoUnlessToldOtherwise) {

@@ -3,7 +3,6 @@
 #include "server/os/flags/plaintext_warning.h"
 
 #include "absl/strings/str_cat.h"
-#include "client/route/host_port.h"
 
 namespace rasputin::server {
 
@@ -12,14 +11,20 @@ bool IsOpenInPlaintext(const Flags& flags) {
 }
 
 std::string PlaintextWarning(const Flags& flags) {
-  if (flags.tls == TlsMode::kOff || !IsOpenInPlaintext(flags)) return "";
-  return absl::StrCat("anybody who reaches ",
-                      client::JoinHostPort(flags.listen_host, flags.cli_port),
-                      " can read and change all data; ",
-                      flags.tls == TlsMode::kOptional
-                          ? "start without --tls=optional once all nodes and clients use TLS"
-                          : "run `rasputin certs create` and start with --certs-dir, or say "
-                            "--tls=off if this is meant");
+  if (flags.tls != TlsMode::kOptional || !IsOpenInPlaintext(flags)) return "";
+  return absl::StrCat("anybody who reaches its port ", flags.cli_port,
+                      " can read and change all data; start without --tls=optional once all nodes "
+                      "and clients use TLS");
+}
+
+absl::Status CheckNotOpenByAccident(const Flags& flags) {
+  if (flags.tls != TlsMode::kUnset || !IsOpenInPlaintext(flags)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "whoever reaches this node over the network could read and change all data: give all nodes "
+      "the same --secret-file (`rasputin secret create FILE` makes one, and so does "
+      "--single-node), "
+      "or give them --certs-dir, or say --tls=off to stay open; CHANGELOG.md has the steps for a "
+      "running cluster");
 }
 
 }  // namespace rasputin::server

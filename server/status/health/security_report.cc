@@ -34,7 +34,8 @@ admin::v1::StoreSecurity ReportSecurity(const Flags& flags, const NodeAudit& aud
   admin::v1::StoreSecurity security;
   security.set_tls(ToProto(flags.tls));
   if (IsOpenInPlaintext(flags)) {
-    security.set_open_address(client::JoinHostPort(flags.listen_host, flags.cli_port));
+    const std::string first_host = flags.listen_host.substr(0, flags.listen_host.find(','));
+    security.set_open_address(client::JoinHostPort(first_host, flags.cli_port));
   }
   audit.DescribePlaintext(&security);
   for (const auto& [file, end] : expiries) {

@@ -294,7 +294,7 @@ inspection::v1::Health NodeReporter::DescribeHealth() {
     health.add_tls_keyspace_ids(port.keyspace);
     if (port.has_authority) health.add_authority_keyspace_ids(port.keyspace);
   }
-  health.set_admits_anybody(flags_.certs_dir.empty() || flags_.tls == TlsMode::kOptional);
+  health.set_admits_anybody(!flags_.is_secured() || flags_.tls == TlsMode::kOptional);
   for (const auto& [flag, value] : FlagsThatMustAgree(flags_, settings)) {
     (*health.mutable_flags())[flag] = value;
     if (settings.contains(flag) && settings[flag].value() != value) health.add_waiting_flags(flag);
