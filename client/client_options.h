@@ -25,6 +25,8 @@ using ClientInterceptors =
     std::vector<std::shared_ptr<grpc::experimental::ClientInterceptorFactoryInterface>>;
 
 struct ClientOptions {
+  bool uses_tls() const { return !certs_dir.empty() || !secret_file.empty(); }
+
   // host:port of client ports; any subset of the nodes, at least one. A host alone has port 8880.
   // What ParseEndpoint (endpoint_text.h) refuses is passed to gRPC as it is.
   std::vector<std::string> endpoints;
@@ -68,6 +70,9 @@ struct ClientOptions {
   ClientLogger logger{};
   // These see each attempt of each call and stream [L-23]. They must be thread-safe and not null.
   ClientInterceptors interceptors{};
+  // This file holds the secret of the cluster's nodes. It switches TLS on, and the client acts as
+  // `root` unless it has a token, so it is for an operator's tools. `certs_dir` wins over it.
+  std::string secret_file{};
 };
 
 }  // namespace rasputin::client

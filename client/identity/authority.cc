@@ -2,8 +2,13 @@
 
 #include "client/identity/authority.h"
 
+#include <glog/logging.h>
 #include <openssl/bn.h>
+#include <openssl/core_names.h>
+#include <openssl/ec.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
+#include <openssl/param_build.h>
 #include <openssl/x509v3.h>
 
 #include <utility>
@@ -19,6 +24,12 @@ namespace rasputin::client {
 namespace {
 
 constexpr int kSerialBits = 127;
+// RFC 5280 gives the last second of the year 9999 to a certificate that does not expire.
+constexpr Validity kAlways = {0, 253402300799};
+constexpr char kDerivationLabel[] = "rasputin authority 1";
+// These are 64 bits more than a key has, as in FIPS 186-4, B.4.1, so that no key is preferred.
+constexpr size_t kDerivedBytes = 40;
+constexpr size_t kPointBytes = 65;
 
 absl::Status OpenSslFailed() {
   const char* reason = ERR_reason_error_string(ERR_peek_error());
@@ -28,6 +39,60 @@ absl::Status OpenSslFailed() {
 }
 
 KeyPtr NewKey() { return KeyPtr(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256")); }
+
+// Fills `derived` by HKDF-SHA256 without a salt (RFC 5869).
+bool ExpandSecret(absl::string_view secret, unsigned char (&derived)[kDerivedBytes]) {
+  const auto method = Own(EVP_KDF_fetch(nullptr, "HKDF", nullptr), EVP_KDF_free);
+  const auto context = Own(EVP_KDF_CTX_new(method.get()), EVP_KDF_CTX_free);
+  const OSSL_PARAM settings[] = {
+      OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, const_cast<char*>("SHA256"), 0),
+      OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, const_cast<char*>(secret.data()),
+                                        secret.size()),
+      OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, const_cast<char*>(kDerivationLabel),
+                                        sizeof(kDerivationLabel) - 1),
+      OSSL_PARAM_construct_end()};
+  return context != nullptr && EVP_KDF_derive(context.get(), derived, kDerivedBytes, settings) == 1;
+}
+
+// Returns the key of P-256 with this private number, or null.
+KeyPtr KeyOfNumber(const EC_GROUP* curve, const BIGNUM* number) {
+  const auto point = Own(EC_POINT_new(curve), EC_POINT_free);
+  const auto builder = Own(OSSL_PARAM_BLD_new(), OSSL_PARAM_BLD_free);
+  unsigned char encoded[kPointBytes];
+  if (point == nullptr || builder == nullptr ||
+      EC_POINT_mul(curve, point.get(), number, nullptr, nullptr, nullptr) != 1 ||
+      EC_POINT_point2oct(curve, point.get(), POINT_CONVERSION_UNCOMPRESSED, encoded, kPointBytes,
+                         nullptr) != kPointBytes ||
+      OSSL_PARAM_BLD_push_utf8_string(builder.get(), OSSL_PKEY_PARAM_GROUP_NAME, "P-256", 0) != 1 ||
+      OSSL_PARAM_BLD_push_BN(builder.get(), OSSL_PKEY_PARAM_PRIV_KEY, number) != 1 ||
+      OSSL_PARAM_BLD_push_octet_string(builder.get(), OSSL_PKEY_PARAM_PUB_KEY, encoded,
+                                       kPointBytes) != 1) {
+    return nullptr;
+  }
+  const auto parts = Own(OSSL_PARAM_BLD_to_param(builder.get()), OSSL_PARAM_free);
+  const auto context = Own(EVP_PKEY_CTX_new_from_name(nullptr, "EC", nullptr), EVP_PKEY_CTX_free);
+  EVP_PKEY* key = nullptr;
+  if (parts != nullptr && context != nullptr && EVP_PKEY_fromdata_init(context.get()) == 1) {
+    EVP_PKEY_fromdata(context.get(), &key, EVP_PKEY_KEYPAIR, parts.get());
+  }
+  return KeyPtr(key);
+}
+
+// The private number is 1 + derived mod (order - 1). Returns null after a failure.
+KeyPtr DeriveKey(absl::string_view secret) {
+  unsigned char derived[kDerivedBytes];
+  const auto curve = Own(EC_GROUP_new_by_curve_name(NID_X9_62_prime256v1), EC_GROUP_free);
+  if (curve == nullptr || !ExpandSecret(secret, derived)) return nullptr;
+  const auto number = Own(BN_bin2bn(derived, kDerivedBytes, nullptr), BN_clear_free);
+  const auto modulus = Own(BN_dup(EC_GROUP_get0_order(curve.get())), BN_free);
+  const auto scratch = Own(BN_CTX_new(), BN_CTX_free);
+  if (number == nullptr || modulus == nullptr || scratch == nullptr) return nullptr;
+  BN_set_flags(number.get(), BN_FLG_CONSTTIME);
+  const bool reduced = BN_sub_word(modulus.get(), 1) == 1 &&
+                       BN_nnmod(number.get(), number.get(), modulus.get(), scratch.get()) == 1 &&
+                       BN_add_word(number.get(), 1) == 1;
+  return reduced ? KeyOfNumber(curve.get(), number.get()) : nullptr;
+}
 
 bool AddToSubject(X509* certificate, int field, const std::string& text) {
   return X509_NAME_add_entry_by_NID(X509_get_subject_name(certificate), field, MBSTRING_ASC,
@@ -76,6 +141,13 @@ bool Sign(X509* certificate, std::vector<std::pair<int, std::string>> extensions
   return X509_sign(certificate, issuer_key, EVP_sha256()) > 0;
 }
 
+bool SignAsAuthority(X509* certificate, EVP_PKEY* key) {
+  return Sign(certificate,
+              {{NID_basic_constraints, "critical,CA:TRUE"},
+               {NID_key_usage, "critical,keyCertSign,cRLSign"}},
+              certificate, key);
+}
+
 // Every part is checked, so none can bring a comma and another name into the list.
 absl::StatusOr<std::string> AlternativeNamesText(const Identity& holder) {
   absl::Status status = CheckName("cluster", holder.cluster);
@@ -103,13 +175,21 @@ absl::StatusOr<Authority> Authority::Create(absl::string_view cluster, Validity 
   const ErrorQueueCleaner cleaner;
   KeyPtr key = NewKey();
   CertificatePtr certificate = Begin(key.get(), std::string(cluster), "authority", validity);
-  if (!Sign(certificate.get(),
-            {{NID_basic_constraints, "critical,CA:TRUE"},
-             {NID_key_usage, "critical,keyCertSign,cRLSign"}},
-            certificate.get(), key.get())) {
+  if (!SignAsAuthority(certificate.get(), key.get())) return OpenSslFailed();
+  return Authority(std::string(cluster), std::move(certificate), std::move(key));
+}
+
+absl::StatusOr<Authority> Authority::Derive(absl::string_view secret) {
+  CHECK_EQ(secret.size(), kSecretBytes);
+  const ErrorQueueCleaner cleaner;
+  KeyPtr key = DeriveKey(secret);
+  CertificatePtr certificate = Begin(key.get(), kDefaultCluster, "authority", kAlways);
+  if (certificate == nullptr ||
+      ASN1_INTEGER_set(X509_get_serialNumber(certificate.get()), 1) != 1 ||
+      !SignAsAuthority(certificate.get(), key.get())) {
     return OpenSslFailed();
   }
-  return Authority(std::string(cluster), std::move(certificate), std::move(key));
+  return Authority(kDefaultCluster, std::move(certificate), std::move(key));
 }
 
 absl::StatusOr<Authority> Authority::Restore(absl::string_view certificates,
@@ -143,12 +223,22 @@ absl::StatusOr<Authority> Authority::Restore(absl::string_view certificates,
 
 absl::StatusOr<IssuedCertificate> Authority::Issue(const Identity& holder,
                                                    Validity validity) const {
+  const KeyPtr key = NewKey();
+  const absl::StatusOr<CertificatePtr> certificate = Certify(holder, key.get(), validity);
+  if (!certificate.ok()) return certificate.status();
+  if (!HasSigned(certificate->get())) {
+    return absl::DataLossError("the authority's key is damaged; restore it from a backup");
+  }
+  return IssuedCertificate{CertificatePem(certificate->get()), KeyPem(key.get())};
+}
+
+absl::StatusOr<CertificatePtr> Authority::Certify(const Identity& holder, EVP_PKEY* key,
+                                                  Validity validity) const {
+  const ErrorQueueCleaner cleaner;
   const absl::StatusOr<std::string> names = AlternativeNamesText(holder);
   if (!names.ok()) return names.status();
-  const ErrorQueueCleaner cleaner;
-  const KeyPtr key = NewKey();
-  const CertificatePtr certificate =
-      Begin(key.get(), holder.cluster, holder.is_node() ? "node" : "user", validity);
+  CertificatePtr certificate =
+      Begin(key, holder.cluster, holder.is_node() ? "node" : "user", validity);
   if (!Sign(certificate.get(),
             {{NID_basic_constraints, "critical,CA:FALSE"},
              {NID_key_usage, "critical,digitalSignature"},
@@ -157,10 +247,7 @@ absl::StatusOr<IssuedCertificate> Authority::Issue(const Identity& holder,
             certificate_.get(), key_.get())) {
     return OpenSslFailed();
   }
-  if (!HasSigned(certificate.get())) {
-    return absl::DataLossError("the authority's key is damaged; restore it from a backup");
-  }
-  return IssuedCertificate{CertificatePem(certificate.get()), KeyPem(key.get())};
+  return certificate;
 }
 
 bool Authority::HasSigned(const X509* certificate) const {

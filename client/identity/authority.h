@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_IDENTITY_AUTHORITY_H_
 #define RASPUTIN_CLIENT_IDENTITY_AUTHORITY_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 
@@ -35,14 +36,23 @@ struct IssuedCertificate {
 
 class Authority {
  public:
+  static constexpr size_t kSecretBytes = 32;
+
   // Makes a new authority. Several for one cluster can stand in one ca.crt.
   static absl::StatusOr<Authority> Create(absl::string_view cluster, Validity validity);
+  // Derives the authority of a cluster's secret, which has kSecretBytes. Its certificate never
+  // expires, and differs only in its signature from one call to the next. Stores and the ca.crt of
+  // applications depend on the result, so it must never change.
+  static absl::StatusOr<Authority> Derive(absl::string_view secret);
   // Restores what Create made. `certificates` may also hold those of other authorities.
   static absl::StatusOr<Authority> Restore(absl::string_view certificates, absl::string_view key);
 
   // Makes a new key and its certificate for the `cluster`, `user` and `hosts` of `holder`. A node
   // needs at least one host. A user has none, and his certificate cannot be used by a server.
   absl::StatusOr<IssuedCertificate> Issue(const Identity& holder, Validity validity) const;
+  // Does the same for a key that exists.
+  absl::StatusOr<CertificatePtr> Certify(const Identity& holder, evp_pkey_st* key,
+                                         Validity validity) const;
   // Tells whether this authority has signed the certificate.
   bool HasSigned(const x509_st* certificate) const;
 

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -67,6 +68,11 @@ absl::Status ReadError(const std::string& path, int error) {
 absl::Status WriteError(const std::string& path, int error) {
   return UnusableSecret(path, " cannot be written (", std::generic_category().message(error),
                         "); check that its folder exists, is yours and has room");
+}
+
+absl::Status NameIsTaken(const std::string& path) {
+  return absl::AlreadyExistsError(
+      absl::StrCat(path, " exists already; remove it or choose another name"));
 }
 
 absl::StatusOr<std::string> ReadOpened(int descriptor, const std::string& path, bool secret) {
@@ -160,16 +166,33 @@ absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
 
 absl::Status WriteSecretFile(const std::string& path, absl::string_view content) {
   const int descriptor = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (descriptor < 0 && errno == EEXIST) {
-    return absl::AlreadyExistsError(
-        absl::StrCat(path, " exists already; remove it or choose another name"));
-  }
+  if (descriptor < 0 && errno == EEXIST) return NameIsTaken(path);
   if (descriptor < 0) return WriteError(path, errno);
   int error = FillAndClose(descriptor, content, 0600);
   if (error == 0) error = SyncName(path);
   if (error == 0) return absl::OkStatus();
   unlink(path.c_str());
   return WriteError(path, error);
+}
+
+absl::Status PublishNewFile(const std::string& path, absl::string_view content, uint32_t mode) {
+  // The folder of a file that exists need not be writable.
+  if (struct stat info = {}; lstat(path.c_str(), &info) == 0) return NameIsTaken(path);
+  std::string temporary = path + ".XXXXXX";
+  const int descriptor = mkostemp(temporary.data(), O_CLOEXEC);
+  if (descriptor < 0) return WriteError(path, errno);
+  int error = FillAndClose(descriptor, content, mode);
+  constexpr unsigned kNoReplace = 1;
+  // Some file systems have no hard links, and others cannot rename without replacing.
+  if (error == 0 && link(temporary.c_str(), path.c_str()) != 0 &&
+      (errno == EEXIST || syscall(SYS_renameat2, AT_FDCWD, temporary.c_str(), AT_FDCWD,
+                                  path.c_str(), kNoReplace) != 0)) {
+    error = errno;
+  }
+  unlink(temporary.c_str());
+  if (error == EEXIST) return NameIsTaken(path);
+  if (error == 0) error = SyncName(path);
+  return error == 0 ? absl::OkStatus() : WriteError(path, error);
 }
 
 absl::Status ReplaceFile(const std::string& path, absl::string_view content, uint32_t mode) {

@@ -29,6 +29,8 @@ absl::StatusOr<std::string> ReadTokenFile(const std::string& path);
 // Writes a new file durably, with the mode 0600. If anything has that name, even a dangling link,
 // it returns ALREADY_EXISTS. After another failure no file is left.
 absl::Status WriteSecretFile(const std::string& path, absl::string_view content);
+// Does the same with `mode`, but the file gets its name only when it is whole, also after a crash.
+absl::Status PublishNewFile(const std::string& path, absl::string_view content, uint32_t mode);
 // Creates or replaces a file durably. Readers see either the old or the new content.
 absl::Status ReplaceFile(const std::string& path, absl::string_view content, uint32_t mode);
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/identity/certificate_folder.h"
+#include "client/identity/cluster_secret.h"
 #include "client/identity/names.h"
 #include "client/identity/secret_file.h"
 
@@ -21,8 +22,12 @@ constexpr std::chrono::minutes kExpiryCheckInterval(1);
 constexpr std::chrono::minutes kExpiryWarningInterval = std::chrono::hours(24);
 
 // Reading costs far less than parsing. Unlike times of change, it misses no replacement.
-std::string BytesOfFiles(const std::string& certs_dir, const std::string& token_file) {
+std::string BytesOfFiles(const std::string& certs_dir, const std::string& token_file,
+                         const std::string& secret_file) {
   std::string bytes = token_file.empty() ? "" : ReadPublicFile(token_file).value_or("");
+  if (certs_dir.empty()) {
+    return secret_file.empty() ? "" : bytes + ReadPublicFile(secret_file).value_or("");
+  }
   for (const char* name : {kAuthoritiesFile, kCertificateFile, kKeyFile}) {
     absl::StrAppend(&bytes, name, ReadPublicFile(absl::StrCat(certs_dir, "/", name)).value_or(""));
   }
@@ -33,14 +38,22 @@ std::string HolderOf(const Credentials& credentials) {
   return credentials.folder.identity.has_value() ? IdentityUri(*credentials.folder.identity) : "";
 }
 
+bool NeedsSigning(const Credentials& credentials) {
+  return !credentials.secret_file.empty() &&
+         ClusterSecret::IsDue(credentials.folder, std::time(nullptr));
+}
+
 bool AreEqual(const Credentials& a, const Credentials& b) {
   return a.folder == b.folder && a.token == b.token;
 }
 
 }  // namespace
 
-CredentialSource::CredentialSource(std::string certs_dir, std::string token_file)
-    : certs_dir_(std::move(certs_dir)), token_file_(std::move(token_file)) {}
+CredentialSource::CredentialSource(std::string certs_dir, std::string token_file,
+                                   std::string secret_file)
+    : certs_dir_(std::move(certs_dir)),
+      token_file_(std::move(token_file)),
+      secret_file_(std::move(secret_file)) {}
 
 absl::StatusOr<CredentialsPtr> CredentialSource::Current(Clock::time_point now) {
   const std::lock_guard<std::mutex> lock(mutex_);
@@ -86,13 +99,13 @@ bool CredentialSource::OnRefused(const CredentialsPtr& used, Clock::time_point n
 void CredentialSource::Read(Clock::time_point now) {
   const bool due = now >= next_read_;
   if (due) next_read_ = now + kReadInterval;
-  std::string bytes = certs_dir_.empty() ? "" : BytesOfFiles(certs_dir_, token_file_);
+  std::string bytes = BytesOfFiles(certs_dir_, token_file_, secret_file_);
   // The same bytes can become usable through their mode or the date.
-  const bool usable = newest_ != nullptr && problem_.ok();
+  const bool usable = newest_ != nullptr && problem_.ok() && !NeedsSigning(*newest_);
   const bool changed = bytes != bytes_;
   if (!changed && (usable || !due)) return;
   bytes_ = std::move(bytes);
-  absl::StatusOr<Credentials> read = ReadCredentials(certs_dir_, token_file_);
+  absl::StatusOr<Credentials> read = ReadCredentials(certs_dir_, token_file_, secret_file_);
   const absl::Status problem = read.ok() ? Adopt(*std::move(read)) : read.status();
   LOG_IF(WARNING, !problem.ok() && changed && newest_ != nullptr)
       << "the Rasputin client keeps its former credentials: " << problem.message();

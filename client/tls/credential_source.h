@@ -1,4 +1,4 @@
-// Follows a client's certificate folder and token file while they are replaced.
+// Follows a client's certificate folder or secret, and its token file, while they are replaced.
 //
 // Files that cannot be used change nothing. A new certificate or token is on trial until a node has
 // accepted it, and the former one steps in if it is refused. A former ca.crt never comes back,
@@ -26,7 +26,7 @@ class CredentialSource {
   static constexpr std::chrono::seconds kTrialInterval{10};
 
   // With empty paths the source gives plaintext and reads nothing.
-  CredentialSource(std::string certs_dir, std::string token_file);
+  CredentialSource(std::string certs_dir, std::string token_file, std::string secret_file = "");
 
   // Returns the same object for as long as connections may stay. The error is UNAUTHENTICATED, and
   // comes only while the files have never been usable.
@@ -46,6 +46,7 @@ class CredentialSource {
 
   const std::string certs_dir_;
   const std::string token_file_;
+  const std::string secret_file_;
   std::atomic<bool> on_trial_{false};  // Says without the mutex whether `former_` is set.
   std::mutex mutex_;
   CredentialsPtr newest_;

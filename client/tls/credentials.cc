@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/identity/certificate.h"
+#include "client/identity/cluster_secret.h"
 #include "client/identity/hosts.h"
 #include "client/identity/names.h"
 #include "client/identity/secret_file.h"
@@ -23,26 +24,44 @@ constexpr size_t kTokenDigitsMin = 20;
 
 bool HoldsToken(const std::string& path) { return HideTokens(path) != path; }
 
+absl::StatusOr<CertificateFolder> RootOfSecret(const std::string& secret_file) {
+  const absl::StatusOr<ClusterSecret> secret = ClusterSecret::Read(secret_file);
+  if (absl::IsPermissionDenied(secret.status())) {
+    return absl::PermissionDeniedError(
+        absl::StrCat("this user may not read the secret in ", secret_file,
+                     "; use sudo, or have an operator run `rasputin credential create` for you"));
+  }
+  if (!secret.ok()) return secret.status();
+  Identity root;
+  root.user = kRootUser;
+  return secret->Issue(root, ClusterSecret::OwnValidity(std::time(nullptr)));
+}
+
 }  // namespace
 
 absl::StatusOr<Credentials> ReadCredentials(const std::string& certs_dir,
-                                            const std::string& token_file) {
+                                            const std::string& token_file,
+                                            const std::string& secret_file) {
   // The secret part of a token has the form of a key id.
-  if (HoldsToken(certs_dir) || HoldsToken(token_file) || IsKeyId(token_file)) {
+  if (HoldsToken(certs_dir) || HoldsToken(token_file) || HoldsToken(secret_file) ||
+      IsKeyId(token_file)) {
     return absl::InvalidArgumentError(
         "a token stands where a path belongs; save it in a file that only you can read, and name "
         "that file with --token-file");
   }
   Credentials credentials;
-  if (certs_dir.empty()) {
+  if (certs_dir.empty() && secret_file.empty()) {
     if (token_file.empty()) return credentials;
     return absl::InvalidArgumentError(
         "a token is never sent in plaintext; name a folder that holds the cluster's ca.crt with "
         "--certs-dir");
   }
-  auto folder = ReadCertificateFolder(certs_dir, FolderUse::kClient, std::time(nullptr));
+  auto folder = certs_dir.empty()
+                    ? RootOfSecret(secret_file)
+                    : ReadCertificateFolder(certs_dir, FolderUse::kClient, std::time(nullptr));
   if (!folder.ok()) return folder.status();
   credentials.certs_dir = certs_dir;
+  if (certs_dir.empty()) credentials.secret_file = secret_file;
   credentials.token_file = token_file;
   credentials.folder = *std::move(folder);
   if (token_file.empty()) return credentials;
@@ -69,7 +88,8 @@ absl::Status CheckServer(const Credentials& credentials, const x509_st* certific
   if (CoversHost(*server, host)) return absl::OkStatus();
   return absl::UnauthenticatedError(
       absl::StrCat("has a certificate for ", absl::StrJoin(server->hosts, ", "), ", not for ", host,
-                   "; call it by a name that it has, or add this one with `rasputin certs node`"));
+                   "; call it by a name that it has, or add this one to the node's --tls-hosts or, "
+                   "if it has --certs-dir, with `rasputin certs node`"));
 }
 
 std::string ExpiryWarning(const Credentials& credentials, int64_t now_seconds) {

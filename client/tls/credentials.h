@@ -19,9 +19,10 @@ namespace rasputin::client {
 
 // The default value stands for plaintext.
 struct Credentials {
-  bool uses_tls() const { return !certs_dir.empty(); }
+  bool uses_tls() const { return !certs_dir.empty() || !secret_file.empty(); }
 
   std::string certs_dir;
+  std::string secret_file;  // At most one of these two is set.
   std::string token_file;
   CertificateFolder folder;
   std::string token;  // It is a secret, and empty without TLS.
@@ -30,9 +31,11 @@ struct Credentials {
 };
 using CredentialsPtr = std::shared_ptr<const Credentials>;
 
-// Reads and checks the files that ClientOptions names. Both paths may be empty.
+// Reads and checks the files that ClientOptions names. All paths may be empty. A secret gives
+// a new key for `root` with each call.
 absl::StatusOr<Credentials> ReadCredentials(const std::string& certs_dir,
-                                            const std::string& token_file);
+                                            const std::string& token_file,
+                                            const std::string& secret_file = "");
 
 // Checks that a certificate whose chain was verified is that of a node at `host`, and of the
 // client's own cluster if the client has a certificate. An error continues a sentence that begins
