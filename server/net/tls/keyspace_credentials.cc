@@ -121,8 +121,8 @@ absl::Status KeyspaceCredentials::ReadAuthorities(const KeyspaceFiles::File& fil
 absl::Status KeyspaceCredentials::ReadRevocations(const KeyspaceFiles::File& file) {
   if (!has_authorities()) {
     return FaultOfFile(file.path,
-                       "revokes certificates, but the port asks for none; add ca.crt, or name it "
-                       "with KEYSPACE:ca=FILE");
+                       "revokes certificates, but the port asks for none; remove it, or name an "
+                       "authority with KEYSPACE:ca=FILE");
   }
   const absl::StatusOr<std::vector<client::RevocationsPtr>> lists =
       client::ParseRevocations(file.bytes);

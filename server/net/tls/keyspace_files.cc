@@ -2,6 +2,8 @@
 
 #include "server/net/tls/keyspace_files.h"
 
+#include <sys/stat.h>
+
 #include <initializer_list>
 #include <utility>
 
@@ -15,6 +17,9 @@ namespace {
 
 using OptionalFile = std::optional<KeyspaceFiles::File>;
 
+// In the place of a file of authorities, this word says that the port asks for no certificate.
+constexpr char kNoKeyspaceAuthority[] = "none";
+
 // Reads the file at `named`, which must exist. Without that, it reads the first of `names` that the
 // folder has. Even a key may be open to everybody, since Kubernetes mounts secrets so by default.
 absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::string& folder,
@@ -26,6 +31,9 @@ absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::
     absl::StatusOr<std::string> bytes = client::ReadPublicFile(path);
     if (bytes.ok()) return OptionalFile(KeyspaceFiles::File{path, *std::move(bytes)});
     if (!named.empty() || !absl::IsNotFound(bytes.status())) return bytes.status();
+    if (struct stat link = {}; lstat(path.c_str(), &link) == 0) {
+      return absl::NotFoundError(absl::StrCat(path, " is a link to a missing file; restore that"));
+    }
   }
   return OptionalFile();
 }
@@ -33,10 +41,11 @@ absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::
 }  // namespace
 
 absl::StatusOr<KeyspaceFiles> ReadKeyspaceFiles(const KeyspaceTlsPaths& paths) {
+  const bool admits_all = paths.authorities == kNoKeyspaceAuthority;
   const absl::StatusOr<OptionalFile> found[] = {
       ReadFirstFile(paths.certificate, paths.folder, {"server.crt", "tls.crt"}),
       ReadFirstFile(paths.key, paths.folder, {"server.key", "tls.key"}),
-      ReadFirstFile(paths.authorities, paths.folder, {"ca.crt"}),
+      admits_all ? OptionalFile() : ReadFirstFile(paths.authorities, paths.folder, {"ca.crt"}),
       ReadFirstFile(paths.revocations, paths.folder, {"ca.crl"})};
   for (const absl::StatusOr<OptionalFile>& file : found) {
     if (!file.ok()) return file.status();
@@ -47,6 +56,11 @@ absl::StatusOr<KeyspaceFiles> ReadKeyspaceFiles(const KeyspaceTlsPaths& paths) {
         "there is no folder ", paths.folder, " with ",
         certificate->has_value() ? "server.key or tls.key" : "server.crt or tls.crt",
         "; check the path, or name the files with KEYSPACE:cert=FILE and KEYSPACE:key=FILE"));
+  }
+  if (!authorities->has_value() && !admits_all) {
+    return absl::NotFoundError(
+        "the port has no authority for the certificates of its clients; add ca.crt to its folder, "
+        "name the file with KEYSPACE:ca=FILE, or ask for no certificate with KEYSPACE:ca=none");
   }
   return KeyspaceFiles{**certificate, **key, *authorities, *revocations};
 }

@@ -24,8 +24,8 @@ struct KeyspaceFiles {
   bool operator==(const KeyspaceFiles&) const = default;
 
   File certificate;
-  File key;  // It is a secret.
-  std::optional<File> authorities;
+  File key;                         // It is a secret.
+  std::optional<File> authorities;  // Only KEYSPACE:ca=none leaves them out.
   std::optional<File> revocations;
 };
 

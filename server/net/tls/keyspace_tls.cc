@@ -18,16 +18,6 @@
 namespace rasputin::server {
 namespace {
 
-// A file that vanishes, as in a careless copy, must not open the port.
-absl::Status CheckNothingIsGone(const KeyspaceFiles& before, const KeyspaceFiles& after) {
-  for (const auto file : {&KeyspaceFiles::authorities, &KeyspaceFiles::revocations}) {
-    if (!(before.*file).has_value() || (after.*file).has_value()) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        (before.*file)->path, " is gone; restore it, or restart the node to do without it"));
-  }
-  return absl::OkStatus();
-}
-
 std::string DescribeKeyspaceFiles(const KeyspaceFiles& files, int64_t expires_at_seconds) {
   std::string text = absl::StrCat("It shows ", files.certificate.path, ", which is valid until ",
                                   client::DateText(expires_at_seconds), ", and ");
@@ -131,11 +121,16 @@ absl::StatusOr<bool> KeyspaceTls::Read(Port* port, int64_t now_seconds) const {
   absl::StatusOr<KeyspaceFiles> files = ReadKeyspaceFiles(port->paths);
   if (!files.ok()) return files.status();
   if (*files == port->in_use) return false;
-  if (absl::Status gone = CheckNothingIsGone(port->in_use, *files); !gone.ok()) return gone;
+  // A list that vanishes, as in a careless copy, must not let its holders in again.
+  if (port->in_use.revocations.has_value() && !files->revocations.has_value()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(port->in_use.revocations->path,
+                     " is gone; restore it, or restart the node to do without it"));
+  }
   if (needs_authorities_ && !files->authorities.has_value()) {
     return absl::FailedPreconditionError(
         "--client-auth=certificate demands a certificate of every client, but this port has no "
-        "authority; add ca.crt, or name it with KEYSPACE:ca=FILE");
+        "authority; name one with KEYSPACE:ca=FILE");
   }
   const auto credentials = KeyspaceCredentials::Make(*files, now_seconds);
   if (!credentials.ok()) return credentials.status();

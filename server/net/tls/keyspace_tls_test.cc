@@ -2,6 +2,8 @@
 
 #include "server/net/tls/keyspace_tls.h"
 
+#include <unistd.h>
+
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -58,7 +60,7 @@ TEST_F(KeyspaceTlsTest, ABadFileStopsTheStartWithItsCause) {
   EXPECT_THAT(Load(), HasSubstr("ca.crl holds no list of revoked certificates"));
   Write("ca.crt", "");
   EXPECT_THAT(Load(), HasSubstr("ca.crt holds no certificate"));
-  Remove("ca.crt");
+  flags_.etcd_tls["k8s"].authorities = "none";
   EXPECT_THAT(Load(), HasSubstr("but the port asks for none"));
   Remove("ca.crl");
   EXPECT_EQ(Load(), "");
@@ -71,6 +73,31 @@ TEST_F(KeyspaceTlsTest, ABadFileStopsTheStartWithItsCause) {
   EXPECT_THAT(Load(), HasSubstr("does not fit the first certificate"));
   Remove("tls.crt");
   EXPECT_THAT(Load(), HasSubstr("server.crt or tls.crt"));
+}
+
+TEST_F(KeyspaceTlsTest, OnlyTheWordNoneLeavesAPortWithoutAnAuthority) {
+  const std::string pem = authority_.authority().certificate_pem();
+  Remove("ca.crt");
+  for (const char* name : {"ca.pem", "ca.cert", "etcd-ca.crt", "CA.crt"}) Write(name, pem);
+  EXPECT_THAT(Load(), HasSubstr("the port has no authority"));
+  KeyspaceTlsPaths& paths = flags_.etcd_tls["k8s"];
+  paths = {"", folder_ + "/tls.crt", folder_ + "/tls.key", "", ""};
+  EXPECT_THAT(Load(), HasSubstr("the port has no authority"));
+  paths.authorities = folder_ + "/ca.pem";
+  ASSERT_EQ(Load(), "");
+  EXPECT_TRUE(tls_->Find("k8s")->credentials()->has_authorities());
+  paths.authorities = "none";
+  ASSERT_EQ(Load(), "");
+  EXPECT_FALSE(tls_->Find("k8s")->credentials()->has_authorities());
+}
+
+TEST_F(KeyspaceTlsTest, ALinkToAMissingFileStopsTheStart) {
+  Remove("ca.crt");
+  for (const std::string name : {"ca.crt", "ca.crl"}) {
+    ASSERT_EQ(symlink("missing", (folder_ + "/" + name).c_str()), 0);
+    EXPECT_THAT(Load(), HasSubstr(name + " is a link to a missing file"));
+    Remove(name);
+  }
 }
 
 TEST_F(KeyspaceTlsTest, AnAuthorityThatVanishesLeavesThePortClosed) {

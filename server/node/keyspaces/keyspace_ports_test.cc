@@ -72,8 +72,8 @@ TEST_F(KeyspacePortsTest, APortThatIsTakenOrBeyondTheFlagIsReported) {
 }
 
 TEST_F(KeyspacePortsTest, ANameWithCertificatesIsReportedUntilItsKeyspaceExists) {
-  KeyspacePorts ports(*ParseFlags({"--etcd-ports=100-101", "--etcd-tls=b=folder"}), &scheduler_,
-                      FakePorts());
+  KeyspacePorts ports(*ParseFlags({"--etcd-ports=100-101", "--etcd-tls=b=folder", "--tls=off"}),
+                      &scheduler_, FakePorts());
   ports.OnKeyspaces({{7, "a", 1, 0}});
   scheduler_.Advance();
   ASSERT_EQ(ports.ListClosed().size(), 1u);
