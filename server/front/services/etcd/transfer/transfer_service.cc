@@ -184,6 +184,9 @@ Task<CallResult> TransferService::Load(KeyspaceCall call, keyspace::v1::LoadRequ
     if (std::optional<CallResult> refusal = CheckAdmin(call)) co_return *std::move(refusal);
     if (options_->secret_number == nullptr)
       co_return RefusePrecondition("this node has no source of secrets");
+    if (auto open = CheckPasswordsCanGuard(*options_); request.users().enabled() && open) {
+      co_return *std::move(open);
+    }
     secret = NewKeyspaceSecret(*options_);
   }
   // The steps are a copy, so the request gives its memory back.

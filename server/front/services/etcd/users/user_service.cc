@@ -62,6 +62,16 @@ CallResult RefuseWithoutSecrets() {
 
 }  // namespace
 
+std::optional<CallResult> CheckPasswordsCanGuard(const FrontOptions& options) {
+  if (options.security == nullptr || options.security().tls() != admin::v1::TLS_MODE_UNSPECIFIED) {
+    return std::nullopt;
+  }
+  return RefusePrecondition(
+      "passwords guard only the port of a keyspace, and anybody could still read it at this node's "
+      "other ports; start the nodes with --secret-file or --certs-dir, or with --tls=off if that "
+      "is meant");
+}
+
 std::string NewKeyspaceSecret(const FrontOptions& options) {
   std::string secret;
   while (secret.size() < 32) kv::AppendFixed64(options.secret_number(), &secret);
@@ -164,6 +174,8 @@ Task<CallResult> UserService::Make(const KeyspaceCall* call, Change change,
 Task<CallResult> UserService::AuthEnable(KeyspaceCall call,
                                          etcdserverpb::AuthEnableRequest /*request*/) {
   if (options_->secret_number == nullptr) co_return RefuseWithoutSecrets();
+  if (std::optional<CallResult> open = CheckPasswordsCanGuard(*options_))
+    co_return *std::move(open);
   Change change = NewUsersChange(Change::KIND_AUTH_ENABLE, "", "");
   change.set_secret(NewKeyspaceSecret(*options_));
   co_return co_await Make(&call, std::move(change));

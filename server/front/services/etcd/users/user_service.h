@@ -18,6 +18,8 @@
 
 namespace rasputin::server {
 
+// Returns the refusal if the node must not enable the authentication of a keyspace [E-33].
+std::optional<CallResult> CheckPasswordsCanGuard(const FrontOptions& options);
 // Returns a secret with which a keyspace can sign tokens. `options.secret_number` must be set.
 std::string NewKeyspaceSecret(const FrontOptions& options);
 

@@ -1,6 +1,7 @@
 // Tests a keyspace's own users through the front ends of a fake cluster. Store 1 takes root's
 // calls.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -50,6 +51,7 @@ struct SightOfA final : Sight {
 class KeyspaceUsers : public testing::Test {
  protected:
   KeyspaceUsers() : cluster_(3, Options()) {
+    security_.set_tls(admin::v1::TLS_MODE_OFF);
     cluster_.CreateKeyspace("k");
     root_.common_name = "root";
     anna_.common_name = "anna";
@@ -224,6 +226,28 @@ TEST_F(KeyspaceUsers, ASecuredClusterLeavesTheFirstUsersToItsAdmins) {
   EXPECT_EQ(Get(stranger, "a"), "");
   EXPECT_EQ(Try(root_, Rpc::kEtcdAuthDisable, pb::AuthDisableRequest()), "");
   EXPECT_EQ(Get(stranger, "a"), kBadToken);
+}
+
+TEST_F(KeyspaceUsers, AnOpenNodeEnablesAuthenticationOnlyIfItWasToldToBeOpen) {
+  security_.set_tls(admin::v1::TLS_MODE_UNSPECIFIED);
+  Add("root");
+  EXPECT_THAT(Try(root_, Rpc::kEtcdAuthEnable, pb::AuthEnableRequest()),
+              testing::HasSubstr("--tls=off"));
+  EXPECT_EQ(Get(nobody_, "a"), "");
+
+  keyspace::v1::LoadRequest load;
+  load.set_collection("k");
+  load.set_begin(true);
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kKeyspaceLoad, load).ok());
+  load.clear_begin();
+  load.mutable_users()->set_enabled(true);
+  load.set_end_revision(1);
+  EXPECT_THAT(cluster_.Call(1, Rpc::kKeyspaceLoad, load).result->message,
+              testing::HasSubstr("--tls=off"));
+  EXPECT_NE(Get(nobody_, "a"), "");
+  security_.set_tls(admin::v1::TLS_MODE_OFF);
+  ASSERT_TRUE(cluster_.Call(1, Rpc::kKeyspaceLoad, load).ok());
+  EXPECT_EQ(Get(nobody_, "a"), kNoName);
 }
 
 TEST_F(KeyspaceUsers, ATokenEndsWithItsPasswordAndHoldsInOneKeyspace) {
