@@ -67,6 +67,8 @@ class LiveImport {
   absl::Status Prepare() {
     absl::Status status = source_.CountKeys(0).status();
     if (status.ok()) status = target_.Inspect();
+    if (status.ok() && options_->shows_certificate)
+      status = target_.CheckProtection("a certificate");
     if (!status.ok()) return status;
     if (const std::optional<etcdserverpb::StatusResponse> state = source_.ReadStatus()) {
       const int64_t bytes = std::max({state->dbsizequota(), state->dbsizeinuse(), int64_t{0}});

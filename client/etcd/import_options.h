@@ -20,9 +20,10 @@ enum class UsersWanted {
 
 struct ImportOptions {
   std::string keyspace;
-  UsersWanted users = UsersWanted::kNo;
-  std::string scratch_folder;  // The files that an import keeps there have no names.
-  bool needs_checksum = true;  // This concerns a snapshot file.
+  UsersWanted users = UsersWanted::kUnlessKeyspaceHasOwn;
+  bool shows_certificate = false;  // A running etcd then counts as one that demands it.
+  std::string scratch_folder;      // The files that an import keeps there have no names.
+  bool needs_checksum = true;      // This concerns a snapshot file.
 
   // A running etcd may be written, and is followed until `should_finish`.
   bool follow = false;

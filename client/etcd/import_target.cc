@@ -11,6 +11,7 @@
 #include "api/restores/revision_rule.h"
 #include "client/admin.h"
 #include "client/backup/backup_client.h"
+#include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client::etcd {
 namespace {
@@ -68,12 +69,31 @@ void ImportTarget::NotePairBytes(uint64_t bytes) {
       options_->keyspace, " --request-bytes-max ", pair_bytes_max_, "`"));
 }
 
+absl::Status ImportTarget::CheckProtection(const std::string& demand) const {
+  if (cluster_.uses_tls()) return absl::OkStatus();
+  absl::StatusOr<admin::v1::GetStatusResponse> state;
+  absl::Status status = patience_->Insist(
+      "the cluster", [&] { return (state = Admin(cluster_).GetStatus()).status(); });
+  if (!status.ok()) return status;
+  for (const admin::v1::StoreStatus& store : state->stores()) {
+    if (!store.has_security() || store.security().tls() != admin::v1::TLS_MODE_UNSPECIFIED)
+      continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "etcd asks its clients for ", demand, ", but anybody could read the keyspace at store ",
+        store.store().store_id(),
+        "; start the nodes with --secret-file or --certs-dir, or with --tls=off if that is meant"));
+  }
+  return absl::OkStatus();
+}
+
 // The users of a keyspace that is loading may be those of an earlier attempt. Even so, its
 // authentication ends only on request.
 absl::Status ImportTarget::CheckRoomForUsers(bool authenticates) const {
   const bool has_own = found_.users_revision() != 0 && !found_.loading();
   const bool opens = found_.authenticates() && !authenticates;
-  if (options_->users == UsersWanted::kYes || (!has_own && !opens)) return absl::OkStatus();
+  if (options_->users == UsersWanted::kYes || (!has_own && !opens)) {
+    return authenticates ? CheckProtection("a password") : absl::OkStatus();
+  }
   return absl::FailedPreconditionError(
       absl::StrCat("both etcd and the keyspace have users",
                    opens ? ", and only the keyspace has authentication enabled" : "",

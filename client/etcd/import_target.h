@@ -39,7 +39,10 @@ class ImportTarget {
   // Notes the option to raise if programs could not write so large a key and value again.
   void NotePairBytes(uint64_t bytes);
 
-  // Fails if users with this switch of authentication must not replace those of the keyspace.
+  // Fails if a node is open without having been told so. `demand` is what the source asks of its
+  // clients, such as "a password".
+  absl::Status CheckProtection(const std::string& demand) const;
+  // Fails if the keyspace must not get users with this switch of authentication.
   absl::Status CheckRoomForUsers(bool authenticates) const;
   // Warns that the keyspace will not demand the login that the source does, unless it has its own.
   void NoteLostAuthentication(const std::string& cause) const;

@@ -32,7 +32,8 @@ uint64_t SavedAtMs(const std::string& path) {
 }
 
 bool BringsUsers(const SnapshotReader::Contents& contents, const ImportOptions& options) {
-  return options.users != UsersWanted::kNo && contents.users + contents.roles > 0;
+  return options.users != UsersWanted::kNo &&
+         (contents.authenticates || contents.users + contents.roles > 0);
 }
 
 absl::Status CheckFit(const SnapshotReader::Contents& contents, const ImportOptions& options,

@@ -33,7 +33,7 @@ void NoteUsersLeftOut(const std::optional<EtcdSource::UserCounts>& counts, bool 
   const std::string sentence = absl::StrCat(
       counts.has_value() ? absl::StrCat(counts->users, " users and ", counts->roles, " roles")
                          : "users and roles",
-      " are left out; an import with --with-users brings them with their passwords");
+      " are left out, as --without-users says");
   if (authenticates) return target.NoteLostAuthentication("its " + sentence);
   if (counts.has_value() && counts->users + counts->roles > 0) {
     options.on_note("etcd's " + sentence);

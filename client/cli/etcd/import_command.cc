@@ -101,12 +101,9 @@ absl::StatusOr<etcd::ImportOptions> ReadImportOptions(const CommandLine& line, b
   options.awaits_pauses = !line.Has("quiet-time");
   options.revision_min = *revision_min;
   options.needs_checksum = !line.Has("skip-hash-check");
-  // The released form of the command keeps its default, with which programs need no login.
-  if (line.Has("with-users")) {
-    options.users = etcd::UsersWanted::kYes;
-  } else if (!line.Has("without-users") && (has_file || options.follow)) {
-    options.users = etcd::UsersWanted::kUnlessKeyspaceHasOwn;
-  }
+  options.shows_certificate = line.Has("cert");
+  if (line.Has("with-users")) options.users = etcd::UsersWanted::kYes;
+  if (line.Has("without-users")) options.users = etcd::UsersWanted::kNo;
   const char* const folder = getenv("TMPDIR");
   options.scratch_folder = folder != nullptr && *folder != '\0' ? folder : "/tmp";
   return options;

@@ -241,9 +241,9 @@ std::vector<CommandRow> EtcdCommands() {
   return {
       {"etcd import",
        "NAME [FILE]",
-       "Copies the keys and leases of etcd's snapshot FILE, or of a running etcd, into a new "
-       "collection of the type etcd. Without --follow, it fails if a key without a lease changes "
-       "meanwhile. If it fails, repeat it. Exit code 1 if the file is damaged.",
+       "Copies the keys, leases and users of etcd's snapshot FILE, or of a running etcd, into a "
+       "new collection of the type etcd. Without --follow, it fails if a key without a lease "
+       "changes meanwhile. If it fails, repeat it. Exit code 1 if the file is damaged.",
        {{"from", "URL,...", "", "Members of a running etcd, like https://10.0.0.1:2379."},
         {"follow", "", "",
          "Copies while programs write, and keeps up. When it prints `caught up`, stop them, and "
@@ -255,10 +255,10 @@ std::vector<CommandRow> EtcdCommands() {
          "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
          "one in another cluster."},
         {"with-users", "", "",
-         "Also brings users, roles, passwords and the switch of authentication, and replaces the "
-         "keyspace's own. FILE and --follow bring them by default. It needs the right admin, and "
-         "etcd's role root."},
-        {"without-users", "", "", "Leaves them out."},
+         "Lets etcd's users, roles, passwords and switch of authentication replace the keyspace's "
+         "own."},
+        {"without-users", "", "",
+         "Leaves them out. Bringing them needs the right admin, and etcd's role root."},
         {"skip-hash-check", "", "", "Accepts a FILE without a checksum, such as member/snap/db."},
         {"cacert", "PATH", "", "File with the authority of etcd's certificate."},
         {"cert", "PATH", "", "File with your certificate for etcd."},
