@@ -65,7 +65,8 @@ buildah umount "$container" >/dev/null
 # Arguments of a container replace the command, whereas RASPUTIND_FLAGS adds to it. The entry point
 # has no flags, since --single-node would contradict the --seed-peers of a larger cluster.
 buildah config --user "$user:$user" --entrypoint '["/usr/bin/rasputind"]' \
-  --cmd '["--single-node", "--listen-host=0.0.0.0"]' --env PATH=/usr/bin \
+  --cmd '["--config=/usr/share/rasputin/defaults.conf", "--single-node", "--listen-host=0.0.0.0"]' \
+  --env PATH=/usr/bin \
   --workingdir /var/lib/rasputin --volume /var/lib/rasputin --stop-signal SIGTERM \
   --port 2379/tcp --port 7770/tcp --port 8880/tcp --port 9090/tcp \
   --label org.opencontainers.image.title=rasputin \

@@ -112,6 +112,12 @@ write_names() {
   install -d -m 0770 -o "$user" -g 0 "$destination/var/lib/rasputin"
 }
 
+# As a flag of the image's command, this would override a secret that RASPUTIND_FLAGS names.
+write_defaults() {
+  mkdir -p "$destination/usr/share/rasputin"
+  echo "secret-file = /var/lib/rasputin/secret" >"$destination/usr/share/rasputin/defaults.conf"
+}
+
 scratch="$(mktemp -d)"
 trap 'rm -rf "$scratch"' EXIT
 lay_out
@@ -127,6 +133,7 @@ for archive in "$scratch"/*.deb; do unpack "$archive"; done
 join_root_certificates
 prune
 write_names
+write_defaults
 for library in "${needed[@]}"; do
   [[ -e "$destination$library" ]] || fail "$library is not in the packages ${packages[*]}"
 done

@@ -12,18 +12,21 @@ from harness import run, wait_for
 
 APT = "apt-get --yes --no-install-recommends"
 INSTALL = APT + " install /packages/rasputin.deb /packages/rasputin-server.deb"
-REINSTALL = APT + " --reinstall --allow-downgrades install"
+REINSTALL = APT + " --reinstall --allow-downgrades -o Dpkg::Options::=--force-confold install"
 PYTHON = "python3-pip python3-venv"
 UV = "uv=0.12.21"
 RELEASE = "4447a99"  # The last release, 0.5.0.
 THIS_SUITE = platform.freedesktop_os_release().get("VERSION_CODENAME")
 SETTINGS = "/etc/rasputin/rasputind.conf"
+SECRET = "/var/lib/rasputin/secret"
 SERVICE = "rasputin-server"
 GET = "rasputin --timeout=60s kv get greeting"
 SET = "rasputin --timeout=60s kv set greeting hello"
 SHELL = ("env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
          "DEBIAN_FRONTEND=noninteractive", "sh", "-ec")
 AS_USER = "setpriv --reuid=nobody --regid=nogroup --clear-groups env HOME=/tmp"
+CREDENTIAL = "rasputin credential create app --allow read,write:default --out /tmp/app"
+AS_APP = "env RASPUTIN_CERTS_DIR=/tmp/app RASPUTIN_TOKEN_FILE=/tmp/app/token"
 AS_SERVICE = "setpriv --reuid=rasputin --regid=rasputin --clear-groups"
 
 
@@ -80,6 +83,30 @@ class Machine(harness.TestCase):
         init = pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()[0]
         self.enter = ("nsenter", "--all", "--target", init)
 
+    def show(self, name):
+        return self.sh(f"systemctl show --value --property={name} {SERVICE}")
+
+    def configure(self, line, code=0):
+        self.sh(f"echo '{line}' >>{SETTINGS}; systemctl reset-failed; systemctl restart {SERVICE}",
+                code=code)
+
+    def expect_secured(self):
+        self.assertEqual(self.sh(GET), "hello")
+        self.assertIn("only TLS", self.sh(f"{AS_USER} {GET}", code=4))
+
+    def start_backup(self):
+        self.sh("install -d -o rasputin /srv/backup;"
+                "echo DESTINATION=/srv/backup >>/etc/rasputin/backup.env;"
+                "systemctl enable --now rasputin-backup")
+
+    def await_backup_of(self, key):
+        """Writes a new key, and waits until the service's backup has it."""
+        self.sh(SET.replace("greeting", key))
+        wait_for("hello", lambda: self.sh(
+            f"rasputin collection drop copy --yes || true;"
+            f"rasputin restore /srv/backup --collection default --into copy;"
+            f"rasputin kv get {key} --collection copy", code=None))
+
 
 class Debian12Test(Machine):
     suite = "bookworm"
@@ -114,7 +141,7 @@ class Debian12Test(Machine):
         self.sh(INSTALL)
         self.start(*self.enter, *SHELL, f"exec {AS_SERVICE} rasputind --config={SETTINGS}")
         self.sh(SET)
-        self.assertEqual(self.sh(GET), "hello")
+        self.expect_secured()
 
     def test_the_wheel_gives_both_programs_without_root(self):
         self.sh(f"{APT} install {self.downloads}; {AS_USER} python3 -m venv /tmp/venv")
@@ -166,10 +193,51 @@ class ReleasedDebsTest(Machine):
             run(sources / "deploy/package.sh", "--programs", programs, "--output", debs, "deb")
         run("chroot", debs.parent, *SHELL, f"{REINSTALL} --download-only /{RELEASE}/*.deb")
 
-    def test_the_service_is_upgraded_and_goes_back_one_deb_at_a_time(self):
+    def setUp(self):
+        super().setUp()
         self.sh(APT + " install systemd")
         self.boot()
         self.sh(f"{REINSTALL} /{RELEASE}/*.deb; {SET}")
+
+    def upgrade(self):
+        self.sh(REINSTALL + " /packages/*.deb")
+
+    def test_untouched_settings_are_secured_and_the_backup_goes_on(self):
+        self.start_backup()
+        self.await_backup_of("before")
+        self.upgrade()
+        self.expect_secured()
+        self.await_backup_of("after")
+
+    def test_edited_settings_are_secured_too(self):
+        self.configure("locality = zone=edited")
+        self.upgrade()
+        self.sh(f"grep -q edited {SETTINGS}")
+        self.expect_secured()
+
+    def test_an_open_node_of_a_cluster_waits_for_a_decision(self):
+        self.sh(f"sed -i /^single-node/d {SETTINGS}")
+        self.configure("seed-peers = 127.0.0.1:7770\nadvertise-host = 127.0.0.1\n"
+                       "listen-host = 0.0.0.0")
+        self.upgrade()
+        self.assertEqual(self.show("ActiveState"), "failed")
+        wait_for("--tls=off", lambda: self.sh("journalctl -u " + SERVICE))
+        self.configure("tls = off")
+        self.assertEqual(self.sh(f"test ! -e {SECRET}; {GET}"), "hello")
+
+    def test_the_steps_of_the_changelog_serve_each_client_throughout(self):
+        self.start_backup()
+        self.sh(f"echo 'tls = off' >>{SETTINGS}")
+        self.upgrade()
+        self.sh(f"{AS_USER} {SET}")
+        self.configure("tls = optional")
+        self.sh(f"{AS_USER} {SET}; {CREDENTIAL}; {AS_APP} {SET}; systemctl restart rasputin-backup")
+        self.sh(f"sed -i /^tls/d {SETTINGS}; systemctl restart {SERVICE}; {AS_APP} {SET}")
+        self.expect_secured()
+        self.await_backup_of("after")
+
+    def test_the_service_is_upgraded_and_goes_back_one_deb_at_a_time(self):
+        self.configure("tls = off")
         running = f"sha256sum </proc/$(systemctl show --value --property=MainPID {SERVICE})/exe"
         files = "find /usr -path '*rasputin*' | sort"
         released_program, released_files = self.sh(running), self.sh(files)
@@ -194,17 +262,22 @@ class WithSystemdTest(Machine):
         self.boot()
         self.sh(f"{INSTALL}; {SET}")
 
-    def show(self, name):
-        return self.sh(f"systemctl show --value --property={name} {SERVICE}")
-
-    def configure(self, line, code=0):
-        self.sh(f"echo '{line}' >>{SETTINGS}; systemctl reset-failed; systemctl restart {SERVICE}",
-                code=code)
-
     def upgrade(self, suffix):
         self.sh("rm -rf /next; dpkg-deb --raw-extract /packages/rasputin-server.deb /next;"
                 f"sed -i '/^Version:/s/$/{suffix}/' /next/DEBIAN/control;"
                 f"dpkg-deb -Znone --build /next /next.deb; {APT} install /next.deb")
+
+    def test_only_root_the_group_and_holders_of_a_credential_get_in(self):
+        self.expect_secured()
+        self.sh(f"{AS_USER} cat {SECRET}", code=1)
+        self.sh(f"{AS_USER} rasputin collection drop default --yes", code=4)
+        member = AS_USER.replace("--clear-groups", "--groups=rasputin")
+        self.assertEqual(self.sh(f"{member} {GET}"), "hello")
+        self.sh(f"{CREDENTIAL}; chown -R nobody /tmp/app")
+        self.assertEqual(self.sh(f"{AS_USER} {AS_APP} {GET}"), "hello")
+        self.sh(f"{AS_USER} {AS_APP} rasputin collection drop default --yes", code=4)
+        self.start_backup()
+        self.await_backup_of("saved")
 
     def test_a_key_survives_everything_that_happens_to_the_package(self):
         with self.subTest("a crash"):
@@ -233,8 +306,8 @@ class WithSystemdTest(Machine):
         with self.subTest("purge and install"):
             self.assertIn("/var/lib/rasputin was kept", self.sh(f"{APT} purge {SERVICE}"))
             self.assertEqual(self.sh("find /etc /var/log -name '*rasputin*'"), "")
-            self.sh(INSTALL)
-            self.assertEqual(self.sh(GET), "hello")
+            self.sh(f"test -s {SECRET}; {INSTALL}")
+            self.expect_secured()
 
     def test_the_service_follows_its_settings(self):
         with self.subTest("the unit of the backup is valid and waits to be enabled"):
@@ -258,6 +331,10 @@ class WithSystemdTest(Machine):
             self.sh(f"systemctl stop {SERVICE}; mkdir -p /srv; mv /var/lib/rasputin/data /srv/data")
             self.configure("storage-dir = /srv/data")
             self.assertEqual(self.sh(GET), "hello")
+        with self.subTest("the secret in another place"):
+            self.sh(f"mv {SECRET} /srv/secret")
+            self.configure("secret-file = /srv/secret")
+            self.assertEqual(self.sh(GET + " --secret-file=/srv/secret"), "hello")
         with self.subTest("the log is rotated without a restart"):
             log = "/var/log/rasputin/rasputind.log"
             self.configure("logfile = " + log)

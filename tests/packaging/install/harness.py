@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -24,6 +25,7 @@ _ETCD_KEY = "Z3JlZXRpbmc="
 _WAIT_SECONDS = 120
 _CLONE_NEWNET = 0x40000000
 os.environ["PATH"] += ":/usr/sbin:/sbin"
+os.environ["RASPUTIN_SECRET_FILE"] = ""  # This machine may have the package, with its secret.
 
 
 def run(*command, code=0, **options):
@@ -53,8 +55,15 @@ def _call_etcd(port, tls, call, **fields):
         try:
             connection.request("POST", "/v3/kv/" + call, json.dumps({"key": _ETCD_KEY, **fields}))
             return connection.getresponse().read().decode()
-        except OSError as error:
+        except (OSError, http.client.HTTPException) as error:
             return str(error)
+
+
+def tls_of(folder):
+    """Returns the SSLContext of a client whose certificate is in the folder."""
+    context = ssl.create_default_context(cafile=folder / "ca.crt")
+    context.load_cert_chain(folder / "tls.crt", folder / "tls.key")
+    return context
 
 
 def put_through_etcd(port, tls=None):

@@ -39,12 +39,14 @@ class PackagesTest(harness.TestCase):
 
     def ask(self, node, command, code=0):
         return run(self.root / "usr/bin/rasputin", f"--endpoints=127.0.0.{node}:8880",
-                   "--timeout=60s", *command.split(), code=code)
+                   f"--secret-file={self.folder}/secret", "--timeout=60s", *command.split(),
+                   code=code)
 
     def node(self, number, *lines):
         """Starts a node whose packaged settings have `lines` in the place of single-node."""
         file = self.folder / f"{number}.conf"
-        file.write_text(self.settings.replace("single-node = true", "\n".join(lines)))
+        file.write_text(self.settings.replace("single-node = true", "\n".join(lines))
+                        .replace("/var/lib/rasputin", str(self.folder)))
         return self.start(self.rasputind, "--config", file, f"--storage-dir={self.folder}/{number}")
 
     def need_locks(self):
@@ -87,8 +89,12 @@ class PackagesTest(harness.TestCase):
 
     def test_one_setting_serves_a_keyspace(self):
         self.node(1, "single-node = true", re.search(r"(?m)^#(etcd-keyspace.*)", self.settings)[1])
-        harness.put_through_etcd(2379)
-        self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(2379))
+        self.ask(1, f"credential create app --allow read,write:etcd --certificate "
+                    f"--out {self.folder}/app")
+        tls = harness.tls_of(self.folder / "app")
+        harness.put_through_etcd(2379, tls)
+        self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(2379, tls))
+        self.assertNotIn(harness.ETCD_VALUE, harness.get_through_etcd(2379))
 
     def test_one_flag_in_the_environment_lets_the_tarball_serve_a_keyspace(self):
         server = self.unpacked / "bin/rasputind"
