@@ -85,7 +85,7 @@ class Trial:
         self.rows: list[list[object]] = []
 
     def _start(self, node: int) -> None:
-        self._nodes.start(node, flags=[f"--locality=zone={_ZONES[node // 2]}"],
+        self._nodes.start(node, flags=["--tls=off", f"--locality=zone={_ZONES[node // 2]}"],
                           prefix=self._network.entry(node // 2))
 
     def _do(self, command: str) -> bytes:

@@ -53,3 +53,5 @@ def released(commit: str = RELEASE) -> Programs:
 TODAY = Programs.of(bin_folder())
 TODAY = TODAY._replace(rasputind=os.environ.get("RASPUTIN_SERVER", TODAY.rasputind))
 RASPUTIND, RASPUTIN = TODAY
+# On a machine with the Debian package, the command line would otherwise use that node's secret.
+os.environ["RASPUTIN_SECRET_FILE"] = ""

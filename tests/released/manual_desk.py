@@ -22,6 +22,7 @@ _SECONDS_MAX = 600
 _PATHS = (("/tmp/", "$HOME/"), ("/var/lib/rasputin", "disk"), ("/etc/rasputin/", "etc/"),
           ("/path/to/rasputin/api", "$HOME/api"))
 # `rasputind` runs on the machine that it advertises, or else on $ON, and returns once it listens.
+# An open node no longer starts beyond the loopback, and CHANGELOG.md says to add --tls=off.
 _SHELL = r"""
 trap 'failures=$((failures + 1))' ERR
 rasputind() {
@@ -29,6 +30,7 @@ rasputind() {
   [[ $* =~ --advertise-host=([a-z0-9]+) ]] && host=${BASH_REMATCH[1]}
   mkdir -p $host/disk
   if [[ $1 =~ ^(recover|verify)$ ]]; then env -C $host rasputind "$@"; return; fi
+  [[ $host == 127.0.0.1 || $* == *--certs-dir* ]] || set -- --tls=off "$@"
   env -C $host rasputind --listen-host=$host --advertise-host=$host "$@" &>>$host/log &
   echo $! >$host/pid
   until curl -so /dev/null $host:9090/healthz; do

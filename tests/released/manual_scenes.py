@@ -92,7 +92,8 @@ def keyspace(desk: Desk) -> None:
 
 
 def keyspace_security(desk: Desk) -> None:
-    desk.do(f"{_SINGLE} --etcd-keyspace=k8s; await 'etcdctl get greeting'")
+    # An open node now refuses etcd's users and certificates; CHANGELOG.md says to add --tls=off.
+    desk.do(f"{_SINGLE} --tls=off --etcd-keyspace=k8s; await 'etcdctl get greeting'")
     desk.play(r"^etcdctl user add", ("user add", "user add --new-user-password=secret"),
               ("auth enable", "auth enable\netcdctl --user=app:secret put /app/a 1"))
     folder = ("/etc/kubernetes/pki/etcd", "../certs/$ON")

@@ -152,14 +152,17 @@ class ToolsTest(unittest.TestCase):
         desk.do(f"""{_SINGLE}; {_SERVES}; export AWS_ENDPOINT_URL={server.endpoint}
             chmod +x bin/aws; openssl rand -hex 32 >backup.key
             with_profile() {{
-              AWS_PROFILE=rasputin AWS_CONFIG_FILE=$1 rasputin backup {server.url('once')}
+              AWS_PROFILE=rasputin AWS_CONFIG_FILE=$1 rasputin backup {server.url('once')} \
+                --key-file backup.key
             }}
             until_saved() {{
-              rasputin backup "$@" &
+              rasputin backup "$@" $added &
               await "rasputin verify-backup $1 ${{*:4}}" && kill $! && wait $!
             }}""")
         desk.play_file("credential_process", "with_profile config")
-        for pattern in ("^export AWS", "^rasputin backup"):
+        # A bucket now needs a key, or else CHANGELOG.md says to add --unencrypted.
+        for pattern, added in (("^export AWS", "--unencrypted"), ("^rasputin backup", "")):
+            desk.do(f"added={added}")
             desk.play(pattern, ("ID=...", f"ID={s3.KEY_ID}"), ("KEY=...", f"KEY={s3.SECRET}"),
                       ("example-backups", s3.BUCKET), ("rasputin backup", "until_saved"))
 

@@ -8,7 +8,7 @@ import unittest
 from tests.harness import installed, network, nodes
 
 # With brackets or without, listening where it is advertised, everywhere, or at a name.
-FLAGS = [["--advertise-host=::1"], ["--advertise-host=[::1]", "--listen-host=0.0.0.0"],
+FLAGS = [["--advertise-host=::1"], ["--advertise-host=[::1]", "--listen-host=0.0.0.0", "--tls=off"],
          ["--advertise-host=::1", "--listen-host=localhost"]]
 
 

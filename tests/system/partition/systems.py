@@ -172,7 +172,7 @@ class Rasputin(System):
         self._range = 0
 
     def _command(self, node):
-        return [self._programs["rasputind"], *self._nodes.command(node),
+        return [self._programs["rasputind"], *self._nodes.command(node), "--tls=off",
                 # Who leads is up to the scenarios.
                 "--placement=false",
                 # The log tells when each leadership began and ended.

@@ -360,7 +360,10 @@ def _range_in_the_future(stage: Stage, watch: Watch) -> None:
 
 @scene("open-to-network")
 def _open_to_network(stage: Stage, watch: Watch) -> None:
-    stage.restart(2, "--listen-host=0.0.0.0")  # This network has nothing but its loopback.
+    stage.check("secret", "create", f"{stage.folder}/secret")
+    # This network has nothing but its loopback.
+    stage.restart(2, "--listen-host=0.0.0.0", "--tls=optional",
+                  f"--secret-file={stage.folder}/secret")
     watch.see("open-to-network", "Store 3 takes plaintext at 0.0.0.0", store=3)
     stage.restart(2, "--listen-host=0.0.0.0", "--tls=off")
     watch.see_end("open-to-network")

@@ -217,13 +217,13 @@ class NodesTest(SecurityCase):
         self.assertIn("certs user root --renew", cluster.rasputin("whoami", folder=old))
         self.assertNotIn("warning", cluster.rasputin("whoami"))
 
-    def test_an_open_port_without_certificates_brings_a_warning(self):
+    def test_optional_tls_beyond_the_loopback_brings_a_warning(self):
         network.require_own_network()  # Elsewhere, the port would be open to others.
-        cluster, warning = self.new_cluster(1), "anybody who reaches 0.0.0.0"
+        cluster, warning = self.new_cluster(1), "anybody who reaches"
         flags = ["--listen-host=0.0.0.0", f"--http-host={cluster.host(0)}"]
-        cluster.found(*flags, tls=False)
+        cluster.found(*flags, "--tls=optional")
         self.show("log", cluster.await_log(0, warning))
-        self.assertIn(warning, cluster.rasputin("cluster", "status", folder=""))
+        self.assertIn(warning + " 0.0.0.0", cluster.rasputin("cluster", "status", folder=""))
         self.expect("another address", cluster.connect(cluster.endpoint(1)).get(b"k"), "OK")
         self.assertEqual(cluster.http(1, "healthz")[0], 0, "HTTP must keep to --http-host")
         cluster.restart(0, *flags, "--tls=off", tls=False)
