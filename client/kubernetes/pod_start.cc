@@ -9,7 +9,6 @@
 #include <cstdio>
 #include <cstring>
 #include <fstream>
-#include <nlohmann/json.hpp>
 #include <random>
 
 #include "absl/strings/str_cat.h"
@@ -55,10 +54,8 @@ absl::StatusOr<std::string> KeepToken(const std::string& folder, const std::stri
 absl::StatusOr<bool> ClaimFounding(const std::string& token, const AskForRecord& ask) {
   SharedRecord record(ask);
   absl::Status status = record.Read();
-  if (status.ok() && !record.TextAt("/data/founder").has_value()) {
-    status = record.Patch({{"data", {{"founder", token}}}});
-  }
-  if (status.ok()) return record.TextAt("/data/founder") == token;
+  if (status.ok()) status = record.SetOnce("founder", token);
+  if (status.ok()) return record.Value("founder") == token;
   return absl::Status(status.code(),
                       absl::StrCat("the API server does not say whether a cluster was founded: ",
                                    status.message()));
@@ -66,9 +63,13 @@ absl::StatusOr<bool> ClaimFounding(const std::string& token, const AskForRecord&
 
 }  // namespace
 
+bool HasStore(const std::string& storage_dir) {
+  return access((storage_dir + "/log/MANIFEST").c_str(), F_OK) == 0;
+}
+
 absl::StatusOr<std::string> PrepareStart(int64_t ordinal, const std::string& storage_dir,
                                          const AskForRecord& ask) {
-  if (access((storage_dir + "/log/MANIFEST").c_str(), F_OK) == 0) {
+  if (HasStore(storage_dir)) {
     // The cluster may be older than the ConfigMap. No volume has this token.
     const absl::Status recorded = ClaimFounding(NewFounderToken(), ask).status();
     return absl::StrCat("This volume has a store", recorded.ok() ? "" : ", but ",

@@ -17,6 +17,9 @@
 
 namespace rasputin::client::kubernetes {
 
+// Tells whether the node's --storage-dir belongs to a cluster.
+bool HasStore(const std::string& storage_dir);
+
 // Prepares the node's --storage-dir, and returns a sentence that says what the node will do. Only
 // an empty pod 0 needs an answer from the API server. After an error its node must not start.
 absl::StatusOr<std::string> PrepareStart(int64_t ordinal, const std::string& storage_dir,

@@ -3,6 +3,7 @@
 #include "client/cli/cluster/kubernetes_commands.h"
 
 #include <netdb.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <cstdlib>
@@ -15,6 +16,7 @@
 #include "absl/time/clock.h"
 #include "client/cli/context/exit_code.h"
 #include "client/kubernetes/cluster_look.h"
+#include "client/kubernetes/pod_secret.h"
 #include "client/kubernetes/pod_start.h"
 #include "client/kubernetes/pod_stop.h"
 #include "client/kubernetes/stateful_set.h"
@@ -42,9 +44,10 @@ absl::StatusOr<kubernetes::ApiServer> ApiServerOfPod(const Context& context) {
   return server;
 }
 
-kubernetes::AskForRecord RecordOfPod(const kubernetes::ApiServer& server, const std::string& name) {
-  return [server, name](const std::string& patch) {
-    return kubernetes::AskForObject(server, "api/v1", "configmaps/" + name, patch);
+kubernetes::AskForRecord RecordOfPod(const kubernetes::ApiServer& server, const std::string& name,
+                                     const std::string& kind = "configmaps") {
+  return [server, object = kind + "/" + name](const std::string& patch) {
+    return kubernetes::AskForObject(server, "api/v1", object, patch);
   };
 }
 
@@ -69,6 +72,25 @@ absl::StatusOr<kubernetes::Fate> FateOfPod(const kubernetes::ApiServer& server,
   return fate;
 }
 
+// Returns a sentence about the node's secret, or "" if it has none.
+absl::StatusOr<std::string> PrepareSecretOfPod(const Context& context,
+                                               const kubernetes::ApiServer& server) {
+  const std::string tls = context.line.Text("tls");
+  if (tls != "required" && tls != "optional" && tls != "off") {
+    return absl::InvalidArgumentError(
+        absl::StrCat("flag --tls must be required, optional or off, not '", tls, "'"));
+  }
+  const std::string name = context.line.Text("secret-name");
+  const std::string copy_path = context.line.Text("secret-copy");
+  // A copy would later pass for the proof that the other nodes speak TLS.
+  if (tls == "off") unlink(copy_path.c_str());
+  if (tls == "off" || name.empty()) return "";
+  return kubernetes::PrepareSecret({name, RecordOfPod(server, name, "secrets"),
+                                    RecordOfPod(server, context.line.Text("config-map")),
+                                    context.line.Text("storage-dir"), copy_path,
+                                    tls == "optional"});
+}
+
 absl::StatusOr<std::string> PreparePod(const Context& context) {
   const absl::StatusOr<kubernetes::ApiServer> server = ApiServerOfPod(context);
   if (!server.ok()) return server.status();
@@ -77,7 +99,13 @@ absl::StatusOr<std::string> PreparePod(const Context& context) {
   const kubernetes::AskForRecord ask = RecordOfPod(*server, context.line.Text("config-map"));
   // The lock soon ends by itself, so a failure only delays the next pod.
   kubernetes::StopLock(PodVariable("POD_NAME"), ask).Release().IgnoreError();
-  return kubernetes::PrepareStart(pod->ordinal, context.line.Text("storage-dir"), ask);
+  // The secret comes first, because a founder without one means that the cluster is open.
+  const absl::StatusOr<std::string> secret = PrepareSecretOfPod(context, *server);
+  if (!secret.ok()) return secret.status();
+  const absl::StatusOr<std::string> start =
+      kubernetes::PrepareStart(pod->ordinal, context.line.Text("storage-dir"), ask);
+  if (!start.ok()) return start.status();
+  return absl::StrCat(*start, secret->empty() ? "" : " ", *secret);
 }
 
 int ExitCodeOfPod(const absl::Status& error) {

@@ -175,10 +175,17 @@ std::vector<CommandRow> StoreCommands() {
       {"kubernetes start",
        "",
        "Runs as the init container of a pod. It ensures that only the first volume of pod 0 can "
-       "ever create the cluster. It reads the same variables as `kubernetes stop`.",
+       "ever create the cluster, and gives all pods one secret. It reads the same variables as "
+       "`kubernetes stop`.",
        {storage,
         account,
-        {"config-map", "NAME", "rasputin-founder", "Remembers that the cluster was created."}}},
+        {"config-map", "NAME", "rasputin-founder", "Remembers that the cluster was created."},
+        {"secret-name", "NAME", "",
+         "The Secret that holds the cluster's secret. The first pod fills it."},
+        {"secret-copy", "FILE", "/var/lib/rasputin/cluster-secret",
+         "Gets a copy of that Secret. It is the node's --secret-file."},
+        {"tls", "MODE", "required",
+         "The node's --tls. An open cluster gets a secret only with `optional`."}}},
       {"kubernetes stop",
        "",
        "Runs as the preStop hook of a pod. If the pod's StatefulSet was scaled below it, this has "

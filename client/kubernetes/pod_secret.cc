@@ -1,0 +1,124 @@
+// Implements pod_secret.h.
+
+#include "client/kubernetes/pod_secret.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "client/identity/cluster_secret.h"
+#include "client/identity/secret_file.h"
+#include "client/kubernetes/pod_start.h"
+#include "client/kubernetes/shared_record.h"
+
+namespace rasputin::client::kubernetes {
+namespace {
+
+constexpr char kKeyOfSecret[] = "secret";
+constexpr char kKeyOfSecuredMark[] = "secured";
+
+absl::Status NoAnswerAbout(const std::string& object, const absl::Status& error) {
+  return {error.code(),
+          absl::StrCat("the API server does not give ", object, ": ", error.message())};
+}
+
+absl::Status RefuseClusterWithoutSecret() {
+  return absl::FailedPreconditionError(
+      "this cluster has run without a secret, and a node that demands one would be cut off from "
+      "the others; add the component deploy/insecure to your overlay to stay open, or "
+      "deploy/tls_optional to move to the secret without an outage, or deploy/secure if the nodes "
+      "have certificates; then apply it, and delete this pod (if all other pods already have the "
+      "secret, delete this pod's PVC and the pod instead)");
+}
+
+// Returns why a volume without a copy may not make the secret. The ConfigMap has been read.
+absl::Status CheckSecretMayBeMade(const PodSecret& pod, const SharedRecord& config_map) {
+  if (config_map.Value(kKeyOfSecuredMark).has_value()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the Secret ", pod.name,
+        " is empty, and a new secret would split the cluster; delete a pod that has kept its "
+        "volume, which then puts the secret back; if all volumes are lost, clear the ConfigMap as "
+        "the manual says under \"Lost volumes\""));
+  }
+  const bool is_founded = config_map.Value("founder").has_value();
+  return is_founded && !pod.accepts_plaintext ? RefuseClusterWithoutSecret() : absl::OkStatus();
+}
+
+// Returns the content of the Secret, after filling it if it is empty. `copy` may be missing.
+absl::StatusOr<std::string> AgreeOnSecret(const PodSecret& pod,
+                                          const std::optional<std::string>& copy) {
+  // Whoever writes to the ConfigMap has filled the Secret before, so they are read in this order.
+  SharedRecord config_map(pod.ask_for_config_map);
+  if (!copy.has_value()) {
+    const absl::Status read = config_map.Read();
+    if (!read.ok()) return NoAnswerAbout("the ConfigMap", read);
+  }
+  SharedRecord secret(pod.ask_for_secret, "Secret");
+  absl::Status status = secret.Read();
+  if (status.ok() && !secret.Value(kKeyOfSecret).has_value()) {
+    if (!copy.has_value()) {
+      if (absl::Status may = CheckSecretMayBeMade(pod, config_map); !may.ok()) return may;
+    }
+    status =
+        secret.SetOnce(kKeyOfSecret, absl::Base64Escape(copy.value_or(ClusterSecret::NewText())));
+  }
+  if (!status.ok()) return NoAnswerAbout("the Secret " + pod.name, status);
+  std::string text;
+  if (absl::Base64Unescape(secret.Value(kKeyOfSecret).value_or(""), &text)) return text;
+  return NoAnswerAbout("the Secret " + pod.name, absl::UnavailableError("its answer is damaged"));
+}
+
+bool HaveOneSecretInCommon(const ClusterSecret& one, const ClusterSecret& other) {
+  const std::vector<std::string> ones = one.fingerprints();
+  const std::vector<std::string> others = other.fingerprints();
+  return std::find_first_of(ones.begin(), ones.end(), others.begin(), others.end()) != ones.end();
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> PrepareSecret(const PodSecret& pod) {
+  const absl::StatusOr<std::string> kept = ReadPublicFile(pod.copy_path);
+  const absl::StatusOr<ClusterSecret> own =
+      kept.ok() ? ClusterSecret::Parse(*kept, pod.copy_path) : kept.status();
+  const bool has_store = HasStore(pod.storage_dir);
+  const bool was_open = has_store && absl::IsNotFound(kept.status());
+  if (was_open && !pod.accepts_plaintext) return RefuseClusterWithoutSecret();
+
+  const absl::StatusOr<std::string> text =
+      AgreeOnSecret(pod, own.ok() ? std::optional<std::string>(*kept) : std::nullopt);
+  if (absl::IsUnavailable(text.status()) && ClusterSecret::Read(pod.copy_path).ok()) {
+    return absl::StrCat("The node keeps its last secret, because ", text.status().message(), ".");
+  }
+  if (!text.ok()) return text.status();
+  const absl::StatusOr<ClusterSecret> shared =
+      ClusterSecret::Parse(*text, "the Secret " + pod.name);
+  if (!shared.ok() || (has_store && own.ok() && !HaveOneSecretInCommon(*own, *shared))) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        shared.ok() ? "this volume has missed a replacement of the secret, or the Secret is wrong; "
+                      "if the other pods have started with it, delete this pod's PVC and the pod"
+                    : shared.status().message(),
+        "; to get the volumes' secret back, run `kubectl patch secret ", pod.name,
+        " -p '{\"data\":null}'`, and delete a pod that has run with it"));
+  }
+
+  // The mark must precede the first copy. Later starts only repair it, if they can.
+  SharedRecord config_map(pod.ask_for_config_map);
+  absl::Status marked = config_map.Read();
+  if (marked.ok()) marked = config_map.SetOnce(kKeyOfSecuredMark, "true");
+  if (!marked.ok() && !own.ok()) return NoAnswerAbout("the ConfigMap", marked);
+
+  // A node must be able to start on a full disk.
+  if (ReadSecretFile(pod.copy_path).value_or("") != *text) {
+    if (absl::Status written = ReplaceFile(pod.copy_path, *text, 0640); !written.ok()) {
+      return written;
+    }
+  }
+  return absl::StrCat("The node uses the Secret ", pod.name, ".");
+}
+
+}  // namespace rasputin::client::kubernetes
