@@ -107,6 +107,7 @@ class Rasputin : public ClusterControl {
     options.cluster_id = cluster_id;
     options.endpoints = endpoints;
     options.certs_dir = credentials.certs_dir;
+    options.secret_file = credentials.secret_file;
     options.token_file = credentials.token_file;
     options.deadline = kResolvePatience;
     options.logger = ClientLogger::Silent();

@@ -43,6 +43,7 @@ double OperationsPerSecond(const Measurement& round) {
 std::string SecurityText(const Credentials& credentials) {
   if (!credentials.uses_tls()) return "plaintext";
   if (!credentials.token.empty()) return "TLS with a token";
+  if (!credentials.secret_file.empty()) return "TLS with a secret";
   return credentials.folder.chain_pem.empty() ? "TLS" : "TLS with a certificate";
 }
 

@@ -120,7 +120,8 @@ absl::Status ReadLists(const CommandLine& line, BenchOptions* options) {
 }
 
 absl::Status ReadAllCredentials(const Context& context, BenchOptions* options) {
-  const auto ours = ReadCredentials(context.options.certs_dir, context.options.token_file);
+  const auto ours = ReadCredentials(context.options.certs_dir, context.options.token_file,
+                                    context.options.secret_file);
   if (!ours.ok()) return ours.status();
   const auto etcd = ReadEtcdCredentials(context.line.Text("etcd-certs-dir"));
   if (!etcd.ok()) return etcd.status();

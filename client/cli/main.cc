@@ -21,6 +21,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/synchronization/mutex.h"
 #include "client/cli/program.h"
+#include "client/identity/cluster_secret.h"
 
 namespace {
 
@@ -105,6 +106,15 @@ rasputin::client::Streams StandardStreams() {
   return streams;
 }
 
+rasputin::client::CredentialDefaults DefaultCredentials() {
+  rasputin::client::CredentialDefaults defaults;
+  defaults.certs_dir = Variable("RASPUTIN_CERTS_DIR");
+  defaults.token_file = Variable("RASPUTIN_TOKEN_FILE");
+  if (const char* file = getenv("RASPUTIN_SECRET_FILE")) defaults.secret_file = file;
+  defaults.machine_secret_file = rasputin::client::kDefaultSecretFile;
+  return defaults;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -118,9 +128,9 @@ int main(int argc, char** argv) {
   std::ios::sync_with_stdio(false);
   const rasputin::client::Streams streams = StandardStreams();
   const off_t size_before = OutputSize();
-  const int code = rasputin::client::RunProgram(
-      std::vector<std::string>(argv + 1, argv + argc), Variable("RASPUTIN_ENDPOINTS"), streams,
-      {Variable("RASPUTIN_CERTS_DIR"), Variable("RASPUTIN_TOKEN_FILE")});
+  const int code =
+      rasputin::client::RunProgram(std::vector<std::string>(argv + 1, argv + argc),
+                                   Variable("RASPUTIN_ENDPOINTS"), streams, DefaultCredentials());
   if (std::cout.good()) return code;
   if (ReaderGone()) {
     signal(SIGPIPE, SIG_DFL);

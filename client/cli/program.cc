@@ -2,11 +2,14 @@
 
 #include "client/cli/program.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -36,6 +39,7 @@
 #include "client/cli/collections/object_commands.h"
 #include "client/cli/collections/series_delete_command.h"
 #include "client/cli/collections/timeseries_commands.h"
+#include "client/cli/context/escaped_streams.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/status_line.h"
 #include "client/cli/etcd/etcd_commands.h"
@@ -50,6 +54,7 @@
 #include "client/cli/monitoring/load_commands.h"
 #include "client/cli/security/certs_commands.h"
 #include "client/cli/security/credential_commands.h"
+#include "client/cli/security/secret_commands.h"
 #include "client/cli/security/user_commands.h"
 #include "client/cli/syntax/command_table.h"
 #include "client/cli/syntax/completion.h"
@@ -138,6 +143,9 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"range verify", RangeVerify},
     {"range replicas", RangeReplicas},
     {"range split", RangeSplit},
+    {"secret ca", SecretCa},
+    {"secret create", SecretCreate},
+    {"secret rotate", SecretRotate},
     {"store audit", StoreAudit},
     {"store drain", StoreDrain},
     {"store undrain", StoreUndrain},
@@ -291,7 +299,7 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
 absl::Status CheckNoToken(const CommandLine& line) {
   std::vector<std::string> texts;
   const std::string& name = line.command->name;
-  for (const char* group : {"user ", "role ", "token ", "certs "}) {
+  for (const char* group : {"user ", "role ", "token ", "certs ", "secret "}) {
     if (absl::StartsWith(name, group) && name != "token revoke") texts = line.operands();
   }
   for (const char* flag : {"endpoints", "out", "note", "allow"}) {
@@ -306,28 +314,49 @@ absl::Status CheckNoToken(const CommandLine& line) {
   return absl::OkStatus();
 }
 
+// A flag wins over a variable, and otherwise certificates win over a secret, as they do at a node.
+// The choice never depends on what a server answers, so nobody can talk the program out of TLS.
+void ChooseCredentials(const CredentialDefaults& defaults, const CommandLine& line,
+                       ClientOptions* options) {
+  const bool has_secret_flag = !line.Text("secret-file").empty();
+  if (!has_secret_flag) options->certs_dir = defaults.certs_dir;
+  if (line.Has("certs-dir")) options->certs_dir = line.Text("certs-dir");
+  options->token_file = line.Has("token-file") ? line.Text("token-file") : defaults.token_file;
+  const std::optional<std::string> named =
+      line.Has("secret-file") ? line.Text("secret-file") : defaults.secret_file;
+  if (absl::StartsWith(line.command->name, "secret ")) {
+    options->secret_file = named.value_or(defaults.machine_secret_file);
+  } else if (options->certs_dir.empty()) {
+    const bool takes_default = !line.Has("certs-dir") && options->token_file.empty() &&
+                               access(defaults.machine_secret_file.c_str(), R_OK) == 0;
+    options->secret_file = named.value_or(takes_default ? defaults.machine_secret_file : "");
+  }
+}
+
 absl::Status PrepareCredentials(const CredentialDefaults& defaults, Context* context) {
   const CommandLine& line = context->line;
   ClientOptions& options = context->options;
-  options.certs_dir = line.Has("certs-dir") ? line.Text("certs-dir") : defaults.certs_dir;
-  options.token_file = line.Has("token-file") ? line.Text("token-file") : defaults.token_file;
+  ChooseCredentials(defaults, line, &options);
   // These commands call no node, and some of them repair the credentials.
   const std::string& name = line.command->name;
   if (absl::StartsWith(name, "completion ") || name == "verify-backup" ||
+      absl::StartsWith(name, "secret ") ||
       (absl::StartsWith(name, "certs ") && name != "certs refuse")) {
     return absl::OkStatus();
   }
-  const auto credentials = ReadCredentials(options.certs_dir, options.token_file);
+  const auto credentials =
+      ReadCredentials(options.certs_dir, options.token_file, options.secret_file);
   if (!credentials.ok()) return credentials.status();
   const std::string warning =
       ExpiryWarning(*credentials, static_cast<int64_t>(Context::NowMs() / 1000));
   if (!warning.empty()) context->Note("warning: " + warning);
   if (const auto& holder = credentials->folder.identity; holder && !options.token_file.empty()) {
+    const char* kind = options.secret_file.empty() ? "certificate" : "secret";
     context->Note(absl::StrCat("acting as the user of the token in ", options.token_file,
                                line.Has("token-file") ? "" : " (RASPUTIN_TOKEN_FILE)", ", not as ",
-                               holder->is_node() ? "the node" : holder->user,
-                               " of the certificate in ", options.certs_dir,
-                               "; to use the certificate, add --token-file=''"));
+                               holder->is_node() ? "the node" : holder->user, " of the ", kind,
+                               " in ", options.certs_dir, options.secret_file, "; to use the ",
+                               kind, ", add --token-file=''"));
   }
   return absl::OkStatus();
 }
@@ -351,10 +380,12 @@ bool WaitsByDesign(const CommandLine& line) {
          (name == "log read" && line.Has("follow"));
 }
 
-int RunWithStatusLine(Context context) {
+// The status line lies beneath the escaping, because it is drawn with carriage returns.
+int RunWithStatusLine(Context context, const Streams& streams) {
   const std::string& name = context.line.command->name;
-  StatusLine status_line(context.streams, name);
-  context.streams = status_line.streams();
+  StatusLine status_line(streams, name);
+  const EscapedStreams escaped(status_line.streams());
+  context.streams = escaped.streams();
   context.status_line = &status_line;
   for (const auto& [command, activity] : kActivities) {
     if (name == command) status_line.SetActivity(activity);
@@ -394,12 +425,13 @@ int WriteCompletions(const std::vector<std::string>& typed, const std::string& e
 
 int RunProgram(const std::vector<std::string>& arguments, const std::string& endpoints,
                const Streams& streams, const CredentialDefaults& defaults) {
+  const EscapedStreams escaped(streams);
   if (!arguments.empty() && arguments[0] == kCompleteWord) {
     return WriteCompletions({arguments.begin() + 1, arguments.end()}, endpoints, defaults,
-                            streams.out);
+                            escaped.streams().out);
   }
   Context context;
-  context.streams = streams;
+  context.streams = escaped.streams();
   absl::StatusOr<CommandLine> line = CommandLine::Parse(Commands(), arguments);
   if (!line.ok()) return context.FailUsage(line.status());
   context.line = *std::move(line);
@@ -420,7 +452,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   prepared.Update(Prepare(endpoints, &context));
   prepared.Update(PrepareCredentials(defaults, &context));
   if (!prepared.ok()) return context.FailUsage(prepared);
-  const int code = RunWithStatusLine(context);
+  const int code = RunWithStatusLine(context, streams);
   if (streams.out->flush().good()) return code;
   if (streams.reader_gone == nullptr || !streams.reader_gone()) {
     context.Note(

@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_CLI_PROGRAM_H_
 #define RASPUTIN_CLIENT_CLI_PROGRAM_H_
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,11 +13,13 @@
 
 namespace rasputin::client {
 
-// Holds the environment's RASPUTIN_CERTS_DIR and RASPUTIN_TOKEN_FILE, or "" for each that is not
-// set.
+// Says which credentials count if no flag names any.
 struct CredentialDefaults {
+  // These are RASPUTIN_CERTS_DIR and RASPUTIN_TOKEN_FILE, or "" for each that is not set.
   std::string certs_dir;
   std::string token_file;
+  std::optional<std::string> secret_file{};  // RASPUTIN_SECRET_FILE, which may be set but empty.
+  std::string machine_secret_file{};  // It counts if nothing else is named, and it can be read.
 };
 
 // `arguments` without the program's name; `endpoints`: the environment's RASPUTIN_ENDPOINTS, "" if

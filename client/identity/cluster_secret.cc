@@ -40,7 +40,8 @@ constexpr char kWhereSecretsComeFrom[] =
     "secret create FILE`";
 
 absl::Status CheckSecretPath(const std::string& path) {
-  if (path.empty()) return absl::InvalidArgumentError("name the file of the secret");
+  if (path.empty())
+    return absl::InvalidArgumentError("name the file of the secret, as in --secret-file=FILE");
   if (!IsKeyId(absl::AsciiStrToLower(absl::StripAsciiWhitespace(path).substr(0, kSecretDigits)))) {
     return absl::OkStatus();
   }
@@ -165,8 +166,10 @@ absl::StatusOr<std::string> ClusterSecret::TextAfter(Step step) const {
         "the file holds more than two secrets; remove the lines of those that no node signs with");
   }
   if (secrets_.size() == 1) {
-    if (step == Step::kSwitch) return out_of_turn("the file holds no new secret", "add");
-    return step == Step::kAdd ? absl::StrCat(first, "\n", NewText()) : "";
+    if (step == Step::kAdd) return absl::StrCat(first, "\n", NewText());
+    return absl::FailedPreconditionError(
+        "the file holds one secret, so no change is under way; one begins with `rasputin secret "
+        "rotate add`");
   }
   const Secret& second = secrets_.back();
   if (second.is_old) {

@@ -57,8 +57,8 @@ class ClusterSecret {
   // Makes a key and a certificate for the `user` or the `hosts` of `holder`.
   absl::StatusOr<CertificateFolder> Issue(Identity holder, Validity validity) const;
 
-  // Returns the content of the file after a step. It is empty if that step has been taken already.
-  // A step out of turn is FAILED_PRECONDITION.
+  // Returns the content of the file after a step. It is empty if kAdd or kSwitch is repeated. A
+  // step out of turn is FAILED_PRECONDITION.
   absl::StatusOr<std::string> TextAfter(Step step) const;
 
  private:

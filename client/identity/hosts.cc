@@ -78,6 +78,7 @@ absl::StatusOr<std::string> CanonicalHost(absl::string_view host) {
 }
 
 bool CoversHost(const Identity& identity, absl::string_view host) {
+  if (identity.signs_own_hosts) return true;
   const absl::StatusOr<std::string> wanted = CanonicalHost(host);
   if (!wanted.ok() || wanted->front() == '*') return false;
   const size_t dot = IsIpAddress(*wanted) ? std::string::npos : wanted->find('.');

@@ -83,7 +83,8 @@ absl::Status CheckServer(const Credentials& credentials, const x509_st* certific
   if (own.has_value() && own->cluster != server->cluster) {
     return absl::UnauthenticatedError(
         absl::StrCat("belongs to the cluster ", server->cluster, ", but ", credentials.certs_dir,
-                     " is for the cluster ", own->cluster, "; check the address and --certs-dir"));
+                     credentials.secret_file, " is for the cluster ", own->cluster,
+                     "; check the address, --certs-dir and --secret-file"));
   }
   if (CoversHost(*server, host)) return absl::OkStatus();
   return absl::UnauthenticatedError(

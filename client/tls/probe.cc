@@ -117,8 +117,13 @@ struct Trial {
       if (!tls.has_value()) return std::nullopt;
       if (!absl::IsUnavailable(*tls)) return std::string(tls->message());
       if (!TakesPlaintext().value_or(false)) return std::nullopt;
-      return "speaks plaintext, not TLS; start the node with --certs-dir, or call it without "
-             "--certs-dir and RASPUTIN_CERTS_DIR";
+      const std::string& secret_file = context.credentials().secret_file;
+      if (!secret_file.empty()) {
+        return absl::StrCat("speaks plaintext, not TLS; start the node with the secret in ",
+                            secret_file, ", or call it with an empty --secret-file=");
+      }
+      return "speaks plaintext, not TLS; start the node with --secret-file or --certs-dir, or call "
+             "it without --certs-dir and RASPUTIN_CERTS_DIR";
     }
     const std::optional<bool> plaintext = TakesPlaintext();
     if (plaintext.value_or(false)) return "";
@@ -127,8 +132,9 @@ struct Trial {
         TakesPlaintext().value_or(true)) {
       return std::nullopt;
     }
-    return "takes only TLS; name the folder with your certificates with --certs-dir or "
-           "RASPUTIN_CERTS_DIR";
+    return "takes only TLS; name a credential from `rasputin credential create` with --certs-dir "
+           "and --token-file, or the cluster's secret with --secret-file; on a node of the Debian "
+           "package, use sudo";
   }
 
   const addrinfo& to;

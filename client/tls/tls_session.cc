@@ -19,7 +19,7 @@ namespace {
 
 constexpr unsigned char kHttp2[] = {2, 'h', '2'};
 
-std::string WhyNotVerified(long error, const std::string& certs_dir) {
+std::string WhyNotVerified(long error, const Credentials& own) {
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return "has a certificate that has expired, or whose authority has; renew it with `rasputin "
@@ -32,26 +32,39 @@ std::string WhyNotVerified(long error, const std::string& certs_dir) {
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
       return "has a certificate for another host; call it by a name that it has";
     default:
-      return absl::StrCat("has a certificate that no authority in ", certs_dir,
+      if (!own.secret_file.empty()) {
+        return absl::StrCat("does not have the secret that is in ", own.secret_file,
+                            "; check the address, and name a copy of that node's secret with "
+                            "--secret-file, or use --certs-dir if the node does");
+      }
+      return absl::StrCat("has a certificate that no authority in ", own.certs_dir,
                           "/ca.crt vouches for (", X509_verify_cert_error_string(error),
-                          "); use the ca.crt of this cluster");
+                          "); use the ca.crt of this cluster, which `rasputin secret ca` prints if "
+                          "it has a secret");
   }
 }
 
 // Returns "" unless the server's alert concerns the client's certificate.
-std::string WhyRefused(int alert, const std::string& certs_dir) {
-  const std::string refuses = absl::StrCat("refuses ", certs_dir, "/tls.crt");
+std::string WhyRefused(int alert, const Credentials& own) {
+  if (!own.secret_file.empty() && (alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_DECRYPT_ERROR)) {
+    return absl::StrCat("does not trust the first secret in ", own.secret_file,
+                        "; if that is being replaced, copy the file to all nodes");
+  }
+  const std::string& certs_dir = own.certs_dir;
+  const std::string refuses = certs_dir.empty() ? "refuses the certificate of root"
+                                                : absl::StrCat("refuses ", certs_dir, "/tls.crt");
   switch (alert) {
     case SSL_AD_CERTIFICATE_REQUIRED:
       return absl::StrCat("admits only clients with a certificate, and ", certs_dir,
-                          " has none; make one with `rasputin certs user`");
+                          " has none; make one with `rasputin credential create --certificate` or "
+                          "`rasputin certs user`");
     case SSL_AD_CERTIFICATE_EXPIRED:
       return refuses + ", which has expired by its clock; renew it with `rasputin certs user`";
     case SSL_AD_UNKNOWN_CA:
     case SSL_AD_DECRYPT_ERROR:
       return refuses +
              ", whose authority it does not trust; get a certificate from this cluster's authority "
-             "with `rasputin certs user`";
+             "with `rasputin credential create --certificate` or `rasputin certs user`";
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:
     case SSL_AD_CERTIFICATE_REVOKED:
@@ -156,8 +169,8 @@ absl::Status TlsSession::StatusOf(int result) const {
   const int alert = ERR_GET_REASON(ERR_peek_error()) - SSL_AD_REASON_OFFSET;
   ERR_clear_error();
   const long error = SSL_get_verify_result(ssl_);
-  const std::string why = error != X509_V_OK ? WhyNotVerified(error, credentials_.certs_dir)
-                                             : WhyRefused(alert, credentials_.certs_dir);
+  const std::string why =
+      error != X509_V_OK ? WhyNotVerified(error, credentials_) : WhyRefused(alert, credentials_);
   return why.empty() ? absl::UnavailableError("has ended TLS, or does not speak it")
                      : absl::UnauthenticatedError(why);
 }

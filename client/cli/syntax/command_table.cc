@@ -29,6 +29,25 @@ std::vector<CommandRow> ProgramCommands() {
   };
 }
 
+std::vector<CommandRow> SecretCommands() {
+  return {
+      {"secret create",
+       "FILE",
+       "Writes the secret for a new cluster. It needs no server, and never overwrites a file.",
+       {}},
+      {"secret rotate",
+       "STEP",
+       "Replaces the secret in --secret-file without downtime, in the steps add, switch and "
+       "finish. Run them on one machine, and copy the file to all nodes after each step.",
+       {}},
+      {"secret ca",
+       "",
+       "Prints the ca.crt by which applications verify the nodes that have this --secret-file. It "
+       "is public.",
+       {}},
+  };
+}
+
 CommandTable MakeTable() {
   CommandTable table;
   table.program = "rasputin";
@@ -45,6 +64,10 @@ CommandTable MakeTable() {
        "Client addresses of nodes; one is enough. RASPUTIN_ENDPOINTS changes the default."},
       {"cluster-id", "ID", "",
        "Nodes of any other cluster refuse the command. `rasputin status` shows the id."},
+      {"secret-file", "PATH", "",
+       "The secret of the nodes, with which you are root. RASPUTIN_SECRET_FILE gives the default, "
+       "or else /var/lib/rasputin/secret if you can read it and name no other credential. An empty "
+       "PATH means none."},
       {"certs-dir", "PATH", "",
        "Switches TLS on. The folder holds ca.crt, and your tls.crt and tls.key unless you use a "
        "token. RASPUTIN_CERTS_DIR gives the default."},
@@ -58,12 +81,12 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands :
-       {KvCommands(),         BulkCommands(),       BackupCommands(),  BackupListCommands(),
-        TxnCommands(),        ChangeCommands(),     LockCommands(),    ClientLeaseCommands(),
-        LogCommands(),        ObjectCommands(),     MetricsCommands(), EtcdCommands(),
-        CollectionCommands(), RangeCommands(),      AdminCommands(),   LoadCommands(),
-        StoreCommands(),      WithdrawCommands(),   CertsCommands(),   RoleCommands(),
-        UserCommands(),       CredentialCommands(), ProgramCommands()}) {
+       {KvCommands(),         BulkCommands(),     BackupCommands(),     BackupListCommands(),
+        TxnCommands(),        ChangeCommands(),   LockCommands(),       ClientLeaseCommands(),
+        LogCommands(),        ObjectCommands(),   MetricsCommands(),    EtcdCommands(),
+        CollectionCommands(), RangeCommands(),    AdminCommands(),      LoadCommands(),
+        StoreCommands(),      WithdrawCommands(), SecretCommands(),     CertsCommands(),
+        RoleCommands(),       UserCommands(),     CredentialCommands(), ProgramCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

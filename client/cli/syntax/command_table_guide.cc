@@ -24,7 +24,7 @@ std::vector<GroupRow> GroupRows() {
       {"The cluster and its health", {"cluster", "doctor", "top", "console", "explain", "bench"}},
       {"Stores", {"store", "plan", "kubernetes"}},
       {"Ranges", {"range", "lease"}},
-      {"Security", {"certs", "role", "user", "token", "whoami"}},
+      {"Security", {"secret", "certs", "role", "user", "token", "whoami"}},
       {"This program", {"help", "version", "completion"}},
   };
 }
@@ -80,7 +80,7 @@ std::vector<std::pair<std::string, std::string>> AdviceRows() {
       {"member remove", "use `rasputin store decommission STORE`"},
       {"move-leader", "each range has a leader; use `rasputin store drain` or `lease transfer`"},
       {"check", "`rasputin bench` measures the cluster, and `rasputin doctor` checks it"},
-      {"auth", "TLS switches rights on; begin with `rasputin certs create --help`"},
+      {"auth", "a secret switches rights on; begin with `rasputin secret create --help`"},
       {"user passwd", "users have tokens instead of passwords; use `rasputin token create`"},
       {"user grant-role", roles},
       {"user revoke-role", roles},
@@ -145,6 +145,7 @@ std::vector<ValueRow> ValueRows() {
        "set get cas scan txn transfer increment ycsb-a ycsb-b ycsb-c ycsb-d ycsb-e ycsb-f"},
       {"range replicas", "CHANGE", "add remove replace"},
       {"plan", "CHANGE", "pause resume"},
+      {"secret rotate", "STEP", "add switch finish"},
       {"certs rotate", "STEP", "add switch finish"},
   };
 }
@@ -221,6 +222,9 @@ std::vector<std::string> OperatorExamples() {
       "range replicas 7 replace 3 4",
       "range verify --collection orders",
       "lease transfer 7 2",
+      "secret create secret",
+      "secret rotate add --secret-file secret",
+      "secret ca --secret-file secret > ca.crt",
       "certs create --nodes node1,node2,node3",
       "certs user web --days 30",
       "certs rotate add",

@@ -1,8 +1,8 @@
 // Owns a node's certificates, its handshakes, and the client for its calls to other nodes.
 //
-// The certificates include those of keyspaces. Without --certs-dir, the client calls in plaintext.
-// Like the node, the object is never destroyed. Load and Start are for the thread that starts the
-// node. The rest is thread-safe.
+// The certificates include those of keyspaces. Without a secret or certificates of the node, the
+// client calls in plaintext. Like the node, the object is never destroyed. Load and Start are for
+// the thread that starts the node. The rest is thread-safe.
 
 #ifndef RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
 #define RASPUTIN_SERVER_LOOP_RUNTIME_NODE_TLS_H_
@@ -10,7 +10,9 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "server/net/peer/peer_caller.h"
@@ -18,6 +20,7 @@
 #include "server/net/tls/folder_watch.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/tls/keyspace_tls.h"
+#include "server/net/tls/secret_watch.h"
 #include "server/net/tls/trust.h"
 #include "server/os/background/work_scheduler.h"
 #include "server/os/flags/flags.h"
@@ -31,14 +34,15 @@ class NodeTls {
   NodeTls(const Flags& flags, Trust::RefusedKeys refused, MetricsRegistry* registry,
           WorkScheduler* scheduler);
 
-  // Reads the certificates. It comes before the ports open. An error is one sentence for the user.
+  // Reads the secret or the certificates, and writes nothing. It comes before the ports open. An
+  // error is one sentence for the user.
   absl::Status Load();
   // Warns if the ports are open to anybody, and begins to read the files every ten seconds.
   void Start();
   // Reads the files in the background now.
   void ReloadSoon();
 
-  // Returns null without --certs-dir.
+  // Returns null without --secret-file and --certs-dir.
   Handshaker* handshaker() { return handshaker_.get(); }
   // Returns null without --etcd-tls.
   KeyspaceTls* keyspaces() { return keyspaces_.get(); }
@@ -49,6 +53,10 @@ class NodeTls {
   bool RefusesFiles() const;
   // Returns the key id of the certificate in use, or an empty string without one.
   std::string KeyId() const;
+  // Returns ClusterSecret::fingerprints of the secrets in use, or none.
+  std::vector<std::string> SecretFingerprints() const;
+  // See Handshaker::LastRefusedPeer. Without TLS there is none.
+  std::optional<std::string> LastRefusedPeer() const;
 
  private:
   void Reload();
@@ -57,7 +65,9 @@ class NodeTls {
   const std::string warning_;
   WorkScheduler* const scheduler_;
   Trust trust_;
-  FolderWatch folder_;
+  // At most one of these two is set.
+  const std::unique_ptr<FolderWatch> folder_;
+  const std::unique_ptr<SecretWatch> secret_;
   const std::unique_ptr<Handshaker> handshaker_;
   const std::unique_ptr<KeyspaceTls> keyspaces_;
   PeerClient client_;

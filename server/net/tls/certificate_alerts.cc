@@ -22,7 +22,8 @@ Counter* AddCertificateMetrics(const CertificateGauges& gauges, const std::strin
   };
   registry->AddGauge(
       "rasputin_tls_folder_refused",
-      "1 if the node refuses the present files of --certs-dir or --etcd-tls, and so may not start "
+      "1 if the node refuses the present files of --secret-file, --certs-dir or --etcd-tls, and so "
+      "may not start "
       "again.",
       [gauges] { return gauges.refused() ? 1.0 : 0.0; }, labels);
   for (const bool of_authorities : {false, true}) {
@@ -43,9 +44,9 @@ Counter* AddCertificateMetrics(const CertificateGauges& gauges, const std::strin
         return left <= client::kExpiryWarningSeconds ? 1.0 : 0.0;
       },
       labels);
-  return registry->AddCounter("rasputin_tls_reloads_total",
-                              "Times that the node took new files from --certs-dir or --etcd-tls.",
-                              labels);
+  return registry->AddCounter(
+      "rasputin_tls_reloads_total",
+      "Times that the node took new files from --secret-file, --certs-dir or --etcd-tls.", labels);
 }
 
 bool ExpiryReminders::IsDue(const std::string& file, int64_t expires_at_seconds,

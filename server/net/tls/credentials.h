@@ -56,6 +56,9 @@ class Credentials {
                                         int* error) const = 0;
   // Returns whether these files trust a holder that any files have verified. Dates do not count.
   virtual bool VouchesFor(const Holder& holder) const = 0;
+  // Returns what a client sees who asks for this name, or null for the context's certificate. Both
+  // have the same key.
+  virtual std::shared_ptr<x509_st> CertificateFor(absl::string_view) const { return nullptr; }
 
  protected:
   using Certificates = std::vector<client::CertificatePtr>;

@@ -77,10 +77,11 @@ void Handshake::LookAtFirstRecord(bool hung_up) {
   uint8_t header[kRecordHeaderBytes] = {};
   const ssize_t count = recv(socket_.fd(), header, sizeof(header), MSG_PEEK);
   if (count > 0 && header[0] != kHandshakeRecord) {
-    return End(absl::UnimplementedError(
-        options_.proof == Session::Proof::kOfKeyspace
-            ? "it speaks plaintext; let it connect with https://"
-            : "it speaks plaintext; give it --certs-dir, or start this node with --tls=optional"));
+    return End(
+        absl::UnimplementedError(options_.proof == Session::Proof::kOfKeyspace
+                                     ? "it speaks plaintext; let it connect with https://"
+                                     : "it speaks plaintext; give it the cluster's --secret-file "
+                                       "or --certs-dir, or start this node with --tls=optional"));
   }
   if (hung_up) {
     return End(count > 0 ? absl::UnavailableError("it was closed before its handshake began")

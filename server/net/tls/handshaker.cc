@@ -36,6 +36,7 @@ constexpr consensus::Duration kBurstOfClients = std::chrono::seconds(20);
 // least a second.
 constexpr size_t kRunningMax = 576;
 constexpr consensus::Duration kStuckTimeMax = std::chrono::seconds(3);
+constexpr consensus::Duration kRefusalMemory = std::chrono::seconds(3);
 
 // With this policy the thread keeps its share of the processor, but interrupts nobody when it
 // wakes. Where it is not allowed, the default serves too.
@@ -56,11 +57,12 @@ struct Handshaker::Rules {
 class Handshaker::Door final : public Watcher {
  public:
   Door(const std::string& name, Rules rules, const Trust* trust, MetricsRegistry* registry,
-       std::function<void(Socket)> hand_over)
+       std::function<void(Socket)> hand_over, std::function<void(const std::string&)> on_refusal)
       : Watcher(/*urgent=*/rules.proof == Session::Proof::kNode),
         rules_(std::move(rules)),
         trust_(trust),
         hand_over_(std::move(hand_over)),
+        on_refusal_(std::move(on_refusal)),
         log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")),
         line_(kHandshakesPerSecond, urgent() ? HandshakeLine::kShortBurst : kBurstOfClients) {}
 
@@ -119,6 +121,7 @@ class Handshaker::Door final : public Watcher {
     if (status.ok()) log_.NoteSuccess();
     if (status.ok() || (plaintext && rules_.takes_plaintext)) return hand_over_(std::move(socket));
     if (absl::IsCancelled(status)) return;  // Load balancers check a port in this way.
+    on_refusal_(socket.remote().address);
     // A client tries several addresses of a name at once, and drops those that answer later.
     // gRPC's clients also hang up without a word if they distrust the node, but tell their user.
     if (absl::IsUnavailable(status) && !urgent() && !VLOG_IS_ON(1)) return log_.NoteHangUp();
@@ -133,6 +136,7 @@ class Handshaker::Door final : public Watcher {
   const Rules rules_;
   const Trust* const trust_;
   const std::function<void(Socket)> hand_over_;
+  const std::function<void(const std::string&)> on_refusal_;
   HandshakeLog log_;
   HandshakeLine line_;
   std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
@@ -148,15 +152,17 @@ Handshaker::Handshaker(const Trust* trust, const Options& options, MetricsRegist
   AddDoor(Port::kClients, "clients",
           {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing,
            options.takes_plaintext, strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
-           absl::UnauthenticatedError("this port takes only TLS; give the client the cluster's "
-                                      "certificates (--certs-dir or RASPUTIN_CERTS_DIR)")},
+           absl::UnauthenticatedError(
+               "this port takes only TLS; give the client a credential from `rasputin credential "
+               "create` (--certs-dir and --token-file) or the cluster's --secret-file; on a node "
+               "of the Debian package, use sudo")},
           registry);
-  AddDoor(
-      Port::kPeers, "peers",
-      {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
-       absl::UnavailableError("this port takes only TLS; start the calling node with --certs-dir, "
-                              "or the called one with --tls=optional")},
-      registry);
+  AddDoor(Port::kPeers, "peers",
+          {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
+           absl::UnavailableError("this port takes only TLS; start the calling node with the "
+                                  "cluster's --secret-file or --certs-dir, "
+                                  "or the called one with --tls=optional")},
+          registry);
 }
 
 Handshaker::Handshaker(MetricsRegistry* registry) : trust_(nullptr), options_() {
@@ -170,9 +176,15 @@ Handshaker::Handshaker(MetricsRegistry* registry) : trust_(nullptr), options_() 
 
 void Handshaker::AddDoor(Port port, const std::string& name, const Rules& rules,
                          MetricsRegistry* registry) {
-  auto door = std::make_unique<Door>(name, rules, trust_, registry, [this, port](Socket socket) {
-    HandOver(port, std::move(socket));
-  });
+  auto door = std::make_unique<Door>(
+      name, rules, trust_, registry,
+      [this, port](Socket socket) { HandOver(port, std::move(socket)); },
+      [this, port](const std::string& address) {
+        if (port != Port::kPeers) return;
+        const std::lock_guard<std::mutex> lock(mutex_);
+        refused_peer_ = address;
+        refused_peer_until_ = Now() + kRefusalMemory;
+      });
   doors_[port] = door.get();
   thread_.Run(
       [this, added = std::move(door)]() mutable { thread_.queue()->Add(std::move(added)); });
@@ -181,6 +193,12 @@ void Handshaker::AddDoor(Port port, const std::string& name, const Rules& rules,
 void Handshaker::SetReceiver(Port port, Receiver receiver) {
   const std::lock_guard<std::mutex> lock(mutex_);
   receivers_[port] = std::move(receiver);
+}
+
+std::optional<std::string> Handshaker::LastRefusedPeer() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (Now() >= refused_peer_until_) return std::nullopt;
+  return refused_peer_;
 }
 
 void Handshaker::HandOver(Port port, Socket socket) {

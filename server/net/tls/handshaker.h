@@ -14,6 +14,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "consensus/core/types.h"
 #include "server/net/tls/handshake_log.h"
 #include "server/net/tls/trust.h"
 #include "server/net/transport/queue_thread.h"
@@ -55,6 +56,9 @@ class Handshaker {
   void Connect(Socket socket, const std::string& address, Done done);
   // Must follow a change of the trust's credentials.
   void ReviewConnections();
+  // Returns the address of a caller whose handshake at the port for peers has failed within the
+  // last three seconds. One that has sent nothing does not count.
+  std::optional<std::string> LastRefusedPeer() const;
   // Ends the thread. No callback runs afterwards.
   void Stop() { thread_.Stop(); }
 
@@ -69,8 +73,11 @@ class Handshaker {
   const Options options_;
   std::optional<HandshakeLog> outgoing_log_;
   std::map<Port, Door*> doors_;  // The thread's queue owns them.
-  std::mutex mutex_;             // Guards the receivers, and is held while they are called.
+  // It guards the receivers and the refused peer, and is held while a receiver is called.
+  mutable std::mutex mutex_;
   std::map<Port, Receiver> receivers_;
+  std::string refused_peer_;
+  consensus::Instant refused_peer_until_ = consensus::Instant::min();
   QueueThread thread_{"handshakes"};
 };
 

@@ -25,12 +25,12 @@ constexpr char kNodeGroups[] = "X25519:P-256";
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<const Credentials>> NodeCredentials::Make(
-    const client::CertificateFolder& folder) {
+    const client::CertificateFolder& folder, std::shared_ptr<const client::ClusterSecret> secret) {
   auto made = std::make_shared<NodeCredentials>();
   made->cluster_name_ = folder.identity.value().cluster;
   absl::Status status = made->MakeContext(kNodeGroups);
   if (status.ok()) status = made->ReadAuthorities(folder);
-  if (status.ok()) status = made->ReadCertificate(folder);
+  if (status.ok()) status = made->ReadCertificate(folder, std::move(secret));
   if (!status.ok()) return status;
   return std::shared_ptr<const Credentials>(std::move(made));
 }
@@ -51,15 +51,20 @@ absl::Status NodeCredentials::ReadAuthorities(const client::CertificateFolder& f
   return absl::OkStatus();
 }
 
-absl::Status NodeCredentials::ReadCertificate(const client::CertificateFolder& folder) {
+absl::Status NodeCredentials::ReadCertificate(const client::CertificateFolder& folder,
+                                              std::shared_ptr<const client::ClusterSecret> secret) {
   const absl::StatusOr<Certificates> chain = client::ParseCertificates(folder.chain_pem);
   if (!chain.ok()) return chain.status();
-  const absl::StatusOr<client::KeyPtr> key = client::ParseKey(folder.key_pem);
+  absl::StatusOr<client::KeyPtr> key = client::ParseKey(folder.key_pem);
   if (!key.ok()) return key.status();
   if (!UseCertificate(*chain, key->get())) {
     return absl::InvalidArgumentError(absl::StrCat("tls.crt and tls.key do not serve for TLS (",
                                                    TakeOpenSslError(),
                                                    "); make new ones with `rasputin certs node`"));
+  }
+  if (secret != nullptr) {
+    asked_names_ =
+        std::make_unique<AskedNames>(std::move(secret), folder.identity.value(), *std::move(key));
   }
   expiries_[client::kCertificateFile] = folder.identity.value().expires_at_seconds;
   int64_t& signers_expire_at = expiries_[client::kAuthoritiesFile] = INT64_MAX;
@@ -69,6 +74,10 @@ absl::Status NodeCredentials::ReadCertificate(const client::CertificateFolder& f
   int error = 0;
   return FindHolder(chain->front().get(), others, /*of_server=*/true, &error, &signers_expire_at)
       .status();
+}
+
+std::shared_ptr<X509> NodeCredentials::CertificateFor(absl::string_view asked) const {
+  return asked_names_ == nullptr ? nullptr : asked_names_->CertificateFor(asked);
 }
 
 bool NodeCredentials::NeedsClientAuthority(const client::Identity& identity) const {
@@ -91,18 +100,29 @@ absl::StatusOr<Holder> NodeCredentials::FindHolder(X509* certificate, STACK_OF(X
     return absl::UnauthenticatedError(
         absl::StrCat("the certificate of ", client::IdentityUri(*identity), " ", why));
   };
+  const bool has_secret = asked_names_ != nullptr;
   if (identity->cluster != cluster_name_) {
     return refuse(absl::StrCat("is of another cluster than ", cluster_name_,
-                               "; check the address and --certs-dir"));
+                               "; check the address and ",
+                               has_secret ? "--secret-file" : "--certs-dir"));
   }
   const bool of_client = NeedsClientAuthority(*identity);
   const std::string file = absl::StrCat(
       "this node's ", of_client ? client::kClientAuthoritiesFile : client::kAuthoritiesFile);
   const absl::StatusOr<Certificates> chain =
       (of_client ? clients_ : cluster_).Verify(certificate, others, of_server, file, error);
+  if (!chain.ok() && has_secret && *error != X509_V_ERR_CERT_HAS_EXPIRED &&
+      *error != X509_V_ERR_CERT_NOT_YET_VALID) {
+    return refuse(
+        identity->is_node()
+            ? "does not come from this node's secret; give all nodes the same --secret-file"
+            : "does not come from this node's secret; give the client that secret, or a credential "
+              "from `rasputin credential create`");
+  }
   if (!chain.ok()) return refuse(chain.status().message());
   Holder holder;
   holder.identity = *identity;
+  holder.identity->signs_own_hosts = has_secret && identity->is_node();
   for (size_t i = 1; i < chain->size(); ++i) {
     const X509* signer = (*chain)[i].get();
     holder.signers.push_back(client::KeyIdOf(signer));

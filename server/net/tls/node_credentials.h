@@ -1,4 +1,4 @@
-// The credentials from a node's certificate folder (--certs-dir).
+// The credentials from a node's certificate folder (--certs-dir) or its secret (--secret-file).
 //
 // The authorities of ca.crt vouch for everybody. If there is a client-ca.crt, it takes their place
 // for all users but root. Of ca.crt, only the authorities that this node's certificate needs count
@@ -13,27 +13,33 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/strings/string_view.h"
 #include "client/identity/certificate_folder.h"
+#include "client/identity/cluster_secret.h"
 #include "client/identity/identity.h"
+#include "server/net/tls/asked_names.h"
 #include "server/net/tls/credentials.h"
 
 namespace rasputin::server {
 
 class NodeCredentials final : public Credentials {
  public:
-  // `folder` must have been read for FolderUse::kNode.
+  // `folder` must have been read for FolderUse::kNode, or be issued by `secret`.
   static absl::StatusOr<std::shared_ptr<const Credentials>> Make(
-      const client::CertificateFolder& folder);
+      const client::CertificateFolder& folder,
+      std::shared_ptr<const client::ClusterSecret> secret = nullptr);
 
   bool has_authorities() const override { return true; }
   // The holder must also belong to this cluster.
   absl::StatusOr<Holder> Verify(x509_st* certificate, stack_st_X509* others, bool of_server,
                                 int* error) const override;
   bool VouchesFor(const Holder& holder) const override;
+  std::shared_ptr<x509_st> CertificateFor(absl::string_view asked) const override;
 
  private:
   absl::Status ReadAuthorities(const client::CertificateFolder& folder);
-  absl::Status ReadCertificate(const client::CertificateFolder& folder);
+  absl::Status ReadCertificate(const client::CertificateFolder& folder,
+                               std::shared_ptr<const client::ClusterSecret> secret);
   // Does the work of Verify, and lowers `expires_at_seconds` to the end of the first signer.
   absl::StatusOr<Holder> FindHolder(x509_st* certificate, stack_st_X509* others, bool of_server,
                                     int* error, int64_t* expires_at_seconds) const;
@@ -41,7 +47,8 @@ class NodeCredentials final : public Credentials {
 
   std::string cluster_name_;
   Authorities cluster_;
-  Authorities clients_;  // It is empty without a client-ca.crt.
+  Authorities clients_;                      // It is empty without a client-ca.crt.
+  std::unique_ptr<AskedNames> asked_names_;  // It is null without a secret.
 };
 
 }  // namespace rasputin::server

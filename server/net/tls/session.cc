@@ -46,11 +46,14 @@ absl::Status TakeFailure(Session::Proof proof) {
   const std::string text = TakeOpenSslError();
   switch (reason) {
     case SSL_R_WRONG_VERSION_NUMBER:
-      return absl::UnimplementedError("the other side does not speak TLS; give it --certs-dir");
+      return absl::UnimplementedError(
+          "the other side does not speak TLS; give it the cluster's --secret-file or --certs-dir");
     case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
       return absl::UnauthenticatedError(absl::StrCat(
           "the other side has no certificate, and this port demands one; give it one from ",
-          proof == Session::Proof::kOfKeyspace ? "the keyspace's authority" : "`rasputin certs`"));
+          proof == Session::Proof::kOfKeyspace
+              ? "the keyspace's authority"
+              : "`rasputin credential create --certificate` or `rasputin certs`"));
     case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
     case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
@@ -59,7 +62,7 @@ absl::Status TakeFailure(Session::Proof proof) {
     case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
       return absl::UnauthenticatedError(
           absl::StrCat("the other side refuses this node's certificate (", text,
-                       "); see its log and its ca.crt"));
+                       "); see its log, and compare the two sides' --secret-file or ca.crt"));
     default:
       return absl::InvalidArgumentError(absl::StrCat(
           "TLS failed (", text, "); the other side must speak TLS 1.2 or 1.3 with HTTP/2"));
@@ -94,6 +97,13 @@ struct Session::Callbacks {
       self->CountControlMessage();
   }
 
+  static int ChooseCertificate(SSL* ssl, void* user) {
+    const char* asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    if (asked == nullptr) return 1;
+    const std::shared_ptr<X509> named = static_cast<Session*>(user)->shown_->CertificateFor(asked);
+    return named == nullptr ? 1 : SSL_use_certificate(ssl, named.get());
+  }
+
   static BIO* NewBio(Session* self) {
     static const BIO_METHOD* const kMethod = [] {
       BIO_METHOD* method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "session");
@@ -115,7 +125,8 @@ Session::Session(int fd, const Trust* trust, Options options)
     : fd_(fd),
       trust_(trust),
       options_(std::move(options)),
-      ssl_(SSL_new(trust->credentials()->context())),
+      shown_(trust->credentials()),
+      ssl_(SSL_new(shown_->context())),
       refused_revision_(options_.proof == Proof::kNode ? trust->refused().revision() : 0) {
   CHECK(ssl_ != nullptr) << TakeOpenSslError();
   BIO* bio = Callbacks::NewBio(this);
@@ -128,6 +139,7 @@ Session::Session(int fd, const Trust* trust, Options options)
   const int demand = demands_certificate_ ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
   SSL_set_verify(ssl_, asks ? SSL_VERIFY_PEER | demand : SSL_VERIFY_NONE, nullptr);
   if (!options_.called_host.has_value()) {
+    SSL_set_cert_cb(ssl_, Callbacks::ChooseCertificate, this);
     SSL_set_accept_state(ssl_);
     return;
   }
@@ -182,6 +194,8 @@ absl::StatusOr<bool> Session::Handshake() {
     return absl::UnauthenticatedError("the other side showed no certificate");
   }
   established_ = true;
+  SSL_set_cert_cb(ssl_, nullptr, nullptr);
+  shown_ = nullptr;
   return true;
 }
 

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -88,6 +89,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   const int fd_;
   const Trust* const trust_;
   const Options options_;
+  std::shared_ptr<const Credentials> shown_;  // The handshake shows these, and then drops them.
   ssl_st* const ssl_;
   absl::Status failure_;  // The first one. It is final.
   bool demands_certificate_ = false;

@@ -36,7 +36,8 @@ struct ConnectionLimitText {
 inline constexpr ConnectionLimitText kConnectionLimitTexts[] = {
     {"silence", "were ended because they did not begin HTTP/2 in time"},
     {"bad_protocol", "were ended because they broke the rules of HTTP/2"},
-    {"unexpected_tls", "were ended because they began TLS, for which this node needs --certs-dir"},
+    {"unexpected_tls",
+     "were ended because they began TLS, for which this node needs --secret-file or --certs-dir"},
     {"too_many_pings", "were ended because they sent more than ten pings a second"},
     {"too_many_frames", "were ended because they sent many frames that serve no call"},
     {"headers_too_large", "were ended because their headers were far too large"},
