@@ -178,7 +178,7 @@ class Admin::Impl {
     options.cancellation = cancellation_;
     Response response;
     // Version 0.1.0 has no TLS.
-    const bool checks_age = HasHistoryOptions(request) && options_.certs_dir.empty();
+    const bool checks_age = HasHistoryOptions(request) && !options_.uses_tls();
     bool too_old = false;
     AttemptHooks hooks;
     hooks.address = [] { return std::string(); };

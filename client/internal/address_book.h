@@ -50,6 +50,7 @@ class AddressBook {
   void Doubt() { doubted_ = true; }
 
   size_t size() const { return addresses_.size(); }
+  const std::vector<std::string>& addresses() const { return addresses_; }
   // The present address has the rank 0.
   const std::string& at(size_t rank) const { return addresses_[order_.order()[rank]]; }
   bool Contains(const std::string& address) const { return IndexOf(address) < size(); }

@@ -57,9 +57,10 @@ class Attempts {
       const std::string address = hooks_.address();
       ReportWait(nullptr);
       const bool hurried = options_.deadline - Clock::now() < kConnectTimeMin;
-      const auto [channel, credentials, finding, learned] = endpoints_->Reach(
+      const auto [channel, credentials, finding, learned, refusal] = endpoints_->Reach(
           address, ConnectUntil(), wait.cancellation, options_.waiting, options_.referral);
       if (wait.IsCancelled()) return CancelledByCaller();
+      if (!refusal.ok()) return judge_.Conclude(refusal);
       if (channel == nullptr) {
         const bool answer_stands = hurried && !last_answer_.ok() && finding.misfit.empty();
         return judge_.Conclude(answer_stands ? last_answer_ : NotReached(finding));

@@ -68,26 +68,14 @@ std::vector<std::string> FullAddresses(std::vector<std::string> endpoints) {
   return endpoints;
 }
 
-Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
-                     std::string token_file)
-    : Endpoints(std::move(addresses), std::move(certs_dir), std::move(token_file), false) {}
-
 Endpoints::Endpoints(const ClientOptions& options)
-    : Endpoints(options.endpoints, options.certs_dir, options.token_file,
-                options.random_first_endpoint) {
-  on_wait_ = options.on_wait;
-  logger_ = options.logger;
-  interceptors_ = options.interceptors;
-}
-
-Endpoints::Endpoints(std::vector<std::string> addresses, std::string certs_dir,
-                     std::string token_file, bool any_order)
-    : addresses_(FullAddresses(std::move(addresses))),
+    : options_(options),
+      addresses_(FullAddresses(options.endpoints)),
       text_(absl::StrJoin(addresses_, ",")),
-      any_order_(any_order),
-      source_(std::move(certs_dir), std::move(token_file)),
+      logger_(options.logger),
+      source_(options.certs_dir, options.token_file, options.secret_file),
       diagnosis_(addresses_),
-      book_(addresses_, any_order),
+      book_(addresses_, options.random_first_endpoint),
       size_(book_.size()) {}
 
 std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, bool waiting,
@@ -99,10 +87,10 @@ std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, b
   Lane fresh{nullptr, Clock::now(), waiting};
   if (referral != nullptr) {
     fresh.learned =
-        std::make_shared<LearnedChannel>(*credentials_, address, *referral, interceptors_);
+        std::make_shared<LearnedChannel>(*credentials_, address, *referral, options_.interceptors);
     fresh.channel = fresh.learned->channel();
   } else {
-    fresh.channel = NewChannelWith(*credentials_, address, interceptors_);
+    fresh.channel = NewChannelWith(*credentials_, address, options_.interceptors);
   }
   return lanes.emplace_back(std::make_shared<Lane>(std::move(fresh)));
 }
@@ -171,18 +159,59 @@ Endpoints::Connection Endpoints::Reach(const std::string& preferred, Clock::time
                                        const Referral* referral) {
   AwaitNames({cancellation, until});
   const bool learned = referral != nullptr && !preferred.empty() && !IsEndpoint(preferred);
+  bool any_node = learned;
   while (true) {
-    absl::StatusOr<Candidates> candidates = CandidatesFor(learned ? "" : preferred, waiting);
+    absl::StatusOr<Candidates> candidates = CandidatesFor(any_node ? "" : preferred, waiting);
     if (!candidates.ok())
       return {nullptr, nullptr, {std::string(candidates.status().message()), true}};
-    if (learned && referral->cluster_id != 0) {
+    if (learned && referral->cluster_id != 0 && (Roll() == nullptr || Roll()->IsCalm())) {
       Connection direct =
           ReachLearned(preferred, *referral, waiting, {cancellation, until}, &*candidates);
       if (direct.channel != nullptr) return direct;
     }
     std::optional<Connection> connection = Await(*candidates, {cancellation, until});
+    if (!connection.has_value()) continue;
+    connection = Admit(*std::move(connection), {cancellation, until});
     if (connection.has_value()) return *std::move(connection);
+    any_node = true;
   }
+}
+
+RollCall* Endpoints::Roll() {
+  if (size_ < 2) return nullptr;
+  std::call_once(roll_once_, [this] { roll_ = RollCall::For(options_); });
+  return roll_.get();
+}
+
+std::optional<Endpoints::Connection> Endpoints::Admit(Connection connection,
+                                                      const WaitOptions& wait) {
+  RollCall* const roll = Roll();
+  if (roll == nullptr || connection.channel == nullptr) return connection;
+  const std::string address = AddressOf(connection.channel.get());
+  if (roll->Admits(address)) return connection;
+  const Clock::time_point now = Clock::now();
+  const RollCall::Visit visit{NodeAddresses(),        address, connection.channel,
+                              connection.credentials, now,     now + (wait.until - now) / 2};
+  if (std::count(visit.addresses.begin(), visit.addresses.end(), address) == 0) {
+    // The channel was replaced, or it leads to a leader whose name has several addresses.
+    if (!address.empty() && roll->IsCalm()) return connection;
+    return std::nullopt;
+  }
+  Connection none{nullptr, connection.credentials, {}};
+  do {
+    const RollCall::Verdict verdict = roll->Check(visit, kPollInterval, &none.refusal);
+    if (verdict == RollCall::Verdict::kAdmitted) return connection;
+    if (verdict == RollCall::Verdict::kMixed) return none;
+    if (verdict == RollCall::Verdict::kWaiting) continue;
+    Leave(connection.channel.get());
+    if (!wait.IsOver()) return std::nullopt;
+  } while (!wait.IsOver());
+  return none;
+}
+
+std::vector<std::string> Endpoints::NodeAddresses() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return book_.addresses();
 }
 
 Endpoints::Connection Endpoints::ReachLearned(const std::string& address, const Referral& referral,
@@ -231,7 +260,8 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
       if (kKeptPerWait * (now - began) > kConnectionAgeMin) NoteWait(now - began);
       const bool passed_over = ready != channels.begin();
       if (passed_over != late) SetLate(channels.front().get(), passed_over);
-      if (passed_over && any_node && any_order_) PassOverTo(ready->get());
+      // Otherwise a client returns to an earlier endpoint as soon as that gives a connection.
+      if (passed_over && any_node && options_.random_first_endpoint) PassOverTo(ready->get());
       return Connection{*ready, credentials, {}};
     }
     if (begun < channels.size() &&

@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "client/cancellation.h"
@@ -27,6 +28,7 @@
 #include "client/internal/channels.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/learned_channel.h"
+#include "client/internal/roll_call.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
 #include "client/tls/diagnosis.h"
@@ -40,11 +42,10 @@ class Endpoints {
     CredentialsPtr credentials;              // The channel was made with these.
     Diagnosis::Finding finding;              // It may explain why no node was reached.
     bool learned = false;                    // The node is none of the endpoints.
+    absl::Status refusal{};                  // The endpoints lead to different clusters [L-37].
   };
 
-  // There must be at least one address (CHECK). The paths are those of ClientOptions.
-  explicit Endpoints(std::vector<std::string> addresses, std::string certs_dir = "",
-                     std::string token_file = "");
+  // There must be at least one endpoint (CHECK).
   explicit Endpoints(const ClientOptions& options);
 
   // Waits for a connected channel. It chooses `preferred` if that is not empty and connects soon,
@@ -84,13 +85,14 @@ class Endpoints {
   std::string ToString() const;
   // Each address of a name counts.
   size_t size() const { return size_; }
+  std::vector<std::string> NodeAddresses();
   const std::vector<std::string>& addresses() const { return addresses_; }
   // When this source gives other credentials, all channels are made anew. Calls keep their own.
   CredentialSource& credentials() { return source_; }
   // Says whether this process may use the channels.
   const ForkGuard& fork_guard() const { return fork_guard_; }
   // Returns ClientOptions::on_wait, which may be empty.
-  const std::function<void(const std::string&)>& on_wait() const { return on_wait_; }
+  const std::function<void(const std::string&)>& on_wait() const { return options_.on_wait; }
   const ClientLogger& logger() const { return logger_; }
   // These tell the logger about a call to these endpoints.
   void NoteFailure(absl::string_view cause, std::chrono::steady_clock::time_point since) const {
@@ -134,21 +136,19 @@ class Endpoints {
   bool FindsOtherAddresses(uint64_t edition);
   // Returns no value if there are other credentials or addresses to try.
   std::optional<Connection> Await(const Candidates& candidates, const WaitOptions& wait);
+  // Returns null if there is nothing to compare.
+  RollCall* Roll();
+  // Waits for the roll call. Returns no value if another endpoint should be tried.
+  std::optional<Connection> Admit(Connection connection, const WaitOptions& wait);
   void SetLate(const grpc::Channel* channel, bool late);
   // Keeps the connections the longer, the longer a call has waited for one of them.
   void NoteWait(std::chrono::steady_clock::duration waited);
 
-  Endpoints(std::vector<std::string> addresses, std::string certs_dir, std::string token_file,
-            bool any_order);
-
   const ForkGuard fork_guard_;
+  const ClientOptions options_;
   const std::vector<std::string> addresses_;
   const std::string text_;
-  // Without this, a client returns to an earlier endpoint as soon as that gives a connection.
-  const bool any_order_;
-  std::function<void(const std::string&)> on_wait_;
   ClientLogger logger_;
-  ClientInterceptors interceptors_;
   CredentialSource source_;
   Diagnosis diagnosis_;
   std::mutex mutex_;
@@ -158,6 +158,8 @@ class Endpoints {
   std::atomic<size_t> size_;
   std::atomic<bool> settled_{false};  // AwaitNames has nothing more to wait for.
   std::map<std::string, Node> nodes_;
+  std::once_flag roll_once_;
+  std::shared_ptr<RollCall> roll_;
 };
 
 // Adds the default port where it is missing [L-1], and leaves alone what it does not understand.

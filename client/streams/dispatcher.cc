@@ -43,13 +43,17 @@ Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queu
       cancellation_(cancellation),
       seed_(RandomId()),
       leaders_(options),
-      source_(options.certs_dir, options.token_file),
+      source_(options.certs_dir, options.token_file, options.secret_file),
       diagnosis_(options.endpoints),
-      book_(options.endpoints, /*random_first=*/true) {}
+      book_(options.endpoints, /*random_first=*/true),
+      roll_(RollCall::For(options)) {}
 
 std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPtr>* added) {
   now_ = Clock::now();
   ++seed_;
+  admitted_ = nullptr;
+  refusal_ = absl::OkStatus();
+  if (open_ == 0) verdict_awaited_.reset();
   leaders_.CollectChecks(now_);
   RenewLinks();
   cancelled_ = WaitOptions{cancellation_}.IsCancelled();
@@ -60,7 +64,9 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
     for (auto& [address, link] : links_) link.Expire(now_);
     for (auto& [address, link] : retired_) link.Expire(now_);
   }
-  if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr)) RouteUnconnected();
+  if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr || !refusal_.ok())) {
+    RouteUnconnected();
+  }
   while (!waiting_.empty() && waiting_.begin()->first <= now_) {
     Route(std::move(waiting_.extract(waiting_.begin()).mapped()));
   }
@@ -156,7 +162,8 @@ void Dispatcher::Route(OperationPtr operation) {
   operation->range_id = route.range_id;
   operation->checks_route |= route.wants_check && options_.look_up_leaders;
   NodeLink* link = route.address.empty() ? nullptr : LinkToNamed(route.address, *operation);
-  if (link == nullptr || !link->IsReady(now_)) link = AnyLink();
+  if (link == nullptr || !link->IsReady(now_) || !AdmitsLeader(*link)) link = AnyLink();
+  if (link == nullptr && !refusal_.ok()) return Fail(std::move(operation), refusal_);
   if (link == nullptr) return unconnected_.push_back(std::move(operation));
   link->Enqueue(std::move(operation));
 }
@@ -221,7 +228,7 @@ NodeLink* Dispatcher::AnyLink() {
     NodeLink* link = LinkTo(book_.at(rank));
     if (link->IsReady(now_)) {
       book_.PassOverTo(link->address(), now_);
-      return link;
+      return Admits(*link) ? link : nullptr;
     }
     if (link->IsFailing()) continue;
     next_begins += kStreamHeadStart;
@@ -229,6 +236,34 @@ NodeLink* Dispatcher::AnyLink() {
   }
   book_.Doubt();
   return nullptr;
+}
+
+bool Dispatcher::Admits(const NodeLink& link) {
+  if (&link == admitted_ || !HasRollCall()) return true;
+  if (!refusal_.ok()) return false;
+  if (!verdict_awaited_.has_value()) verdict_awaited_ = now_;
+  const RollCall::Verdict verdict = CheckRoll(link, *verdict_awaited_, &refusal_);
+  if (verdict != RollCall::Verdict::kWaiting) verdict_awaited_.reset();
+  if (verdict == RollCall::Verdict::kSilent) MoveOnFrom(link);
+  if (verdict == RollCall::Verdict::kAdmitted) admitted_ = &link;
+  return &link == admitted_;
+}
+
+bool Dispatcher::AdmitsLeader(const NodeLink& link) {
+  if (!HasRollCall()) return true;
+  if (link.learned() != nullptr || !book_.Contains(link.address())) return roll_->IsCalm();
+  absl::Status unused;
+  return CheckRoll(link, now_, &unused) == RollCall::Verdict::kAdmitted;
+}
+
+RollCall::Verdict Dispatcher::CheckRoll(const NodeLink& link, Clock::time_point since,
+                                        absl::Status* refusal) {
+  if (roll_->Admits(link.address())) return RollCall::Verdict::kAdmitted;
+  auto time = options_.deadline;
+  if (options_.connect_time_max.count() != 0) time = std::min(time, options_.connect_time_max);
+  return roll_->Check({book_.addresses(), link.address(), link.channel(), link.credentials(), since,
+                       since + time / 2},
+                      /*patience=*/{}, refusal);
 }
 
 // Makes the link the last choice of AnyLink, however many of its operations fail. A balancer may

@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -27,6 +28,7 @@
 #include "client/internal/address_book.h"
 #include "client/internal/leader_cache.h"
 #include "client/internal/learned_channel.h"
+#include "client/internal/roll_call.h"
 #include "client/status.h"
 #include "client/streams/node_link.h"
 #include "client/streams/pending_operation.h"
@@ -77,6 +79,12 @@ class Dispatcher : private NodeLink::Listener {
   NodeLink* LinkToNamed(absl::string_view address, const PendingOperation& operation);
   // Returns a link to a configured endpoint, or null if the caller has to wait for one.
   NodeLink* AnyLink();
+  // Returns whether the roll call lets operations go to this endpoint, and never waits [L-37].
+  bool Admits(const NodeLink& link);
+  // Does the same for a leader, which may be no endpoint.
+  bool AdmitsLeader(const NodeLink& link);
+  RollCall::Verdict CheckRoll(const NodeLink& link, Clock::time_point since, absl::Status* refusal);
+  bool HasRollCall() const { return roll_ != nullptr && book_.size() > 1; }
   void MoveOnFrom(const NodeLink& link);
   void CheckRoute(const NodeLink& link, PendingOperation* operation);
   void Fail(OperationPtr operation, const absl::Status& last);
@@ -101,6 +109,11 @@ class Dispatcher : private NodeLink::Listener {
   std::set<std::string> failed_;  // The next step retires the links to these addresses.
   AddressBook book_;              // AnyLink follows it.
   std::optional<Clock::time_point> search_began_;  // AnyLink has preferred the first since then.
+  const std::shared_ptr<RollCall> roll_;
+  std::optional<Clock::time_point> verdict_awaited_;  // AnyLink has waited for one since then.
+  // These hold for one step.
+  const NodeLink* admitted_ = nullptr;
+  absl::Status refusal_;
 
   Clock::time_point now_;  // The time at which the current step or event began.
   Clock::time_point next_sweep_;

@@ -6,18 +6,21 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <future>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/admin.h"
 #include "client/cancellation.h"
 #include "client/cli/cluster/cluster_report.h"
 #include "client/cli/cluster/store_table.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/records.h"
+#include "client/cli/monitoring/endpoint_clusters.h"
 #include "client/cli/monitoring/problem_text.h"
 #include "client/output/output.h"
 #include "client/status.h"
@@ -27,6 +30,8 @@ namespace {
 
 // The list of problems must not hold up the status for long.
 constexpr std::chrono::milliseconds kProblemsTimeMax = std::chrono::seconds(5);
+// A node that waits for its seeds tries to join once a second.
+constexpr std::chrono::milliseconds kJoinPollInterval(200);
 
 // Only the node knows what it waits for, and whether `cluster init` would help.
 void NoteMissingCluster(const Context& context) {
@@ -155,10 +160,44 @@ void WriteStatus(const Context& context, const admin::v1::GetStatusResponse& sta
   }
 }
 
+// Nodes of different clusters look alike until these exist. So only the result shows whether all
+// endpoints belong together. Returns the exit code.
+int AwaitAllEndpoints(const Context& context, uint64_t cluster_id) {
+  const ClientOptions& options = context.options;
+  const WaitOptions wait{
+      nullptr, std::min(options.ends_at, std::chrono::steady_clock::now() + options.deadline)};
+  EndpointClusters found = AskEndpointsForClusters(options);
+  while (!found.uninitialized.empty() && found.mixed.ok() && wait.Pause(kJoinPollInterval)) {
+    context.status_line->SetActivity("waiting for the other endpoints to join");
+    found = AskEndpointsForClusters(options);
+  }
+  std::vector<std::string> outside = found.uninitialized;
+  for (const auto& stranger : found.strangers) outside.push_back(stranger.text());
+  if (!found.mixed.ok()) outside.emplace_back(found.mixed.message());
+  for (const std::string& sentence : outside) context.Note(Printable(sentence));
+  if (!outside.empty()) {
+    context.Note(absl::StrCat("not all endpoints are in cluster ", cluster_id,
+                              "; give their nodes its secret and --seed-peers, or leave them out "
+                              "of --endpoints"));
+    return kNo;
+  }
+  if (!found.silent.empty()) {
+    context.Note(absl::StrCat("warning: there is no answer from ",
+                              absl::StrJoin(found.silent, ", "),
+                              "; `rasputin doctor` compares the endpoints once they all run"));
+  }
+  return kDone;
+}
+
 }  // namespace
 
 int ClusterInit(const Context& context) {
-  const auto response = Admin(context.options).Init();
+  const EndpointClusters before = AskEndpointsForClusters(context.options);
+  if (!before.mixed.ok()) return context.Fail(before.mixed, false);
+  // If an endpoint has a cluster, no other one may found a second.
+  ClientOptions options = context.options;
+  if (options.cluster_id == 0) options.cluster_id = before.cluster_id;
+  const auto response = Admin(options).Init();
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json;
   json["cluster_id"] = absl::StrCat(response->cluster_id());
@@ -166,7 +205,7 @@ int ClusterInit(const Context& context) {
   context.Write(
       json, absl::StrCat("cluster ", response->cluster_id(),
                          response->already_initialized() ? " existed already\n" : " created\n"));
-  return kDone;
+  return AwaitAllEndpoints(context, response->cluster_id());
 }
 
 int ClusterStatus(const Context& context) {

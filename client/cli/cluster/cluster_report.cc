@@ -89,8 +89,8 @@ std::vector<std::string> SecurityWarnings(const StoreSecurity& security, uint64_
     warnings.push_back(absl::StrCat("with --tls=optional, ", danger, PlaintextText(security)));
   } else if (open && security.tls() == admin::v1::TLS_MODE_UNSPECIFIED) {
     warnings.push_back(danger +
-                       "run `rasputin certs create` and start with --certs-dir, or say --tls=off "
-                       "if this is meant");
+                       "run `rasputin secret create` and start with --secret-file, or use "
+                       "--certs-dir, or say --tls=off if this is meant");
   }
   for (const auto& certificate : security.expiring_certificates()) {
     const uint64_t end = certificate.expires_at_seconds();

@@ -16,6 +16,7 @@
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/monitoring/endpoint_check.h"
+#include "client/cli/monitoring/endpoint_clusters.h"
 #include "client/cli/monitoring/endpoint_race.h"
 #include "client/cli/monitoring/lost_keys.h"
 #include "client/cli/monitoring/problem_text.h"
@@ -35,7 +36,7 @@ constexpr std::chrono::milliseconds kDoctorConnectTime = std::chrono::seconds(3)
 // What the environment says holds for a copied command too.
 std::string FlagsToCopy(const CommandLine& line) {
   std::string flags;
-  for (const char* flag : {"endpoints", "cluster-id", "certs-dir", "token-file"}) {
+  for (const char* flag : {"endpoints", "cluster-id", "secret-file", "certs-dir", "token-file"}) {
     if (line.Has(flag)) absl::StrAppend(&flags, " --", flag, " ", ShellWord(line.Text(flag)));
   }
   return flags;
@@ -81,6 +82,14 @@ int ReportProblems(const Context& context, const std::string& endpoint,
   return kNo;
 }
 
+void WriteEndpointProblems(const Context& context, const ListProblemsResponse& list,
+                           const char* why) {
+  Json json = ProblemsJson(list);
+  json["endpoint"] = Json();
+  context.Write(json, absl::StrCat(ProblemsText(list, FlagsToCopy(context.line)),
+                                   "The cluster itself was not checked, because ", why, ".\n"));
+}
+
 int ReportEndpoints(const Context& context, const ProblemAnswers& answers) {
   context.status_line->SetActivity("no node has answered; examining the endpoints");
   std::vector<std::future<EndpointFacts>> examined;
@@ -100,11 +109,7 @@ int ReportEndpoints(const Context& context, const ProblemAnswers& answers) {
       *list.add_problems() = ProblemOfEndpoint(facts);
     }
   }
-  Json json = ProblemsJson(list);
-  json["endpoint"] = Json();
-  context.Write(json,
-                ProblemsText(list, FlagsToCopy(context.line)) +
-                    "The cluster itself was not checked, because no endpoint could do that.\n");
+  WriteEndpointProblems(context, list, "no endpoint could do that");
   const bool refused = std::any_of(list.problems().begin(), list.problems().end(), IsRefusal);
   return refused ? kRefused : kNotReached;
 }
@@ -114,17 +119,29 @@ int ReportEndpoints(const Context& context, const ProblemAnswers& answers) {
 int Doctor(const Context& context) {
   ClientOptions options = context.options;
   if (!context.line.Has("timeout")) options.connect_time_max = kDoctorConnectTime;
+  auto asked = std::async(std::launch::async, [&options] {
+    pthread_setname_np(pthread_self(), "ask-clusters");
+    return AskEndpointsForClusters(options);
+  });
   ProblemAnswers answers(options.endpoints.size());
   const std::optional<size_t> first = RaceEndpoints(options, [&](size_t index, Admin* admin) {
     answers[index] = admin->ListProblems();
     return answers[index].ok() && answers[index]->store_id() != 0;
   });
+  const EndpointClusters clusters = asked.get();
+  if (!clusters.mixed.ok()) {
+    ListProblemsResponse list;
+    *list.add_problems() = ProblemOfMixedEndpoints(clusters.mixed);
+    WriteEndpointProblems(context, list, "it is not clear which one is meant");
+    return kRefused;
+  }
   const auto is_foreign = [](const auto& answer) {
     return ReasonOf(answer.status()) == v1::ERROR_REASON_HISTORY_GONE;
   };
   const auto foreign = std::find_if(answers.begin(), answers.end(), is_foreign);
   if (!first.has_value() && foreign != answers.end()) return context.Fail(foreign->status(), false);
   if (!first.has_value()) return ReportEndpoints(context, answers);
+  for (const auto& stranger : clusters.strangers) *answers[*first]->add_problems() = stranger;
   AddUnfinishedRestores(context, options.endpoints[*first], &*answers[*first]);
   return ReportProblems(context, options.endpoints[*first], *answers[*first]);
 }

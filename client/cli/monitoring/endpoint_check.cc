@@ -90,12 +90,13 @@ EndpointFacts ExamineEndpoint(const ClientOptions& options, const std::string& e
   if (facts.port.kind != PortFinding::kClosed && facts.port.kind != PortFinding::kHttp2) {
     return facts;
   }
-  if (const auto own = ReadCredentials(options.certs_dir, options.token_file); own.ok()) {
+  const auto own = ReadCredentials(options.certs_dir, options.token_file, options.secret_file);
+  if (own.ok()) {
     const std::atomic<bool> never{false};
     facts.tls_misfit = std::string(Probe(endpoint, TlsClientContext(*own), never).message());
   }
   // A node that needs TLS takes a connection in plaintext, in order to say so.
-  if (facts.tls_misfit.empty() && absl::IsUnauthenticated(error) && options.certs_dir.empty()) {
+  if (facts.tls_misfit.empty() && absl::IsUnauthenticated(error) && !options.uses_tls()) {
     facts.tls_misfit = absl::StrCat(endpoint, " says: ", error.message());
   }
   return facts;
@@ -129,18 +130,28 @@ admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts) {
   if (!facts.tls_misfit.empty()) {
     return EndpointProblem(
         "endpoint-tls", facts.tls_misfit + ".",
-        "Both sides need TLS from the same authority, or both none. The peer port "
-        "of a node refuses all users, so also check that this is its client port, by default "
-        "8880.");
+        "Both sides need the same secret (--secret-file) or authority (--certs-dir), or both none. "
+        "A node with another secret belongs to another cluster. The peer port of a node refuses "
+        "all users, so also check that this is its client port, by default 8880.");
   }
   const bool speaks =
       facts.port.kind == PortFinding::kClosed || facts.port.kind == PortFinding::kHttp2;
   if (absl::IsPermissionDenied(error) || (absl::IsUnauthenticated(error) && speaks)) {
     return EndpointProblem(
         kDenied, absl::StrCat("The node at ", at, " refuses you: ", error.message(), "."),
-        "Use the certificate or token of a user with the right `inspect`.", "rasputin whoami");
+        "Use the cluster's secret (--secret-file), or the certificate or token of a user with the "
+        "right `inspect`.",
+        "rasputin whoami");
   }
   return ProblemOfPort(facts);
+}
+
+admin::v1::Problem ProblemOfMixedEndpoints(const absl::Status& mixed) {
+  return EndpointProblem(
+      "endpoint-other-cluster", absl::StrCat("Clients are refused: ", mixed.message(), "."),
+      "These clusters share no keys and no locks. To make one cluster of them, keep one, and let "
+      "the other nodes join it with an empty disk, its secret and --seed-peers. Back their data up "
+      "first.");
 }
 
 bool IsRefusal(const admin::v1::Problem& problem) { return problem.id() == kDenied; }

@@ -29,6 +29,9 @@ EndpointFacts ExamineEndpoint(const ClientOptions& options, const std::string& e
 // This function is pure.
 admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts);
 
+// Takes the error that names endpoints of different clusters [L-37].
+admin::v1::Problem ProblemOfMixedEndpoints(const absl::Status& mixed);
+
 // Returns whether a node was reached that has declined to answer.
 bool IsRefusal(const admin::v1::Problem& problem);
 

@@ -51,7 +51,7 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
   const auto listed = Admin(options).ListCollections();
   if (!listed.ok()) return listed.status();
   std::optional<auth::v1::WhoAmIResponse> me;
-  if (!options.certs_dir.empty()) {
+  if (options.uses_tls()) {
     const auto answer = Auth(options).WhoAmI();
     if (!answer.ok()) return answer.status();
     me = *answer;
