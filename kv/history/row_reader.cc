@@ -336,20 +336,6 @@ Outcome RefuseNotClosed(uint64_t version) {
           version};
 }
 
-absl::StatusOr<std::optional<OwnedRow>> ReadRowOfVersion(const RangeScope& scope,
-                                                         absl::string_view key, uint64_t version,
-                                                         const Engine& engine) {
-  absl::StatusOr<std::optional<std::string>> newest = engine.Get(DataKey(scope.collection_id, key));
-  if (!newest.ok()) return newest.status();
-  absl::StatusOr<std::optional<OwnedRow>> row = TakeRow(*std::move(newest));
-  const auto is_other = [&] {
-    return row.ok() && (!row->has_value() || (*row)->version != version);
-  };
-  if (is_other() && version < scope.floor) row = ReadOldValue(scope, key, version, engine);
-  if (is_other()) return std::optional<OwnedRow>();
-  return row;
-}
-
 absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key, uint64_t at,
                                   const Engine& engine) {
   RowRead read;

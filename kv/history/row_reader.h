@@ -85,12 +85,6 @@ struct RowRead {
 absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key, uint64_t at,
                                   const Engine& engine);
 
-// Returns the row of `key` that was written at `version`, if the range still has it. It may have
-// been replaced or have expired.
-absl::StatusOr<std::optional<OwnedRow>> ReadRowOfVersion(const RangeScope& scope,
-                                                         absl::string_view key, uint64_t version,
-                                                         const Engine& engine);
-
 struct RowScan {
   absl::string_view start;
   absl::string_view end;  // An empty `end` is the end of the collection.

@@ -18,6 +18,7 @@
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 #include "kv/history/row_reader.h"
+#include "kv/history/window.h"
 #include "kv/object/object_rows.h"
 #include "rasputin/object/v1/object.pb.h"
 
@@ -42,6 +43,15 @@ Outcome Gone() {
           {},
           "this version of the object was replaced, deleted or has expired: read the object anew, "
           "or give slow readers more time with the collection's --keep or --history"};
+}
+
+Outcome Ended() {
+  return {
+      OutcomeCode::kNotFound,
+      {},
+      "this version of the object was replaced, deleted or has expired, and only downloads that "
+      "had begun go on: read the object anew, or keep old versions with the collection's "
+      "--history"};
 }
 
 // Stepping over a row costs in proportion to its size, unless its value lies in a bulk file.
@@ -111,7 +121,7 @@ class Reading {
       : scope_(scope), query_(query), engine_(engine) {}
 
   absl::StatusOr<Outcome> Stat() const {
-    const absl::StatusOr<Found> found = Find(query_.name());
+    const absl::StatusOr<Found> found = Find(query_.name(), query_.at());
     if (!found.ok()) return found.status();
     if (found->refusal.has_value()) return *found->refusal;
     std::string response;
@@ -122,30 +132,12 @@ class Reading {
   }
 
   absl::StatusOr<Outcome> Open() const {
-    absl::StatusOr<Found> found = Find(query_.name());
+    const absl::StatusOr<Found> found = Find(query_.name(), query_.at());
     if (!found.ok()) return found.status();
     if (found->refusal.has_value()) return *found->refusal;
-    if (query_.version() != 0 && query_.version() != found->row.version) {
-      const auto note = ReadObjectNote(scope_, query_.name(), query_.version(), engine_);
-      if (!note.ok()) return note.status();
-      if (note->state() != ObjectNote::STATE_ENDING) return OpenFromHistory();
-      found->row = {query_.version(), note->expires()};
-      found->head = note->head();
-    }
+    if (query_.version() != 0 && query_.version() != found->row.version) return OpenEnded();
     if (found->row.version == 0) return Outcome();
-    std::string info;
-    AppendInfo(GetResponse::kInfoFieldNumber, query_.name(), *found, &info);
-    if (found->head.has_upload()) {
-      storage::v1::ObjectOpening opening;
-      *opening.mutable_upload() = found->head.upload();
-      opening.set_size(found->head.size());
-      AppendNumberField(GetResponse::kOffsetFieldNumber, query_.offset(), &info);
-      return ReadAnswer(AttachData(opening.SerializeAsString(), absl::Cord(std::move(info))));
-    }
-    auto body = ReadRowAt(scope_, ObjectBodyKey(query_.name()), query_.at(), engine_);
-    if (!body.ok()) return body.status();
-    if (!body->row.has_value()) return DamagedObjectRow();
-    return AnswerWithBody(std::move(info), *std::move(body->row), found->head);
+    return OpenFound(*found, query_.at());
   }
 
   absl::StatusOr<Outcome> Piece() const {
@@ -173,7 +165,7 @@ class Reading {
     std::optional<std::string> name = query_.name();
     std::string rest;  // The names below this one are done.
     while (name.has_value() && absl::StartsWith(*name, query_.prefix())) {
-      const absl::StatusOr<Found> found = Find(*name);
+      const absl::StatusOr<Found> found = Find(*name, query_.at());
       if (!found.ok()) return found.status();
       if (found->refusal.has_value()) return *found->refusal;
       rest = AppendListed(*name, *found, &page);
@@ -284,8 +276,8 @@ class Reading {
     ObjectHead head{};
   };
 
-  absl::StatusOr<Found> Find(absl::string_view name) const {
-    absl::StatusOr<RowRead> read = ReadRowAt(scope_, ObjectHeadKey(name), query_.at(), engine_);
+  absl::StatusOr<Found> Find(absl::string_view name, uint64_t at) const {
+    absl::StatusOr<RowRead> read = ReadRowAt(scope_, ObjectHeadKey(name), at, engine_);
     if (!read.ok()) return read.status();
     if (!read->row.has_value()) return Found{std::move(read->refusal)};
     absl::StatusOr<ObjectHead> head = DecodeObjectHead(read->row->payload());
@@ -293,24 +285,57 @@ class Reading {
     return Found{std::nullopt, *read->row, *std::move(head)};
   }
 
-  // An object without pieces has no note. It stays readable while the history has both its rows.
-  absl::StatusOr<Outcome> OpenFromHistory() const {
-    const auto row =
-        ReadRowOfVersion(scope_, ObjectHeadKey(query_.name()), query_.version(), engine_);
-    auto body = ReadRowOfVersion(scope_, ObjectBodyKey(query_.name()), query_.version(), engine_);
-    if (!row.ok() || !body.ok()) return row.ok() ? body.status() : row.status();
-    if (!row->has_value() || !body->has_value()) return Gone();
-    const absl::StatusOr<ObjectHead> head = DecodeObjectHead((*row)->payload());
-    if (!head.ok()) return head.status();
-    std::string info;
-    AppendInfo(GetResponse::kInfoFieldNumber, query_.name(), {std::nullopt, **row, *head}, &info);
-    return AnswerWithBody(std::move(info), **std::move(body), *head);
+  // An object that has ended is served if a read at some version could still find it. Otherwise
+  // only a download that has begun goes on, and that has its first bytes.
+  absl::StatusOr<Outcome> OpenEnded() const {
+    const uint64_t version = query_.version();
+    const uint64_t at = std::max(version, HorizonOf(scope_));
+    const absl::StatusOr<Found> old = Find(query_.name(), at);
+    if (!old.ok()) return old.status();
+    if (old->row.version == version) return OpenFound(*old, at);
+    if (!query_.reader().empty()) {
+      const absl::StatusOr<bool> has_begun = IsDownloadNoted(version, 0);
+      if (!has_begun.ok()) return has_begun.status();
+      if (!*has_begun || query_.offset() == 0) return Ended();
+    }
+    const auto note = ReadObjectNote(scope_, query_.name(), version, engine_);
+    if (!note.ok()) return note.status();
+    if (note->state() != ObjectNote::STATE_ENDING) return Gone();
+    return OpenFound({std::nullopt, {version, note->expires()}, note->head()}, at);
   }
 
-  Outcome AnswerWithBody(std::string info, OwnedRow body, const ObjectHead& head) const {
-    absl::Cord bytes(std::move(body.bytes));
-    bytes.RemovePrefix(body.payload_offset);
-    return ReadAnswer(AttachData("", Cut(std::move(info), bytes, 0, head.crc32c())));
+  // Returns whether the reader's download of that version may go on for so long.
+  absl::StatusOr<bool> IsDownloadNoted(uint64_t version, uint64_t duration_ms) const {
+    const auto note =
+        ReadObjectNote(scope_, query_.name(), DownloadNoteId(version, query_.reader()), engine_);
+    if (!note.ok()) return note.status();
+    const storage::v1::ObjectUpload& download = note->head().upload();
+    return note->reader() == query_.reader() && download.id() == version &&
+           download.until() >= VersionAfter(std::max(scope_.floor, scope_.clock), duration_ms);
+  }
+
+  // A body is read at the version `at`.
+  absl::StatusOr<Outcome> OpenFound(const Found& found, uint64_t at) const {
+    std::string info;
+    AppendInfo(GetResponse::kInfoFieldNumber, query_.name(), found, &info);
+    if (found.head.has_upload()) {
+      storage::v1::ObjectOpening opening;
+      *opening.mutable_upload() = found.head.upload();
+      opening.set_size(found.head.size());
+      if (!query_.reader().empty()) {
+        const absl::StatusOr<bool> noted = IsDownloadNoted(found.row.version, query_.keep_ms());
+        if (!noted.ok()) return noted.status();
+        if (!*noted) opening.set_unnoted_version(found.row.version);
+      }
+      AppendNumberField(GetResponse::kOffsetFieldNumber, query_.offset(), &info);
+      return ReadAnswer(AttachData(opening.SerializeAsString(), absl::Cord(std::move(info))));
+    }
+    auto body = ReadRowAt(scope_, ObjectBodyKey(query_.name()), at, engine_);
+    if (!body.ok()) return body.status();
+    if (!body->row.has_value()) return DamagedObjectRow();
+    absl::Cord bytes(std::move(body->row->bytes));
+    bytes.RemovePrefix(body->row->payload_offset);
+    return ReadAnswer(AttachData("", Cut(std::move(info), bytes, 0, found.head.crc32c())));
   }
 
   static void AppendInfo(uint32_t field, absl::string_view name, const Found& found,

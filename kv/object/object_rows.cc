@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "api/wire/big_endian.h"
+#include "kv/format/fingerprint.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
 #include "kv/history/window.h"
@@ -46,6 +47,11 @@ std::string ObjectNoteKey(absl::string_view name, uint64_t id) {
 
 std::string ObjectPieceKey(absl::string_view name, uint64_t upload_id, uint64_t offset) {
   return KeyOf(name, ObjectRow::kPiece, {upload_id, offset});
+}
+
+uint64_t DownloadNoteId(uint64_t version, absl::string_view reader) {
+  // Ids can collide, so the note repeats both. The later download then takes the note over.
+  return (uint64_t{1} << 63) | (version ^ Fingerprint().Add(reader).value());
 }
 
 KeySpan ObjectPieceKeys(absl::string_view name, uint64_t upload_id) {

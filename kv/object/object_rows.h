@@ -30,6 +30,8 @@ std::string ObjectHeadKey(absl::string_view name);
 std::string ObjectBodyKey(absl::string_view name);
 std::string ObjectNoteKey(absl::string_view name, uint64_t id);
 std::string ObjectPieceKey(absl::string_view name, uint64_t upload_id, uint64_t offset);
+// Returns the id of the note of a reader's download. It lies above the ids of all other notes.
+uint64_t DownloadNoteId(uint64_t version, absl::string_view reader);
 // Returns the keys of all pieces of an upload.
 KeySpan ObjectPieceKeys(absl::string_view name, uint64_t upload_id);
 // Returns the engine keys of those that lie in the range, or nullopt if none can.

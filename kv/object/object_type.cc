@@ -83,7 +83,7 @@ class Execution {
         return ApplyOnce(
             scope_, command_, batch_, [this] { return Delete(); }, FingerprintOfRequest());
       case Operation::kObjectBegin:
-        return Begin();
+        return body_.reader().empty() ? Begin() : NoteDownload();
       case Operation::kObjectPiece:
         return Piece();
       case Operation::kObjectCollect:
@@ -240,6 +240,17 @@ class Execution {
     return Prolong(std::move(note));
   }
 
+  Outcome NoteDownload() {
+    ObjectNote note;
+    note.set_state(ObjectNote::STATE_DOWNLOAD);
+    note.set_reader(body_.reader());
+    ObjectUpload& download = *note.mutable_head()->mutable_upload();
+    download.set_id(body_.note_id());
+    download.set_until(VersionAfter(version_, body_.duration_ms()));
+    WriteNote(DownloadNoteId(body_.note_id(), body_.reader()), note);
+    return Outcome();
+  }
+
   absl::StatusOr<Outcome> Prolong(ObjectNote note) {
     if (note.state() != ObjectNote::STATE_OPEN) return UploadEnded();
     if (command_.session.has_value()) {
@@ -282,6 +293,10 @@ class Execution {
                          ? note.state() == ObjectNote::STATE_OPEN
                          : NoteDueAt(scope_, note, body_.keep_ms(), version_) <= version_;
     if (!due || note.state() == ObjectNote::STATE_UNSPECIFIED) return Outcome();
+    if (note.state() == ObjectNote::STATE_DOWNLOAD) {
+      batch_->Delete(NoteKey(body_.note_id()));
+      return Outcome();
+    }
     Outcome outcome = CommandAnswer(note);
     note.set_state(ObjectNote::STATE_ABANDONED);
     WriteNote(body_.note_id(), note);

@@ -59,6 +59,16 @@ class ObjectTypeTest : public ::testing::Test {
         "kind: KIND_PIECE upload { id: 1 piece_bytes: 2 newest_piece: 2 }");
     return ObjectType().Read(scope_, Operation::kObjectRead, query, engine_).value().code;
   }
+  // Returns the opening of the object, or nullopt if it is refused.
+  std::optional<storage::v1::ObjectOpening> Open(const std::string& text) {
+    const absl::Cord query = Encode<storage::v1::ObjectQuery>("kind: KIND_OPEN " + text);
+    const Outcome outcome =
+        ObjectType().Read(scope_, Operation::kObjectRead, query, engine_).value();
+    if (outcome.code != OutcomeCode::kOk) return std::nullopt;
+    storage::v1::ObjectOpening opening;
+    CHECK(opening.ParseFromString(std::string(outcome.response)));
+    return opening;
+  }
   ObjectNote::State StateOf(uint64_t id) {
     return ReadObjectNote(scope_, "o", id, engine_)->state();
   }
@@ -109,6 +119,41 @@ TEST_F(ObjectTypeTest, AnAbortCannotReachThePiecesOfAnObject) {
   Apply(Operation::kObjectAbandon, "note_id: 3 aborts: true");
   EXPECT_EQ(StateOf(1), ObjectNote::STATE_UNSPECIFIED);
   EXPECT_EQ(StateOf(3), ObjectNote::STATE_ENDING);
+}
+
+TEST_F(ObjectTypeTest, AnEndedObjectGoesOnlyToItsReaderBehindTheFirstByteAndForALimitedTime) {
+  Publish();
+  Apply(Operation::kObjectBegin, "reader: '/ann' note_id: 3 duration_ms: 60000");
+  EXPECT_TRUE(Open("reader: '/bob' version: 3").has_value());
+  Apply(Operation::kObjectDelete, "");
+  EXPECT_TRUE(Open("reader: '/ann' version: 3 offset: 1").has_value());
+  EXPECT_FALSE(Open("reader: '/ann' version: 3").has_value());
+  EXPECT_FALSE(Open("reader: '/bob' version: 3 offset: 1").has_value());
+  EXPECT_TRUE(Open("version: 3 offset: 1").has_value()) << "cluster version 15 has no notes";
+  scope_.clock = 2 * kMinute;
+  EXPECT_FALSE(Open("reader: '/ann' version: 3 offset: 1").has_value());
+}
+
+TEST_F(ObjectTypeTest, ADownloadIsNotedAgainOnlyWhenItsNoteRunsShort) {
+  Publish();
+  EXPECT_EQ(Open("reader: '/ann' keep_ms: 60000").value().unnoted_version(), 3u);
+  Apply(Operation::kObjectBegin, "reader: '/ann' note_id: 3 duration_ms: 120000");
+  EXPECT_EQ(Open("reader: '/ann' keep_ms: 60000").value().unnoted_version(), 0u);
+  scope_.clock = 2 * kMinute;
+  EXPECT_EQ(Open("reader: '/ann' keep_ms: 60000").value().unnoted_version(), 3u);
+}
+
+TEST_F(ObjectTypeTest, TheNoteOfADownloadIsNoUploadAndGoesWhenItIsDue) {
+  Apply(Operation::kObjectBegin, "reader: '/ann' note_id: 3 duration_ms: 1000");
+  const uint64_t id = DownloadNoteId(3, "/ann");
+  const std::string note = "note_id: " + std::to_string(id);
+  EXPECT_EQ(Apply(Operation::kObjectProlong, note), OutcomeCode::kNotFound);
+  Apply(Operation::kObjectAbandon, note + " aborts: true");
+  Apply(Operation::kObjectAbandon, note);
+  EXPECT_EQ(StateOf(id), ObjectNote::STATE_DOWNLOAD);
+  scope_.floor = kMinute;
+  Apply(Operation::kObjectAbandon, note);
+  EXPECT_EQ(StateOf(id), ObjectNote::STATE_UNSPECIFIED);
 }
 
 TEST_F(ObjectTypeTest, ProlongingKeepsTheRequestIdOfALongPutValid) {

@@ -14,7 +14,8 @@ namespace rasputin::range {
 inline constexpr uint32_t kFirstClusterVersion = 1;
 // Nodes use all that this version allows, whatever their directories say.
 inline constexpr uint32_t kOldestClusterVersion = 15;
-// This version allows nothing new yet.
+// Ranges note the downloads of objects.
+inline constexpr uint32_t kDownloadNotesVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.

@@ -245,6 +245,8 @@ constexpr MutantInfo kMutants[] = {
     {177, "a note goes before the ranges are closed", {kTypes, "late-pieces", 300, true}},
     {178, "a note goes before its pieces", {kTypes, "dying-collectors", 1000, false}},
     {179, "publishing does not look for its upload", {kTypes, "late-pieces", 300, true}},
+    {720, "anybody may download an ended object", {kTypes, "late-pieces", 1000, false}},
+    {721, "a download ends with its object", {kTypes, "late-pieces", 1000, false}},
     {180, "batches lie at their first offset", {kTypes, "log-splits", 300, true}},
     {181, "a split beyond the next offset", {kTypes, "log-splits", 300, true}},
     // The range of the head notes a trim as finished before the older ranges have removed their

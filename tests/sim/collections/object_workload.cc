@@ -47,6 +47,7 @@ constexpr char kSpread[] = "object: pieces are removed from several ranges";
 constexpr char kConditionFails[] = "object: a condition fails";
 constexpr char kOldVersion[] = "object: a replaced version is read";
 constexpr char kGone[] = "object: a reader loses its version";
+constexpr char kEnded[] = "object: a new download of an ended version is refused";
 constexpr char kAtSnapshot[] = "object: pieces are read at a snapshot";
 
 void Tune(Random* random, ClusterOptions* cluster) {
@@ -90,6 +91,7 @@ class Objects final : public Workload {
     if (command.operation == kv::Operation::kClose &&
         Parse<storage::v1::CloseCommand>(command.body).has_hold())
       held_ = true;
+    if (first && command.operation == kv::Operation::kObjectBegin) OnBegin(command);
     const bool is_piece = command.operation == kv::Operation::kObjectPiece;
     if (!first || (!is_piece && command.operation != kv::Operation::kObjectCollect)) return;
     const auto body = Parse<storage::v1::ObjectCommand>(command.body);
@@ -122,6 +124,7 @@ class Objects final : public Workload {
       for (const absl::Cord& page : reply.pages) OnPage(&download, page);
       OnGot(download, reply, {});
     }
+    stage_.Await([this] { return AwaitedNote(); });
   }
 
   void Judge(const std::vector<Feed>& feeds) override {
@@ -142,6 +145,9 @@ class Objects final : public Workload {
     bool began = false;
     const Write* put = nullptr;
     std::string bytes{};
+    // These two say what was known of the requested version when the call was made.
+    bool had_ended = false;
+    uint64_t noted_until = 0;
   };
   struct Pieces {
     Write* write;
@@ -427,6 +433,10 @@ class Objects final : public Workload {
           request.set_version(old.version);
       }
     }
+    if (request.version() != 0 && random_.Chance(0.5)) request.set_offset(1);
+    download->had_ended = request.version() != 0 && request.version() < newest_[request.name()];
+    download->noted_until = noted_until_[{request.name(), request.version()}];
+    downloads_.push_back(download);
     download->sighting = Look(request.name(), request.at());
     download->sighting.version = request.version();
     stage_.Stream(
@@ -438,6 +448,25 @@ class Objects final : public Workload {
         });
   }
 
+  void OnBegin(const kv::Command& command) {
+    const auto body = Parse<storage::v1::ObjectCommand>(command.body);
+    if (body.reader().empty()) return;
+    noted_until_[{body.name(), body.note_id()}] = kv::VersionAfter(command.version, keep_ms_);
+  }
+
+  // A download without an answer may have begun with any version that its request allows.
+  bool MayContinueAnother(const Download& download) const {
+    const object::v1::GetRequest& request = download.request;
+    const auto may_have_begun = [&](const std::shared_ptr<Download>& other) {
+      return other.get() != &download && other->request.name() == request.name() &&
+             !other->had_ended &&
+             (other->sighting.version == request.version() ||
+              (!other->began && other->sighting.version == 0));
+    };
+    return request.offset() != 0 &&
+           std::any_of(downloads_.begin(), downloads_.end(), may_have_begun);
+  }
+
   bool OnPage(Download* download, const absl::Cord& bytes) {
     const auto page = Parse<object::v1::GetResponse>(bytes);
     const object::v1::GetRequest& request = download->request;
@@ -446,6 +475,8 @@ class Objects final : public Workload {
       const uint64_t version = download->sighting.version = page.info().version();
       if (request.version() == 0) Saw(download->sighting, version);
       Demand(request.version() == 0 || request.version() == version, "a Get has another version");
+      Demand(!download->had_ended || held_ || MayContinueAnother(*download),
+             absl::StrCat("a new download gets version ", version, ", which has ended"));
     }
     if (page.data().empty()) return true;
     Demand(page.offset() == request.offset() + download->bytes.size() &&
@@ -472,6 +503,13 @@ class Objects final : public Workload {
     if (reply.reason != v1::ERROR_REASON_OBJECT_GONE) return;
     stage_.Hit(kGone);
     download.sighting.clock_max = stage_.clocks.Highest();
+    const bool continues =
+        request.offset() != 0 && download.sighting.clock_max < download.noted_until;
+    if (!download.began && !continues) {
+      stage_.Hit(kEnded);
+      // The version must have ended, but its pieces may still be kept.
+      download.sighting.clock_max = kv::VersionAfter(download.sighting.clock_max, keep_ms_ + 1000);
+    }
     journal_.losses.push_back(download.sighting);
     Demand(stage_.clocks.Highest() >= snapshot.held_until || stage_.totals.count("merges") != 0,
            "pieces are removed under a hold");
@@ -532,6 +570,8 @@ class Objects final : public Workload {
   std::map<std::string, uint64_t> newest_;  // The version of the last answered write of each name.
   std::map<uint64_t, Removal> removals_;    // The key is the upload id.
   std::string last_piece_key_;
+  std::vector<std::shared_ptr<Download>> downloads_;
+  std::map<std::pair<std::string, uint64_t>, uint64_t> noted_until_;  // By name and version.
 };
 
 }  // namespace
@@ -540,7 +580,7 @@ WorkloadKind ObjectWorkload() {
   return {
       "object",
       {kPublished, kStreamed, kCancelled, kLatePiece, kPieceAfterCollect, kPieceAfterForget,
-       kEndedUpload, kGap, kSpread, kConditionFails, kOldVersion, kGone, kAtSnapshot},
+       kEndedUpload, kGap, kSpread, kConditionFails, kOldVersion, kGone, kEnded, kAtSnapshot},
       Tune,
       [](Stage* stage) -> std::unique_ptr<Workload> { return std::make_unique<Objects>(stage); }};
 }

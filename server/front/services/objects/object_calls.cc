@@ -63,6 +63,7 @@ Task<RefusalOr<ObjectTarget>> ObjectCalls::Open(OpenCall* call, Request* request
       request->collection(), type::v1::COLLECTION_TYPE_OBJECT, adds, call->deadline);
   if (!collection.ok()) co_return collection.refusal;
   target.collection = collection->id();
+  target.keep_ms = collection->options().keep_ms();
   co_return target;
 }
 
@@ -125,6 +126,8 @@ Task<CallResult> ObjectCalls::Get(OpenCall call) {
   query.set_version(request.version());
   query.set_offset(request.offset());
   query.set_length(request.length());
+  query.set_reader(streams_.ReaderOf(call.id));
+  query.set_keep_ms(target->keep_ms);
   const ObjectTarget head{target->collection, target->name, opened_by};
   auto opened = co_await Read(&request, head, std::move(query));
   if (!opened.ok()) co_return opened.refusal;

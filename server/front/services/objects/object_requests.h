@@ -42,6 +42,7 @@ struct ObjectTarget {
   Instant deadline;
   std::optional<kv::RequestId> id{};
   bool read_index = false;
+  uint64_t keep_ms = 0;  // The option of the collection.
 };
 
 // Works like ToCallResult for a step of a transfer, where kNotFound means OBJECT_GONE.

@@ -19,8 +19,10 @@
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
 #include "kv/object/object_rows.h"
+#include "range/types/formats.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -33,6 +35,7 @@ using storage::v1::ObjectQuery;
 constexpr size_t kPutPiecesMax = 4;
 constexpr size_t kGetPiecesMax = 2;
 constexpr Duration kOverloadPause = std::chrono::milliseconds(100);
+constexpr Duration kDownloadNoteWaitMax = std::chrono::seconds(1);
 
 // A stream's part of ObjectCounters::stream_bytes.
 struct StreamShare {
@@ -332,11 +335,35 @@ Task<CallResult> ObjectStreams::Put(CallId id, ObjectTarget target, PutRequest f
   co_return co_await stream.Run(std::move(first), std::move(data));
 }
 
+std::string ObjectStreams::ReaderOf(CallId id) const {
+  if (version_->in_force() < range::kDownloadNotesVersion) return "";
+  const Caller* caller = calls_->CallerOf(id);
+  return caller == nullptr ? "/" : "/" + caller->user;
+}
+
+// A read must work on a full disk, and at a snapshot without a quorum. So the download goes on
+// without its note, and then fails only if the object ends before a later step is noted.
+Task<> ObjectStreams::NoteDownload(CallId id, ObjectTarget target, uint64_t version) {
+  const Instant wait_until =
+      now().boot + std::min(kDownloadNoteWaitMax, (target.deadline - now().boot) / 4);
+  storage::v1::ObjectCommand command;
+  command.set_reader(ReaderOf(id));
+  command.set_note_id(version);
+  // The surplus spares the next steps a write.
+  const uint64_t surplus_ms = options_->objects.upload_duration / std::chrono::milliseconds(1);
+  command.set_duration_ms(std::min(target.keep_ms, UINT64_MAX - surplus_ms) + surplus_ms);
+  target.deadline = now().boot + options_->call_duration_max;
+  RangeCall call = target.Write(kv::Operation::kObjectBegin, std::move(command));
+  co_await WithDeadline(scheduler_, wait_until,
+                        Shield(&tasks_, dispatcher_->Send(std::move(call))));
+}
+
 Task<CallResult> ObjectStreams::Get(CallId id, ObjectTarget target, object::v1::GetRequest request,
                                     absl::Cord opened) {
   std::optional<kv::FieldsAndData> parts = kv::DetachData(std::exchange(opened, {}));
   storage::v1::ObjectOpening opening;
   CHECK(parts.has_value() && opening.ParseFromString(parts->fields));
+  if (opening.unnoted_version() != 0) co_await NoteDownload(id, target, opening.unnoted_version());
   counters_->objects.bytes_got += parts->data.size();
   const bool ready = calls_->Page(id, std::move(parts->data));
   if (request.offset() >= opening.size()) co_return CallResult();

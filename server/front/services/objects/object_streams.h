@@ -27,6 +27,9 @@ class ObjectStreams : public FrontPart {
   // `first` is the first message without its `data`. The others come from `client`.
   Task<CallResult> Put(CallId id, ObjectTarget target, object::v1::PutRequest first,
                        absl::Cord data, CallCompletion* client);
+  // Returns what the notes of downloads call the user of this call, or "" while the cluster version
+  // allows no such notes.
+  std::string ReaderOf(CallId id) const;
   // Sends the response that `opened` holds, and then the pieces that the request asks for.
   Task<CallResult> Get(CallId id, ObjectTarget target, object::v1::GetRequest request,
                        absl::Cord opened);
@@ -36,6 +39,8 @@ class ObjectStreams : public FrontPart {
   class PutStream;
   class GetStream;
 
+  // Lets the user go on with this version at any node, also after the object has ended.
+  Task<> NoteDownload(CallId id, ObjectTarget target, uint64_t version);
   // Aborts the upload of a stream that has ended.
   Task<> CleanUp(uint64_t collection, std::string name, uint64_t upload_id);
 
