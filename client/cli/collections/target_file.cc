@@ -24,6 +24,7 @@
 #include "client/cli/context/named_descriptor.h"
 #include "client/identity/file_rights.h"
 #include "client/output/output.h"
+#include "client/output/terminal_text.h"
 
 namespace rasputin::client {
 namespace {
@@ -194,6 +195,11 @@ void TargetFile::Mark(uint64_t version) {
 }
 
 absl::Status TargetFile::Write(absl::string_view bytes) {
+  std::string escaped;
+  if (draft_.empty() && isatty(file_.fd()) == 1) {
+    escaped = EscapeForTerminal(bytes);
+    bytes = escaped;
+  }
   while (!bytes.empty()) {
     const ssize_t written = write(file_.fd(), bytes.data(), bytes.size());
     if (written < 0) return Check(false);

@@ -29,7 +29,7 @@ class TargetFile {
   TargetFile& operator=(const TargetFile&) = delete;
 
   // Takes a path that the user has named. It follows links. A device, a pipe or an open descriptor
-  // is written directly.
+  // is written directly, and a terminal gets escaped text.
   absl::Status Find(const std::string& path);
   // Takes a path that comes from a name in the store, and makes its folders. It never leaves `root`
   // and follows no link within it. If the path is empty or ends in a slash, that is all to do.

@@ -24,6 +24,9 @@ struct Streams {
   std::istream* in = nullptr;
   std::ostream* out = nullptr;
   std::ostream* err = nullptr;
+  // This is `out` without escaping, and EscapedStreams sets it. It is for the program's own control
+  // sequences. Any other text must first pass EscapeForTerminal.
+  std::ostream* raw_out = nullptr;
   bool terminal = false;      // `err` is one: progress may be shown.
   bool out_terminal = false;  // `out` is one: it may be written over.
   bool in_terminal = false;   // `in` is one: somebody can answer.

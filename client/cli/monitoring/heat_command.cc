@@ -6,6 +6,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <ostream>
 #include <string>
 #include <thread>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "client/admin.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/time_flags.h"
+#include "client/cli/monitoring/endpoint_clusters.h"
 #include "client/cli/monitoring/endpoint_race.h"
 #include "client/cli/monitoring/heat_text.h"
 
@@ -91,6 +93,11 @@ int TopHeatMap(const Context& context) {
   const Streams& streams = context.streams;
   absl::StatusOr<GetHeatMapRequest> request = HeatRequestOf(line);
   if (!request.ok()) return context.FailUsage(request.status());
+  if (context.options.cluster_id == 0) {
+    const absl::Status mixed =
+        AskEndpointsForClusters(context.options, std::chrono::milliseconds(500)).mixed;
+    if (!mixed.ok()) return context.Fail(mixed, false);
+  }
   CollectionNames names;
   if (line.Has("collection")) {
     const auto found = Admin(context.options).GetCollection(line.Text("collection"));
@@ -114,9 +121,13 @@ int TopHeatMap(const Context& context) {
     }
     const auto map = FetchHeatMap(context.options, *request, &names);
     if (!map.ok()) return context.Fail(map.status(), false);
-    context.Write(HeatMapJson(*map, names, style.measure),
-                  (live ? kClearScreen : "") + HeatMapText(*map, names, style));
-    if (!live || !streams.out->good()) return kDone;
+    if (context.json) {
+      context.Write(HeatMapJson(*map, names, style.measure), "");
+    } else {
+      *streams.raw_out << (live ? kClearScreen : "") + HeatMapText(*map, names, style)
+                       << std::flush;
+    }
+    if (!live || !streams.raw_out->good()) return kDone;
     context.status_line->ExpectSilence();
     std::this_thread::sleep_for(kHeatRefresh);
   }

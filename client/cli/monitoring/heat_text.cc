@@ -20,7 +20,8 @@
 #include "api/text/amounts.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/time_flags.h"
-#include "client/cli/monitoring/problem_text.h"
+#include "client/output/output.h"
+#include "client/output/terminal_text.h"
 
 namespace rasputin::client {
 namespace {
@@ -195,7 +196,8 @@ class HeatDrawing {
   }
 
   std::string Escaped(const std::string& key) const {
-    return style_.hex || style_.utf8 ? Printable(Show(key, style_.hex)) : absl::CHexEscape(key);
+    return style_.hex || style_.utf8 ? EscapeForTerminal(Show(key, style_.hex))
+                                     : absl::CHexEscape(key);
   }
 
   // Of a key that is too long, this shows the part in which it differs from its neighbour.

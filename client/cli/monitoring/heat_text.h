@@ -30,6 +30,7 @@ using CollectionNames = std::map<uint64_t, std::string>;
 // Returns how many columns of time fit into lines of this width.
 uint32_t HeatColumnsFor(size_t width);
 
+// Keys and names are escaped, so the only control sequences are those of the colours.
 std::string HeatMapText(const admin::v1::GetHeatMapResponse& map, const CollectionNames& names,
                         const HeatStyle& style);
 Json HeatMapJson(const admin::v1::GetHeatMapResponse& map, const CollectionNames& names,

@@ -59,7 +59,8 @@ int Top(const Context& context) {
     const auto loads = admin.ListLoads(static_cast<uint32_t>(*rows));
     if (!loads.ok()) return context.Fail(loads.status(), false);
     const Printout top = TopOf(*loads, *rows, Context::NowMs());
-    context.Write(top.json, live ? kClearScreen + top.text : top.text);
+    if (live) *context.streams.raw_out << kClearScreen;
+    context.Write(top.json, top.text);
     if (!live || !context.streams.out->good()) return kDone;
     context.status_line->ExpectSilence();
     std::this_thread::sleep_for(kRefresh);
