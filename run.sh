@@ -65,8 +65,10 @@ if $etcd && ((first_ports[0] > 65497)); then
   usage_error "with --etcd, give a port up to 65497 after --base-port"
 fi
 cd "$root"
+export RASPUTIN_SECRET_FILE=""  # These nodes do not know the secret of an installed one.
 
 counts="$folder/NODES"  # Holds the number of nodes, and how many of them were the first ones.
+console_secret="$folder/console-secret"  # The consoles show data only at an address that has it.
 start_timeout_seconds=60
 stop_timeout_seconds=30
 pids=()
@@ -174,7 +176,8 @@ start_node() {  # NODE
   local command=("$rasputind" --listen-host=127.0.0.1 --advertise-host=127.0.0.1
     --peer-port="$(peer_port "$1")" --cli-port="$(client_port "$1")"
     --http-port="$(http_port "$1")" --storage-dir="$home/data" --logfile="$home/log"
-    --memory-percent=$((100 / nodes)) --seed-peers="$(all_of peer_port "$seeds")")
+    --memory-percent=$((100 / nodes)) --seed-peers="$(all_of peer_port "$seeds")"
+    --tls=off --console-secret-file="$console_secret")
   if $etcd; then command+=(--etcd-keyspace=etcd --etcd-ports="$(etcd_port "$1")"); fi
   printf '#!/bin/bash\n# Starts node %s again; Ctrl-C stops it.\nexec %s\n' "$1" \
     "$(printf '%q ' "${command[@]}")" >"$home/start.sh"
@@ -265,6 +268,9 @@ count_nodes
 refuse_ports_in_use
 if $fresh; then rm -rf "$folder"/node[1-9] "$folder"/node[1-9].log; fi
 echo "$nodes $seeds" >"$counts"
+if $fresh || [[ ! -s "$console_secret" ]]; then
+  (umask 077 && od -An -N16 -tx1 /dev/urandom | tr -d ' ' >"$console_secret")
+fi
 trap stop_nodes EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
@@ -284,10 +290,11 @@ done
 $check && { echo "run.sh: $nodes nodes answered as they should"; exit 0; }
 echo
 for ((node = 1; node <= nodes; node++)); do
-  echo "node $node: clients 127.0.0.1:$(client_port "$node"), http://127.0.0.1:$(http_port "$node")/," \
+  echo "node $node: clients 127.0.0.1:$(client_port "$node"), HTTP 127.0.0.1:$(http_port "$node")," \
     "peers 127.0.0.1:$(peer_port "$node"), process ${pids[node - 1]}," \
     "started again by ${folder#"$root"/}/node$node/start.sh"
 done
+echo "Console: http://127.0.0.1:$(http_port 1)/#secret=$(<"$console_secret")"
 echo "Try: ${rasputin#"$root"/} --endpoints $(all_of client_port "$nodes") kv set key value"
 if $etcd; then echo "Try: etcdctl --endpoints $(all_of etcd_port "$nodes") put key value"; fi
 echo "Data and logs are under ${folder#"$root"/}/. Ctrl-C stops all nodes and keeps the data."

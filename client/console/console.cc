@@ -10,6 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "client/console/console_secret.h"
 #include "client/console/data_page.h"
 #include "client/console/data_question.h"
 #include "client/console/page_files.h"
@@ -102,7 +103,9 @@ void Console::Handle(const HttpRequest& request, const HttpReply& reply) {
     return ReplyWith(reply, HttpResponse{404, "text/plain; charset=utf-8",
                                          "There is no such page. The console is at /.\n"});
   }
-  const ConsoleKeys keys = KeysFor(request);
+  const ConsoleKeys keys = MatchesConsoleSecret(request.secret, options_.secret)
+                               ? ConsoleKeys::kShown
+                               : ConsoleKeys::kHidden;
   if (request.cross_origin) {
     return ReplyWith(
         reply, RenderConsoleError(
@@ -113,14 +116,6 @@ void Console::Handle(const HttpRequest& request, const HttpReply& reply) {
   const absl::StatusOr<ConsoleQuestion> question = ParseConsoleQuestion(name, request.query);
   if (question.ok()) return Ask(*question, keys, reply);
   ReplyWith(reply, RenderConsoleError(question.status().code(), question.status().message(), keys));
-}
-
-ConsoleKeys Console::KeysFor(const HttpRequest& request) const {
-  const absl::string_view address = options_.own_address;
-  const absl::string_view own_host = address.substr(0, address.rfind(':'));
-  const bool own = !request.host.empty() && absl::EqualsIgnoreCase(request.host, own_host);
-  return options_.shows_keys && (own || IsAddressOrLocalhost(request.host)) ? ConsoleKeys::kShown
-                                                                            : ConsoleKeys::kHidden;
 }
 
 void Console::Ask(const ConsoleQuestion& question, ConsoleKeys keys, const HttpReply& reply) {
@@ -152,14 +147,10 @@ void Console::Browse(const HttpRequest& request, ConsoleKeys keys, const HttpRep
   const auto refuse = [&](absl::StatusCode code, absl::string_view sentence) {
     ReplyWith(reply, RenderConsoleError(code, sentence, keys));
   };
-  // A firewall may admit to this port, as for Prometheus, whom it keeps from the clients' port.
-  if (keys == ConsoleKeys::kHidden || !request.local) {
+  if (keys == ConsoleKeys::kHidden) {
     return refuse(absl::StatusCode::kPermissionDenied,
-                  "This address cannot tell whether you may read data. Run `rasputin console` on "
-                  "your own machine, and open the address that it prints.");
-  }
-  if (!request.marked) {
-    return refuse(absl::StatusCode::kPermissionDenied, "Send the header `Rasputin-Console: 1`.");
+                  "This address has no valid secret. Open the one that `./run.sh` or "
+                  "`rasputind --dev` has printed, or run `rasputin console` on your own machine.");
   }
   const absl::StatusOr<DataQuestion> question = ParseDataQuestion(request.query);
   if (!question.ok()) return refuse(question.status().code(), question.status().message());

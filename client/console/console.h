@@ -4,8 +4,9 @@
 // Equal questions share one call, whose answer is kept for a second. Each topic has its own limit
 // of questions, so a topic whose calls hang does not hinder the others.
 //
-// Stored data goes only to a caller who could read it anyway: keys must be shown to him, he must be
-// on this machine, and the request must come from this page. Its calls are not shared.
+// Keys, names and stored data go only to a request that has the secret (console_secret.h). Where a
+// request comes from proves nothing, because a proxy or a tunnel may have passed it on. The calls
+// for stored data are not shared.
 //
 // Only the HTTP server's thread may call Handle. It also makes the JSON.
 
@@ -47,11 +48,7 @@ class Console {
   static constexpr int kDataCallsMax = 8;     // So many calls for stored data may be under way.
 
   struct Options {
-    // If this is false, nobody sees keys. Otherwise those do who reach the port by an IP address,
-    // as `localhost` or as the host of `own_address`. A foreign web page cannot, even if its DNS
-    // name leads here.
-    bool shows_keys = false;
-    std::string own_address;  // It has the form HOST:PORT, and may be empty.
+    std::string secret;  // If it is empty, nobody sees keys, names or stored data.
     std::function<Time()> now = std::chrono::steady_clock::now;  // Any thread may call it.
   };
 
@@ -63,7 +60,6 @@ class Console {
  private:
   class SharedCall;
 
-  ConsoleKeys KeysFor(const HttpRequest& request) const;
   void Ask(const ConsoleQuestion& question, ConsoleKeys keys, const HttpReply& reply);
   void Browse(const HttpRequest& request, ConsoleKeys keys, const HttpReply& reply);
   // Forgets the answers that are too old, and returns whether one more call may be started.

@@ -21,6 +21,8 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 using ::testing::StartsWith;
 
+constexpr char kSecretOfConsole[] = "5ec2e7";
+
 // Stands for the HTTP server, which makes the answer only when it wants it.
 class Asked {
  public:
@@ -44,36 +46,35 @@ class ConsoleTest : public ::testing::Test {
     Console::Done done;
   };
 
-  void SetUp() override { Open(/*shows_keys=*/true); }
+  void SetUp() override { Open(kSecretOfConsole); }
 
-  void Open(bool shows_keys) {
-    console_ = std::make_unique<Console>(
-        Console::Options{shows_keys, "Node1.internal:7770", [this] { return now_; }},
-        [this](const auto& path, auto request, auto done) {
-          calls_.push_back({path, request, done});
-        });
+  void Open(const std::string& secret) {
+    console_ = std::make_unique<Console>(Console::Options{secret, [this] { return now_; }},
+                                         [this](const auto& path, auto request, auto done) {
+                                           calls_.push_back({path, request, done});
+                                         });
   }
 
   Asked Get(const std::string& path, const std::string& query = "",
-            const std::string& host = "localhost") {
+            const std::string& secret = kSecretOfConsole) {
     Asked asked;
-    console_->Handle({path, query, host, false}, asked.reply());
+    console_->Handle({path, query, secret}, asked.reply());
     return asked;
   }
 
-  // The request is as the page sends it, apart from the given host and further headers.
+  // The request is as the page sends it, apart from the given headers and secret.
   Asked Browse(const std::string& query, const std::string& headers = "Host: localhost:1",
-               bool from_loopback = true) {
-    RequestReader reader(from_loopback);
+               const std::string& secret = kSecretOfConsole) {
+    RequestReader reader;
     EXPECT_TRUE(reader.Add(absl::StrCat("GET /console/data?", query, " HTTP/1.1\r\n", headers,
-                                        "\r\nRasputin-Console: 1\r\n\r\n")));
+                                        "\r\nRasputin-Console: ", secret, "\r\n\r\n")));
     Asked asked;
     console_->Handle(reader.request(), asked.reply());
     return asked;
   }
 
-  bool SeesNames(const std::string& host) {
-    const Asked asked = Get("/console/collections", "", host);
+  bool SeesNames(const std::string& secret) {
+    const Asked asked = Get("/console/collections", "", secret);
     admin::v1::ListCollectionsResponse list;
     list.add_collections()->set_name("orders");
     calls_.back().done(list.SerializeAsString());
@@ -169,33 +170,33 @@ TEST_F(ConsoleTest, ACallMayEndAtOnceOrAfterTheConsole) {
   EXPECT_EQ(late.code(), 200);
 }
 
-TEST_F(ConsoleTest, AForeignHostSeesNoNamesEvenInAKeptAnswer) {
-  for (const char* host : {"localhost", "10.0.0.1", "::1", "node1.internal"}) {
-    EXPECT_TRUE(SeesNames(host)) << host;
-  }
-  for (const char* host : {"", "example.org", "node1.internal.example.org", "node1"}) {
-    EXPECT_FALSE(SeesNames(host)) << host;
+TEST_F(ConsoleTest, NobodyWithoutTheSecretSeesNamesEvenInAKeptAnswer) {
+  EXPECT_TRUE(SeesNames(kSecretOfConsole));
+  for (const char* secret : {"", "1", "5ec2e", "5ec2e8", "5ec2e77"}) {
+    EXPECT_FALSE(SeesNames(secret)) << secret;
   }
   EXPECT_EQ(calls_.size(), 1u);
 }
 
-TEST_F(ConsoleTest, DataGoesOnlyToThePageItselfOnThisMachine) {
-  for (const char* header :
-       {"Origin: http://localhost:2", "Origin: null", "Sec-Fetch-Site: same-site",
-        "Sec-Fetch-Site: cross-site", "X-Forwarded-For: 10.0.0.1"}) {
+TEST_F(ConsoleTest, DataGoesOnlyToThePageItselfWithTheSecret) {
+  for (const char* header : {"Origin: http://localhost:2", "Origin: null",
+                             "Sec-Fetch-Site: same-site", "Sec-Fetch-Site: cross-site"}) {
     EXPECT_EQ(Browse("view=keys", absl::StrCat("Host: localhost:1\r\n", header)).code(), 403)
         << header;
   }
-  EXPECT_EQ(Browse("view=keys", "Host: example.org").code(), 403);
-  EXPECT_EQ(Browse("view=keys", "Host: localhost", /*from_loopback=*/false).code(), 403);
+  for (const char* secret : {"", "1", "5ec2e8"}) {
+    const Asked asked = Browse("view=keys&secret=5ec2e7", "Host: 127.0.0.1", secret);
+    EXPECT_EQ(asked.code(), 403) << secret;
+    EXPECT_THAT(asked.response()->body, HasSubstr("rasputin console"));
+  }
   EXPECT_EQ(Browse("view=keys&name=6").code(), 400);
   EXPECT_EQ(Browse("view=other").code(), 400);
   EXPECT_TRUE(calls_.empty());
   Browse("view=keys",
          "Host: localhost:1\r\nOrigin: http://localhost:1\r\nSec-Fetch-Site: same-origin");
   EXPECT_EQ(calls_.size(), 1u);
-  Open(/*shows_keys=*/false);
-  EXPECT_EQ(Browse("view=keys").code(), 403);
+  Browse("view=keys", "Host: example.org\r\nX-Forwarded-For: 10.0.0.1");
+  EXPECT_EQ(calls_.size(), 2u);
 }
 
 TEST_F(ConsoleTest, AHugeValueIsCutAndThePageGoesOnBehindIt) {
@@ -212,10 +213,11 @@ TEST_F(ConsoleTest, AHugeValueIsCutAndThePageGoesOnBehindIt) {
   EXPECT_THAT(asked.response()->body, HasSubstr(R"("next":{"start":"61ff3c00")"));
 }
 
-TEST_F(ConsoleTest, NobodySeesNamesWhereKeysAreHidden) {
-  Open(/*shows_keys=*/false);
-  for (const char* host : {"localhost", "127.0.0.1", "node1.internal"}) {
-    EXPECT_FALSE(SeesNames(host)) << host;
+TEST_F(ConsoleTest, AConsoleWithoutASecretShowsNobodyNamesOrData) {
+  Open("");
+  for (const char* secret : {"", "1", kSecretOfConsole}) {
+    EXPECT_FALSE(SeesNames(secret)) << secret;
+    EXPECT_EQ(Browse("view=keys", "Host: localhost", secret).code(), 403) << secret;
   }
 }
 

@@ -23,6 +23,7 @@
 #include "client/cli/monitoring/console_calls.h"
 #include "client/cli/monitoring/console_gate.h"
 #include "client/console/console.h"
+#include "client/console/console_secret.h"
 #include "client/console/http/http_server.h"
 
 namespace rasputin::client {
@@ -84,7 +85,7 @@ int ServeConsole(const Context& context) {
 
   ConsoleCalls calls(admin, context.options);
   Console::Options shown;
-  shown.shows_keys = true;
+  shown.secret = *secret;
   Console console(shown, [&calls](const auto& path, auto request, auto done) {
     calls.Start(path, std::move(request), std::move(done));
   });

@@ -2,12 +2,8 @@
 
 #include "client/console/http/http_request.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-
 #include <algorithm>
 #include <iterator>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -22,22 +18,19 @@ constexpr char kOtherMethod[] = "Use GET or HEAD.";
 constexpr char kLongTarget[] = "The address is longer than 48 KiB. Shorten it.";
 // This is room for what stands beside a target or a header's value in its line.
 constexpr size_t kRestOfLineBytes = 32;
-constexpr absl::string_view kKeptHeaders[] = {
-    "host",      "origin",          "sec-fetch-site", "rasputin-console",
-    "forwarded", "x-forwarded-for", "x-real-ip",      "via"};
+constexpr absl::string_view kKeptHeaders[] = {"host", "origin", "sec-fetch-site",
+                                              "rasputin-console"};
 
-// Returns the host of `HOST[:PORT]`, or no value if the text has another form (RFC 9110, 7.2).
-std::optional<std::string> HostOfAuthority(absl::string_view text) {
+// Returns whether the text has the form `HOST[:PORT]` (RFC 9110, 7.2). The host may be empty.
+bool IsHttpAuthority(absl::string_view text) {
   const size_t last = text.find_last_not_of("0123456789");
   if (last != absl::string_view::npos && text[last] == ':') text = text.substr(0, last);
   const bool bracketed = absl::StartsWith(text, "[") && absl::EndsWith(text, "]");
   if (bracketed) text = text.substr(1, text.size() - 2);
-  const bool valid = std::all_of(text.begin(), text.end(), [&](char letter) {
+  return std::all_of(text.begin(), text.end(), [&](char letter) {
     return absl::ascii_isalnum(letter) || absl::StrContains("-._~%!$&'()*+,;=", letter) ||
            (bracketed && letter == ':');
   });
-  if (!valid) return std::nullopt;
-  return absl::AsciiStrToLower(text);
 }
 
 HttpParser NewHeadParser() {
@@ -51,9 +44,7 @@ HttpParser NewHeadParser() {
 
 }  // namespace
 
-RequestReader::RequestReader(bool from_loopback) : parser_(NewHeadParser()) {
-  request_.local = from_loopback;
-}
+RequestReader::RequestReader() : parser_(NewHeadParser()) {}
 
 bool RequestReader::Add(absl::string_view bytes) {
   using Event = HttpParser::Event;
@@ -99,14 +90,11 @@ void RequestReader::TakeFault() {
 
 void RequestReader::TakeHead() {
   ended_ = true;
-  // RFC 9112 demands the header, but the probes of load balancers often lack it. Without it, a
-  // request names no host that the console would show data to.
+  // RFC 9112 demands the header, but the probes of load balancers often lack it.
   if (host_headers_ > 1) return Refuse(400, "Send the header Host only once.");
-  const auto host = HostOfAuthority(headers_["host"]);
-  if (!host.has_value() || headers_["host"].size() > kHeaderBytesMax) {
+  if (!IsHttpAuthority(headers_["host"]) || headers_["host"].size() > kHeaderBytesMax) {
     return Refuse(400, "The header Host must have the form HOST or HOST:PORT.");
   }
-  request_.host = *host;
   if (parser_.message().method != "GET" && !request_.head_only) return Refuse(405, kOtherMethod);
   TakeSender();
   TakeTarget();
@@ -122,10 +110,7 @@ void RequestReader::TakeSender() {
   const bool other_site = has("sec-fetch-site") && value("sec-fetch-site") != "same-origin" &&
                           value("sec-fetch-site") != "none";
   request_.cross_origin = other_origin || other_site;
-  request_.marked = has("rasputin-console");
-  if (has("forwarded") || has("x-forwarded-for") || has("x-real-ip") || has("via")) {
-    request_.local = false;
-  }
+  request_.secret = headers_["rasputin-console"];
 }
 
 void RequestReader::TakeTarget() {
@@ -133,11 +118,12 @@ void RequestReader::TakeTarget() {
       absl::StrSplit(parser_.message().target, absl::MaxSplits('?', 1));
   absl::string_view path = parts.first;
   if (absl::StartsWithIgnoreCase(path, "http://")) {
-    // The host of an absolute target overrides the header (RFC 9112, 3.2.2).
+    // A server must accept an absolute target (RFC 9112, 3.2.2).
     path.remove_prefix(path.find("//") + 2);
     const absl::string_view authority = path.substr(0, path.find('/'));
-    request_.host = HostOfAuthority(authority).value_or("");
-    if (request_.host.empty()) return Refuse(400, "The address names no valid host.");
+    if (authority.empty() || authority[0] == ':' || !IsHttpAuthority(authority)) {
+      return Refuse(400, "The address names no valid host.");
+    }
     path = authority == path ? "/" : path.substr(authority.size());
   }
   if (!absl::StartsWith(path, "/")) return Refuse(400, "Begin the address with / or http://.");
@@ -149,13 +135,6 @@ void RequestReader::Refuse(int code, const char* sentence) {
   ended_ = true;
   refusal_code_ = code;
   refusal_ = sentence;
-}
-
-bool IsAddressOrLocalhost(const std::string& host) {
-  if (host.find('\0') != std::string::npos) return false;
-  in6_addr address{};
-  return host == "localhost" || inet_pton(AF_INET, host.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &address) == 1;
 }
 
 }  // namespace rasputin::client

@@ -19,17 +19,11 @@ namespace rasputin::client {
 // No part is percent-decoded.
 struct HttpRequest {
   std::string path;
-  std::string query;  // This is what follows the question mark.
-  // It comes from an absolute target or else from the header Host, and is given in lower case,
-  // without port and brackets.
-  std::string host;
+  std::string query;   // This is what follows the question mark.
+  std::string secret;  // It is the value of the header Rasputin-Console.
   bool head_only = false;
   // The header Origin or Sec-Fetch-Site says that a page of another origin has caused the request.
   bool cross_origin = false;
-  // It has the header Rasputin-Console, which no browser lets a page of another origin send here.
-  bool marked = false;
-  // It came over the loopback, and no header says that a proxy has passed it on.
-  bool local = false;
 };
 
 class RequestReader {
@@ -38,7 +32,7 @@ class RequestReader {
   static constexpr size_t kHeaderBytesMax = 8 << 10;   // It limits those that are kept.
   static constexpr size_t kHeadBytesMax = 1 << 20;
 
-  explicit RequestReader(bool from_loopback = false);
+  RequestReader();
 
   // Takes the next bytes. Returns true once the request is complete or refused.
   bool Add(absl::string_view bytes);
@@ -64,10 +58,6 @@ class RequestReader {
   int refusal_code_ = 0;
   const char* refusal_ = "";
 };
-
-// Returns whether a request's host is an IP address or `localhost`. Nobody can point such a name at
-// this machine by changing a DNS record.
-bool IsAddressOrLocalhost(const std::string& host);
 
 }  // namespace rasputin::client
 

@@ -7,7 +7,6 @@
 #include "client/console/http/http_server.h"
 
 #include <errno.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
 #include <string.h>
@@ -45,17 +44,6 @@ constexpr char kFixedHeaders[] =
     "Referrer-Policy: no-referrer\r\n"
     "X-Content-Type-Options: nosniff\r\n"
     "X-Frame-Options: DENY\r\n";
-
-bool IsFromLoopback(const sockaddr_storage& peer) {
-  constexpr uint8_t kLoopbackNet = 127;
-  if (peer.ss_family == AF_INET) {
-    return ntohl(reinterpret_cast<const sockaddr_in&>(peer).sin_addr.s_addr) >> 24 == kLoopbackNet;
-  }
-  const in6_addr& address = reinterpret_cast<const sockaddr_in6&>(peer).sin6_addr;
-  return peer.ss_family == AF_INET6 &&
-         (IN6_IS_ADDR_LOOPBACK(&address) ||
-          (IN6_IS_ADDR_V4MAPPED(&address) && address.s6_addr[12] == kLoopbackNet));
-}
 
 std::string EncodeHead(const HttpResponse& response) {
   const std::string date =
@@ -254,10 +242,7 @@ HttpServer::Loop::Connections::iterator HttpServer::Loop::End(Connections::itera
 
 void HttpServer::Loop::Accept(int listen_fd) {
   for (int accepted = 0; accepted < kAcceptedPerRound; ++accepted) {
-    sockaddr_storage peer{};
-    socklen_t size = sizeof(peer);
-    const int fd =
-        accept4(listen_fd, reinterpret_cast<sockaddr*>(&peer), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int fd = accept4(listen_fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE)) {
       // The listener stays readable, so do not spin on it if nobody can make room.
       if (MakeRoom()) continue;
@@ -269,7 +254,6 @@ void HttpServer::Loop::Accept(int listen_fd) {
     if (connections_.size() >= options_.connections_max) MakeRoom();
     Connection& connection = connections_[next_id_++];
     connection.fd = fd;
-    connection.reader = RequestReader(IsFromLoopback(peer));
     connection.phase_ends = SteadyClock::now() + options_.request_time_max;
   }
 }

@@ -205,7 +205,7 @@ TEST_F(HttpServerTest, AnotherThreadAnswersLaterWithHeadersAndALongBody) {
   const int fd = Send("GET /late?a=1 HTTP/1.1\r\nHost: node1:80\r\n\r\n");
   shutdown(fd, SHUT_WR);
   const auto [request, reply] = AwaitRequest(0);
-  EXPECT_EQ(request.path + " " + request.query + " " + request.host, "/late a=1 node1");
+  EXPECT_EQ(request.path + " " + request.query, "/late a=1");
   EXPECT_THAT(Exchange("GET /healthz HTTP/1.0\r\n\r\n"), HasSubstr("200 OK"));
 
   std::string body;

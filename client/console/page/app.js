@@ -6,7 +6,7 @@ import {showCalls} from './calls.js';
 import {Cluster} from './cluster.js';
 import {showData} from './data.js';
 import {byId, html, quiet, show} from './dom.js';
-import {Feed, readCollections} from './feed.js';
+import {Feed, readCollections, takeSecret} from './feed.js';
 import {Heat} from './heat.js';
 import {HeatPicture} from './heat_picture.js';
 import {rangeDetails} from './range.js';
@@ -28,6 +28,7 @@ const feeds = {
   range: new Feed(showAll),
   calls: new Feed(showAll),
 };
+const dialog = byId('range-dialog');
 // `ranges` is the number of ranges in the row that was clicked.
 let selected = {id: '', ranges: 1};
 let heat = null;
@@ -79,7 +80,7 @@ function showChoices(cluster) {
 }
 
 function showRange(cluster) {
-  if (!byId('range-dialog').open) return;
+  if (!dialog.open) return;
   const feed = feeds.range;
   show('range-title', `Range ${selected.id}`);
   show('range',
@@ -129,11 +130,11 @@ function followCalls() {
 
 function openPage() {
   const page = ['#calls', '#data'].includes(location.hash) ? location.hash : '#cluster';
+  takeSecret(page);
   byId('parts').hidden = page !== '#cluster';
   byId('calls-page').hidden = page !== '#calls';
   byId('data-page').hidden = page !== '#data';
   for (const link of document.querySelectorAll('nav a')) {
-    link.className = link.hash === page ? 'current' : '';
     link.ariaCurrent = link.hash === page ? 'page' : null;
   }
   followCalls();
@@ -144,13 +145,12 @@ function openRange(id, ranges = 1) {
   selected = {id, ranges};
   feeds.range.follow(`range?${new URLSearchParams({range_id: id})}`, PAUSE_MS);
   byId('tooltip').hidden = true;
-  if (!byId('range-dialog').open) byId('range-dialog').showModal();
+  if (!dialog.open) dialog.showModal();
   showRange(new Cluster(feeds));
   showAll();
 }
 
-// Browsers offer the clipboard only to pages from the loopback or with TLS. Others copy a
-// selection.
+// Only pages from the loopback or with TLS get the clipboard. Others copy a selection.
 async function copy(button) {
   const code = button.previousElementSibling;
   getSelection().selectAllChildren(code);
@@ -191,8 +191,8 @@ function onClick(event) {
   if (row) openRange(row.range_id, row.ranges);
   else if (button?.dataset.range) openRange(button.dataset.range);
   else if (button?.hasAttribute('data-copy')) copy(button);
-  else if (button?.id === 'close') byId('range-dialog').close();
-  else if (event.target.id === 'range-dialog' && event.offsetX < 0) byId('range-dialog').close();
+  else if (button?.id === 'close') dialog.close();
+  else if (event.target === dialog && event.offsetX < 0) dialog.close();
 }
 
 document.addEventListener('click', onClick);
@@ -201,8 +201,8 @@ byId('heat').addEventListener('pointermove', showTooltip);
 byId('heat').addEventListener('pointerleave', () => byId('tooltip').hidden = true);
 byId('choices').addEventListener('change', followMap);
 byId('figures').addEventListener('toggle', showAll);
-byId('range-dialog').addEventListener('close', () => {
-  if (!byId('range-dialog').open) feeds.range.follow('');
+dialog.addEventListener('close', () => {
+  if (!dialog.open) feeds.range.follow('');
 });
 byId('calls-span').addEventListener('change', followCalls);
 addEventListener('hashchange', openPage);
@@ -213,6 +213,6 @@ setInterval(() => Object.values(feeds).some((feed) => feed.stale) && showAll(), 
 // `rasputin console` serves the page below a secret path, and has no other pages.
 byId('pages').hidden = location.pathname !== '/';
 
+openPage();
 for (const name of ['overview', 'problems', 'collections']) feeds[name].follow(name, PAUSE_MS);
 followMap();
-openPage();

@@ -2,7 +2,7 @@
 //
 // It asks only when the reader acts. Names and values are bytes, and are shown as escaped text.
 
-import {byId, command, html, quiet, show, table} from './dom.js';
+import {byId, html, quiet, show, table} from './dom.js';
 import {read} from './feed.js';
 import {bytesText, count, hex, keyText, moment, size, textBytes} from './text.js';
 
@@ -145,11 +145,9 @@ export function showData(cluster, {collections: feed}) {
   }
   trail = [];
   ++asked;
-  show('found', cluster.keysHidden ?
-      [quiet('This address shows no data. To read with your own rights, run:'),
-       command('rasputin console')] :
-      quiet(feed.data ? 'You may read no collection. Ask for the right to read one.' :
-                        feed.error || 'Asking the node…'));
+  show('found', quiet(cluster.keysHidden ? 'This address shows no data.' :
+      feed.data ? 'You may read no collection. Ask for the right to read one.' :
+      feed.error || 'Asking the node…'));
 }
 
 byId('found').addEventListener('click', act);

@@ -6,6 +6,14 @@ const PATIENCE_MS = 15000;
 // An answer is stale when the next one is so much overdue.
 const OVERDUE_MS = 8000;
 
+let secret = history.state ?? '';
+
+// Moves a secret from the address bar into state that outlasts a reload.
+export function takeSecret(page) {
+  secret = /^#secret=(\w+)/.exec(location.hash)?.[1] ?? secret;
+  history.replaceState(secret, '', page);
+}
+
 export class Feed {
   data = null;
   // A sentence if the last request failed.
@@ -81,11 +89,11 @@ export async function readCollections(path, signal) {
 export async function read(path, signal) {
   let response;
   try {
-    response = await fetch(`console/${path}`,
-                           {signal, cache: 'no-store', headers: {'Rasputin-Console': '1'}});
+    const headers = {'Rasputin-Console': secret};
+    response = await fetch(`console/${path}`, {signal, cache: 'no-store', headers});
     const body = await response.json();
     if (response.ok) {
-      const keysHidden = response.headers.get('Rasputin-Keys') === 'hidden';
+      const keysHidden = response.headers.has('Rasputin-Keys');
       const shortened = response.headers.has('Rasputin-Shortened');
       return {data: body, keysHidden, shortened, receivedMs: Date.now()};
     }

@@ -142,8 +142,8 @@ function notices(cluster, feeds) {
         html('p', 'If this is a new cluster, start all its nodes and then run this once:'),
         command('rasputin cluster init')),
     cluster.keysHidden && notice('hidden', html('p', html('b', 'Keys and names are hidden, '),
-        'because this address cannot tell who you are. To see them, run this on your own ' +
-        'machine, and open the address that it prints:'), command('rasputin console')),
+        'because this address has no valid secret. Open the one that ./run.sh or ' +
+        'rasputind --dev has printed, or get one with:'), command('rasputin console')),
     Object.values(feeds).some((feed) => feed.data && feed.shortened) && notice('shortened',
         'The cluster has more to tell than fits into one answer, so some details are left out.'),
   ];

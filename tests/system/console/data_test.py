@@ -20,6 +20,7 @@ from selenium.webdriver.support.select import Select
 from tests.harness import network
 from tests.harness.callers import PATIENCE_SECONDS
 from tests.harness.programs import TODAY
+from tests.system.console.secret import CONSOLE_SECRET, FRAGMENT, WITH_SECRET
 from tests.system.console.stage import Load, PageCase
 from tests.system.security.cluster import grant
 
@@ -38,7 +39,7 @@ ALL_KEYS = "console/data?view=keys"
 
 def status_of(url, **headers):
     """Returns the status of a request that is like those of the page, apart from the headers."""
-    request = urllib.request.Request(url, headers={"Rasputin-Console": "1", **headers})
+    request = urllib.request.Request(url, headers={**WITH_SECRET, **headers})
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
         with opener.open(request, timeout=PATIENCE_SECONDS) as answer:
@@ -57,8 +58,7 @@ class EmptyPage(http.server.BaseHTTPRequestHandler):
 
 class Pages(PageCase):
     def start(self, tls):
-        self.cluster = self.new_cluster(1)
-        self.cluster.found(tls=tls)
+        self.cluster = self.found_single(tls)
         client = self.new_client(self.cluster.endpoint(0), self.cluster.root if tls else None)
         for key, value in PAIRS.items():
             client.ok("KvService/Set", key=key, value=value)
@@ -70,6 +70,10 @@ class Pages(PageCase):
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True))
         self.addCleanup(console.kill)
         return console.stdout.readline().strip()
+
+    def open_data(self, url):
+        self.browser.open(url)
+        self.browser.find("nav a[href='#data']").click()
 
     def shoot(self, name):
         """Checks the page for what no data may cause, and saves a picture of it."""
@@ -121,8 +125,8 @@ class Pages(PageCase):
         client.ok("KvService/Set", collection="last", key=b"far", value=b"away")
         listed = self.cluster.cli("collection", "ls").stdout.decode()
         self.assertCountEqual(re.findall(r"tenant-\d+", listed), names)
-        for url in (self.cluster.page(0, ""), self.start_console()):
-            self.browser.open(url + "#data")
+        for url in (self.cluster.page(0, FRAGMENT), self.start_console()):
+            self.open_data(url)
             self.search("last", "", "far away")
 
     def browse_keys(self):
@@ -152,11 +156,28 @@ class Pages(PageCase):
 
     def test_all_kinds_of_data_stay_text(self):
         self.fill_other_kinds(self.start(tls=False))
-        for url in (self.start_console(), self.cluster.page(0, "")):
-            self.browser.open(url + "#data")
+        for url in (self.start_console(), self.cluster.page(0, FRAGMENT)):
+            self.open_data(url)
             self.browse_keys()
             self.browse_other_kinds()
             self.assertEqual(self.browser.complaints(), [])
+
+    def test_the_secret_opens_the_data_and_is_in_no_address(self):
+        self.start(tls=False)
+        self.open_data(self.cluster.page(0, "#secret=" + "0" * 32))
+        self.await_found("This address shows no data")
+        self.browser.await_text("#notices", r"no valid secret.*run\.sh.*--dev.*rasputin console")
+
+        # The right address is pasted into the same tab, which loads no new page.
+        self.browser.driver.get(self.cluster.page(0, FRAGMENT))
+        self.browser.await_text("#collections", "default")
+        self.browser.find("nav a[href='#data']").click()
+        self.search("default", "secret", SECRET)
+        self.browser.driver.refresh()
+        self.search("default", "secret", SECRET)
+        self.assertEqual(self.browser.driver.current_url, self.cluster.page(0, "#data"))
+        self.assertNotIn(CONSOLE_SECRET, " ".join(self.browser.requests()))
+        self.assertNotIn(CONSOLE_SECRET, self.cluster.said(0))
 
     def test_the_charts_show_calls_and_their_errors(self):
         client = self.start(tls=False)
@@ -178,15 +199,15 @@ class Pages(PageCase):
         origin = f"http://127.0.0.1:{other.server_port}"
         for url in (self.cluster.page(0, ""), self.start_console()):
             self.assertEqual(status_of(url + ALL_KEYS), 200)
-            for header, value in (("Origin", origin), ("Sec-Fetch-Site", "same-site"),
-                                  ("Host", "example.org"), ("X-Forwarded-For", "192.0.2.1")):
+            for header, value in (("Origin", origin), ("Sec-Fetch-Site", "same-site")):
                 self.assertEqual(status_of(url + ALL_KEYS, **{header: value}), 403, header)
             self.browser.open(origin)
             read = self.browser.driver.execute_async_script("""
-                const [url, done] = arguments;
-                Promise.allSettled([{}, {mode: 'no-cors'}, {headers: {'Rasputin-Console': '1'}}]
+                const [url, headers, done] = arguments;
+                Promise.allSettled([{}, {mode: 'no-cors'}, {headers}]
                     .map((options) => fetch(url, options).then((answer) => answer.text())))
-                    .then((all) => done(all.map((one) => one.value ?? '')));""", url + ALL_KEYS)
+                    .then((all) => done(all.map((one) => one.value ?? '')));
+                """, url + ALL_KEYS, WITH_SECRET)
             self.assertEqual(read, ["", "", ""])
             self.browser.driver.execute_async_script("""
                 const frame = document.body.appendChild(document.createElement('iframe'));

@@ -11,6 +11,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 
 from tests.harness import installed, network
 from tests.harness.programs import TODAY
+from tests.system.console.secret import FRAGMENT
 from tests.system.console.stage import Load, PageCase
 
 # Each key begins a range, whose details must show it as given here.
@@ -33,8 +34,7 @@ FOREIGN_ELEMENTS = "body script, img, image, iframe, [onerror]"
 class Keys(PageCase):
     def start(self, tls):
         """Starts a node that has a range under load for each of the keys."""
-        self.cluster = self.new_cluster(1)
-        self.cluster.found(tls=tls)
+        self.cluster = self.found_single(tls)
         client = self.new_client(self.cluster.endpoint(0), self.cluster.root if tls else None)
         self.ranges = {key: client.split(key) for key in KEYS}
         # The key "X" lies in the range of the longest key, which becomes the hot spot.
@@ -89,7 +89,7 @@ class Keys(PageCase):
         channel = self.enterContext(grpc.insecure_channel(self.cluster.endpoint(0), [
             ("grpc.primary_user_agent", AGENT), ("grpc.enable_http_proxy", 0)]))
         channel.unary_unary("/rasputin.admin.v1.ClusterService/GetStatus")(b"", timeout=60)
-        url = self.cluster.page(0, "")
+        url = self.cluster.page(0, FRAGMENT)
         for key, (_, explain, scan) in self.assert_keys_are_text(url).items():
             self.assertIn(f" is in range {self.ranges[key]},", self.run_in_shell(explain))
             self.run_in_shell(scan)

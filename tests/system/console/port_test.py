@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -17,9 +18,11 @@ import threading
 import urllib.parse
 from typing import NamedTuple
 
+from tests.harness import network
 from tests.harness.callers import PATIENCE_SECONDS
-from tests.harness.programs import RASPUTIN
+from tests.harness.programs import RASPUTIN, TODAY
 from tests.harness.waiting import until
+from tests.system.console.secret import CONSOLE_SECRET, WITH_SECRET, secret_flag
 from tests.system.security.cluster import SecurityCase, grant, main
 
 COLLECTION = "zebrafinch"
@@ -28,6 +31,8 @@ LABEL = "pangolinrack"
 KEYS = (b"quokka-in-the-open", b"wombat-\xff\xfe</script>", b"yak" * 2700)
 AGENT = "grpc-python"
 POLLED = ("console/problems", "console/overview", "console/heat", "console/collections")
+VIEWS = ("keys", "keyspace", "streams", "partitions", "records", "objects", "object", "metrics",
+         "cells")
 PAGES = 50
 SILENT = b'"reachable":false'
 
@@ -101,6 +106,11 @@ class PortCase(SecurityCase):
         self.assertEqual({name for client in clients for name in client},
                          {"connections", "open_calls", "calls", "age_seconds"})
         self.assertGreaterEqual(len(pages[2].json()["rows"]), len(KEYS))
+        for view in VIEWS:
+            query = f"view={view}&collection={COLLECTION.encode().hex()}"
+            pages.append(get(f"{base}console/data?{query}", **headers))
+            self.assertEqual(pages[-1].status, 403)
+            self.assertIn(b"rasputin console", pages[-1].body)
         others = [get(base + path, **headers) for path in ("", "replicas", "metrics", "readyz")]
         self.assertEqual({page.status for page in others}, {200})
         secrets = [*KEYS, *(text.encode() for text in (COLLECTION, USER, LABEL, AGENT))]
@@ -148,7 +158,6 @@ class WithTls(PortCase):
         wrong = url[:-2] + ("1/" if url[-2] == "0" else "0/")
         for base in (wrong, f"http://127.0.0.1:{port}/"):
             self.assertEqual({get(base + path).status for path in ("", *POLLED)}, {404})
-        self.assertEqual(get(url + "console/heat", Host=f"example.org:{port}").status, 403)
         self.assertIn("give another --port", cluster.rasputin("console", "--port", port, code=2))
         listening = pathlib.Path("/proc/net/tcp").read_text()
         self.assertIn(f" 0100007F:{port:04X} 00000000:0000 0A ", listening)
@@ -170,15 +179,18 @@ class WithTls(PortCase):
 
 
 class WithoutTls(PortCase):
-    def test_a_browser_is_served_and_a_foreign_host_sees_no_keys(self):
+    def test_a_browser_is_served_and_sees_keys_only_with_the_secret(self):
         cluster = self.new_cluster(1)
-        cluster.found(tls=False)
+        cluster.found(secret_flag(cluster.home), tls=False)
         base = cluster.page(0, "")
         paths = self.fill(cluster.connect(cluster.endpoint(0)))
-        self.assert_shown(base, paths)
-        self.assert_shown(base, paths, Host="localhost:1234", Cookie="c=" + "x" * 100_000)
-        for host in ("example.org", "localhost.example.org", ""):
+        self.assert_shown(base, paths, **WITH_SECRET)
+        self.assert_shown(base, paths, Host="example.org", Cookie="c=" + "x" * 100_000,
+                          **WITH_SECRET)
+        for host in (cluster.http_address(0), "localhost", "example.org", ""):
             self.assert_hidden(base, paths, Host=host)
+        for wrong in ("1", CONSOLE_SECRET[:-1], CONSOLE_SECRET[:-1] + "0"):
+            self.assert_hidden(base, paths, **{"Rasputin-Console": wrong})
 
         self.assertIn(b"<th>leader store", get(base + "replicas").body)
         self.assertIn("error", json.loads(get(base + "console/range?range_id=999").body))
@@ -197,6 +209,65 @@ class WithoutTls(PortCase):
             "X-Content-Type-Options", "Referrer-Policy", "Cache-Control",
             "Cross-Origin-Resource-Policy", "Access-Control-Allow-Origin")],
             ["nosniff", "no-referrer", "no-store", "same-origin", None])
+
+    def start_dev_node(self, folder, *flags):
+        """Returns the address of the console and the secret that the node prints."""
+        node = self.enterContext(subprocess.Popen(
+            [TODAY.rasputind, "--dev", "--end-with-stdin", "--logfile=log", *flags], cwd=folder,
+            env={"TMPDIR": str(folder)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(node.stdin.close)
+        return re.search(r"(http://\S+/)#secret=(\w{32}) ", node.stdout.readline()).groups()
+
+    def test_a_dev_node_prints_a_new_secret_that_each_of_its_stores_demands(self):
+        cluster = self.new_cluster(1)
+        ports = zip(("peer", "cli", "http"), network.free_port_blocks(3))
+        several = ["--stores=2", "--memory-bytes=2GiB",
+                   *(f"--{name}-port={port}" for name, port in ports)]
+        secrets = set()
+        for flags, folders in ((["--free-ports"], [""]), (several, ["", "stores/1/", "stores/2/"])):
+            base, secret = self.start_dev_node(cluster.home, *flags)
+            secrets.add(secret)
+            for url in (f"{base}{folder}console/data?view=keys" for folder in folders):
+                until(lambda: get(url, **{"Rasputin-Console": secret}).status == 200, url)
+                for headers in ({}, WITH_SECRET):
+                    self.assertEqual(get(url, **headers).status, 403)
+            self.assertNotIn(secret, (cluster.home / "log").read_text())
+        self.assertEqual(len(secrets), 2)
+
+    def test_a_secret_that_is_weak_or_of_no_use_is_refused(self):
+        cluster = self.new_cluster(1)
+        (cluster.home / "weak").write_text("cafe\n")
+        for flags, advice in (
+                (["--console-secret-file=weak"], "openssl rand"),
+                (["--console-secret-file=missing"], "missing"),
+                ([secret_flag(cluster.home), f"--certs-dir={cluster.certs_of(0)}"],
+                 "rasputin console")):
+            run = subprocess.run([TODAY.rasputind, "--dev", "--end-with-stdin", *flags], input="",
+                                 cwd=cluster.home, capture_output=True, text=True, check=False)
+            self.assertEqual(run.returncode, 2, run.stderr)
+            self.assertIn(advice, run.stderr)
+
+    def test_the_secret_opens_no_keyspace_that_has_passwords(self):
+        cluster = self.new_cluster(1)
+        port, = network.free_ports(1)
+        cluster.found(secret_flag(cluster.home), "--tls=off", "--etcd-keyspace=guarded",
+                      f"--etcd-ports={port}", tls=False)
+
+        def call_etcd(path, **fields):
+            connection = http.client.HTTPConnection(cluster.host(0), port, timeout=PATIENCE_SECONDS)
+            self.addCleanup(connection.close)
+            try:
+                connection.request("POST", "/v3/" + path, json.dumps(fields))
+                return connection.getresponse().status == 200
+            except ConnectionError:
+                return False
+        url = cluster.page(0, "console/data?view=keyspace&collection=" + b"guarded".hex())
+        until(lambda: call_etcd("auth/user/add", name="root", password="secret"), "the keyspace")
+        self.assertTrue(call_etcd("auth/user/grant", user="root", role="root"))
+        self.assertEqual((get(url).status, get(url, **WITH_SECRET).status), (403, 200))
+        self.assertTrue(call_etcd("auth/enable"))
+        self.assertEqual(get(url, **WITH_SECRET).status, 403)
 
     def test_probes_are_answered_while_pages_poll_and_nodes_are_stopped(self):
         cluster = self.new_cluster(3)

@@ -22,6 +22,7 @@ from selenium.webdriver.support.select import Select
 from tests.harness import network
 from tests.harness.callers import request_of
 from tests.harness.waiting import until
+from tests.system.console.secret import FRAGMENT, secret_flag
 from tests.system.console.stage import Load, PageCase
 
 FLAGS = ("--autopilot=true", "--autopilot-merges-max=0", "--placement=true",
@@ -40,7 +41,7 @@ class Scenes(PageCase):
 
     def test_the_page_says_what_is_going_on(self):
         self.cluster = self.new_cluster(3)
-        self.url = self.cluster.page(0, "")
+        self.url = self.cluster.page(0, FRAGMENT)
         self.no_cluster()
         self.client = self.new_client(self.cluster.endpoint(0))
         self.idle()
@@ -68,7 +69,7 @@ class Scenes(PageCase):
 
     def no_cluster(self):
         for node in self.cluster.seeds:
-            self.cluster.launch(node, *FLAGS, tls=False)
+            self.cluster.launch(node, *FLAGS, secret_flag(self.cluster.home), tls=False)
         self.browser.open(self.url)
         self.browser.await_text("#headline", "^This node has no cluster yet$")
         self.assertEqual(self.browser.texts("#notices code"), ["rasputin cluster init"])

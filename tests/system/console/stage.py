@@ -6,6 +6,7 @@ import urllib.parse
 
 from tests.harness import callers
 from tests.system.console.browser import NARROW, WIDE, Browser
+from tests.system.console.secret import secret_flag
 from tests.system.security.cluster import Cluster
 
 _ROUND_SECONDS = 0.25
@@ -70,6 +71,12 @@ class PageCase(unittest.TestCase):
         self.addCleanup(cluster.close)
         return cluster
 
+    def found_single(self, tls):
+        """Returns a running cluster of one node. Without TLS, its console has the tests' secret."""
+        cluster = self.new_cluster(1)
+        cluster.found(*([] if tls else [secret_flag(cluster.home)]), tls=tls)
+        return cluster
+
     def new_client(self, endpoint, certificates=None):
         client = Client(endpoint, certificates)
         self.addCleanup(client.close)
@@ -84,6 +91,7 @@ class PageCase(unittest.TestCase):
 
     def assert_clean(self, url):
         """The browser has reported nothing, and has asked only for the page and its own paths."""
+        url = urllib.parse.urldefrag(url).url
         self.assertEqual(self.browser.complaints(), [])
         asked = set(self.browser.requests()) - {url, "data:,"}
         self.assertIn(urllib.parse.urljoin(url, "console/overview"), asked)
