@@ -290,9 +290,9 @@ done
 $check && { echo "run.sh: $nodes nodes answered as they should"; exit 0; }
 echo
 for ((node = 1; node <= nodes; node++)); do
-  echo "node $node: clients 127.0.0.1:$(client_port "$node"), HTTP 127.0.0.1:$(http_port "$node")," \
-    "peers 127.0.0.1:$(peer_port "$node"), process ${pids[node - 1]}," \
-    "started again by ${folder#"$root"/}/node$node/start.sh"
+  echo "node $node: clients 127.0.0.1:$(client_port "$node")," \
+    "HTTP 127.0.0.1:$(http_port "$node"), peers 127.0.0.1:$(peer_port "$node")," \
+    "process ${pids[node - 1]}, started again by ${folder#"$root"/}/node$node/start.sh"
 done
 echo "Console: http://127.0.0.1:$(http_port 1)/#secret=$(<"$console_secret")"
 echo "Try: ${rasputin#"$root"/} --endpoints $(all_of client_port "$nodes") kv set key value"
