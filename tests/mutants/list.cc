@@ -168,6 +168,7 @@ constexpr MutantInfo kMutants[] = {
     {111, "rights are enforced before their last page", {kSim, "rights", 100, false}},
     {112, "a store confirms rights before it has saved them", {kSim, "rights", 100, false}},
     {113, "all users share one mask of client ids", {kSim, "rights", 100, false}},
+    {730, "old rights admit stale reads", {kSim, "rights", 100, false}},
     {120,
      "the cluster version is raised though a store has joined since the survey",
      {Instrument::kUpgrades, "", 200, false}},

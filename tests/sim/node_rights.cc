@@ -49,8 +49,12 @@ void NodeRights::Later(RealTime mean, std::function<void()> work) {
 }
 
 void NodeRights::OnRights(server::RightsUpdate update) {
+  const int64_t read_at_seconds = update.read_at.wall_us / 1'000'000;
   process_->copy.Apply(std::move(update));
-  Later(100 * kMicrosecond, [this] { Enforce(); });
+  Later(100 * kMicrosecond, [this, read_at_seconds] {
+    Enforce();
+    process_->holder.Confirm(read_at_seconds);
+  });
 }
 
 void NodeRights::Enforce() {

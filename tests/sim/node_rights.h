@@ -33,6 +33,8 @@ class NodeRights final : private server::RightsPort {
   // These two are valid while the process lives. The first is nullopt without a copy.
   std::optional<uint64_t> enforced() const { return process_->enforced; }
   server::Authenticator& authenticator() { return process_->authenticator; }
+  // Returns when the process last began a read of the rights that it has put in force, or 0.
+  int64_t read_at_seconds() const { return process_->holder.confirmed_at_seconds(); }
   uint64_t saved() const { return Confirmed().revision(); }
 
  private:

@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <iterator>
 #include <optional>
 #include <type_traits>
@@ -15,6 +16,7 @@
 #include "kv/format/command.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/access/call_check.h"
 #include "server/front/access/request_check.h"
 #include "tests/sim/sim_clock.h"
 
@@ -273,8 +275,10 @@ void RightsLoad::Admit(int node, const Request& request) {
   } else {
     credentials.authorization = header;
   }
-  const auto principal = nodes_[static_cast<size_t>(node)]->authenticator().Authenticate(
-      credentials, machine.clock()->At(cluster_->scheduler().now()).wall_us / 1'000'000);
+  const int64_t now_seconds = machine.clock()->At(cluster_->scheduler().now()).wall_us / 1'000'000;
+  const auto principal =
+      nodes_[static_cast<size_t>(node)]->authenticator().Authenticate(credentials, now_seconds);
+  if (principal.ok()) CheckStaleRead(node, by.user, credentials, now_seconds);
   absl::Cord body(request.body);
   absl::Cord results;
   server::Denials denials;
@@ -294,6 +298,26 @@ void RightsLoad::Admit(int node, const Request& request) {
       request.method, std::move(body), random_.Between(10, 4000) * kMillisecond,
       [answered = request.answered](const FrontAnswer& answer) { answered(answer.result); },
       FrontDesk::Admitted(*principal, &(*principal)->caller()));
+}
+
+// Few runs cut a node off for a whole minute. So this asks what the node would do with a stale read
+// if it heard nothing for most of one. The roles here allow no reads, so it asks as for a keyspace,
+// whose keys the front end judges.
+void RightsLoad::CheckStaleRead(int node, const std::string& user,
+                                const server::CallCredentials& credentials, int64_t now_seconds) {
+  NodeRights& rights = *nodes_[static_cast<size_t>(node)];
+  const int64_t then_seconds = now_seconds + 58;
+  server::CallCheck check(&rights.authenticator(), credentials, Rpc::kEtcdSnapshot,
+                          {server::Demand::kEtcdCall, server::Effect::kNone});
+  absl::Cord request;
+  absl::Cord results;
+  server::Denials denials;
+  const bool served = check.Check(then_seconds, &request, &results, &denials).ok();
+  const bool is_fresh = std::abs(then_seconds - rights.read_at_seconds()) <= 60;
+  if (served == (is_fresh || user == client::kRootUser)) return;
+  cluster_->checkers().Report(
+      "Admission", absl::StrCat("store ", node + 1, served ? " would serve " : " would refuse ",
+                                user, " a stale read, against the age of its rights"));
 }
 
 Code RightsLoad::ExpectedVerdict(int node, const Request& request) const {

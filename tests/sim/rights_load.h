@@ -67,6 +67,8 @@ class RightsLoad {
   void CheckChangesOf(const std::string& key);
   void Send(Request request);
   void Admit(int node, const Request& request);
+  void CheckStaleRead(int node, const std::string& user, const server::CallCredentials& credentials,
+                      int64_t now_seconds);
   absl::StatusCode ExpectedVerdict(int node, const Request& request) const;
   std::string SomeUser();
   Credential SomeCredential();

@@ -13,6 +13,7 @@
 #include "api/restores/unfinished_rights.h"
 #include "client/identity/token.h"
 #include "rasputin/storage/v1/access.pb.h"
+#include "server/front/access/stale_reads.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
@@ -91,8 +92,8 @@ Authenticator::Result Authenticator::Authenticate(const CallCredentials& credent
   }
   if (has_token) return ByToken(TokenTextOf(credentials), now_seconds);
   return absl::UnauthenticatedError(
-      "the call has neither a certificate nor a token; get one with `rasputin certs user` or "
-      "`rasputin token create`");
+      "the call has neither a certificate nor a token; get one with `rasputin credential "
+      "create`");
 }
 
 bool Authenticator::AwaitsRights(const CallCredentials& credentials) const {
@@ -108,6 +109,15 @@ bool Authenticator::AwaitsRights(const CallCredentials& credentials) const {
   });
 }
 
+// With a limit of the operator's, Authenticate has already refused every call beyond it.
+bool Authenticator::AllowsStaleReads(const Principal& principal, int64_t now_seconds) const {
+  if (options_.rights_age_max_seconds != 0 || !principal.is_user()) return true;
+  if (AgeOfCopy(now_seconds) <= kStaleReadSeconds) return true;
+  // Root must be able to save data from a node whose cluster is lost.
+  return principal.proof() == Principal::Proof::kCertificate &&
+         principal.caller().user == client::kRootUser;
+}
+
 void Authenticator::Refresh() {
   const uint64_t generation = holder_->generation();
   if (generation == generation_ && by_key_id_.size() + by_token_id_.size() < kRememberedMax) return;
@@ -117,13 +127,15 @@ void Authenticator::Refresh() {
   by_token_id_.clear();
 }
 
+// A clock that was set back must not keep a copy young.
+uint64_t Authenticator::AgeOfCopy(int64_t now_seconds) const {
+  return static_cast<uint64_t>(std::abs(now_seconds - holder_->confirmed_at_seconds()));
+}
+
 absl::Status Authenticator::CheckCopy(int64_t now_seconds) const {
-  const int64_t confirmed_at = holder_->confirmed_at_seconds();
-  if (rights_ == nullptr || confirmed_at < 0) return NoCopyOfRights();
+  if (rights_ == nullptr || holder_->confirmed_at_seconds() < 0) return NoCopyOfRights();
   if (options_.rights_age_max_seconds == 0) return absl::OkStatus();
-  // A clock that was set back must not keep a copy young.
-  const auto age = static_cast<uint64_t>(std::abs(now_seconds - confirmed_at));
-  if (age <= options_.rights_age_max_seconds) return absl::OkStatus();
+  if (AgeOfCopy(now_seconds) <= options_.rights_age_max_seconds) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
       "this node has not confirmed its copy of the rights with the meta range for more than ",
       options_.rights_age_max_seconds,

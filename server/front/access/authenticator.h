@@ -45,7 +45,8 @@ class Authenticator {
  public:
   struct Options {
     bool admits_plaintext = false;
-    uint64_t rights_age_max_seconds = 0;  // With 0, a copy is never too old.
+    // An older copy admits only root. With 0, an old copy ends only stale reads.
+    uint64_t rights_age_max_seconds = 0;
   };
   using Result = absl::StatusOr<std::shared_ptr<const Principal>>;
 
@@ -58,6 +59,8 @@ class Authenticator {
   // Returns whether a restore of the rights may yet make the credentials valid. That is so while
   // one runs, and in a cluster whose only users are administrators, who could run it.
   bool AwaitsRights(const CallCredentials& credentials) const;
+  // Returns false if the caller's rights are in the copy, and that is too old for stale reads.
+  bool AllowsStaleReads(const Principal& principal, int64_t now_seconds) const;
   // See RightsHolder::generation.
   uint64_t generation() const { return holder_->generation(); }
 
@@ -68,6 +71,7 @@ class Authenticator {
   };
 
   void Refresh();
+  uint64_t AgeOfCopy(int64_t now_seconds) const;
   absl::Status CheckCopy(int64_t now_seconds) const;
   Result ByCertificate(const client::Identity& certificate, int64_t now_seconds);
   Result ByToken(absl::string_view text, int64_t now_seconds);

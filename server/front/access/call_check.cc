@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/front/access/item_names.h"
+#include "server/front/access/stale_reads.h"
 
 namespace rasputin::server {
 namespace {
@@ -43,6 +44,12 @@ absl::Status CallCheck::Review(int64_t now_seconds, Denials* denials) {
   if (principal_ != nullptr && principal_ != *found) {
     if (absl::Status status = StillAllows(**found, denials); !status.ok()) return status;
   }
+  // The first request on a stream of etcd's does not say what the stream does by now.
+  if (request_.has_value() && rule_.demand != Demand::kEtcdStream) {
+    absl::Cord no_results;
+    absl::Status status = CheckAge(**found, now_seconds, &*request_, &no_results);
+    if (!status.ok()) return status;
+  }
   principal_ = *std::move(found);
   generation_ = generation;
   reviewed_at_seconds_ = now_seconds;
@@ -52,7 +59,14 @@ absl::Status CallCheck::Review(int64_t now_seconds, Denials* denials) {
 absl::Status CallCheck::Check(int64_t now_seconds, absl::Cord* request, absl::Cord* results,
                               Denials* denials) {
   if (absl::Status status = Review(now_seconds, denials); !status.ok()) return status;
-  return CheckRequest(*principal_, rule_.demand, request, results, denials);
+  const absl::Status status = CheckRequest(*principal_, rule_.demand, request, results, denials);
+  return status.ok() ? CheckAge(*principal_, now_seconds, request, results) : status;
+}
+
+absl::Status CallCheck::CheckAge(const Principal& principal, int64_t now_seconds,
+                                 absl::Cord* request, absl::Cord* results) const {
+  if (authenticator_->AllowsStaleReads(principal, now_seconds)) return absl::OkStatus();
+  return RefuseStaleReads(rpc_, now_seconds, request, results);
 }
 
 absl::Status CallCheck::StillAllows(const Principal& changed, Denials* denials) {

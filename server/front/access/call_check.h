@@ -16,14 +16,15 @@
 #include "server/front/access/principal.h"
 #include "server/front/access/request_check.h"
 #include "server/front/access/rules.h"
+#include "server/front/ports/rpc.h"
 
 namespace rasputin::server {
 
 class CallCheck {
  public:
   // The authenticator, and what `credentials` points to, must outlive this object.
-  CallCheck(Authenticator* authenticator, const CallCredentials& credentials, Rule rule)
-      : authenticator_(authenticator), credentials_(credentials), rule_(rule) {}
+  CallCheck(Authenticator* authenticator, const CallCredentials& credentials, Rpc rpc, Rule rule)
+      : authenticator_(authenticator), credentials_(credentials), rpc_(rpc), rule_(rule) {}
 
   const Rule& rule() const { return rule_; }
   const CallCredentials& credentials() const { return credentials_; }
@@ -33,10 +34,11 @@ class CallCheck {
   // Returns why the call must not begin or go on. It costs almost nothing while the rights and the
   // second stay the same.
   absl::Status Review(int64_t now_seconds, Denials* denials);
-  // Reviews the call and checks its next message; see CheckRequest.
+  // Reviews the call and checks its next message; see CheckRequest and RefuseStaleReads.
   absl::Status Check(int64_t now_seconds, absl::Cord* request, absl::Cord* results,
                      Denials* denials);
-  // Makes Review check the only request of the call again whenever the rights have changed.
+  // Makes Review check the only request of the call again whenever the rights have changed, and
+  // while they are too old.
   void KeepRequest(const absl::Cord& request) {
     if (rule_.demand != Demand::kNothing) request_ = request;
   }
@@ -44,9 +46,12 @@ class CallCheck {
 
  private:
   absl::Status StillAllows(const Principal& changed, Denials* denials);
+  absl::Status CheckAge(const Principal& principal, int64_t now_seconds, absl::Cord* request,
+                        absl::Cord* results) const;
 
   Authenticator* const authenticator_;
   const CallCredentials credentials_;
+  const Rpc rpc_;
   const Rule rule_;
   std::shared_ptr<const Principal> principal_;
   // These two tell when the last review succeeded.

@@ -2,10 +2,12 @@
 
 #include "server/front/access/call_check.h"
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
 #include "absl/strings/match.h"
+#include "etcd/rpc.pb.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/access/authenticator.h"
@@ -35,7 +37,7 @@ class CallCheckTest : public ::testing::Test {
   Code After(Rpc rpc, const std::string& bytes, const storage::v1::AccessBook& first,
              const storage::v1::AccessBook& second) {
     Set(first);
-    CallCheck check(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule);
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc, RowOf(rpc).rule);
     absl::Cord request(bytes);
     EXPECT_EQ(check.Check(now_, &request, &results_, &denials_), absl::OkStatus());
     if (rpc != Rpc::kKvPipeline) check.KeepRequest(request);
@@ -64,7 +66,7 @@ TEST_F(CallCheckTest, AWriteThatBecomesACommitIsJudgedByItsKey) {
     set.set_idempotency_key("order");
     const auto check = [this](Rpc rpc, const google::protobuf::MessageLite& message) {
       absl::Cord request(message.SerializeAsString());
-      return CallCheck(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule)
+      return CallCheck(&authenticator_, {true, &web_, {}, false}, rpc, RowOf(rpc).rule)
           .Check(now_, &request, &results_, &denials_)
           .code();
     };
@@ -94,7 +96,7 @@ TEST_F(CallCheckTest, ALargeRequestOutsideKvServiceIsRefusedUnparsed) {
   Set(BookOf({}));
   for (const Rpc rpc : {Rpc::kAuthWhoAmI, Rpc::kHealthCheck, Rpc::kCollectionDropCollection}) {
     absl::Cord request(std::string(65537, 'x'));
-    CallCheck check(&authenticator_, {true, &web_, {}, false}, RowOf(rpc).rule);
+    CallCheck check(&authenticator_, {true, &web_, {}, false}, rpc, RowOf(rpc).rule);
     const absl::Status status = check.Check(now_, &request, &results_, &denials_);
     EXPECT_TRUE(absl::StrContains(status.message(), "at most 65536")) << status;
   }
@@ -175,6 +177,53 @@ TEST_F(CallCheckTest, AMissingOrOldCopySendsUsersToAnotherNode) {
   book.add_refused()->set_key_id(root_.key_id);
   holder_.Set(book);
   EXPECT_EQ(Who(root_), "UNAUTHENTICATED");
+}
+
+TEST_F(CallCheckTest, AMinuteWithoutFreshRightsEndsTheStaleReadsOfAllButRoot) {
+  Set(BookOf({Allow(kRead, "default")}));
+  kv::v1::GetRequest get;
+  get.set_key("k");
+  const auto code = [&](const CallCredentials& credentials, uint64_t age_max_seconds = 0) {
+    Authenticator authenticator({/*admits_plaintext=*/true, age_max_seconds}, &holder_);
+    absl::Cord request(get.SerializeAsString());
+    return CallCheck(&authenticator, credentials, Rpc::kKvGet, RowOf(Rpc::kKvGet).rule)
+        .Check(now_, &request, &results_, &denials_)
+        .code();
+  };
+  for (const int age : {60, 61, -61}) {
+    holder_.Confirm(now_ - age);
+    get.set_staleness_max_ms(0);
+    EXPECT_EQ(code({true, &web_, {}, false}), Code::kOk);
+    get.set_staleness_max_ms(1000);
+    const Code expected = age == 60 ? Code::kOk : Code::kUnavailable;
+    EXPECT_EQ(code({true, &web_, {}, false}), expected);
+    EXPECT_EQ(code({true, nullptr, bearer_, false}), expected);
+    EXPECT_EQ(code({true, &root_, bearer_, false}), expected);
+    EXPECT_EQ(code({true, &root_, {}, false}), Code::kOk);
+    EXPECT_EQ(code({}), Code::kOk);
+    EXPECT_EQ(code({true, &web_, {}, false}, /*age_max_seconds=*/3600), Code::kOk);
+  }
+}
+
+TEST_F(CallCheckTest, OnlyAStaleStreamEndsWhenTheRightsGrowOld) {
+  const auto later = [this](Rpc rpc, const std::string& bytes) {
+    Set(BookOf({Allow(kRead, "default")}));
+    holder_.Confirm(now_ - 100);
+    Authenticator authenticator({}, &holder_);
+    CallCheck check(&authenticator, {true, &web_, {}, false}, rpc, RowOf(rpc).rule);
+    absl::Cord request(bytes);
+    EXPECT_EQ(check.Check(now_ - 100, &request, &results_, &denials_), absl::OkStatus());
+    check.KeepRequest(request);
+    return check.Review(now_, &denials_).code();
+  };
+  kv::v1::ScanRequest scan;
+  EXPECT_EQ(later(Rpc::kKvScan, scan.SerializeAsString()), Code::kOk);
+  scan.set_staleness_max_ms(1000);
+  EXPECT_EQ(later(Rpc::kKvScan, scan.SerializeAsString()), Code::kUnavailable);
+  EXPECT_EQ(later(Rpc::kChangeSubscribe, ""), Code::kOk);
+  etcdserverpb::WatchRequest watch;
+  watch.mutable_create_request()->set_start_revision(7);
+  EXPECT_EQ(later(Rpc::kEtcdWatch, watch.SerializeAsString()), Code::kOk);
 }
 
 TEST_F(CallCheckTest, AStreamEndsOnlyWhenARightThatConcernsItIsGone) {

@@ -188,7 +188,7 @@ absl::Status Check::Deny(const char* deed, absl::string_view collection) {
   }
   return absl::PermissionDeniedError(
       absl::StrCat("an anonymous caller", what,
-                   "; start the nodes with --certs-dir, and connect with a certificate or token"));
+                   "; secure the nodes with --secret-file, and connect with it or with a token"));
 }
 
 absl::Status Check::Key(kv::Operation kind, absl::string_view collection, absl::string_view key) {
@@ -264,25 +264,8 @@ absl::Status Check::Entry(absl::string_view message, const PipelineEntry& entry)
 absl::Status Check::Pipeline(absl::Cord* results) {
   if (principal_.has_all_keys()) return absl::OkStatus();
   const absl::string_view message = request_.Flatten();
-  PipelineReader reader(message);
-  PipelineWriter errors;
-  std::string kept;
-  const char* uncopied = message.data();
-  for (PipelineEntry entry; reader.Next(&entry);) {
-    const absl::Status status = Entry(message, entry);
-    if (status.ok()) continue;
-    const CallResult refusal = ToRefusal(status);
-    errors.Add(entry.id, PipelineKind::kError,
-               EncodeOperationError(status.raw_code(), refusal.message, refusal.details));
-    kept.append(uncopied, entry.field.data());
-    uncopied = entry.field.data() + entry.field.size();
-  }
-  if (!reader.ok()) return absl::InvalidArgumentError(reader.problem());
-  if (errors.empty()) return absl::OkStatus();
-  kept.append(uncopied, message.data() + message.size());
-  request_ = std::move(kept);
-  *results = errors.Take();
-  return absl::OkStatus();
+  return FilterPipeline(&request_, results,
+                        [&](const PipelineEntry& entry) { return Entry(message, entry); });
 }
 
 absl::Status Check::Commit() {
@@ -618,6 +601,30 @@ absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord*
     default:
       return CheckContent(check, demand, results);
   }
+}
+
+absl::Status FilterPipeline(absl::Cord* request, absl::Cord* results,
+                            absl::FunctionRef<absl::Status(const PipelineEntry&)> judge) {
+  const absl::string_view message = request->Flatten();
+  PipelineReader reader(message);
+  PipelineWriter errors;
+  std::string kept;
+  const char* uncopied = message.data();
+  for (PipelineEntry entry; reader.Next(&entry);) {
+    const absl::Status status = judge(entry);
+    if (status.ok()) continue;
+    const CallResult refusal = ToRefusal(status);
+    errors.Add(entry.id, PipelineKind::kError,
+               EncodeOperationError(status.raw_code(), refusal.message, refusal.details));
+    kept.append(uncopied, entry.field.data());
+    uncopied = entry.field.data() + entry.field.size();
+  }
+  if (!reader.ok()) return absl::InvalidArgumentError(reader.problem());
+  if (errors.empty()) return absl::OkStatus();
+  kept.append(uncopied, message.data() + message.size());
+  *request = std::move(kept);
+  results->Append(errors.Take());
+  return absl::OkStatus();
 }
 
 CallResult ToRefusal(const absl::Status& status) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "server/front/access/principal.h"
@@ -17,6 +18,8 @@
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
+
+struct PipelineEntry;
 
 // Describes what a check has denied, for the access log and the metrics.
 struct Denials {
@@ -31,6 +34,11 @@ struct Denials {
 // `request` may be replaced by their intervals.
 absl::Status CheckRequest(const Principal& principal, Demand demand, absl::Cord* request,
                           absl::Cord* results, Denials* denials);
+
+// Removes the operations that `judge` refuses from a pipeline's message, and appends their errors
+// to `results`. Returns INVALID_ARGUMENT if the message is unreadable.
+absl::Status FilterPipeline(absl::Cord* request, absl::Cord* results,
+                            absl::FunctionRef<absl::Status(const PipelineEntry&)> judge);
 
 // Adds the ErrorDetail to an error of this folder.
 CallResult ToRefusal(const absl::Status& status);

@@ -120,8 +120,8 @@ DiskSpace ReadDiskSpace(const std::string& path) {
 }
 
 void SetRights(const Flags& flags, FrontOptions* front) {
-  // A node without certificates keeps its copy only for the day on which it gets them.
-  if (flags.certs_dir.empty()) front->rights_period = std::chrono::minutes(1);
+  // A node in plaintext keeps its copy only for the day on which it is secured.
+  if (!flags.is_secured()) front->rights_period = std::chrono::minutes(1);
   if (flags.rights_age_max_seconds > 0) {
     const std::chrono::seconds age_max(std::min<uint64_t>(flags.rights_age_max_seconds, 3600));
     front->rights_period = std::min(front->rights_period, Duration(age_max) / 4);

@@ -445,6 +445,8 @@ class ClientStreamHandler : public CallHandler {
     for (size_t bytes = 0; bytes < kFeedBytes && input.messages.size() < count;) {
       std::optional<absl::Cord> message = stream_->Take();
       if (!message.has_value()) break;
+      // Each of these may begin another watch.
+      if (method_.rpc == Rpc::kEtcdWatch && !Allows(&*message)) return CutOff(Refusal());
       bytes += message->size();
       input.messages.push_back(*std::move(message));
     }

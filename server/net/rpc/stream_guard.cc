@@ -142,7 +142,7 @@ StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
       stream_(stream),
       rpc_(rpc),
       visitor_(FindVisitor(*executor, stream, rpc)),
-      check_(&executor->authenticator_, CredentialsToCheck(*stream, visitor_ != nullptr, rpc),
+      check_(&executor->authenticator_, CredentialsToCheck(*stream, visitor_ != nullptr, rpc), rpc,
              RowOf(rpc).rule) {
   const bool logs_in = rpc == Rpc::kEtcdAuthenticate;
   if (logs_in || (rpc == Rpc::kEtcdAuthStatus && visitor_ == nullptr)) {

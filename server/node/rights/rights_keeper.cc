@@ -35,7 +35,7 @@ int64_t RefreshMicros(uint64_t age_max_seconds) {
 
 RightsKeeper::RightsKeeper(const Flags& flags, RightsHolder* holder, MetricsRegistry* registry)
     : folder_(flags.storage_dir),
-      has_certificates_(!flags.certs_dir.empty()),
+      is_secured_(flags.is_secured()),
       refresh_us_(RefreshMicros(flags.rights_age_max_seconds)),
       holder_(holder),
       save_failures_(registry->AddCounter("rasputin_rights_save_failures_total",
@@ -100,7 +100,7 @@ void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
   const std::lock_guard<std::mutex> lock(mutex_);
   rights_ = whole ? holder_->Get() : nullptr;
   enforced_ = saved_ = state;
-  needs_file_ = unusable || (!whole && has_certificates_);
+  needs_file_ = unusable || (!whole && is_secured_);
 }
 
 void RightsKeeper::LoadAtRestart(const storage::v1::StoreManifest& manifest) {
@@ -125,7 +125,7 @@ storage::v1::AccessPosition RightsKeeper::Confirmed() const {
 
 std::string RightsKeeper::Trouble() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!has_certificates_ || rights_ != nullptr) return "";
+  if (!is_secured_ || rights_ != nullptr) return "";
   return "the node has no copy of the rights yet: it must reach the leader of the meta range";
 }
 
@@ -162,7 +162,7 @@ void RightsKeeper::Enforce(std::vector<RightsUpdate> updates) {
   if (MustSave()) wake_saver_.notify_one();
 }
 
-// A node without certificates writes no file as long as the cluster has never had rights.
+// A node in plaintext writes no file as long as the cluster has never had rights.
 bool RightsKeeper::MustSave() const {
   if (rights_ == nullptr) return false;
   if (needs_file_ || !range::IsSame(enforced_.position, saved_.position)) return true;

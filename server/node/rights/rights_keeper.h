@@ -58,7 +58,7 @@ class RightsKeeper final : public RightsPort {
   bool MustSave() const;  // It needs the mutex.
 
   const std::string folder_;
-  const bool has_certificates_;
+  const bool is_secured_;
   // The file is written again when its time lies this far behind.
   const int64_t refresh_us_;
   RightsHolder* const holder_;
