@@ -54,6 +54,7 @@
 #include "client/cli/monitoring/load_commands.h"
 #include "client/cli/security/certs_commands.h"
 #include "client/cli/security/credential_commands.h"
+#include "client/cli/security/credential_create.h"
 #include "client/cli/security/secret_commands.h"
 #include "client/cli/security/user_commands.h"
 #include "client/cli/syntax/command_table.h"
@@ -72,8 +73,6 @@ constexpr std::chrono::milliseconds kConnectTimeMax = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kInitTimeout = std::chrono::seconds(60);
 // For each range whose members change: its data may have to be copied.
 constexpr std::chrono::milliseconds kCopyTimeout = std::chrono::minutes(10);
-// With --wait, a node waits up to ten seconds for stores to confirm a change of rights.
-constexpr std::chrono::milliseconds kConfirmTimeout = std::chrono::seconds(20);
 
 using Command = int (*)(const Context&);
 
@@ -167,6 +166,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"user update", UserUpdate},
     {"user delete", UserDelete},
     {"user ls", UserLs},
+    {"credential create", CredentialCreate},
     {"token create", TokenCreate},
     {"token revoke", TokenRevoke},
     {"token ls", TokenLs},
@@ -278,8 +278,6 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   const bool copies =
       name == "store replace" || (name == "range replicas" && line.operands().size() > 1);
   if (copies && !line.Has("timeout")) *timeout = kCopyTimeout;
-  const bool confirms = line.Has("wait") && !absl::StartsWith(name, "store ");
-  if (confirms && !line.Has("timeout")) *timeout = kConfirmTimeout;
   context->options.deadline = *timeout;
   if (!is_init && !line.Has("timeout")) context->options.connect_time_max = kConnectTimeMax;
   // These wait for events. A short wait must not make their attempts shorter still.
@@ -299,7 +297,7 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
 absl::Status CheckNoToken(const CommandLine& line) {
   std::vector<std::string> texts;
   const std::string& name = line.command->name;
-  for (const char* group : {"user ", "role ", "token ", "certs ", "secret "}) {
+  for (const char* group : {"user ", "role ", "token ", "certs ", "secret ", "credential "}) {
     if (absl::StartsWith(name, group) && name != "token revoke") texts = line.operands();
   }
   for (const char* flag : {"endpoints", "out", "note", "allow"}) {

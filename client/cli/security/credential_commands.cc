@@ -76,16 +76,6 @@ absl::Status CheckTokenDestination(const std::string& path) {
   return absl::OkStatus();
 }
 
-// Revokes a token that has not reached its owner.
-int TakeBack(const Context& context, Auth* auth, const std::string& id) {
-  auth::v1::DeleteTokenRequest request;
-  request.set_id(id);
-  context.Note(auth->DeleteToken(request).ok()
-                   ? "the new token is lost, and was revoked"
-                   : absl::StrCat("the new token is lost; run `rasputin token revoke ", id, "`"));
-  return kRefused;
-}
-
 absl::StatusOr<type::v1::RefusedCertificate> CertificateOf(const CommandLine& line) {
   type::v1::RefusedCertificate certificate;
   certificate.set_key_id(absl::AsciiStrToLower(absl::StripAsciiWhitespace(line.Operand(0))));
@@ -144,7 +134,7 @@ int TokenCreate(const Context& context) {
   request.set_user(line.Operand(0));
   request.set_lifetime_seconds(*days * kDaySeconds);
   request.set_wait(line.Has("wait"));
-  Auth auth(context.options);
+  Auth auth(OptionsOfChange(context, Confirmation::kWithFlag));
   const auto response = auth.CreateToken(request);
   if (!response.ok()) return context.Fail(response.status(), true);
 
@@ -163,17 +153,18 @@ int TokenCreate(const Context& context) {
   Json json = TokenColumns(token).json();
   if (!to_file) {
     json["token"] = response->text();
-    const int code = ReportChange(context, response->change(), response->text(), json);
-    if (!context.streams.out->good()) return TakeBack(context, &auth, token.id());
+    const int code =
+        ReportChange(context, Confirmation::kWithFlag, response->change(), response->text(), json);
+    if (!context.streams.out->good()) return TakeTokenBack(context, &auth, token.id());
     context.Note(sentence + " and is shown only this once");
     return code;
   }
   const absl::Status written = ReplaceFile(line.Text("out"), response->text() + "\n", 0600);
   if (!written.ok()) {
     context.Note(std::string(written.message()));
-    return TakeBack(context, &auth, token.id());
+    return TakeTokenBack(context, &auth, token.id());
   }
-  return ReportChange(context, response->change(),
+  return ReportChange(context, Confirmation::kWithFlag, response->change(),
                       absl::StrCat(sentence, " and is in ", line.Text("out")), json);
 }
 
@@ -184,14 +175,15 @@ int TokenRevoke(const Context& context) {
   const auto whole = ParseToken(text);
   auth::v1::DeleteTokenRequest request;
   request.set_id(whole.has_value() ? std::string(whole->id) : text);
-  request.set_wait(context.line.Has("wait"));
+  request.set_wait(WaitsLong(context, Confirmation::kRequired));
   if (!IsTokenId(request.id())) {
     return context.FailUsage(absl::InvalidArgumentError(
         "ID must be 16 hexadecimal digits, as `rasputin token ls` shows them"));
   }
-  const auto response = Auth(context.options).DeleteToken(request);
+  const auto response =
+      Auth(OptionsOfChange(context, Confirmation::kRequired)).DeleteToken(request);
   if (!response.ok()) return context.Fail(response.status(), true);
-  return ReportChange(context, response->change(),
+  return ReportChange(context, Confirmation::kRequired, response->change(),
                       absl::StrCat("token ", request.id(), " is revoked"));
 }
 
@@ -210,12 +202,13 @@ int CertsRefuse(const Context& context) {
   auth::v1::RefuseCertificateRequest request;
   *request.mutable_certificate() = *certificate;
   request.set_undo(context.line.Has("undo"));
-  request.set_wait(context.line.Has("wait"));
-  const auto response = Auth(context.options).RefuseCertificate(request);
+  const auto confirmation = request.undo() ? Confirmation::kWithFlag : Confirmation::kRequired;
+  request.set_wait(WaitsLong(context, confirmation));
+  const auto response = Auth(OptionsOfChange(context, confirmation)).RefuseCertificate(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   const std::string& id = certificate->key_id();
   return ReportChange(
-      context, response->change(),
+      context, confirmation, response->change(),
       absl::StrCat("key ", id, request.undo() ? " is accepted again" : " is refused"),
       {{"key_id", id}});
 }

@@ -86,6 +86,9 @@ class Edit {
   }
 
   bool empty() const { return added_.empty() && removed_.empty(); }
+  Confirmation confirmation() const {
+    return removed_.empty() ? Confirmation::kWithFlag : Confirmation::kRequired;
+  }
 
   // Returns false if an item to remove is not there. Whoever mistypes must not believe it gone.
   template <typename Record>
@@ -133,10 +136,10 @@ void NoteMissing(const Context& context, const std::string& kind) {
 }
 
 template <typename Response>
-int Report(const Context& context, const char* kind, const char* done,
+int Report(const Context& context, Confirmation confirmation, const char* kind, const char* done,
            const absl::StatusOr<Response>& response) {
   if (!response.ok()) return context.Fail(response.status(), true);
-  return ReportChange(context, response->change(),
+  return ReportChange(context, confirmation, response->change(),
                       absl::StrCat(kind, " ", context.line.Operand(0), " is ", done));
 }
 
@@ -149,7 +152,8 @@ int Create(const Context& context) {
   edit.ApplyTo(Kind::RecordOf(&request));
   request.set_expected_revision(0);
   request.set_wait(context.line.Has("wait"));
-  return Report(context, Kind::kKind, "created", (Auth(context.options).*Kind::kPut)(request));
+  Auth auth(OptionsOfChange(context, edit.confirmation()));
+  return Report(context, edit.confirmation(), Kind::kKind, "created", (auth.*Kind::kPut)(request));
 }
 
 // If somebody else changes the record meanwhile, the edit is applied to his result.
@@ -162,11 +166,11 @@ int Update(const Context& context) {
         absl::StrCat("say what to change, with --", Kind::kAddFlag, " or --remove")));
   }
   const std::string name = context.line.Operand(0);
-  ClientOptions options = context.options;
+  ClientOptions options = OptionsOfChange(context, edit.confirmation());
   options.ends_at = std::chrono::steady_clock::now() + options.deadline;
   Auth auth(options);
   typename Kind::PutRequest request;
-  request.set_wait(context.line.Has("wait"));
+  request.set_wait(WaitsLong(context, edit.confirmation()));
   absl::Status refusal;
   while (true) {
     const auto found = (auth.*Kind::kList)(name);
@@ -188,7 +192,7 @@ int Update(const Context& context) {
     const auto response = (auth.*Kind::kPut)(request);
     refusal = response.status();
     if (!absl::IsFailedPrecondition(refusal))
-      return Report(context, Kind::kKind, "updated", response);
+      return Report(context, edit.confirmation(), Kind::kKind, "updated", response);
   }
 }
 
@@ -196,10 +200,12 @@ template <typename Kind>
 int Delete(const Context& context) {
   typename Kind::DeleteRequest request;
   request.set_name(context.line.Operand(0));
-  request.set_wait(context.line.Has("wait"));
+  request.set_wait(WaitsLong(context, Confirmation::kRequired));
   const absl::Status named = CheckName(Kind::kKind, request.name());
   if (!named.ok()) return context.FailUsage(named);
-  return Report(context, Kind::kKind, "deleted", (Auth(context.options).*Kind::kDelete)(request));
+  Auth auth(OptionsOfChange(context, Confirmation::kRequired));
+  return Report(context, Confirmation::kRequired, Kind::kKind, "deleted",
+                (auth.*Kind::kDelete)(request));
 }
 
 // Reads all records, or the one that the operand names. Returns an exit code.

@@ -24,7 +24,7 @@ std::vector<GroupRow> GroupRows() {
       {"The cluster and its health", {"cluster", "doctor", "top", "console", "explain", "bench"}},
       {"Stores", {"store", "plan", "kubernetes"}},
       {"Ranges", {"range", "lease"}},
-      {"Security", {"secret", "certs", "role", "user", "token", "whoami"}},
+      {"Security", {"secret", "credential", "certs", "role", "user", "token", "whoami"}},
       {"This program", {"help", "version", "completion"}},
   };
 }
@@ -120,6 +120,7 @@ std::vector<ValueRow> ValueRows() {
       {"range", "--trust-store", "", Source::kStores},
       {"", "RANGE", "", Source::kRanges},
       {"", "RIGHT", "", Source::kRanges},
+      {"credential", "NAME", "", Source::kUsers},
       {"user create", "NAME", ""},
       {"user", "NAME", "", Source::kUsers},
       {"certs user", "NAME", "", Source::kUsers},
@@ -225,6 +226,7 @@ std::vector<std::string> OperatorExamples() {
       "secret create secret",
       "secret rotate add --secret-file secret",
       "secret ca --secret-file secret > ca.crt",
+      "credential create web --allow read,write:orders --out web",
       "certs create --nodes node1,node2,node3",
       "certs user web --days 30",
       "certs rotate add",

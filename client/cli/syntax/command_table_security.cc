@@ -7,9 +7,10 @@
 namespace rasputin::client {
 namespace {
 
-const FlagRow kConfirmed = {
-    "wait", "", "",
-    "Waits up to 10 s until all stores enforce the change. Exit code 1 if some do not yet."};
+const FlagRow kConfirmed = {"wait", "", "",
+                            "Waits up to 10 s until all stores enforce the change. Exit code 1 if "
+                            "some do not yet. A change "
+                            "that takes a permission away does so without this flag."};
 
 }  // namespace
 
@@ -88,8 +89,8 @@ std::vector<CommandRow> UserCommands() {
   return {
       {"user create",
        "NAME",
-       "Creates a user. To call the cluster, the user needs `token create NAME` or `certs user "
-       "NAME`.",
+       "Creates a user. To call the cluster, the user needs `credential create NAME`, `token "
+       "create NAME` or `certs user NAME`.",
        {role, kConfirmed}},
       {"user update",
        "NAME",
@@ -108,6 +109,22 @@ std::vector<CommandRow> UserCommands() {
 
 std::vector<CommandRow> CredentialCommands() {
   return {
+      {"credential create",
+       "NAME",
+       "Gives an application all that it needs: the role NAME, the user NAME, and the files ca.crt "
+       "and token. It waits until all stores know them; exit code 1 if some do not yet. A repeat "
+       "renews the files, and earlier credentials stay valid. It never changes the grants of an "
+       "existing user.",
+       {{"allow", "GRANT", "",
+         "Allows this, as in read,write:orders; see `role create --help`. It may be repeated, and "
+         "left out for an existing user."},
+        {"out", "FOLDER", "",
+         "Writes the files into this folder. With -, it prints a tar archive of the folder NAME, "
+         "for `| tar -x`."},
+        {"kubernetes", "", "", "Prints the files as the Secret NAME, for `| kubectl apply -f -`."},
+        {"certificate", "", "",
+         "Gives tls.crt and tls.key instead of a token. It needs the cluster's secret."},
+        {"days", "COUNT", "3650", "How long the credential lasts."}}},
       {"token create",
        "[USER]",
        "Makes a token for a user, or for yourself. It is shown only this once.",

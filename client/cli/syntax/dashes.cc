@@ -18,9 +18,10 @@ namespace {
 
 // These operands and flags can be a standard stream.
 constexpr std::pair<const char*, const char*> kStreamPlaces[] = {
-    {"kv set", "--file"},      {"kv cas", "--file"},   {"txn", "--file"},
-    {"kv import", "FILE"},     {"object put", "FILE"}, {"object get", "FILE"},
-    {"token create", "--out"}, {"bench", "--result"},  {"etcd import", "--password-file"},
+    {"kv set", "--file"},           {"kv cas", "--file"},   {"txn", "--file"},
+    {"kv import", "FILE"},          {"object put", "FILE"}, {"object get", "FILE"},
+    {"token create", "--out"},      {"bench", "--result"},  {"etcd import", "--password-file"},
+    {"credential create", "--out"},
 };
 
 bool IsPathPlaceholder(const std::string& word) {

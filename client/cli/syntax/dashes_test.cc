@@ -51,10 +51,10 @@ TEST(Dashes, AreAStandardStreamOrRefusedWhereverAPathStands) {
       }
     }
   }
-  EXPECT_THAT(streams, testing::UnorderedElementsAre("kv set --file", "kv cas --file", "kv import",
-                                                     "txn --file", "object put", "object get",
-                                                     "etcd import --password-file",
-                                                     "token create --out", "bench --result"));
+  EXPECT_THAT(streams, testing::UnorderedElementsAre(
+                           "kv set --file", "kv cas --file", "kv import", "txn --file",
+                           "object put", "object get", "etcd import --password-file",
+                           "token create --out", "credential create --out", "bench --result"));
 }
 
 }  // namespace
