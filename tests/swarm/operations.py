@@ -109,7 +109,8 @@ def copy_keyspace(scene: Scene) -> None:
         time.sleep(scene.event.seconds)
         with _undoing(scene, "collection drop", copy, "--yes"):
             cluster.ask("collection create", copy, "--type=etcd")
-            cluster.ask("etcd import", copy, "--from", url, *tls * cluster.shape.tls)
+            cluster.ask("etcd import", copy, "--without-users", "--from", url,
+                        *tls * cluster.shape.tls)
             cluster.ask("etcd export", copy, pathlib.Path(cluster.folder, copy))
             cluster.ask("etcd delete", copy, "key/")
 

@@ -85,7 +85,7 @@ func startPair() (*pair, error) {
 		"--log-level=error", "--listen-client-urls="+url(0), "--advertise-client-urls="+url(0),
 		"--listen-client-http-urls="+url(1), "--listen-peer-urls="+url(2),
 		"--initial-advertise-peer-urls="+url(2), "--initial-cluster=default="+url(2))
-	p.ours.process = child(*rasputind, "--single-node", "--etcd-keyspace=judged",
+	p.ours.process = child(*rasputind, "--single-node", "--etcd-keyspace=judged", "--tls=off",
 		"--storage-dir="+filepath.Join(home, "rasputin"), "--listen-host=127.0.0.1",
 		fmt.Sprint("--etcd-ports=", ports[3]), fmt.Sprint("--peer-port=", ports[4]),
 		fmt.Sprint("--cli-port=", ports[5]), fmt.Sprint("--http-port=", ports[6]))

@@ -1,4 +1,4 @@
-"""Runs etcd as kubeadm does, or three nodes of Rasputin with the same certificates."""
+"""Runs etcd as kubeadm does, or three nodes of Rasputin with a secret and its certificates."""
 
 import base64
 import hashlib
@@ -94,8 +94,10 @@ class Etcd(Store):
 class Rasputin(Store):
     def __init__(self, tools: Tools, folder: pathlib.Path, pki: pathlib.Path) -> None:
         super().__init__(tools, folder, pki, count=3)
+        self.check("secret", "create", folder / "secret")
+        self.client_flags = [f"--secret-file={folder}/secret"]
         self.flags = [f"--etcd-keyspace={KEYSPACE}", f"--etcd-tls={KEYSPACE}={pki}/etcd",
-                      f"--memory-bytes={MEMORY_BYTES}"]
+                      f"--memory-bytes={MEMORY_BYTES}", *self.client_flags]
 
     def serve(self) -> None:
         for node in self.seeds:

@@ -117,7 +117,7 @@ func (c *cluster) rasputinCommand(node int) []string {
 	}
 	m := c.members[node]
 	command := []string{filepath.Join(*programs, "server/rasputind"), "--storage-dir=" + c.data(node),
-		"--listen-host=127.0.0.1", "--advertise-host=127.0.0.1",
+		"--listen-host=127.0.0.1", "--advertise-host=127.0.0.1", "--tls=off",
 		"--seed-peers=" + strings.Join(seeds, ","), fmt.Sprint("--memory-bytes=", c.memoryBytes()),
 		fmt.Sprint("--etcd-ports=", m.client), fmt.Sprint("--peer-port=", m.peer),
 		fmt.Sprint("--cli-port=", m.cli), fmt.Sprint("--http-port=", m.http)}

@@ -177,9 +177,12 @@ def _move_in(cases: Cases, side: Rasputin, etcd: pathlib.Path) -> None:
             source.call("auth/enable")
             _renew_keyspace(side)
             # This certificate names no user of etcd, so the password decides.
-            side.check("etcd", "import", KEYSPACE, "--from", url, "--cacert", node / "ca.crt",
+            command = ("etcd", "import", KEYSPACE, "--from", url, "--cacert", node / "ca.crt",
                        "--cert", node / "tls.crt", "--key", node / "tls.key",
                        "--user", "root", "--password-file", password)
+            same(json.loads(side.check(*command, "--output=json").stdout)["authenticates"], True)
+            _renew_keyspace(side)
+            side.check(*command, "--without-users")
             side.await_service()
             _holds(side, expected)
 

@@ -127,7 +127,7 @@ class Etcd(Side):
 class Rasputin(Side):
     def __init__(self, folder: pathlib.Path) -> None:
         folder.mkdir()
-        super().__init__(folder, flags=[f"--etcd-keyspace={KEYSPACE}"])
+        super().__init__(folder, flags=[f"--etcd-keyspace={KEYSPACE}", "--tls=off"])
         self.etcd_ports = network.free_ports(self.count)
 
     def launch(self, node: int) -> None:

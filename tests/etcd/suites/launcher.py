@@ -68,7 +68,7 @@ class _Member:
         seeds = ",".join(f"localhost:{port}" for port in self._peers)
         command = [_program("server/rasputind"), f"--storage-dir={self._store}",
                    "--single-node" if len(self._peers) == 1 else f"--seed-peers={seeds}",
-                   "--advertise-host=localhost", "--listen-host=127.0.0.1",
+                   "--advertise-host=localhost", "--listen-host=127.0.0.1", "--tls=off",
                    f"--etcd-ports={_port(flags.listen_client_urls)}",
                    f"--peer-port={_port(flags.listen_peer_urls)}", f"--cli-port={self._cli_port}",
                    f"--http-port={self._http_port}", "--log-segment-bytes=1048576",
@@ -77,6 +77,8 @@ class _Member:
             command.append(f"--connection-streams-max={flags.max_concurrent_streams}")
         if self._certs:
             command.append(f"--etcd-tls=judged={self._certs}")
+            if not flags.trusted_ca_file:
+                command.append("--etcd-tls=judged:ca=none")
         return command
 
     def _administer(self, *arguments: str) -> None:

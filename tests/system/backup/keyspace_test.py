@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Backups, restores, imports and exports of keyspaces, as clients of etcd see them."""
 
+import contextlib
 import hashlib
 import itertools
 import json
@@ -89,7 +90,7 @@ class KeyspaceTest(harness.Test):
     def setUp(self):
         super().setUp()
         network.require_own_network()
-        self.cluster = harness.Cluster(self, flags=["--etcd-ports=2379-2389"])
+        self.cluster = harness.Cluster(self, flags=["--etcd-ports=2379-2389", "--tls=off"])
         self.first = self.create("first", 2379)
         self.first.call("Lease", "LeaseGrant", ID=7, TTL=3600)
         self.first.put(b"leased", lease=7)
@@ -282,18 +283,55 @@ class KeyspaceTest(harness.Test):
         imported = self.cluster.run("etcd", "import", "second", self.folder / "busy.db")
         self.assertEqual(imported["keys"], keys)
 
-    def test_an_import_brings_users_on_request_and_warns_otherwise(self):
+    def test_an_import_brings_users_unless_it_is_told_otherwise(self):
         self.first.enable_authentication()
         second, third = self.create("second", 2380), self.create("third", 2381)
         source = ("--from", self.first.address, "--user=root:secret")
         self.cluster.fails(0, "WILL NOT ASK FOR ETCD'S PASSWORDS", "etcd", "import", "second",
-                           *source)
+                           *source, "--without-users")
         self.assertEqual(second.content(), self.first.content())
-        self.assertEqual(
-            self.cluster.run("etcd", "import", "third", *source, "--with-users")["users"], 1)
+        self.assertEqual(self.cluster.run("etcd", "import", "third", *source)["users"], 1)
         self.assertRaisesRegex(grpc.RpcError, "user name is empty", third.keys)
         third.log_in()
         self.assertEqual(third.content(), self.first.content())
+
+    def test_an_import_replaces_the_users_of_a_keyspace_only_on_request(self):
+        self.first.enable_authentication()
+        self.create("second", 2380).call("Auth", "UserAdd", name="own", password="secret")
+        command = ("etcd", "import", "second", "--from", self.first.address, "--user=root:secret")
+        self.cluster.fails(4, "--with-users", *command)
+        self.assertTrue(self.cluster.run(*command, "--with-users")["authenticates"])
+
+    def test_an_import_that_cannot_get_the_passwords_copies_no_key(self):
+        self.first.call("Auth", "RoleAdd", name="reader")
+        self.first.call("Auth", "RoleGrantPermission", name="reader", perm=ALL)
+        self.first.call("Auth", "UserAdd", name="reader", password="secret")
+        self.first.call("Auth", "UserGrantRole", user="reader", role="reader")
+        self.first.enable_authentication()
+        second = self.create("second", 2380)
+        self.cluster.fails(4, "--without-users", "etcd", "import", "second", "--from",
+                           self.first.address, "--user=reader:secret")
+        self.assertEqual(second.keys(), [])
+
+    def test_an_import_shows_no_key_without_a_password_at_any_time(self):
+        self.first.enable_authentication()
+        second = self.create("second", 2380)
+        early = second.watch()
+        command = ("etcd", "import", "second", "--from", self.first.address, "--user=root:secret")
+        importer = self.cluster.start(*command, "--follow")
+        until(lambda: importer.poll() is not None or "caught_up" in importer.out.read_text())
+        importer.kill()
+        importer.wait()
+        for attempt in (second.keys, lambda: second.save(self.folder / "stolen.db"),
+                        lambda: second.call("Auth", "AuthDisable")):
+            self.assertRaises(grpc.RpcError, attempt)
+        self.assertTrue(self.cluster.run(*command)["authenticates"])
+        self.assertRaisesRegex(grpc.RpcError, "user name is empty", second.keys)
+        second.log_in()
+        second.put(b"later")
+        with contextlib.suppress(grpc.RpcError):
+            answer = next(early)
+            self.assertTrue(answer.canceled and not answer.events, answer)
 
     def test_a_following_import_serves_only_after_the_order_and_the_last_write(self):
         second = self.create("second", 2380)

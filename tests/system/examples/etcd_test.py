@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Types the examples of docs/etcd.md into a shell, as they stand, on three nodes with TLS.
+"""Types the examples of docs/etcd.md into a shell, as they stand, on three nodes with a secret.
 
-Those of etcdctl and etcdutl, kubeadm's certificates and the real kube-apiserver are left to the
-judges in tests/etcd. Here the test calls with the API server's flags, and a second cluster stands
-in for the old etcd.
+The first calls, etcdutl, kubeadm's certificates and the real kube-apiserver are left to the judges
+in tests/etcd. Here the test calls with the API server's flags, and a second cluster stands in for
+the old etcd.
 """
 
 import base64
@@ -27,6 +27,11 @@ PAGE = pathlib.Path("docs/etcd.md").read_text("utf-8")
 MACHINES = {"etcd1": "127.0.0.10", **{f"node{one}": f"127.0.0.1{one}" for one in (1, 2, 3)}}
 KEY = base64.b64encode(b"greeting").decode()
 KUBE_APISERVER = 'kube-apiserver() { printf "%s\\n" "$@" >apiserver-flags; }'
+# This types the passwords, and waits longer than etcdctl does by default.
+ETCDCTL = """etcdctl() {
+  [[ "$1 $2" != "user add" ]] || set -- "$@" --new-user-password=secret
+  command etcdctl --dial-timeout=60s --command-timeout=60s "$@"
+}"""
 
 
 def examples():
@@ -51,7 +56,9 @@ class EtcdTest(unittest.TestCase):
         self.cluster = self.enterContext(nodes.Nodes(self.folder, count=4, flags=[
             *nodes.FLAGS, flag("--etcd-keyspace"), flag("--etcd-ports")]))
         self.cluster.hosts, self.cluster.seeds = list(MACHINES.values()), range(1, 4)
-        self.cluster.use_tls()
+        self.cluster.check("secret", "create", self.folder / "secret")
+        self.cluster.client_flags.append(f"--secret-file={self.folder}/secret")
+        self.cluster.flags += self.cluster.client_flags
         self.cluster.start_cluster()
 
     def type(self, commands):
@@ -60,7 +67,7 @@ class EtcdTest(unittest.TestCase):
             ["bash", "-ec", f"{KUBE_APISERVER}\n{commands}"], cwd=self.folder, text=True,
             env={"PATH": os.path.dirname(TODAY.rasputin) + ":" + installed.PATH,
                  "RASPUTIN_ENDPOINTS": self.cluster.endpoints(),
-                 "RASPUTIN_CERTS_DIR": "certs/root"},
+                 "RASPUTIN_SECRET_FILE": "secret"},
             stdin=subprocess.DEVNULL, capture_output=True, check=False)
         self.assertEqual(done.returncode, 0, commands + done.stderr)
         return done.stdout
@@ -98,7 +105,7 @@ class EtcdTest(unittest.TestCase):
         return self.client("https://etcd1:2379", *files.values())
 
     def test_the_commands_work_as_they_stand(self):
-        kubernetes, ports, restore, moving_in, moving_out = examples()
+        kubernetes, ports, users, restore, moving_in, moving_out = examples()
         self.type(kubernetes)
         flags = dict(re.findall(r"--etcd-(\w+)=(.*)", self.type("cat apiserver-flags")))
         clients = [self.client(url, flags["cafile"], flags["certfile"], flags["keyfile"])
@@ -110,9 +117,15 @@ class EtcdTest(unittest.TestCase):
         self.assertEqual(written[0]["version"], "3")
 
         self.assertIn("2380", self.type(ports))
+        self.type("rasputin credential create ev --allow read:events --certificate --out events")
         events = self.client("https://node2:2380", *(
-            "certs/root/" + name for name in ("ca.crt", "tls.crt", "tls.key")))
+            "events/" + name for name in ("ca.crt", "tls.crt", "tls.key")))
         self.assertNotIn("kvs", events("range"))
+
+        self.type(f"{ETCDCTL}\n{users}\netcdctl put /app/a 1 --user app:secret")
+        self.assertIn("permission denied", self.type(
+            f"{ETCDCTL}\nexport ETCDCTL_CACERT=ops/ca.crt\n"
+            "! etcdctl get greeting --user app:secret --endpoints https://node3:2379 2>&1"))
 
         self.type("rasputin backup monday")
         kube("deleterange")

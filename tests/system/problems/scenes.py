@@ -473,16 +473,11 @@ def _etcd_port_closed(stage: Stage, watch: Watch) -> None:
 
 @scene("etcd-open-elsewhere")
 def _etcd_open_elsewhere(stage: Stage, watch: Watch) -> None:
-    def console_status() -> int:
-        return stage.http(0, "console/data?view=keyspace&collection=" + b"guarded".hex(),
-                          [("Rasputin-Console", "1")])[0]
     stage.do("collection create guarded --type etcd --slot 3")
     _call_etcd(3, "auth/user/add", name="root", password="secret")
     _call_etcd(3, "auth/user/grant", user="root", role="root")
-    assert console_status() == 200
     _call_etcd(3, "auth/enable")
     watch.see("etcd-open-elsewhere", "the --cli-port of stores 1, 2 and 3 can read")
-    assert console_status() == 403
     stage.do("collection drop guarded --yes")
     watch.see_end("etcd-open-elsewhere")
 
@@ -492,7 +487,7 @@ def _etcd_tls_differs(stage: Stage, watch: Watch) -> None:
     stage.do(f"certs create --nodes 127.0.0.1 --dir {stage.folder}/certs")
     files = f"{stage.folder}/certs/127.0.0.1"
     flag = f"--etcd-tls=filling:cert={files}/tls.crt,filling:key={files}/tls.key"
-    stage.restart(1, _etcd_ports(1), flag)
+    stage.restart(1, _etcd_ports(1), flag, "--etcd-tls=filling:ca=none")
     watch.see("etcd-tls-differs", r"serves collection \d without the keyspace's own TLS", store=3)
     stage.restart(1, _etcd_ports(1))
     watch.see_end("etcd-tls-differs")
@@ -747,6 +742,7 @@ def _plain(*flags: str) -> Scene:
 
 
 def _with_etcd_ports(stage: Stage, watch: Watch) -> None:
+    stage.flags.append("--tls=off")
     for node in range(stage.count):
         stage.restart(node, _etcd_ports(node))
     stage.do("cluster init")

@@ -61,8 +61,8 @@ class KeyspaceAccessTest(SecurityCase):
         self.flags = [f"--etcd-ports={first}-{first + 2}", f"--etcd-tls=authority={self.pki}"]
         if "--client-auth=certificate" not in flags:
             self.flags.append(f"--etcd-tls=certificate:cert={self.pki}/server.crt,"
-                              f"certificate:key={self.pki}/server.key")
-        cluster.found(*self.flags, *flags, tls=secured)
+                              f"certificate:key={self.pki}/server.key,certificate:ca=none")
+        cluster.found(*self.flags, *(flags if secured else ["--tls=off"]), tls=secured)
         cluster.await_log(0, "--etcd-tls names authority, but there is no such keyspace")
         for name in KEYSPACES:
             self.rasputin("collection", "create", name, "--type", "etcd")
