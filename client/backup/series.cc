@@ -234,33 +234,53 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
   return place_->Child(name_);
 }
 
+std::unique_ptr<Archive> Series::OpenChild(const std::string& name, bool without_key) const {
+  std::unique_ptr<Archive> archive = place_->Child(name);
+  if (without_key) *archive->mutable_codec() = Codec();
+  return archive;
+}
+
+absl::StatusOr<std::vector<std::pair<std::string, bool>>> Series::ListAlike(
+    const Manifest& manifest) {
+  const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
+  if (!names.ok()) return names.status();
+  // Anybody could have written a backup without a key, so those come behind all others.
+  std::multimap<std::pair<bool, uint64_t>, std::string, std::greater<>> ranked;
+  for (const std::string& name : *names) {
+    absl::StatusOr<Manifest> other = ReadManifest(place_->Child(name).get());
+    const bool without_key = absl::IsFailedPrecondition(other.status()) &&
+                             place_->codec().encrypts() && !place_->storage()->is_folder();
+    if (without_key) other = ReadManifest(OpenChild(name, without_key).get());
+    // A backup that somebody has renamed is meant to stay. The backups of an empty new cluster, or
+    // of fewer collections, must not push out those that hold the data.
+    if (name != name_ && other.ok() &&
+        (!can_rename() || name == NameInSeries(other->first_mark())) &&
+        other->cluster_id() == manifest.cluster_id() &&
+        std::equal(other->names().begin(), other->names().end(), manifest.names().begin(),
+                   manifest.names().end())) {
+      ranked.emplace(std::pair(!without_key, other->first_mark()), name);
+    }
+  }
+  std::vector<std::pair<std::string, bool>> alike;
+  alike.reserve(ranked.size());
+  for (const auto& [rank, name] : ranked) alike.emplace_back(name, !rank.first);
+  return alike;
+}
+
 absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
   if (manifest.cluster_id() == 0) {
     return absl::PermissionDeniedError(
         "the backup is saved, but no older one was deleted, because it does not name its cluster; "
         "give the user the right `inspect`");
   }
-  const absl::StatusOr<std::vector<std::string>> names = ListSeries(place_);
-  if (!names.ok()) return names.status();
-  std::multimap<uint64_t, std::string, std::greater<>> others;
-  for (const std::string& name : *names) {
-    // A backup that somebody has renamed is meant to stay. The backups of an empty new cluster, or
-    // of fewer collections, must not push out those that hold the data.
-    const absl::StatusOr<Manifest> other = ReadManifest(place_->Child(name).get());
-    if (name != name_ && other.ok() &&
-        (!can_rename() || name == NameInSeries(other->first_mark())) &&
-        other->cluster_id() == manifest.cluster_id() &&
-        std::equal(other->names().begin(), other->names().end(), manifest.names().begin(),
-                   manifest.names().end())) {
-      others.emplace(other->first_mark(), name);
-    }
-  }
+  const auto others = ListAlike(manifest);
+  if (!others.ok()) return others.status();
   std::set<std::string> copied;
   AddCopied(manifest, &copied);
   bool lacks_users = !taker_.user.empty() && !taker_.is_admin && !gives_up_users_;
   size_t count = 1;
-  for (const auto& [mark, name] : others) {
-    const std::unique_ptr<Archive> archive = place_->Child(name);
+  for (const auto& [name, without_key] : *others) {
+    const std::unique_ptr<Archive> archive = OpenChild(name, without_key);
     const absl::StatusOr<Manifest> old = ReadManifest(archive.get());
     if (!old.ok()) return old.status();
     // Another user may see other collections.
@@ -268,8 +288,8 @@ absl::Status Series::DeleteOlder(const Manifest& manifest, size_t keep) {
     if (!taker.ok() && !absl::IsDataLoss(taker.status())) return taker.status();
     if (!taker.ok() || (!taker->user.empty() && taker->user != taker_.user)) continue;
     // A newer one does not count. A command has overtaken this one, or the versions were rewound.
-    if (mark > manifest.first_mark()) {
-      if (mark > LocalVersion())
+    if (old->first_mark() > manifest.first_mark()) {
+      if (old->first_mark() > LocalVersion())
         Spare(*archive, "is dated in the future, and only looks like the newest; move it away");
       continue;
     }

@@ -2,7 +2,8 @@
 //
 // Old backups are deleted only once the new one has been read back, so a failed backup never costs
 // a good one. In a folder, it has a temporary name until then. Backups of another cluster, key or
-// user, damaged manifests and all other files are left alone. The class is not thread-safe.
+// user, damaged manifests and all other files are left alone. But in a bucket, encrypted backups
+// push out those without a key. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_SERIES_H_
 #define RASPUTIN_CLIENT_BACKUP_SERIES_H_
@@ -12,6 +13,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "client/archive/archive.h"
@@ -43,6 +45,10 @@ class Series {
   const absl::Status& problem() const { return problem_; }
 
  private:
+  // Returns the names of the backups that are like the new one, those most worth keeping first.
+  // The flag says that a backup lacks the key of the series.
+  absl::StatusOr<std::vector<std::pair<std::string, bool>>> ListAlike(const Manifest& manifest);
+  std::unique_ptr<Archive> OpenChild(const std::string& name, bool without_key) const;
   absl::Status DeleteOlder(const Manifest& manifest, size_t keep);
   // Returns whether an old backup must stay, because it has the last copy of a collection that may
   // still exist. `copied` names those that newer backups have.

@@ -112,7 +112,7 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
 }
 
 absl::StatusOr<bool> Source::SeesAll() const {
-  if (cluster_.client.options().certs_dir.empty()) return true;
+  if (!cluster_.client.options().uses_tls()) return true;
   const auto me = Auth(cluster_.client.options()).WhoAmI();
   if (!me.ok()) return me.status();
   return std::any_of(me->grants().begin(), me->grants().end(), [](const auto& grant) {

@@ -77,6 +77,19 @@ absl::Status ReadBackupOptions(const CommandLine& line, backup::BackupOptions* o
   return ReadCollectionNames(line, &options->collections);
 }
 
+// A bucket is in the hands of others, so its data is in the clear only by an explicit choice.
+absl::Status CheckEncryption(const CommandLine& line, const backup::Archive& place) {
+  const bool encrypts = place.codec().encrypts();
+  if (encrypts && line.Has("unencrypted"))
+    return absl::InvalidArgumentError("leave out --key-file or --unencrypted");
+  if (encrypts || line.Has("unencrypted") || place.storage()->is_folder()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "a backup to a bucket needs a key, or else whoever can read the bucket can read all data: "
+      "make one with `(umask 077; openssl rand -hex 32 > backup.key)`, keep a copy of it, and add "
+      "--key-file=backup.key; to write without a key, or to continue a backup that has none, add "
+      "--unencrypted");
+}
+
 // Returns 0 without the flag.
 absl::StatusOr<uint64_t> ReadKeep(const CommandLine& line) {
   if (!line.Has("keep")) return 0;
@@ -219,6 +232,7 @@ class BackupCommand {
     auto place = OpenArchive(context_, patience);
     if (!place.ok()) return place.status();
     place_ = *std::move(place);
+    if (absl::Status safe = CheckEncryption(context_.line, *place_); !safe.ok()) return safe;
     const auto report = ReadReport(context_.line, options_, *place_->storage());
     if (report.ok()) report_ = *report;
     return report.status();
@@ -231,7 +245,7 @@ class BackupCommand {
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
     backup::Source source(context_.options, &options_);
     backup::Series::Taker taker;
-    if (!context_.options.certs_dir.empty()) {
+    if (context_.options.uses_tls()) {
       const auto me = Auth(context_.options).WhoAmI();
       if (!me.ok()) return me.status();
       taker = {me->user(), HasAdminRight(*me)};

@@ -60,8 +60,8 @@ absl::Status RightsBackup::Begin() {
   const CommandLine& line = context_.line;
   const bool demanded = line.Has("with-rights");
   // A cluster that is reached in plaintext gives nobody its rights.
-  if (!demanded && (line.Has("without-rights") || line.Has("collection") ||
-                    context_.options.certs_dir.empty())) {
+  if (!demanded &&
+      (line.Has("without-rights") || line.Has("collection") || !context_.options.uses_tls())) {
     return absl::OkStatus();
   }
   Auth auth(context_.options);
@@ -122,7 +122,7 @@ void RightsBackup::Follow(backup::Archive* archive, backup::Manifest* manifest) 
 }
 
 void RightsBackup::WatchKeyspaces(const backup::Manifest& manifest) {
-  if (context_.options.certs_dir.empty() || context_.line.Has("without-rights") ||
+  if (!context_.options.uses_tls() || context_.line.Has("without-rights") ||
       std::chrono::steady_clock::now() < next_watch_)
     return;
   ClientOptions options = context_.options;

@@ -203,7 +203,7 @@ std::vector<CommandRow> BackupCommands() {
       {"backup",
        "FOLDER",
        "Saves all collections as of one moment in a new or empty folder, while the cluster serves. "
-       "FOLDER may also be s3://BUCKET/PREFIX. "
+       "FOLDER may also be s3://BUCKET/PREFIX, which needs --key-file or --unencrypted. "
        "A user with the right admin also saves users, roles and tokens.",
        {collections,
         {"follow", "", "",
@@ -216,6 +216,7 @@ std::vector<CommandRow> BackupCommands() {
          "A shorter --window than before applies at once, and not only after a day."},
         {"key-file", "FILE", "",
          "Encrypts the backup with this key; `openssl rand -hex 32` makes one."},
+        {"unencrypted", "", "", "Writes to a bucket without a key, so its readers see all data."},
         {"name", "NAME", "", "The cluster lists the backup under this name instead of FOLDER."},
         {"overdue-after", "TIME", "",
          "The cluster warns when the last restore point is this old; 0: never. Without it, "
