@@ -37,6 +37,8 @@
 #include "api/messages/protobuf_log.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
+#include "client/console/console_secret.h"
+#include "client/identity/secret_file.h"
 #include "client/route/host_port.h"
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
@@ -46,6 +48,7 @@
 #include "server/node/node.h"
 #include "server/node/recovery/recover_command.h"
 #include "server/node/recovery/verify_command.h"
+#include "server/node/supervisor/security_check.h"
 #include "server/node/supervisor/store_layout.h"
 #include "server/node/supervisor/supervisor.h"
 #include "server/os/flags/flags.h"
@@ -325,6 +328,35 @@ void TakeFreePorts(Flags* flags) {
   }
 }
 
+// Other users of the machine may read the file, because they can call such a node anyway.
+std::string ConsoleSecretOf(const Flags& flags) {
+  const std::string& path = flags.console_secret_file;
+  if (path.empty()) {
+    if (!flags.dev || flags.is_secured()) return "";
+    const absl::StatusOr<std::string> made = rasputin::client::NewConsoleSecret();
+    if (!made.ok()) Die(std::string(made.status().message()));
+    return *made;
+  }
+  if (flags.is_secured()) {
+    RefuseUsage(
+        "a secured node shows no data at its HTTP port: remove --console-secret-file, and use "
+        "`rasputin console`",
+        2);
+  }
+  absl::StatusOr<std::string> secret = rasputin::client::ReadPublicFile(path);
+  if (secret.ok()) secret = rasputin::client::ParseConsoleSecret(*secret);
+  if (secret.ok()) return *secret;
+  RefuseUsage(absl::StrCat("--console-secret-file: ", secret.status().message()), 2);
+}
+
+std::string ConsoleUrlOf(const Flags& flags) {
+  const bool has_own_host =
+      flags.is_http_host_given && flags.http_host != "0.0.0.0" && flags.http_host != "::";
+  const std::string& host = has_own_host ? flags.http_host : flags.advertise_host;
+  return rasputin::client::ConsoleUrl(rasputin::client::JoinHostPort(host, flags.http_port),
+                                      flags.console_secret);
+}
+
 // Tells systemd that the node has started, so that `systemctl start` waits for that and reports a
 // failed start. sd_notify(3) describes the message. Without systemd this does nothing.
 void NotifyServiceManager() {
@@ -352,15 +384,19 @@ void NotifyServiceManager() {
 void AnnounceSingleNode(const Flags& flags) {
   const std::string endpoint = rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port);
   if (flags.free_ports) {
-    LOG(INFO) << "The console is at http://"
-              << rasputin::client::JoinHostPort(flags.http_host, flags.http_port)
-              << "/, and the data in " << flags.storage_dir << ". event=single-node-ready";
+    // The console's secret stays out of --logfile, and standard output has only one line.
+    const std::string text = absl::StrCat("The console is at ", ConsoleUrlOf(flags),
+                                          " and the data in ", flags.storage_dir, ".");
+    const FormattedLine line({LogTimeNow(), LogLevel::kInfo, "single-node-ready", text}, g_format);
+    [[maybe_unused]] const ssize_t written =
+        write(g_terminal, line.bytes().data(), line.bytes().size());
     std::cout << "RASPUTIN_ENDPOINTS=" << endpoint << "\n" << std::flush;
     return;
   }
-  const std::string text =
-      absl::StrCat("rasputind ", flags.dev ? "--dev" : "--single-node", " serves clients at ",
-                   endpoint, ", data in ", flags.storage_dir);
+  const std::string text = absl::StrCat(
+      "rasputind ", flags.dev ? "--dev" : "--single-node", " serves clients at ", endpoint,
+      flags.dev ? " and its console at " + ConsoleUrlOf(flags) + " with" : ",", " data in ",
+      flags.storage_dir);
   const FormattedLine json({LogTimeNow(), LogLevel::kInfo, "single-node-ready", text},
                            LogFormat::kJson);
   std::cout << (flags.log_as_json ? std::string(json.bytes()) : Visible(text) + "\n") << std::flush;
@@ -447,6 +483,7 @@ int main(int argc, char** argv) {
   }
   Flags flags = ReadFlags(argc, argv);
   const bool ends_with_terminal = EndsWithTerminal();  // Asked of a closed one, it is none.
+  flags.console_secret = ConsoleSecretOf(flags);
   if (flags.free_ports) TakeFreePorts(&flags);
   if (flags.storage_dir.empty()) {
     flags.storage_dir = MakeTemporaryDirectory();
@@ -454,6 +491,10 @@ int main(int argc, char** argv) {
   }
   const auto stores = rasputin::server::LayOutStores(flags);
   if (!stores.ok()) Die(std::string(stores.status().message()));
+  if (const absl::Status secure = rasputin::server::PrepareSecurity(flags, *stores); !secure.ok()) {
+    RemoveTemporaryDirectory();
+    RefuseUsage(std::string(secure.message()), 2);
+  }
   if (stores->size() > 1) Supervise(flags, *stores, ends_with_terminal, argv[0]);
   Serve(flags, ends_with_terminal, argv[0], [&flags] { AnnounceStart(flags); });
 }

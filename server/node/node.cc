@@ -218,6 +218,7 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   LOG_IF(WARNING, range::VersionOrFirst(manifest.cluster_version()) < range::kOldestClusterVersion)
       << "The store is from an older cluster. No older program opens it again or talks to it, so "
          "start this program on all other nodes. event=older-directory-claimed";
+  if (flags_.is_secured()) security_record_.Start();
 
   FrontOptions front = FrontOptionsOf(flags_, RandomId());
   front.settings = SettingsOptionsOf(flags_, opened->get());
@@ -324,7 +325,11 @@ LocalStore::Ports Node::StorePorts() {
 BootstrapService::Ports Node::BootstrapPorts() {
   BootstrapService::Ports ports;
   ports.call_peer = tls_.caller();
-  ports.last_greeting = [this] { return runtime_.lease_thread()->LastGreetingWithoutStore(); };
+  // A development node holds nothing that a cluster could rely on, and must start at once.
+  if (!flags_.dev) {
+    ports.last_greeting = [this] { return runtime_.lease_thread()->LastGreetingWithoutStore(); };
+    ports.last_refused_peer = [this] { return tls_.LastRefusedPeer(); };
+  }
   ports.ranges_have_leaders = [this] { return runtime_.access()->RangesHaveLeaders(); };
   ports.finish_init = [this](const CallResult& result) {
     runtime_.access()->Run([&] {

@@ -38,6 +38,7 @@
 #include "server/node/membership/departure.h"
 #include "server/node/membership/identity_check.h"
 #include "server/node/membership/membership_watch.h"
+#include "server/node/membership/security_record.h"
 #include "server/node/membership/store_list.h"
 #include "server/node/membership/version_recorder.h"
 #include "server/node/recovery/operator_service.h"
@@ -153,6 +154,8 @@ class Node {
   Departure departure_{info_, &store_, &slow_work_, DeparturePorts()};
   VersionRecorder versions_{&slow_work_};
   ClockRecord clock_record_{&flags_, &slow_work_, [this] { return reporter_.StoreTimeUs(); }};
+  SecurityRecord security_record_{flags_.storage_dir, &slow_work_,
+                                  [this] { return tls_.SecretFingerprints(); }};
   const SecondOpinion others_{info_, &store_, tls_.caller()};
   RoomMaker room_maker_{&store_, &others_, &slow_work_};
   Rejoiner rejoiner_;
@@ -169,8 +172,7 @@ class Node {
                           return inspector_.StartClientCall(path, request, finish);
                         },
                         [this](const std::string& name) { return flags_.etcd_tls.contains(name); }};
-  client::Console console_{{/*shows_keys=*/!flags_.is_secured(), info_.peer_address},
-                           page_calls_.port()};
+  client::Console console_{{flags_.console_secret}, page_calls_.port()};
 };
 
 }  // namespace rasputin::server

@@ -52,24 +52,36 @@ ClusterInit::Self InitSelf(const NodeInfo& node, int first_replicas) {
 
 absl::Status RefuseIfClaimed(const std::optional<consensus::wire::Hello>& hello) {
   if (!hello.has_value()) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("store ", hello->store.value(), " of cluster ", hello->cluster.value(),
-                   " expects store ", hello->to_store.value(),
-                   " here, but this node's directory is empty: mount its disk; if that ",
-                   "is lost, add the other nodes to --seed-peers, and start with "
-                   "--join-as-new-store; for a new ",
-                   "cluster, stop the old one or run `rasputin store forget ",
-                   hello->to_store.value(), "` in it"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      "store ", hello->store.value(), " of cluster ", hello->cluster.value(), " expects store ",
+      hello->to_store.value(),
+      " here, but this node's directory is empty: mount its disk; if that ",
+      "is lost, name the other nodes in --seed-peers, and start with --join-as-new-store and ",
+      "without --single-node; for a new cluster, stop the old one or run `rasputin store forget ",
+      hello->to_store.value(), "` in it"));
+}
+
+// A node that has lost its secret with its disk cannot hear the greetings of its cluster.
+absl::Status RefuseIfCalledByStranger(const std::optional<std::string>& address) {
+  if (!address.has_value()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      *address, " calls the peer port without this node's secret or authority, so this node may ",
+      "belong to a cluster although its directory is empty: mount its disk; if that is lost, copy ",
+      "the secret from another node, name those in --seed-peers, and start with ",
+      "--join-as-new-store and without --single-node; for a new cluster, stop that caller first"));
 }
 
 ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store,
                              const BootstrapService::Ports& outer) {
   ClusterInit::Ports ports;
-  if (outer.last_greeting != nullptr && !node.given_seeds.empty())
-    ports.check_unclaimed = [last = outer.last_greeting, listens_until = Now() + kKnockWait] {
+  if (outer.last_greeting != nullptr) {
+    ports.check_unclaimed = [outer, listens_until = Now() + kKnockWait] {
       std::this_thread::sleep_for(listens_until - Now());
-      return RefuseIfClaimed(last());
+      absl::Status status = RefuseIfClaimed(outer.last_greeting());
+      status.Update(RefuseIfCalledByStranger(outer.last_refused_peer()));
+      return status;
     };
+  }
   ports.call_peer = BindPeerService(outer.call_peer, kSeedProbeTimeout, kPeerCallTimeout);
   ports.manifest = [store] { return store->manifest(); };
   ports.adopt = [store](const auto& manifest) { return store->Adopt(manifest); };

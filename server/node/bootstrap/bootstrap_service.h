@@ -10,6 +10,7 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -40,6 +41,9 @@ class BootstrapService {
         start_join;
     // Returns who has just looked for a store at this node. It may be null.
     std::function<std::optional<consensus::wire::Hello>()> last_greeting{};
+    // Returns the address of one whose handshake at the peer port has just failed. It is null if
+    // and only if `last_greeting` is.
+    std::function<std::optional<std::string>()> last_refused_peer{};
   };
 
   // `first_replicas` is the number of replicas of each range of a new cluster. The store and the

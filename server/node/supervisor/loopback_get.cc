@@ -27,14 +27,8 @@ using client::HttpParser;
 std::string EncodeRequest(const client::HttpRequest& request) {
   std::string text = absl::StrCat("GET ", request.path, request.query.empty() ? "" : "?",
                                   request.query, " HTTP/1.0\r\n");
-  if (absl::StrContains(request.host, ":")) {
-    absl::StrAppend(&text, "Host: [", request.host, "]\r\n");
-  } else if (!request.host.empty()) {
-    absl::StrAppend(&text, "Host: ", request.host, "\r\n");
-  }
   if (request.cross_origin) text += "Sec-Fetch-Site: cross-site\r\n";
-  if (request.marked) text += "Rasputin-Console: 1\r\n";
-  if (!request.local) text += "Via: 1.1 rasputind\r\n";
+  absl::StrAppend(&text, "Rasputin-Console: ", request.secret, "\r\n");
   return text + "\r\n";
 }
 

@@ -288,8 +288,9 @@ bool AddKeyspaceTlsPath(absl::string_view item, Flags* flags) {
 Flag EtcdTls() {
   return {"etcd-tls", "KEYSPACE=DIR,...",
           "Gives the port of a keyspace its own TLS. DIR has server.crt and server.key, or tls.crt "
-          "and tls.key. If it has ca.crt, each client needs a certificate from there that ca.crl "
-          "does not revoke. KEYSPACE:cert=FILE names one file instead, as do :key, :ca and :crl.",
+          "and tls.key. Each client needs a certificate from its ca.crt that ca.crl does not "
+          "revoke. KEYSPACE:cert=FILE names one file instead, as do :key, :ca and :crl. With "
+          "KEYSPACE:ca=none, the port asks for no certificate.",
           [](const Flags&) { return std::string(); },
           [](const std::string& text, Flags* flags) -> std::string {
             for (const absl::string_view item : absl::StrSplit(text, ',')) {
@@ -389,6 +390,10 @@ std::vector<Flag> SecurityFlags() {
              "With required, the gRPC ports take only TLS (default with a secret or certificates). "
              "With optional they also take plaintext from anybody, for a move to or from TLS. With "
              "off, whoever reaches a port can read and change all data."),
+      Path("console-secret-file", "FILE", &Flags::console_secret_file,
+           "File with 32 to 128 hexadecimal digits. The console of a node without TLS shows keys, "
+           "names and values only at an address that ends in /#secret=DIGITS. With --dev, the node "
+           "makes such a secret and prints the address."),
       EtcdTls(),
       Choice("client-auth", &Flags::client_certificate_required,
              {{"any", false}, {"certificate", true}},

@@ -83,6 +83,8 @@ struct Flags {
   // Security.
   std::string secret_file;  // After parsing, it is empty with `certs_dir` or with kOff.
   std::string certs_dir;
+  std::string console_secret_file;
+  std::string console_secret;  // main() reads or makes it. A secured node has none.
   std::vector<std::string> tls_hosts;
   bool accept_new_secret = false;
   TlsMode tls = TlsMode::kUnset;  // After parsing, kRequired is the default of a secured node.

@@ -69,6 +69,11 @@ absl::Status CheckEtcdTls(const Flags& flags) {
     return absl::InvalidArgumentError(absl::StrCat("--etcd-tls needs ", name, "=DIR, or both ",
                                                    name, ":cert=FILE and ", name, ":key=FILE"));
   }
+  if (flags.tls == TlsMode::kUnset) {
+    return absl::InvalidArgumentError(
+        "--etcd-tls guards only the port of a keyspace, and anybody could still read it at this "
+        "node's other ports: add --secret-file=FILE or --certs-dir, or --tls=off if that is meant");
+  }
   return absl::OkStatus();
 }
 
@@ -142,8 +147,8 @@ absl::Status CompleteFlags(Flags* flags) {
         absl::StrCat("--peer-port, --cli-port and --http-port must differ, not ", flags->peer_port,
                      ", ", flags->cli_port, " and ", flags->http_port));
   }
-  if (absl::Status status = CompleteEtcd(flags); !status.ok()) return status;
-  return CompleteSecurity(flags);
+  if (absl::Status status = CompleteSecurity(flags); !status.ok()) return status;
+  return CompleteEtcd(flags);
 }
 
 }  // namespace rasputin::server

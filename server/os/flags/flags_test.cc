@@ -389,7 +389,7 @@ TEST(Flags, DefaultsFollowTheMemoryAndGivenValuesStay) {
 
 TEST(Flags, TheCertificatesOfKeyspacesAddUpAndMustBeComplete) {
   const Flags flags = *ParseFlags({"--etcd-ports=100-101", "--etcd-tls=a.b=/x=y, a.b:ca=/z",
-                                   "--etcd-tls=c:cert=one,c:key=two,c:crl=three"});
+                                   "--etcd-tls=c:cert=one,c:key=two,c:crl=three", "--tls=off"});
   EXPECT_EQ(flags.etcd_tls.at("a.b").folder, "/x=y");
   EXPECT_EQ(flags.etcd_tls.at("a.b").authorities, "/z");
   EXPECT_EQ(flags.etcd_tls.at("c").key, "two");
@@ -400,6 +400,7 @@ TEST(Flags, TheCertificatesOfKeyspacesAddUpAndMustBeComplete) {
   EXPECT_THAT(ErrorOf({"--etcd-tls=a=x"}), HasSubstr("add --etcd-keyspace"));
   EXPECT_THAT(ErrorOf({"--etcd-keyspace=k8s", "--etcd-tls=k8=x"}), HasSubstr("correct the name"));
   EXPECT_THAT(ErrorOf({"--etcd-keyspace=a", "--etcd-tls=a:cert=x"}), HasSubstr("a:key=FILE"));
+  EXPECT_THAT(ErrorOf({"--dev", "--etcd-keyspace=a", "--etcd-tls=a=x"}), HasSubstr("other ports"));
 }
 
 // Kubernetes before 1.35 gives a pod an empty zone.

@@ -44,8 +44,8 @@ constexpr ProblemKind kProblemTable[] = {
                    "rasputin cluster status"),
       AdviceInCase(
           "no-tls", "",
-          "Compare what `rasputin certs show` says of the two nodes' --certs-dir. If one node has "
-          "missed a renewal or a step of `rasputin certs rotate`, copy its new files to it.",
+          "Compare the two nodes' --secret-file, or what `rasputin certs show` says of their "
+          "--certs-dir. If one node has missed a renewal or a rotation, copy the new files to it.",
           "rasputin cluster status"),
       AdviceInCase("still-heard", "",
                    "It may have stopped a moment ago. If this lasts, check the network and the "
@@ -421,10 +421,10 @@ constexpr ProblemKind kProblemTable[] = {
      ProblemKind::kWarning,
      "A node's new certificates would not work. It goes on with the old ones, but may not start "
      "again.",
-     {GeneralAdvice(
-         "Mend the files in --certs-dir or --etcd-tls, which the node reads again within ten "
-         "seconds. Its log names the fault, with `event=certificates-refused`.",
-         "rasputin certs show --help")}},
+     {GeneralAdvice("Mend the --secret-file, or the files in --certs-dir or --etcd-tls, which the "
+                    "node reads again within ten "
+                    "seconds. Its log names the fault, with `event=certificates-refused`.",
+                    "rasputin certs show --help")}},
     {"token-expires",
      ProblemKind::kWarning,
      "Clients use a token that has expired, or that is in the last tenth of its life and has at "
@@ -435,17 +435,17 @@ constexpr ProblemKind kProblemTable[] = {
     {"open-to-network",
      ProblemKind::kWarning,
      "Anybody who reaches a node can read and change all data.",
-     {GeneralAdvice("[Start the node with --certs-dir](security.md) and without --tls=optional, or "
-                    "with --tls=off if the network is trusted.",
-                    "rasputin certs create --help")}},
+     {GeneralAdvice("Give all clients [credentials](security.md), and then start the node without "
+                    "--tls=optional.",
+                    "rasputin cluster status")}},
     {"etcd-open-elsewhere",
      ProblemKind::kWarning,
      "A keyspace asks its clients for credentials, but anybody who reaches a node's --cli-port can "
      "export, replace or drop it.",
-     {GeneralAdvice("[Secure the cluster](security.md): start all nodes with --certs-dir and "
+     {GeneralAdvice("[Secure the cluster](security.md): start all nodes with --secret-file and "
                     "without --tls=optional. Clients of etcd keep their own credentials. Until "
                     "then, let a firewall close that port.",
-                    "rasputin certs create --help")}},
+                    "rasputin secret create --help")}},
     {"etcd-tls-differs",
      ProblemKind::kWarning,
      "Other nodes give a keyspace's port its own certificate or authority, and this node does not.",

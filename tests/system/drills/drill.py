@@ -28,11 +28,11 @@ class Drill(unittest.TestCase):
         self.addCleanup(lambda: print(self.site.logs()))
 
     def start_node(self, host, flags=""):
-        line = Section(OPERATIONS, "Starting a cluster")["rasputind"]
+        line = Section(OPERATIONS, "With the same flags everywhere")["rasputind"]
         self.site.start(host, f"{line.replace('-host=node1', '-host=' + host)} {flags}")
 
     def start_cluster(self, flags=lambda host: ""):
-        manual = Section(OPERATIONS, "Starting a cluster")
+        manual = Section(OPERATIONS, "With the same flags everywhere")
         for host in FIRST_NODES:
             self.start_node(host, flags(host))
         self.site.type(manual["export"])

@@ -1,0 +1,34 @@
+// See security_record.h.
+
+#include "server/node/membership/security_record.h"
+
+#include <glog/logging.h>
+
+#include <chrono>
+
+#include "absl/status/status.h"
+#include "server/node/storage/security_mark.h"
+
+namespace rasputin::server {
+
+void SecurityRecord::Start() {
+  if (auto marked = ReadSecurityMark(storage_dir_); marked.ok() && !marked->empty()) {
+    marked_ = *std::move(marked);
+  }
+  Update();
+}
+
+void SecurityRecord::Update() {
+  if (scheduler_->shutting_down()) return;
+  if (Fingerprints trusted = trusted_(); trusted != marked_) {
+    const absl::Status written = WriteSecurityMark(storage_dir_, trusted);
+    if (written.ok()) marked_ = std::move(trusted);
+    LOG_IF(WARNING, !written.ok() && !has_warned_)
+        << "The store cannot note that it is secured (" << written.message()
+        << "). Free or repair its disk. event=security-not-marked";
+    has_warned_ = !written.ok();
+  }
+  scheduler_->AddAfter(std::chrono::seconds(1), [this] { Update(); });
+}
+
+}  // namespace rasputin::server

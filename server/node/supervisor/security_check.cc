@@ -1,0 +1,67 @@
+// See security_check.h.
+
+#include "server/node/supervisor/security_check.h"
+
+#include <algorithm>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "client/identity/cluster_secret.h"
+#include "server/node/storage/security_mark.h"
+#include "server/node/supervisor/store_layout.h"
+
+namespace rasputin::server {
+namespace {
+
+// `given` has the fingerprints of the node's secrets, and is empty if their file is missing.
+absl::Status CheckSecuredStore(const Flags& store, const std::vector<std::string>& marked,
+                               const std::vector<std::string>& given) {
+  const std::string lead = absl::StrCat("the store in ", store.storage_dir, " was secured by ",
+                                        marked.empty() ? "certificates" : "a secret");
+  const char* remedy = marked.empty() ? "name its --certs-dir again"
+                                      : "give it the --secret-file of the other nodes";
+  if (!store.is_secured()) {
+    return absl::InvalidArgumentError(absl::StrCat(lead, ", and would now serve anybody: ", remedy,
+                                                   ", or say --tls=off if that is meant"));
+  }
+  const bool fits = marked.empty() ? !given.empty()
+                                   : std::find_first_of(marked.begin(), marked.end(), given.begin(),
+                                                        given.end()) != marked.end();
+  if (fits || store.accept_new_secret) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      lead, ", but ", store.secret_file,
+      given.empty() ? " is missing: " : " holds a secret that it has never had: ", remedy,
+      "; to change to another secret, start once with --accept-new-secret"));
+}
+
+absl::Status CheckSecuredStores(const std::vector<Flags>& stores,
+                                const std::vector<std::string>& given) {
+  for (const Flags& store : stores) {
+    const auto marked = ReadSecurityMark(store.storage_dir);
+    if (absl::IsNotFound(marked.status()) || !HoldsStore(store.storage_dir)) continue;
+    absl::Status status = marked.ok() ? CheckSecuredStore(store, *marked, given) : marked.status();
+    if (!status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status PrepareSecurity(const Flags& node, const std::vector<Flags>& stores) {
+  if (node.tls == TlsMode::kOff || !node.certs_dir.empty()) return absl::OkStatus();
+  if (node.secret_file.empty()) return CheckSecuredStores(stores, {});
+  const auto secret = client::ClusterSecret::Read(node.secret_file);
+  if (secret.ok()) return CheckSecuredStores(stores, secret->fingerprints());
+  if (!absl::IsNotFound(secret.status())) return secret.status();
+  if (absl::Status status = CheckSecuredStores(stores, {}); !status.ok()) return status;
+  if (!node.single_node) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--secret-file ", node.secret_file,
+        " is missing: copy it from another node, or make the first one with `rasputin secret "
+        "create`; to keep an open cluster open, say --tls=off"));
+  }
+  return client::ClusterSecret::Create(node.secret_file);
+}
+
+}  // namespace rasputin::server
