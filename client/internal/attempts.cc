@@ -60,8 +60,8 @@ class Attempts {
       const auto [channel, credentials, finding, learned, refusal] = endpoints_->Reach(
           address, ConnectUntil(), wait.cancellation, options_.waiting, options_.referral);
       if (wait.IsCancelled()) return CancelledByCaller();
-      if (!refusal.ok()) return judge_.Conclude(refusal);
       if (channel == nullptr) {
+        if (refusal.has_value()) return judge_.Conclude(ToAbslStatus(*refusal));
         const bool answer_stands = hurried && !last_answer_.ok() && finding.misfit.empty();
         return judge_.Conclude(answer_stands ? last_answer_ : NotReached(finding));
       }
@@ -72,14 +72,15 @@ class Attempts {
       if (!learned) BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
       const uint64_t progress = Progress();
-      const grpc::Status answer = hooks_.call(channel, &context);
+      const grpc::Status answer =
+          refusal.has_value() ? grpc::Status::CANCELLED : hooks_.call(channel, &context);
       if (answer.ok()) {
         endpoints_->credentials().OnAccepted(credentials);
         endpoints_->NoteAnswer();
         return absl::OkStatus();
       }
       if (wait.IsCancelled()) return CancelledByCaller();
-      CallError error = ErrorOf(answer);
+      CallError error = refusal.value_or(ErrorOf(answer));
       if (error.code == absl::StatusCode::kUnauthenticated &&
           endpoints_->credentials().OnRefused(credentials, Clock::now()) &&
           Clock::now() + time_min_ < options_.deadline) {

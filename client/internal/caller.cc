@@ -193,8 +193,9 @@ void Caller::LookUp(const std::string& collection, const std::string& key,
   if (options_->connect_time_max.count() != 0) {
     until = std::min(until, begun + options_->connect_time_max);
   }
-  const auto channel = shared_->endpoints.Reach("", until, wait.cancellation).channel;
-  if (channel == nullptr) return;
+  const Endpoints::Connection connection = shared_->endpoints.Reach("", until, wait.cancellation);
+  const Channel& channel = connection.channel;
+  if (channel == nullptr || connection.refusal.has_value()) return;
   const Clock::time_point connected = Clock::now();
   grpc::ClientContext context;
   const auto patience =

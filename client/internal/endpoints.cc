@@ -197,16 +197,20 @@ std::optional<Endpoints::Connection> Endpoints::Admit(Connection connection,
     if (!address.empty() && roll->IsCalm()) return connection;
     return std::nullopt;
   }
-  Connection none{nullptr, connection.credentials, {}};
+  CallError refusal;
   do {
-    const RollCall::Verdict verdict = roll->Check(visit, kPollInterval, &none.refusal);
+    const RollCall::Verdict verdict = roll->Check(visit, kPollInterval, &refusal);
     if (verdict == RollCall::Verdict::kAdmitted) return connection;
-    if (verdict == RollCall::Verdict::kMixed) return none;
     if (verdict == RollCall::Verdict::kWaiting) continue;
+    if (verdict != RollCall::Verdict::kSilent) {
+      if (verdict == RollCall::Verdict::kMixed) connection.channel = nullptr;
+      connection.refusal = refusal;
+      return connection;
+    }
     Leave(connection.channel.get());
     if (!wait.IsOver()) return std::nullopt;
   } while (!wait.IsOver());
-  return none;
+  return Connection{nullptr, connection.credentials, {}};
 }
 
 std::vector<std::string> Endpoints::NodeAddresses() {

@@ -19,7 +19,6 @@
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "client/cancellation.h"
@@ -29,6 +28,7 @@
 #include "client/internal/fork_guard.h"
 #include "client/internal/learned_channel.h"
 #include "client/internal/roll_call.h"
+#include "client/status.h"
 #include "client/tls/credential_source.h"
 #include "client/tls/credentials.h"
 #include "client/tls/diagnosis.h"
@@ -42,7 +42,8 @@ class Endpoints {
     CredentialsPtr credentials;              // The channel was made with these.
     Diagnosis::Finding finding;              // It may explain why no node was reached.
     bool learned = false;                    // The node is none of the endpoints.
-    absl::Status refusal{};                  // The endpoints lead to different clusters [L-37].
+    // The roll call keeps the request back [L-37]. With a channel, this is its node's answer.
+    std::optional<CallError> refusal{};
   };
 
   // There must be at least one endpoint (CHECK).

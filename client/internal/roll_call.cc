@@ -22,7 +22,7 @@
 #include "client/internal/fork_count.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/quiet_thread.h"
-#include "client/status.h"
+#include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -33,9 +33,12 @@ constexpr auto kRollCallGrace = std::chrono::milliseconds(500);
 constexpr int kRoundTripsToConnect = 3;
 constexpr auto kRoundIntervalMin = std::chrono::milliseconds(50);
 
-// Such a node refuses the request itself too, and so gives the call its proper error.
-bool HasDeclined(const absl::Status& error) {
-  return absl::IsFailedPrecondition(error) || absl::IsUnauthenticated(error);
+CallError CallErrorOf(const absl::Status& status) {
+  CallError error{status.code(), std::string(status.message()), {}};
+  if (ReasonOf(status) != v1::ERROR_REASON_UNSPECIFIED) {
+    error.detail.emplace().set_reason(ReasonOf(status));
+  }
+  return error;
 }
 
 uint64_t ClusterInRefusal(const std::string& message) {
@@ -129,7 +132,7 @@ bool RollCall::Admits(const std::string& address) {
 }
 
 RollCall::Verdict RollCall::Check(const Visit& visit, Clock::duration patience,
-                                  absl::Status* refusal) {
+                                  CallError* refusal) {
   std::unique_lock<std::mutex> lock(mutex_);
   if (addresses_ != visit.addresses) {
     addresses_ = visit.addresses;
@@ -140,7 +143,10 @@ RollCall::Verdict RollCall::Check(const Visit& visit, Clock::duration patience,
     answered_.wait_for(lock, patience);
     verdict = Judge(visit);
   }
-  if (verdict == Verdict::kMixed) *refusal = mixed_;
+  if (verdict == Verdict::kMixed) *refusal = CallErrorOf(mixed_);
+  if (verdict == Verdict::kUnauthenticated) {
+    *refusal = CallErrorOf(entries_[visit.address].cluster.status());
+  }
   return verdict;
 }
 
@@ -155,8 +161,12 @@ RollCall::Verdict RollCall::Judge(const Visit& visit) {
   if (doubtful && own.open && (!heard_ || now < others_until_)) return Verdict::kWaiting;
   if (AwaitsOthers() && now < visit.others_until) return Verdict::kWaiting;
   if (!mixed_.ok()) return Verdict::kMixed;
-  const bool passes = own.cluster.ok() || (!own.open && HasDeclined(own.cluster.status()));
-  return passes ? Verdict::kAdmitted : Verdict::kSilent;
+  if (own.cluster.ok()) return Verdict::kAdmitted;
+  if (own.open) return Verdict::kSilent;
+  if (absl::IsUnauthenticated(own.cluster.status())) return Verdict::kUnauthenticated;
+  // A node without a cluster refuses all calls but those that create or describe one.
+  const bool is_new = ReasonOf(own.cluster.status()) == v1::ERROR_REASON_NOT_INITIALIZED;
+  return is_new ? Verdict::kAdmitted : Verdict::kSilent;
 }
 
 void RollCall::BeginRound(const Visit& visit, Clock::time_point now) {

@@ -23,6 +23,7 @@
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
+#include "client/status.h"
 #include "client/tls/credentials.h"
 
 namespace rasputin::client {
@@ -40,7 +41,7 @@ class RollCall {
  public:
   using Clock = std::chrono::steady_clock;
 
-  enum class Verdict { kAdmitted, kWaiting, kSilent, kMixed };
+  enum class Verdict { kAdmitted, kWaiting, kSilent, kUnauthenticated, kMixed };
 
   // A request that is about to be sent on an established connection to one of `addresses`.
   struct Visit {
@@ -63,8 +64,9 @@ class RollCall {
   bool IsCalm();
   // Returns whether a request may go to this address without Check.
   bool Admits(const std::string& address);
-  // Asks the endpoints if that is due, and waits at most `patience`. With kMixed it sets `refusal`.
-  Verdict Check(const Visit& visit, Clock::duration patience, absl::Status* refusal);
+  // Asks the endpoints if that is due, and waits at most `patience`. The last two verdicts set
+  // `refusal`.
+  Verdict Check(const Visit& visit, Clock::duration patience, CallError* refusal);
 
  private:
   struct Entry {

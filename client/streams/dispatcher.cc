@@ -52,7 +52,7 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
   now_ = Clock::now();
   ++seed_;
   admitted_ = nullptr;
-  refusal_ = absl::OkStatus();
+  refusal_.reset();
   if (open_ == 0) verdict_awaited_.reset();
   leaders_.CollectChecks(now_);
   RenewLinks();
@@ -64,7 +64,7 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
     for (auto& [address, link] : links_) link.Expire(now_);
     for (auto& [address, link] : retired_) link.Expire(now_);
   }
-  if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr || !refusal_.ok())) {
+  if (!unconnected_.empty() && (sweeps || AnyLink() != nullptr || refusal_.has_value())) {
     RouteUnconnected();
   }
   while (!waiting_.empty() && waiting_.begin()->first <= now_) {
@@ -163,7 +163,6 @@ void Dispatcher::Route(OperationPtr operation) {
   operation->checks_route |= route.wants_check && options_.look_up_leaders;
   NodeLink* link = route.address.empty() ? nullptr : LinkToNamed(route.address, *operation);
   if (link == nullptr || !link->IsReady(now_) || !AdmitsLeader(*link)) link = AnyLink();
-  if (link == nullptr && !refusal_.ok()) return Fail(std::move(operation), refusal_);
   if (link == nullptr) return unconnected_.push_back(std::move(operation));
   link->Enqueue(std::move(operation));
 }
@@ -182,6 +181,10 @@ void Dispatcher::RouteUnconnected() {
     }
     if (finding.everywhere) {
       Fail(std::move(operation), CredentialsError(finding.misfit));
+    } else if (refusal_.has_value() && refuser_ == nullptr) {
+      Fail(std::move(operation), ToAbslStatus(*refusal_));
+    } else if (refusal_.has_value()) {
+      OnError(*refuser_, std::move(operation), *refusal_);
     } else if (now_ < until) {
       Route(std::move(operation));
     } else {
@@ -240,9 +243,12 @@ NodeLink* Dispatcher::AnyLink() {
 
 bool Dispatcher::Admits(const NodeLink& link) {
   if (&link == admitted_ || !HasRollCall()) return true;
-  if (!refusal_.ok()) return false;
+  if (refusal_.has_value()) return false;
   if (!verdict_awaited_.has_value()) verdict_awaited_ = now_;
-  const RollCall::Verdict verdict = CheckRoll(link, *verdict_awaited_, &refusal_);
+  CallError refusal;
+  const RollCall::Verdict verdict = CheckRoll(link, *verdict_awaited_, &refusal);
+  refuser_ = verdict == RollCall::Verdict::kUnauthenticated ? &link : nullptr;
+  if (refuser_ != nullptr || verdict == RollCall::Verdict::kMixed) refusal_ = refusal;
   if (verdict != RollCall::Verdict::kWaiting) verdict_awaited_.reset();
   if (verdict == RollCall::Verdict::kSilent) MoveOnFrom(link);
   if (verdict == RollCall::Verdict::kAdmitted) admitted_ = &link;
@@ -252,12 +258,12 @@ bool Dispatcher::Admits(const NodeLink& link) {
 bool Dispatcher::AdmitsLeader(const NodeLink& link) {
   if (!HasRollCall()) return true;
   if (link.learned() != nullptr || !book_.Contains(link.address())) return roll_->IsCalm();
-  absl::Status unused;
+  CallError unused;
   return CheckRoll(link, now_, &unused) == RollCall::Verdict::kAdmitted;
 }
 
 RollCall::Verdict Dispatcher::CheckRoll(const NodeLink& link, Clock::time_point since,
-                                        absl::Status* refusal) {
+                                        CallError* refusal) {
   if (roll_->Admits(link.address())) return RollCall::Verdict::kAdmitted;
   auto time = options_.deadline;
   if (options_.connect_time_max.count() != 0) time = std::min(time, options_.connect_time_max);

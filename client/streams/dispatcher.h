@@ -83,7 +83,7 @@ class Dispatcher : private NodeLink::Listener {
   bool Admits(const NodeLink& link);
   // Does the same for a leader, which may be no endpoint.
   bool AdmitsLeader(const NodeLink& link);
-  RollCall::Verdict CheckRoll(const NodeLink& link, Clock::time_point since, absl::Status* refusal);
+  RollCall::Verdict CheckRoll(const NodeLink& link, Clock::time_point since, CallError* refusal);
   bool HasRollCall() const { return roll_ != nullptr && book_.size() > 1; }
   void MoveOnFrom(const NodeLink& link);
   void CheckRoute(const NodeLink& link, PendingOperation* operation);
@@ -113,7 +113,8 @@ class Dispatcher : private NodeLink::Listener {
   std::optional<Clock::time_point> verdict_awaited_;  // AnyLink has waited for one since then.
   // These hold for one step.
   const NodeLink* admitted_ = nullptr;
-  absl::Status refusal_;
+  std::optional<CallError> refusal_;
+  const NodeLink* refuser_ = nullptr;  // It is null if the endpoints lead to different clusters.
 
   Clock::time_point now_;  // The time at which the current step or event began.
   Clock::time_point next_sweep_;
