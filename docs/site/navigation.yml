@@ -30,6 +30,8 @@ nav:
       - docs/operate/cluster.md
       - docs/operate/upgrades.md
       - docs/operate/security.md
+      - docs/operate/encryption.md
+      - docs/operate/certificates.md
       - docs/operate/monitoring.md
       - docs/operate/troubleshooting.md
       - docs/operate/backup.md
