@@ -64,7 +64,8 @@ class Bench:
 
     @contextlib.contextmanager
     def following(self, place: object, window: str = "7d") -> Iterator[None]:
-        line = self.node.command_line("backup", place, "--window", window, "--timeout=9m")
+        line = self.node.command_line("backup", place, "--window", window, "--unencrypted",
+                                      "--timeout=9m")
         with nodes.spawn(line, env=s3.environment(self.server.endpoint),
                          stdout=subprocess.PIPE) as one:
             assert one.stdout and one.stdout.readline()

@@ -48,8 +48,10 @@ class FollowedBackup:
         stack.callback(self._drop_tenants, 0)
         stack.callback(lambda: cluster.insist("backups forget", scene.name, unless="no backup"))
         self._add_tenant()
+        plain = ["--unencrypted"] if self._server and not level & KEY else []
         self._follower = Follower(
-            cluster.command_line("--timeout=10m", "backup", *self.words, f"--name={scene.name}",
+            cluster.command_line("--timeout=10m", "backup", *self.words, *plain,
+                                 f"--name={scene.name}",
                                  f"--window={_WINDOW_SECONDS}s" if level & WINDOW else "--follow"),
             pathlib.Path(cluster.folder, f"{scene.name}.log"), environment=cluster.environment)
         stack.callback(self._follower.kill)

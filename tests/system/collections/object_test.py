@@ -179,14 +179,37 @@ class ObjectTest(ObjectCase):
         reader = self.cluster.callers[2].start("ObjectService/Get", request_of(
             "ObjectService/Get", collection=self.collection, name=b"o"))
         next(reader)
+        self.get(name=b"z", length=1)
         self.cli("rm", "o")
         self.cli("rm", "z")
-        self.assertTrue(self.get(name=b"z", version=version) == DATA)
+        rest = dict(name=b"z", version=version, offset=1)
+        self.assertTrue(self.get(**rest) == DATA[1:])
         self.keep("1ms")
-        until(lambda: self.call("Get", name=b"z", version=version).code == "ABORTED", "removal")
+        until(lambda: self.call("Get", **rest).code == "ABORTED", "removal")
         self.assertTrue(b"".join(one.data for one in read_stream(reader).responses) == large)
         self.assertTrue(self.cli("get", "o", "--at", at) == large)
         self.assertEqual(self.cli("ls", "o", "--at", at).split()[0], b"o")
+
+    def test_after_its_end_an_object_goes_only_to_downloads_that_had_begun(self):
+        def refuse(version, offset):
+            self.refused("ABORTED", "had begun", "Get", version=version, offset=offset)
+
+        for end in (lambda: self.ok("Delete"), lambda: self.ok("Put", data=b"new")):
+            for data in (DATA, b"small"):
+                version = self.ok("Put", data=data).version
+                self.ok("Stat")
+                end()
+                refuse(version, 0)
+                refuse(version, 1)
+            version = self.ok("Put", data=DATA).version
+            self.ok("Get", node=2, length=1)
+            end()
+            self.assertTrue(self.get(version=version, offset=1) == DATA[1:])
+            refuse(version, 0)
+        for data in (DATA, b"small"):
+            expired = self.ok("Put", data=data, options={"expires": 1}).version
+            until(lambda: not self.ok("Stat").HasField("info"), "the expiry")
+            refuse(expired, 1)
 
     def test_deleting_cures_a_quota_without_waiting_for_keep(self):
         self.cluster.rasputin("collection", "update", self.collection, "--quota-bytes", MIB)
@@ -197,8 +220,13 @@ class ObjectTest(ObjectCase):
 
     def test_replaced_objects_go_early_when_they_exceed_the_quota(self):
         self.cluster.rasputin("collection", "update", self.collection, "--quota-bytes", 6 * MIB)
-        versions = [self.ok("Put", data=DATA).version for _ in range(5)]
-        until(lambda: self.call("Get", version=versions[0]).code == "ABORTED", "the removal")
+        rest = dict(version=self.ok("Put", data=DATA).version, offset=1)
+        self.get(length=1)
+        self.ok("Put", data=DATA)
+        self.assertTrue(self.get(**rest) == DATA[1:])
+        for _ in range(3):
+            self.ok("Put", data=DATA)
+        until(lambda: self.call("Get", **rest).code == "ABORTED", "the removal")
 
     def test_what_only_the_history_keeps_is_read_by_its_version_and_fills_no_quota(self):
         self.cluster.rasputin("collection", "update", self.collection, "--history=1h")
@@ -327,6 +355,14 @@ class SmallPiecesTest(ObjectCase):
 
 class FailureTest(ObjectCase):
     FLAGS = ("--object-upload-seconds=8",)
+
+    def test_a_download_of_a_removed_object_survives_the_death_of_every_node(self):
+        version = self.ok("Put", data=DATA).version
+        self.get(length=1)
+        self.ok("Delete")
+        self.cluster.restart(range(3))
+        self.assertTrue(self.cli("get", "o", "--of-version", version, "--offset=1",
+                                 "--timeout=60s") == DATA[1:])
 
     def test_transfers_survive_the_death_of_every_node_and_idle_uploads_stay_open(self):
         client = self.enterContext(subprocess.Popen(

@@ -90,6 +90,17 @@ class BackupsTest(SecurityCase):
         self.assertEqual(len(list(place.iterdir())), 1)
         self.root.ok(FORGET, name="ida")
 
+    def test_the_secret_saves_and_restores_rights(self) -> None:
+        source, target = self.new_secret_cluster(1), self.new_secret_cluster(1)
+        source.found()
+        target.found()
+        source.application("web")
+        source.rasputin("backup", source.home / "series", "--keep=1")
+        (saved,) = (source.home / "series").iterdir()
+        self.assertTrue((saved / "taken-by").exists())
+        target.rasputin("restore", saved, "--with-rights")
+        self.assertIn("web", target.rasputin("user", "ls"))
+
     def test_a_report_of_many_collections_is_cut_and_still_covers_them(self) -> None:
         names = [f"di-{number}" for number in range(3000)]
         self.user("di").ok(REPORT, backup=dict(name="many", running=True, collections=names))

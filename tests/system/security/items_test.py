@@ -58,6 +58,16 @@ class ItemsTest(SecurityCase):
         with self.assertRaisesRegex(Exception, "INVALID_ARGUMENT"):
             self.user("putter").start("ObjectService/Put", iter(parts))
 
+    def test_only_its_own_user_goes_on_with_a_download_of_a_removed_object(self):
+        reader, other = self.user("reader"), self.user("other")
+        place = dict(collection="object", name=b"m.removed")
+        version = self.root.ok("ObjectService/Put", data=bytes(2 << 20), **place).version
+        reader.ok("ObjectService/Get", length=1, **place)
+        self.root.ok("ObjectService/Delete", **place)
+        codes = [one.call("ObjectService/Get", version=version, offset=1, **place).code
+                 for one in (reader, other, self.root)]
+        self.assertEqual(codes, ["OK", "ABORTED", "ABORTED"])
+
     def test_a_follower_of_a_log_ends_with_its_right(self):
         stream = self.user("follower").start("LogService/Read", request_of(
             "LogService/Read", collection="log", stream=OWN, follow=True, from_end=True))

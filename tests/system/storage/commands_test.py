@@ -34,16 +34,32 @@ class CommandsTest(driven.Test):
         server = self.enterContext(s3.Server(self.folder))
         self.environment = server.environment()
         source = self.node()
-        for value in ("one", "two", "three"):
-            self.call(source, "kv", "set", "key", value)
-            self.call(source, "backup", server.url("series"), "--keep=2")
-        kept = sorted({os.path.dirname(key) for key in server.sizes("series/")})
-        self.assertEqual(len(kept), 2, kept)
-        self.assert_restores("three", server.url(kept[-1]))
-
         key, output = self.folder / "key", self.folder / "output"
         key.touch(0o600)
         key.write_text(os.urandom(32).hex())
+        for kind in ((), ("--keep=2",), ("--follow",), ("--window=1h",)):
+            self.assertRegex(self.call(source, "backup", server.url("series"), *kind, code=2),
+                             "--key-file.*--unencrypted")
+        self.call(source, "backup", server.url("series"), f"--key-file={key}", "--unencrypted",
+                  code=2)
+        self.assertEqual(server.sizes(), {})
+
+        def save(value, flag):
+            self.call(source, "kv", "set", "key", value)
+            self.call(source, "backup", server.url("series"), "--keep=2", flag)
+            return sorted({server.url(os.path.dirname(name)) for name in server.sizes("series/")})
+        kept = [save(value, "--unencrypted") for value in ("one", "two", "three")][-1]
+        self.assertEqual(len(kept), 2, kept)
+        self.assert_restores("three", kept[-1])
+
+        # Backups with a key push out those without, and never the other way round.
+        plain, first = save("first", f"--key-file={key}")
+        self.assertEqual(plain, kept[-1])
+        self.assertEqual(save("later", "--unencrypted")[:2], [plain, first])
+        still_first, second = save("second", f"--key-file={key}")
+        self.assertEqual(still_first, first)
+        self.assertIn("--key-file", self.call(source, "verify-backup", second, code=4))
+
         place = (server.url("the window"), f"--key-file={key}")
         with open(output, "wb") as out:
             follower = nodes.spawn(source.command_line("backup", *place, "--window=1h"),
@@ -69,7 +85,7 @@ class CommandsTest(driven.Test):
         source = self.node()
         self.call(source, "collection", "create", "other")
         self.call(source, "kv", "set", "key", "v" * 100_000)
-        backup = ("backup", server.url("shared"), "--keep=1")
+        backup = ("backup", server.url("shared"), "--keep=1", "--unencrypted")
         first = nodes.spawn(
             source.command_line(*backup, "--collection=default", "--bytes-per-second=50000"),
             env=self.environment, stdout=subprocess.DEVNULL)
