@@ -23,9 +23,9 @@ EXCUSES = {
         "store ok-to-stop"),
     "It calls no cluster.": (
         "help", "version", "completion bash", "completion zsh", "completion fish", "certs create",
-        "certs show"),
+        "certs show", "secret create", "secret ca"),
     "Each step must wait for all nodes and clients; tests/system/security does that.": (
-        "certs rotate",),
+        "certs rotate", "secret rotate"),
     "It gives up data on purpose; tests/system/backup has it.": ("collection open",),
     "It needs Kubernetes; tests/packaging has it.": ("kubernetes start", "kubernetes stop"),
 }

@@ -1,4 +1,4 @@
-"""Real nodes with certificates from `rasputin certs`, and the base of the tests that use them.
+"""Real nodes with certificates or with a secret, and the base of the tests that use them.
 
 Each node has a loopback address of its own, so that its certificate fits no other node. Ranges
 split and move only when a test asks for it.
@@ -56,15 +56,22 @@ class Cluster(nodes.Nodes):
     def command(self, node):
         return [*super().command(node), f"--executors={2 - node % 2}"]
 
+    def node_flag(self, node):
+        """Returns the flag that secures a node."""
+        return f"--certs-dir={self.certs_of(node)}"
+
+    def root_flag(self):
+        return f"--certs-dir={self.root}"
+
     def launch(self, node, *flags, tls=True):
         """Starts a node and waits until it listens."""
-        self.start(node, flags=[f"--certs-dir={self.certs_of(node)}", *flags] if tls else flags)
+        self.start(node, flags=[self.node_flag(node), *flags] if tls else flags)
         self.await_page(node, "healthz")
 
     def found(self, *flags, tls=True):
         for node in self.seeds:
             self.launch(node, *flags, tls=tls)
-        self.rasputin("cluster", "init", folder=self.root if tls else "")
+        self.rasputin("cluster", "init", folder=None if tls else "")
         for node in self.seeds:
             self.await_page(node, "readyz")
 
@@ -75,7 +82,7 @@ class Cluster(nodes.Nodes):
 
     def rasputin(self, *words, folder=None, code=0, endpoints=""):
         """Returns all that a command prints. It runs as root, or in plaintext with folder=""."""
-        flags = [] if folder == "" else ["--certs-dir", folder or self.root]
+        flags = [] if folder == "" else [f"--certs-dir={folder}" if folder else self.root_flag()]
         run = self.check(*flags, *words, code=code, endpoints=endpoints)
         return (run.stdout + run.stderr).decode(errors="replace").strip()
 
@@ -142,6 +149,50 @@ class Cluster(nodes.Nodes):
         return self.await_log(node, pattern, since)
 
 
+class SecretCluster(Cluster):
+    """Each node has a copy of the operator's `secret`. Only the command line acts as root."""
+
+    def __init__(self, seeds):
+        super().__init__(seeds)
+        self.secret = self.home / "secret"
+        self.rasputin("secret", "create", self.secret)
+        self._publish()
+        for node in range(self.count):
+            self.copy_secret(node)
+
+    def secret_of(self, node):
+        return self.home / f"secret{node}"
+
+    def node_flag(self, node):
+        return f"--secret-file={self.secret_of(node)}"
+
+    def root_flag(self):
+        return f"--secret-file={self.secret}"
+
+    def copy_secret(self, node):
+        shutil.copy(self.secret, self.secret_of(node))
+
+    def _publish(self):
+        draft = self.home / "ca.crt.new"
+        draft.write_text(self.rasputin("secret", "ca") + "\n")
+        draft.replace(self.public / "ca.crt")
+
+    def rotate(self, step):
+        """Changes the operator's secret and `public`, but not the copies of the nodes."""
+        self.rasputin("secret", "rotate", step)
+        self._publish()
+
+    def application(self, name, *flags):
+        """Returns the folder of a new credential that may use the collection `default`."""
+        self.rasputin("credential", "create", name, "--allow=read,write:default", "--out",
+                      self.home / name, *flags)
+        return self.home / name
+
+    def foreign_root(self):
+        """Returns a folder that trusts the cluster, and holds root of another authority."""
+        return self.folder_with(Certificate.read(self.root, "tls"))
+
+
 class SecurityCase(unittest.TestCase):
     """Prints what it checks."""
 
@@ -150,6 +201,11 @@ class SecurityCase(unittest.TestCase):
 
     def new_cluster(self, seeds):
         cluster = Cluster(seeds)
+        self.addCleanup(cluster.close)
+        return cluster
+
+    def new_secret_cluster(self, seeds):
+        cluster = SecretCluster(seeds)
         self.addCleanup(cluster.close)
         return cluster
 

@@ -1,12 +1,17 @@
 #!/usr/bin/python3
-"""Follows the procedures of docs/operate/security.md while our client keeps calling."""
+"""Follows the procedures of docs/operate/security.md while our client keeps calling.
 
+$RASPUTIN_OPEN_BIN may name a folder with the last release, whose nodes are then upgraded before
+they get a secret.
+"""
+
+import os
 import shutil
 import subprocess
 import time
 
 from tests.harness.callers import DENIED, NO_CONNECTION, PATIENCE_SECONDS, UNKNOWN_CALLER
-from tests.harness.programs import TODAY
+from tests.harness.programs import TODAY, Programs
 from tests.harness.waiting import until
 from tests.system.security import certificates
 from tests.system.security.cluster import SecurityCase, grant, main
@@ -17,13 +22,13 @@ KEEPS = "keeps the old certificates"
 class Load:
     """One process of steady_load."""
 
-    def __init__(self, cluster, name, folder, token_file):
+    def __init__(self, cluster, name, folder, token_file, secret_file):
         self.name = name
         self._output = cluster.home / (name + ".load")
         with open(self._output, "wb") as output:
             self.process = subprocess.Popen(
                 ["tests/system/security/steady_load", cluster.endpoints(), name, folder,
-                 token_file],
+                 token_file, secret_file],
                 stdin=subprocess.PIPE, stdout=output)
 
     def lines(self, word):
@@ -42,26 +47,20 @@ class Load:
         assert self.process.wait(PATIENCE_SECONDS) == 0
 
 
-class OperationTest(SecurityCase):
+class LoadCase(SecurityCase):
+    """A subclass makes the cluster."""
 
     def setUp(self):
         super().setUp()
-        self.cluster = self.new_cluster(3)
+        self.cluster = None
         self.loads = []
 
-    def start_load(self, name, folder="", token_file=""):
-        load = Load(self.cluster, name, folder, token_file)
+    def start_load(self, name, folder="", token_file="", secret_file=""):
+        load = Load(self.cluster, name, folder, token_file, secret_file)
         self.addCleanup(load.process.kill)
         self.loads.append(load)
         load.await_progress()
         return load
-
-    def start_secure_loads(self):
-        cluster, token_file = self.cluster, self.cluster.home / "web.token"
-        cluster.add_user("web", grant("read", "default"), grant("write", "default"))
-        cluster.rasputin("token", "create", "web", "--out", token_file, "--wait")
-        return [self.start_load("certificate", cluster.user_folder("web")),
-                self.start_load("token", cluster.public, token_file)]
 
     def await_progress(self):
         for load in self.loads:
@@ -72,7 +71,8 @@ class OperationTest(SecurityCase):
         for node in self.cluster.seeds:
             self.cluster.restart(node, *flags, tls=tls)
             self.await_progress()
-        self.show("restarted node by node with", " ".join(["--certs-dir"] * tls + list(flags)))
+        self.show("restarted node by node with",
+                  " ".join([self.cluster.node_flag(0).partition("=")[0]] * tls + list(flags)))
 
     def judge(self, reader):
         self.await_progress()
@@ -87,6 +87,81 @@ class OperationTest(SecurityCase):
                   f"{len(lost)} writes lost")
         self.assertEqual(failed[:3] + lost[:3], [])
         self.assertEqual([self.cluster.ended(node) for node in self.cluster.seeds], [None] * 3)
+
+
+class SecretOperationTest(LoadCase):
+
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.new_secret_cluster(3)
+
+    def start_secure_loads(self):
+        """Returns the application's token."""
+        token_file = self.cluster.application("web") / "token"
+        self.start_load("token", self.cluster.public, token_file)
+        self.start_load("root", secret_file=self.cluster.secret)
+        return token_file.read_text().strip()
+
+    def test_an_open_cluster_gets_a_secret(self):
+        cluster, release = self.cluster, os.environ.get("RASPUTIN_OPEN_BIN")
+        cluster.programs = Programs.of(release) if release else TODAY
+        cluster.found(tls=False)
+        cluster.programs = TODAY
+        plain = self.start_load("plaintext")
+        if release:
+            self.roll("--tls=off", tls=False)
+        self.roll("--tls=optional")
+        token = self.start_secure_loads()
+        plain.stop()
+        self.roll()
+        for node in cluster.seeds:
+            self.expect("plaintext", cluster.connect(cluster.endpoint(node)).get(b"k"),
+                        UNKNOWN_CALLER, NO_CONNECTION)
+        self.judge(cluster.caller(token=token))
+
+    def test_the_secret_is_replaced(self):
+        cluster = self.cluster
+        cluster.found()
+        token = self.start_secure_loads()
+        old = shutil.copy(cluster.secret, cluster.home / "old")
+        job = cluster.application("job", "--certificate")
+        connected = cluster.caller(0, job)
+        for step in ("add", "switch", "finish"):
+            self.assertEqual(connected.get(b"k").code, "OK")
+            # The loads read their files in place, so they get each step before the nodes do.
+            cluster.rotate(step)
+            time.sleep(1.1)  # A client reads its files once a second, and does not tell when.
+            for node in cluster.seeds:
+                line = cluster.reload(node, lambda: cluster.copy_secret(node), "new content")
+                self.await_progress()
+            self.show(f"log after `secret rotate {step}`", line)
+        until(lambda: connected.get(b"k").code != "OK", "a connection of the old secret to end")
+        shutil.copy(cluster.public / "ca.crt", job)
+        for node in cluster.seeds:
+            cluster.rasputin(f"--secret-file={old}", "whoami", folder="", code=4,
+                             endpoints=cluster.endpoint(node))
+            self.expect("a certificate of the old secret", cluster.caller(node, job).get(b"k"),
+                        NO_CONNECTION)
+        shutil.copy(old, cluster.secret_of(3))
+        cluster.launch(3)
+        self.show("a node with the old secret", cluster.await_log(3, "the same --secret-file"))
+        self.roll()  # All connections are now made with the new secret.
+        self.assertNotIn(cluster.host(3), cluster.rasputin("store", "ls"))
+        self.judge(cluster.caller(token=token))
+
+
+class OperationTest(LoadCase):
+
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.new_cluster(3)
+
+    def start_secure_loads(self):
+        cluster, token_file = self.cluster, self.cluster.home / "web.token"
+        cluster.add_user("web", grant("read", "default"), grant("write", "default"))
+        cluster.rasputin("token", "create", "web", "--out", token_file, "--wait")
+        return [self.start_load("certificate", cluster.user_folder("web")),
+                self.start_load("token", cluster.public, token_file)]
 
     def test_from_plaintext_to_tls_and_back(self):
         cluster, endpoint = self.cluster, self.cluster.endpoint(0)

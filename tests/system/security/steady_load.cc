@@ -1,7 +1,7 @@
 // Writes new keys and reads them back at a gentle pace, through a Client and a Pipeline.
 //
-// Usage: steady_load HOST:PORT,... KEY_PREFIX CERTS_DIR TOKEN_FILE
-// The last two may be empty. The program prints "acknowledged KEY" for each write, whose value is
+// Usage: steady_load HOST:PORT,... KEY_PREFIX CERTS_DIR TOKEN_FILE SECRET_FILE
+// The last three may be empty. The program prints "acknowledged KEY" for each write, whose value is
 // its key, and "failed WHY" for each error. It ends when its standard input does.
 
 #include <poll.h>
@@ -74,14 +74,16 @@ void FeedPipeline(const client::ClientOptions& options, const std::string& prefi
 }  // namespace rasputin
 
 int main(int argc, char** argv) {
-  if (argc != 5) {
-    std::fputs("usage: steady_load HOST:PORT,... KEY_PREFIX CERTS_DIR TOKEN_FILE\n", stderr);
+  if (argc != 6) {
+    std::fputs("usage: steady_load HOST:PORT,... KEY_PREFIX CERTS_DIR TOKEN_FILE SECRET_FILE\n",
+               stderr);
     return 2;
   }
   rasputin::client::ClientOptions options;
   options.endpoints = absl::StrSplit(argv[1], ',');
   options.certs_dir = argv[3];
   options.token_file = argv[4];
+  options.secret_file = argv[5];
   std::thread pipelined([&] { rasputin::FeedPipeline(options, argv[2]); });
   rasputin::MakeSingleCalls(options, argv[2]);
   pipelined.join();
