@@ -114,7 +114,7 @@ void FolderWatch::WarnOfExpiry(int64_t now_seconds) {
                  << (expired ? " expired on " : " expires on ") << client::DateText(expires_at)
                  << ", and new connections that need it fail from then on; "
                  << (own ? "run `rasputin certs node NAME --renew`"
-                         : "replace it as docs/operate/security.md describes")
+                         : "replace it as docs/operate/certificates.md describes")
                  << ". event=certificate-expires";
   }
 }
