@@ -18,16 +18,13 @@ namespace {
 
 // A node waits so long for the stores if the request says `wait`; see auth.v1.Change.
 constexpr std::chrono::seconds kLongConfirmationWait(10);
-constexpr std::chrono::seconds kStoreNamesTimeout(3);
 
 bool NeedsConfirmation(const Context& context, Confirmation confirmation) {
   return confirmation == Confirmation::kRequired || context.line.Has("wait");
 }
 
 // The result is empty for a caller who lacks `inspect`, or has just revoked his own credential.
-std::map<uint64_t, std::string> ReadNodeAddresses(ClientOptions options) {
-  options.deadline = kStoreNamesTimeout;
-  options.ends_at = std::chrono::steady_clock::now() + kStoreNamesTimeout;
+std::map<uint64_t, std::string> ReadNodeAddresses(const ClientOptions& options) {
   const auto list = Admin(options).ListStores();
   std::map<uint64_t, std::string> addresses;
   if (!list.ok()) return addresses;

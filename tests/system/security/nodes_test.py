@@ -179,7 +179,9 @@ class NodesTest(SecurityCase):
 
         old = cluster.connect(cluster.peer_endpoint(0), cluster.certs_of(2))
         old.ok("PeerService/Probe")
-        cluster.rasputin("certs", "refuse", cluster.certs_of(2), endpoints=cluster.endpoint(0))
+        # The node may be cut off before it can confirm that.
+        self.assertIn("is refused", cluster.rasputin("certs", "refuse", cluster.certs_of(2),
+                                                     code=None, endpoints=cluster.endpoint(0)))
         until(lambda: not is_reached(), "the refused node to be cut off")
         self.expect("its open connection", old.call("PeerService/Probe"), NO_CONNECTION,
                     UNKNOWN_CALLER, DENIED)
