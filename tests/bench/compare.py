@@ -52,6 +52,7 @@ _SECTIONS: dict[str, tuple[Callable[[Runner], None], Callable[[Results], str]]] 
     "ycsb": (sweeps.ycsb, sweeps.report_ycsb),
     "executors": (sweeps.executors, sweeps.report_executors),
     "security": (security.measure, security.report),
+    "secret": (security.measure_secret, security.report_secret),
     "transactions": (transactions.measure, transactions.report),
     "changes": (changes.measure, changes.report),
     "collections": (collection_loads.measure, collection_rows.report),
@@ -154,7 +155,7 @@ def _settings(runner: Runner) -> clusters.Json:
     settings["file system"] = clusters.run("df", "--output=fstype", runner.folder).split()[-1]
     settings["rasputind"] = clusters.run(server, "--version").splitlines()[0]
     tuned = set(options.sections) & {"targets", "scale", "ycsb", "security", "transactions",
-                                     "changes", "crowds"}
+                                     "changes", "crowds", "secret"}
     if tuned or "keyspace" in options.sections:
         version = clusters.run(options.etcd_program or builds.etcd(), "--version").splitlines()[0]
         settings["etcd"] = [version, *(clusters.ETCD_FLAGS if tuned else ())]

@@ -3,15 +3,16 @@
 #
 #   tests/bench/figures.sh [PART...]
 #
-# The parts are keys, latency, transactions, etcd, growth, collections, series, backups, zones,
-# failover and partitions. Without one, all run. The script first builds Rasputin and the other
-# systems, unless RASPUTIN_BIN names a folder like bazel-bin that has Rasputin's programs. Each part
-# leaves its tables in _rasputin_bench/figures/PART.md. The exit code is 1 if a part failed.
+# The parts are keys, secret, latency, transactions, etcd, growth, collections, series, backups,
+# zones, failover and partitions. Without one, all run. The script first builds Rasputin and the
+# other systems, unless RASPUTIN_BIN names a folder like bazel-bin that has Rasputin's programs.
+# Each part leaves its tables in _rasputin_bench/figures/PART.md. It exits with 1 if a part failed.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 cd "$(dirname "$self")/../.."
 
-all=(keys latency transactions etcd growth collections series backups zones failover partitions)
+all=(keys secret latency transactions etcd growth collections series backups zones failover
+  partitions)
 for part in "$@"; do
   [[ " ${all[*]} " != *" $part "* ]] || continue
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"
@@ -36,6 +37,7 @@ measure() {  # PART
       compare scale,crowds 3 --rows \
         crowd,crowd-ranges,small-sets,1000-ranges,large-sets,small-gets,large-gets,hot-key
       ;;
+    secret) compare secret 3 ;;
     latency) compare targets 1 --rows set-latency,get-latency,set-p99,get-p99,pipelined-sets ;;
     transactions) compare transactions 1 ;;
     etcd) compare keyspace 1 --rows puts-gets,updates,watches,leader-kill ;;

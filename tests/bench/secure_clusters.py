@@ -1,7 +1,7 @@
 """Runs the clusters of clusters.py with TLS on their client and peer ports.
 
-Both systems get their certificates from `rasputin certs`. With `restricted`, the load comes from a
-user who may read and write only the benchmark's keys.
+Both systems get their certificates from `rasputin certs`, unless Rasputin has a secret. With
+`restricted`, the load comes from a user who may read and write only the benchmark's keys.
 """
 
 import pathlib
@@ -55,6 +55,27 @@ class SecureRasputin(clusters.Rasputin):
         if not self._restricted:
             return []
         return [f"--certs-dir={self._certs}/public", f"--token-file={self._certs}/token"]
+
+
+class SecretRasputin(clusters.Rasputin):
+    """The nodes share a secret, and the load comes from an application with its credential."""
+
+    def __init__(self, programs: pathlib.Path, folder: pathlib.Path, flags: Sequence[str]) -> None:
+        super().__init__(programs, folder)
+        clusters.run(self.client, "secret", "create", self.folder / "secret")
+        self._secret_flag = f"--secret-file={self.folder}/secret"
+        self.flags = [*flags, self._secret_flag]
+
+    def cli(self, *words: object, timeout: Optional[float] = 600) -> Any:
+        return super().cli(self._secret_flag, *words, timeout=timeout)
+
+    def _initialise(self) -> None:
+        super()._initialise()
+        self.cli("credential", "create", "bench", "--allow", "read,write:default/bench-", "--out",
+                 self.folder / "bench")
+
+    def _bench_flags(self) -> list[str]:
+        return [f"--certs-dir={self.folder}/bench", f"--token-file={self.folder}/bench/token"]
 
 
 class SecureEtcd(clusters.Etcd):

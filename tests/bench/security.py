@@ -6,11 +6,12 @@ import builds
 import clusters
 from results import RATE, SERVERS_US, Results, cell, ratio, table
 from runner import LOADS, Runner
-from secure_clusters import SecureEtcd, SecureRasputin
+from secure_clusters import SecretRasputin, SecureEtcd, SecureRasputin
 
 # The part before the comma names the same system in plaintext.
 _SIDES = ("Rasputin", "Rasputin, TLS as root", "Rasputin, TLS and a user's token",
           "etcd", "etcd, TLS", "etcd, TLS and a user's rights")
+_SECRET_SIDES = ("Rasputin, a secret", "Rasputin", "etcd, TLS")
 _LARGE_DATA = "--value-size 65536 --keys 512"
 _SMALL = {name: LOADS[name] for name in ("get", "pipelined get", "set")}
 _LARGE = {f"{name} of 64 KiB": f"--operations {name} --outstanding 32 {_LARGE_DATA}"
@@ -41,6 +42,31 @@ def measure(runner: Runner) -> None:
             with runner.attempt(f"large values of {side}"):
                 runner.fill(cluster, _LARGE_DATA)
         _take_turns(runner, sides, _LARGE)
+
+
+def measure_secret(runner: Runner) -> None:
+    """Measures only what a secure start gives, beside plaintext and beside etcd with TLS."""
+    options = runner.options
+    with contextlib.ExitStack() as stack:
+        sides = []
+        for side, cluster in zip(_SECRET_SIDES, (
+                SecretRasputin(options.programs, runner.folder, options.server_flag),
+                runner.rasputin(),
+                SecureEtcd(options.etcd_program or builds.etcd(), runner.client, runner.folder,
+                           restricted=False))):
+            sides += runner.start_filled(stack, side, cluster)
+        _take_turns(runner, sides, {name: LOADS[name] for name in ("get", "set")})
+
+
+def report_secret(results: Results) -> str:
+    rows = []
+    for load in ("get", "set"):
+        ours, plaintext, etcd = (results.series(f"{side}/{load}", RATE) for side in _SECRET_SIDES)
+        rows.append([f"{load}s/s", cell(ours), cell(etcd), cell(ratio(ours, etcd)),
+                     cell(plaintext), cell(ratio(ours, plaintext)),
+                     *(results.errors(f"{side}/{load}") for side in _SECRET_SIDES[::2])])
+    return table(("figure", "with a secret", "etcd with TLS", "ratio", "in plaintext", "ratio",
+                  "errors", "etcd's errors"), rows)
 
 
 def report(results: Results) -> str:
