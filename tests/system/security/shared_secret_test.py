@@ -43,9 +43,10 @@ class SharedSecretTest(SecurityCase):
             folder=cluster.foreign_root()).get(b"key"), NO_CONNECTION)
 
         shutil.copy(wrong, cluster.secret_of(1))
-        for tls, advice in ((True, "the same --secret-file"), (False, "takes only TLS")):
+        for tls, witness, advice in ((False, 0, "peers refused .* speaks plaintext"),
+                                     (True, 1, "the same --secret-file")):
             cluster.launch(1, tls=tls)
-            self.show("log", cluster.await_log(1, advice))
+            self.show("log", cluster.await_log(witness, advice))
             cluster.kill(1)
             shutil.rmtree(cluster.storage(1))
         self.assertNotIn(cluster.host(1), cluster.rasputin("store", "ls"))
