@@ -26,7 +26,7 @@
 namespace rasputin::client {
 namespace {
 
-constexpr size_t kSecretDigits = 2 * Authority::kSecretBytes;
+constexpr size_t kClusterSecretDigits = 2 * Authority::kSecretBytes;
 // Two are enough to replace one. The limit keeps a wrong file from taking long.
 constexpr size_t kSecretsMax = 8;
 constexpr char kOldSecretComment[] = "old";
@@ -42,7 +42,8 @@ constexpr char kWhereSecretsComeFrom[] =
 absl::Status CheckSecretPath(const std::string& path) {
   if (path.empty())
     return absl::InvalidArgumentError("name the file of the secret, as in --secret-file=FILE");
-  if (!IsKeyId(absl::AsciiStrToLower(absl::StripAsciiWhitespace(path).substr(0, kSecretDigits)))) {
+  if (!IsKeyId(absl::AsciiStrToLower(
+          absl::StripAsciiWhitespace(path).substr(0, kClusterSecretDigits)))) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
@@ -56,8 +57,8 @@ std::string FaultOfDigits(absl::string_view digits) {
   if (!std::all_of(digits.begin(), digits.end(), absl::ascii_isxdigit)) {
     return "has other characters than hexadecimal digits";
   }
-  if (digits.size() == kSecretDigits) return "";
-  return absl::StrCat("has ", digits.size(), " digits, but a secret has ", kSecretDigits);
+  if (digits.size() == kClusterSecretDigits) return "";
+  return absl::StrCat("has ", digits.size(), " digits, but a secret has ", kClusterSecretDigits);
 }
 
 }  // namespace

@@ -178,7 +178,7 @@ void AddKeyspaceState(const Context& context, const Collection& collection, Colu
 
 // Grants name collections, so they will hold for a new one of the same name.
 void NoteRolesThatName(const Context& context, const std::string& collection, Json* json) {
-  if (context.options.certs_dir.empty()) return;  // Anonymous callers may not see roles.
+  if (!context.options.uses_tls()) return;  // Anonymous callers may not see roles.
   const auto roles = Auth(context.options).ListRoles();
   if (!roles.ok()) return;
   std::vector<std::string> names;
