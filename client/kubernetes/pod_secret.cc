@@ -36,14 +36,21 @@ absl::Status RefuseClusterWithoutSecret() {
       "secret, delete this pod's PVC and the pod instead)");
 }
 
+// A restart would do it too, but the hook holds that back while another pod is down.
+std::string HowToRefill(const std::string& name) {
+  return absl::StrCat("`kubectl exec POD -- rasputin kubernetes start --secret-name=", name,
+                      "` with a pod that runs");
+}
+
 // Returns why a volume without a copy may not make the secret. The ConfigMap has been read.
 absl::Status CheckSecretMayBeMade(const PodSecret& pod, const SharedRecord& config_map) {
   if (config_map.Value(kKeyOfSecuredMark).has_value()) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the Secret ", pod.name,
-        " is empty, and a new secret would split the cluster; delete a pod that has kept its "
-        "volume, which then puts the secret back; if all volumes are lost, clear the ConfigMap as "
-        "the manual says under \"Lost volumes\""));
+        " is empty, and a new secret would split the cluster; to put the secret back, run ",
+        HowToRefill(pod.name),
+        "; if all volumes are lost, clear the ConfigMap as the manual says under \"Lost "
+        "volumes\""));
   }
   const bool is_founded = config_map.Value("founder").has_value();
   return is_founded && !pod.accepts_plaintext ? RefuseClusterWithoutSecret() : absl::OkStatus();
@@ -103,7 +110,7 @@ absl::StatusOr<std::string> PrepareSecret(const PodSecret& pod) {
                       "if the other pods have started with it, delete this pod's PVC and the pod"
                     : shared.status().message(),
         "; to get the volumes' secret back, run `kubectl patch secret ", pod.name,
-        " -p '{\"data\":null}'`, and delete a pod that has run with it"));
+        " -p '{\"data\":null}'`, and then ", HowToRefill(pod.name)));
   }
 
   // The mark must precede the first copy. Later starts only repair it, if they can.

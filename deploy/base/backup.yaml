@@ -71,6 +71,8 @@ spec:
                 # This is --overdue-after. Change it together with the schedule.
                 - name: RASPUTIN_BACKUP_OVERDUE_AFTER
                   value: 30h
+                - name: RASPUTIN_SECRET_FILE
+                  value: /etc/rasputin/secret/secret
               resources:
                 requests:
                   cpu: 100m
@@ -86,7 +88,18 @@ spec:
               volumeMounts:
                 - name: backups
                   mountPath: /var/lib/rasputin
+                - name: secret
+                  mountPath: /etc/rasputin/secret
+                  readOnly: true
           volumes:
             - name: backups
               persistentVolumeClaim:
                 claimName: rasputin-backup
+            - name: secret
+              secret:
+                secretName: rasputin-secret
+                defaultMode: 288  # This is 0440.
+                # With the key named, the pod starts only when a node has filled the Secret.
+                items:
+                  - key: secret
+                    path: secret

@@ -1,6 +1,6 @@
 # Remembers which volume has founded the cluster, so that empty volumes never found a second one.
-# The first pod writes the key "founder". Applying this file leaves that alone, and also the
-# annotation that names the pod which is stopping.
+# The pods write the keys "founder" and "secured". Applying this file leaves them alone, and also
+# the annotation that names the pod which is stopping.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -7,6 +7,8 @@ resources:
   - disruption_budget.yaml
   - service_account.yaml
   - founder.yaml
+  - secret.yaml
+  - network_policy.yaml
   - stateful_set.yaml
   - backup.yaml
 configurations:

@@ -17,3 +17,7 @@ nameReference:
     fieldSpecs:
       - kind: StatefulSet
         path: spec/template/metadata/annotations/rasputin-founder
+  - kind: Secret
+    fieldSpecs:
+      - kind: StatefulSet
+        path: spec/template/metadata/annotations/rasputin-secret

@@ -1,4 +1,5 @@
-# Lets a pod read its own StatefulSet and namespace and change the ConfigMap of founder.yaml, and nothing else.
+# Lets a pod read its own StatefulSet and namespace, and change the objects of founder.yaml and
+# secret.yaml. It can neither see nor create another Secret.
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -31,6 +32,15 @@ rules:
       - configmaps
     resourceNames:
       - rasputin-founder
+    verbs:
+      - get
+      - patch
+  - apiGroups:
+      - ""
+    resources:
+      - secrets
+    resourceNames:
+      - rasputin-secret
     verbs:
       - get
       - patch

@@ -23,12 +23,15 @@ spec:
       labels:
         app.kubernetes.io/name: rasputin
         app.kubernetes.io/component: server
+        # The network policy applies to pods with this label.
+        rasputin-secured: "true"
       annotations:
         kubectl.kubernetes.io/default-container: rasputind
         # See names.yaml.
         rasputin-set: rasputin
         rasputin-peer-service: rasputin-peer
         rasputin-founder: rasputin-founder
+        rasputin-secret: rasputin-secret
     spec:
       serviceAccountName: rasputin
       # The volume "account" takes the place of the usual token.
@@ -66,6 +69,7 @@ spec:
                     app.kubernetes.io/component: server
       initContainers:
         # It gives the first volume of pod 0 the file of --init-permit, and no other volume ever.
+        # It also copies the Secret to the volume, and fills the Secret if that is empty.
         - name: start
           image: rasputin:0.5.0
           imagePullPolicy: IfNotPresent
@@ -76,6 +80,8 @@ spec:
             - start
             - --storage-dir=/var/lib/rasputin/data
             - --config-map=$(FOUNDER)
+            - --secret-name=$(SECRET)
+            - --secret-copy=/var/lib/rasputin/cluster-secret
           env:
             - name: POD_NAME
               valueFrom:
@@ -85,6 +91,12 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['rasputin-founder']
+            - name: SECRET
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.annotations['rasputin-secret']
+          # With this, `kubectl describe` shows why a pod does not start.
+          terminationMessagePolicy: FallbackToLogsOnError
           resources:
             requests:
               cpu: 10m
@@ -118,6 +130,7 @@ spec:
             - --cli-port=8880
             - --http-port=9090
             - --storage-dir=/var/lib/rasputin/data
+            - --secret-file=/var/lib/rasputin/cluster-secret
             - --init-permit=/var/lib/rasputin/data/FOUNDER
             - --replace-lost-store
             - --locality=zone=$(ZONE),host=$(MACHINE)
@@ -152,6 +165,9 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.annotations['rasputin-founder']
+            # With it, the hook and `kubectl exec` act as Rasputin's user root.
+            - name: RASPUTIN_SECRET_FILE
+              value: /var/lib/rasputin/cluster-secret
           lifecycle:
             preStop:
               exec:

@@ -1,5 +1,5 @@
 # deploy/base with a keyspace that serves etcd's API at rasputin-etcd:2379. Name this folder in the
-# place of the base. The component deploy/secure can be added to either.
+# place of the base. The components can be added to either.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
-# Three nodes for a trial with kind, minikube or k3s. They have no TLS, and use the image that was
-# loaded onto the machine.
+# Three nodes for a trial with kind, minikube or k3s. They use the image that was loaded onto the
+# machine.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rasputin
@@ -17,6 +17,3 @@ patches:
       - op: replace
         path: /spec/template/spec/terminationGracePeriodSeconds
         value: 90
-      - op: add
-        path: /spec/template/spec/containers/0/args/-
-        value: --tls=off

@@ -1,5 +1,6 @@
-# A configuration of Prometheus for the manifests in deploy/base and deploy/secure. Prometheus must
-# run in the same Kubernetes cluster. It needs no rights, because it finds the pods by DNS.
+# A configuration of Prometheus for the manifests in deploy/base. Prometheus must run in the same
+# Kubernetes cluster, in a namespace with the label rasputin-metrics: "true". It needs no rights,
+# because it finds the pods by DNS.
 global:
   scrape_interval: 10s
   evaluation_interval: 15s

@@ -51,6 +51,8 @@ spec:
                   fieldPath: metadata.annotations['rasputin-service']
             - name: WINDOW
               value: 7d
+            - name: RASPUTIN_SECRET_FILE
+              value: /etc/rasputin/secret/secret
             # It is named here so that the pod does not start without it.
             - name: DESTINATION
               valueFrom:
@@ -76,8 +78,19 @@ spec:
             - name: key
               mountPath: /etc/rasputin/key
               readOnly: true
+            - name: secret
+              mountPath: /etc/rasputin/secret
+              readOnly: true
       volumes:
         - name: key
           secret:
             secretName: rasputin-backup-key
             defaultMode: 288  # This is 0440.
+        - name: secret
+          secret:
+            secretName: rasputin-secret
+            defaultMode: 288
+            # With the key named, the pod starts only when a node has filled the Secret.
+            items:
+              - key: secret
+                path: secret

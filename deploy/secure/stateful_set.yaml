@@ -12,6 +12,8 @@ spec:
             # With it, the preStop hook and `kubectl exec` may inspect the cluster.
             - name: RASPUTIN_CERTS_DIR
               value: /etc/rasputin/certs
+            - name: RASPUTIN_SECRET_FILE
+              $patch: delete
           volumeMounts:
             # With a subPath, a renewed Secret would never reach a running pod.
             - name: certs

@@ -45,6 +45,8 @@ spec:
                   fieldPath: metadata.annotations['rasputin-service']
             - name: RASPUTIN_BACKUP_OVERDUE_AFTER
               value: 30h
+            - name: RASPUTIN_SECRET_FILE
+              value: /etc/rasputin/secret/secret
             image: rasputin:0.5.0
             imagePullPolicy: IfNotPresent
             name: rasputin
@@ -63,6 +65,9 @@ spec:
             volumeMounts:
             - mountPath: /var/lib/rasputin
               name: backups
+            - mountPath: /etc/rasputin/secret
+              name: secret
+              readOnly: true
           enableServiceLinks: false
           restartPolicy: Never
           securityContext:
@@ -77,8 +82,102 @@ spec:
           - name: backups
             persistentVolumeClaim:
               claimName: rasputin-backup
+          - name: secret
+            secret:
+              defaultMode: 288
+              items:
+              - key: secret
+                path: secret
+              secretName: rasputin-secret
   schedule: 17 3 * * *
   startingDeadlineSeconds: 43200
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: server
+          app.kubernetes.io/name: rasputin
+    ports:
+    - port: 7770
+    - port: 7771
+    - port: 7772
+    - port: 7773
+    - port: 7774
+    - port: 7775
+    - port: 7776
+    - port: 7777
+    - port: 7778
+    - port: 7779
+    - port: 7780
+    - port: 7781
+    - port: 7782
+    - port: 7783
+    - port: 7784
+    - port: 7785
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: rasputin
+    - podSelector:
+        matchLabels:
+          rasputin-client: 'true'
+    - namespaceSelector:
+        matchLabels:
+          rasputin-client: 'true'
+      podSelector:
+        matchLabels:
+          rasputin-client: 'true'
+    ports:
+    - port: 8880
+    - port: 8881
+    - port: 8882
+    - port: 8883
+    - port: 8884
+    - port: 8885
+    - port: 8886
+    - port: 8887
+    - port: 8888
+    - port: 8889
+    - port: 8890
+    - port: 8891
+    - port: 8892
+    - port: 8893
+    - port: 8894
+    - port: 8895
+  - from:
+    - podSelector:
+        matchLabels:
+          rasputin-client: 'true'
+    - namespaceSelector:
+        matchLabels:
+          rasputin-client: 'true'
+      podSelector:
+        matchLabels:
+          rasputin-client: 'true'
+    ports:
+    - port: 2379
+  - from:
+    - namespaceSelector:
+        matchLabels:
+          rasputin-metrics: 'true'
+    ports:
+    - port: 9090
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/component: server
+      app.kubernetes.io/name: rasputin
+      rasputin-secured: 'true'
+  policyTypes:
+  - Ingress
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -135,6 +234,15 @@ rules:
   - patch
 - apiGroups:
   - ''
+  resourceNames:
+  - rasputin-secret
+  resources:
+  - secrets
+  verbs:
+  - get
+  - patch
+- apiGroups:
+  - ''
   resources:
   - namespaces
   verbs:
@@ -154,6 +262,15 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: rasputin
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  labels:
+    app.kubernetes.io/component: server
+    app.kubernetes.io/name: rasputin
+  name: rasputin-secret
+type: Opaque
 ---
 apiVersion: v1
 kind: Service
@@ -269,10 +386,12 @@ spec:
         kubectl.kubernetes.io/default-container: rasputind
         rasputin-founder: rasputin-founder
         rasputin-peer-service: rasputin-peer
+        rasputin-secret: rasputin-secret
         rasputin-set: rasputin
       labels:
         app.kubernetes.io/component: server
         app.kubernetes.io/name: rasputin
+        rasputin-secured: 'true'
     spec:
       affinity:
         podAntiAffinity:
@@ -300,6 +419,7 @@ spec:
         - --cli-port=8880
         - --http-port=9090
         - --storage-dir=/var/lib/rasputin/data
+        - --secret-file=/var/lib/rasputin/cluster-secret
         - --init-permit=/var/lib/rasputin/data/FOUNDER
         - --replace-lost-store
         - --locality=zone=$(ZONE),host=$(MACHINE)
@@ -332,6 +452,8 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-founder']
+        - name: RASPUTIN_SECRET_FILE
+          value: /var/lib/rasputin/cluster-secret
         image: rasputin:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
@@ -400,6 +522,8 @@ spec:
         - start
         - --storage-dir=/var/lib/rasputin/data
         - --config-map=$(FOUNDER)
+        - --secret-name=$(SECRET)
+        - --secret-copy=/var/lib/rasputin/cluster-secret
         command:
         - /usr/bin/rasputin
         env:
@@ -411,6 +535,10 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.annotations['rasputin-founder']
+        - name: SECRET
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.annotations['rasputin-secret']
         image: rasputin:0.5.0
         imagePullPolicy: IfNotPresent
         name: start
@@ -426,6 +554,7 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
+        terminationMessagePolicy: FallbackToLogsOnError
         volumeMounts:
         - mountPath: /var/lib/rasputin
           name: data

@@ -37,15 +37,21 @@ def render(folder):
     return sorted(yaml.safe_load_all(run.stdout), key=name_of)
 
 
-def render_secure(resource="base", *beside, **more):
-    """Renders deploy/base or an overlay of it with deploy/secure, in the namespace shop."""
+def render_overlay(resource="base", *beside, components=(), **more):
+    """Renders deploy/base or an overlay of it with components, in the namespace shop."""
     with tempfile.TemporaryDirectory() as overlay:
-        for name in {"base", resource, *beside, "secure", *more.get("transformers", ())}:
+        for name in {"base", "backups_without_secret", resource, *beside, *components,
+                     *more.get("transformers", ())}:
             shutil.copytree(os.path.join("deploy", name), os.path.join(overlay, name))
         with open(os.path.join(overlay, "kustomization.yaml"), "w", encoding="utf-8") as output:
-            yaml.dump({"resources": [resource, *beside], "components": ["secure"],
+            yaml.dump({"resources": [resource, *beside], "components": list(components),
                        "namespace": "shop", **more}, output)
         return render(overlay)
+
+
+def render_secure(*resources, **more):
+    """Renders an overlay with deploy/secure."""
+    return render_overlay(*resources, components=["secure"], **more)
 
 
 def environment_of(template, container, pod_name, secrets=None):

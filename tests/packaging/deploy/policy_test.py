@@ -160,8 +160,18 @@ class PolicyTest(unittest.TestCase):
         self.assertEqual(start["image"], self.server["image"])
         self.assertNotIn("data", self.objects["ConfigMap/" + flags["config-map"]])
 
+    def test_the_node_and_its_hook_read_the_copy_of_a_secret_that_no_apply_changes(self):
+        template, (start,) = self.nodes["template"], self.node_pod["initContainers"]
+        flags = arguments_of(template, start, "rasputin-0")
+        variables = manifests.environment_of(template, self.server, "rasputin-0")
+        self.assertEqual(self.flags()["secret-file"], flags["secret-copy"])
+        self.assertEqual(variables["RASPUTIN_SECRET_FILE"], flags["secret-copy"])
+        self.assertEqual(set(self.objects["Secret/" + flags["secret-name"]]),
+                         {"apiVersion", "kind", "metadata", "type"})
+
     def test_selectors_choose_the_nodes_and_not_the_job(self):
-        labels = self.nodes["template"]["metadata"]["labels"]
+        labels = dict(self.nodes["template"]["metadata"]["labels"])
+        del labels["rasputin-secured"]  # Components remove it, and a selector cannot be changed.
         budget = self.objects["PodDisruptionBudget/rasputin"]["spec"]
         selectors = [self.objects["Service/rasputin"]["spec"]["selector"],
                      self.objects["Service/rasputin-peer"]["spec"]["selector"],
@@ -237,6 +247,8 @@ class PolicyTest(unittest.TestCase):
             "verbs": ["get"]}, {
             "apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["rasputin-founder"],
             "verbs": ["get", "patch"]}, {
+            "apiGroups": [""], "resources": ["secrets"], "resourceNames": ["rasputin-secret"],
+            "verbs": ["get", "patch"]}, {
             "apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
                          ["rasputin", None, None])
@@ -266,7 +278,7 @@ class PolicyTest(unittest.TestCase):
         self.assertEqual(self.backups["concurrencyPolicy"], "Forbid")
         self.assertLess(self.backups["startingDeadlineSeconds"]
                         + self.backups["jobTemplate"]["spec"]["activeDeadlineSeconds"], 24 * 3600)
-        (volume,) = self.backup_template["spec"]["volumes"]
+        volume, _ = self.backup_template["spec"]["volumes"]
         self.assertIn("PersistentVolumeClaim/" + volume["persistentVolumeClaim"]["claimName"],
                       self.objects)
 

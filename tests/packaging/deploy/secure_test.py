@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Checks deploy/secure and deploy/etcd, and runs their pods with the manual's certificates."""
+"""Checks who gets into each overlay, and runs its pods with a secret or with certificates."""
 
 import contextlib
 import copy
@@ -38,10 +38,16 @@ def setUpModule():
     secret_volumes(JOB)[0]["secret"]["secretName"] = "rasputin-root"
 
 
+def pods_of(objects):
+    """Returns the pods of the nodes, of the nightly backup, and of the continuous one."""
+    specs = {one["kind"]: one.get("spec") for one in objects}
+    return (specs["StatefulSet"]["template"], specs["CronJob"]["jobTemplate"]["spec"]["template"],
+            specs["Deployment"]["template"])
+
+
 def follower_of(**more):
     """Returns the pod of the continuous backup."""
-    objects = manifests.render_secure("base", "s3_backup", **more)
-    return next(one for one in objects if one["kind"] == "Deployment")["spec"]["template"]
+    return pods_of(manifests.render_secure("base", "s3_backup", **more))[2]
 
 
 def secret_volumes(pod):
@@ -66,7 +72,7 @@ class ManifestsTest(unittest.TestCase):
     def test_each_pod_reaches_only_the_ports_that_it_needs(self):
         node, client = NODE["metadata"]["labels"], {"rasputin-client": "true"}
         self.assertEqual(OBJECTS["NetworkPolicy/rasputin"]["spec"]["podSelector"],
-                         {"matchLabels": node})
+                         OBJECTS["StatefulSet/rasputin"]["spec"]["selector"])
         peers, clients = set(range(7770, 7786)), set(range(8880, 8896))  # These are of 16 stores.
         for pod, namespace, ports in (
                 (node, None, peers | clients), (BACKUP["metadata"]["labels"], None, clients),
@@ -75,6 +81,30 @@ class ManifestsTest(unittest.TestCase):
                 (client, {}, set()), ({}, client, set()), (node, client, set()),
                 ({}, {"rasputin-metrics": "true"}, {9090})):
             self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
+
+    def test_each_component_sets_the_policy_the_nodes_and_all_their_callers_alike(self):
+        secret, certs = {"RASPUTIN_SECRET_FILE"}, {"RASPUTIN_CERTS_DIR"}
+        for components, has_policy, tls, of_node, of_backups in (
+                ([], True, [], secret, secret),
+                (["insecure"], False, ["--tls=off"], set(), set()),
+                (["tls_optional"], False, ["--tls=optional"], secret, set()),
+                (["secure"], True, [], certs, certs),
+                (["secure", "tls_optional"], True, ["--tls=optional"], certs, certs)):
+            with self.subTest(components):
+                objects = manifests.render_overlay("etcd", "s3_backup", components=components)
+                (policy,) = [one["spec"] for one in objects if one["kind"] == "NetworkPolicy"]
+                self.assertEqual(policy["ingress"],
+                                 OBJECTS["NetworkPolicy/rasputin"]["spec"]["ingress"])
+                node, *backups = pods_of(objects)
+                self.assertEqual(policy["podSelector"]["matchLabels"].items()
+                                 <= node["metadata"]["labels"].items(), has_policy)
+                for (one,) in (node["spec"]["initContainers"], node["spec"]["containers"]):
+                    self.assertEqual([word for word in one["args"] if "--tls" in word], tls)
+                for pod, wanted in zip([node, *backups], [of_node, of_backups, of_backups]):
+                    names = {one["name"] for one in pod["spec"]["containers"][0]["env"]}
+                    self.assertEqual(names & (secret | certs), wanted)
+                for pod in backups:
+                    self.assertEqual("rasputin-secret" in json.dumps(pod), of_backups == secret)
 
     def test_nothing_keeps_a_pod_from_the_api_server(self):
         self.assertEqual(OBJECTS["NetworkPolicy/rasputin"]["spec"]["policyTypes"], ["Ingress"])
@@ -94,7 +124,11 @@ class ManifestsTest(unittest.TestCase):
                          {"args", "env", "volumeMounts"})
         self.assertEqual(new["args"][:-1], old["args"])
 
-    def test_a_prefix_and_a_suffix_reach_every_name_but_those_of_the_secrets(self):
+    def test_a_prefix_and_a_suffix_reach_every_name_but_those_of_the_operators_secrets(self):
+        text = manifests.canonical_text(
+            manifests.render_overlay("base", "s3_backup", namePrefix="a-", nameSuffix="-z"))
+        self.assertEqual(set(re.findall(r" (\S*rasputin-secret\S*)\n", text)) - {
+            "metadata.annotations['rasputin-secret']"}, {"a-rasputin-secret-z"})
         renamed = manifests.render_secure("etcd", namePrefix="a-", nameSuffix="-z")
         text = manifests.canonical_text(renamed)
         self.assertEqual(set(re.findall(r"([\w./-]*): rasputin(?:-[a-z]+)?\n", text)),
@@ -157,12 +191,11 @@ class ManifestsTest(unittest.TestCase):
             shutil.copytree(f"deploy/{name}", folder / name)
         (folder / "kustomization.yaml").write_text("resources: [laptop]")
         objects = {manifests.name_of(one): one for one in manifests.render(folder)}
-        self.assertEqual(set(objects) ^ set(OBJECTS),
-                         {"Namespace/rasputin", "NetworkPolicy/rasputin"})
+        self.assertEqual(set(objects) ^ set(OBJECTS), {"Namespace/rasputin"})
         pod = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]
         self.assertNotIn("affinity", pod)
         self.assertLess(pod["terminationGracePeriodSeconds"], 120)
-        self.assertIn("--tls=off", pod["containers"][0]["args"])
+        self.assertEqual(pod["containers"][0]["args"], NODE["spec"]["containers"][0]["args"][:-1])
 
     def test_the_etcd_overlay_adds_only_a_flag_a_port_and_a_service_that_leads_there(self):
         objects = copy.deepcopy(ETCD_OBJECTS)
@@ -171,7 +204,7 @@ class ManifestsTest(unittest.TestCase):
         container["args"].remove("--etcd-keyspace=etcd")
         container["ports"].remove({"name": "etcd", "containerPort": 2379})
         self.assertEqual(objects, OBJECTS)
-        self.assertEqual(service["selector"], NODE["metadata"]["labels"])
+        self.assertEqual(service["selector"], OBJECTS["Service/rasputin"]["spec"]["selector"])
         self.assertEqual(service["ports"], [{"name": "etcd", "port": 2379, "targetPort": "etcd"}])
         self.assertIn("rasputin-etcd.shop.svc", CREATE[-1].split("+"))
 
@@ -222,12 +255,45 @@ class PodsTest(harness.TestCase):
     def start_cluster(self, node):
         for number, name in enumerate(PODS, 1):
             command = self.command(node, name, "rasputind")
-            if number == 1:  # The init container does this, but needs an API server.
-                (self.folder / name / "data/data").mkdir(parents=True)
+            # The init container does this, but needs an API server.
+            (self.folder / name / "data/data").mkdir(parents=True)
+            if (self.folder / "secret").exists():
+                shutil.copy(self.folder / "secret", self.folder / name / "data/cluster-secret")
+            if number == 1:
                 (self.folder / name / "data/data/FOUNDER").touch()
             # The pods share one network here, so each needs an address of its own.
             self.enterContext(harness.Process(*command, f"--listen-host=127.0.0.{number}"))
         harness.wait_for("200", lambda: http_status("/readyz"))
+
+    def test_without_a_component_only_credentials_and_the_secret_get_in(self):
+        node, nightly, _ = pods_of(manifests.render_overlay("etcd", "s3_backup"))
+        self.rasputin("secret", "create", "secret")
+        self.start_cluster(node)
+
+        def in_pod(line):
+            return run(*self.command(node, PODS[0], "rasputin", ["--timeout=60s", *line.split()]))
+
+        def ask(line, code=0):
+            return run(self.programs / "rasputin", "--secret-file=", *line.split(), code=code,
+                       cwd=self.folder)
+
+        in_pod("kv set greeting hello")
+        self.assertIn("takes only TLS", ask("kv get greeting", None))
+        in_pod(f"credential create web --allow read:default --out {self.folder}/web")
+        as_web = "--certs-dir=web --token-file=web/token --timeout=60s "
+        self.assertIn("hello", ask(as_web + "kv get greeting"))
+        self.assertIn("may not", ask(as_web + "kv set greeting bye", 4))
+
+        files = self.folder / "app"
+        in_pod(f"credential create app --allow read,write:etcd --certificate --out {files}")
+        stranger, known = (ssl.create_default_context(cafile=files / "ca.crt") for _ in range(2))
+        known.load_cert_chain(files / "tls.crt", files / "tls.key")
+        harness.put_through_etcd(2379, known)
+        self.assertIn("user name is empty", harness.get_through_etcd(2379, stranger))
+
+        backup = self.command(nightly, "nightly", "rasputin")
+        (self.folder / "nightly/backups").mkdir()
+        self.assertRegex(run(*backup), r"default +1")
 
     def test_the_etcd_overlay_serves_a_keyspace_only_to_those_with_rights(self):
         self.start_cluster(ETCD_OBJECTS["StatefulSet/rasputin"]["spec"]["template"])

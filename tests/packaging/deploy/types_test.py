@@ -133,11 +133,14 @@ class TypesTest(unittest.TestCase):
 
     def test_every_object_with_the_secure_component_has_its_type(self):
         objects = manifests.render_secure()
-        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 1))
+        self.assertEqual(compile_objects(objects), [[]] * len(self.objects))
 
     def test_every_object_of_the_overlays_has_its_type(self):
-        objects = manifests.render_secure("etcd", "s3_backup")
-        self.assertEqual(compile_objects(objects), [[]] * (len(self.objects) + 3))
+        objects = manifests.render_overlay("etcd", "s3_backup")
+        self.assertEqual(len(objects), len(self.objects) + 2)
+        for component in ("secure", "insecure", "tls_optional"):
+            objects += manifests.render_overlay("etcd", "s3_backup", components=[component])
+        self.assertEqual(compile_objects(objects), [[]] * len(objects))
 
     def test_wrong_objects_do_not_compile(self):
         for (change, expected), messages in zip(_WRONG, self.of_wrong):

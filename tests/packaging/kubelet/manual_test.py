@@ -93,6 +93,23 @@ class Cluster(unittest.TestCase):
         print(self.kubectl("get pods") + doctor, end="", flush=True)
         return doctor
 
+    def run_backup(self):
+        machine.run(lines_of("create job").replace("shop", self.namespace))
+        self.kubectl("wait --for=condition=complete job/backup-now --timeout=10m")
+        log = self.kubectl("logs job/backup-now")
+        self.kubectl("delete job backup-now")
+        return log
+
+    def expect_stranger_refused(self):
+        """The machine enforces no network policy, so the pod reaches the nodes."""
+        self.kubectl("run stranger --image=rasputin:0.5.0 --restart=Never --command -- "
+                     "/usr/bin/rasputin --endpoints=rasputin:8880 kv set greeting stranger")
+        phase = "get pod stranger -o jsonpath={.status.phase}"
+        machine.wait("the stranger has ended", lambda: self.kubectl(phase).endswith("ed"))
+        self.assertEqual(self.kubectl(phase), "Failed")
+        self.assertIn("takes only TLS", self.kubectl("logs stranger"))
+        self.kubectl("delete pod stranger")
+
     def remove(self):
         machine.run(lines_of("--cascade=foreground", "delete -k deploy/shop"))
         self.assertNotIn("shop", machine.run("kubectl get namespaces"))
@@ -101,12 +118,28 @@ class Cluster(unittest.TestCase):
 class Laptop(Cluster):
     namespace = "rasputin"
 
+    def secret_and_pods(self):
+        secret = json.loads(self.kubectl("get secret rasputin-secret -o json"))["data"]["secret"]
+        return secret, [(pod["metadata"]["uid"], pod["metadata"].get("deletionTimestamp"))
+                        for pod in self.pods()]
+
     def test_the_first_section_gives_a_sound_cluster_that_is_soon_gone(self):
         with self.step("first start"):
             machine.run(lines_of("apply -k deploy/laptop", "-n rasputin rollout", "kv set"))
             self.assertEqual(self.in_pod("kv get greeting")[1].splitlines()[-1], "hello")
             machine.run(lines_of("-- rasputin doctor"))
             self.assertRegex(self.examine(), f"(?s)(?=.*{_SOUND}).*can lose 1 node, 0 hosts")
+            self.assertEqual([pod["status"]["initContainerStatuses"][0]["restartCount"]
+                              for pod in self.pods()], [0] * 3)
+        with self.step("a second apply"):
+            before = self.secret_and_pods()
+            for more in ("", " --server-side --force-conflicts"):
+                machine.run(lines_of("apply -k deploy/laptop") + more)
+                self.assertEqual(self.secret_and_pods(), before)
+        with self.step("a pod without a credential"):
+            self.expect_stranger_refused()
+        with self.step("a backup"):
+            self.assertRegex(self.run_backup(), r"default +1")
         with self.step("removal", seconds_max=120):
             machine.run(lines_of("delete -k deploy/laptop"))
             self.assertNotIn("rasputin", machine.run("kubectl get namespaces"))
@@ -153,9 +186,10 @@ class Life(Cluster):
 
     def test_from_the_former_release_to_the_removal(self):
         self.failed, self.as_root = 0, False
-        for step in (self.start_the_former_release, self.update, self.exceed_the_memory,
-                     self.delete_all_pods, self.scale, self.lose_a_volume, self.reset,
-                     self.back_up_and_restore, self.secure):
+        for step in (self.start_the_former_release, self.forget_the_component, self.update,
+                     self.move_to_the_secret, self.exceed_the_memory, self.delete_all_pods,
+                     self.scale, self.lose_a_volume, self.reset, self.back_up_and_restore,
+                     self.open_again, self.move_to_certificates):
             with self.step(step.__name__.replace("_", " ")):
                 step()
                 self.examine()
@@ -204,11 +238,39 @@ class Life(Cluster):
         self.kubectl("create -f /share/writer.yaml")
         self.await_writes()
 
-    def update(self):
+    def roll_out(self, *components):
+        old = self.pods()
+        self.apply(components=["../one_machine", *components])
+        self.settle(gone=old)
+
+    def set_up_writer(self, certs_dir, token_file=""):
+        self.kubectl(f"set env deployment/writer RASPUTIN_CERTS_DIR={certs_dir} "
+                     f"RASPUTIN_TOKEN_FILE={token_file}")
+        self.kubectl("rollout status deployment/writer")
+
+    def forget_the_component(self):
         old = self.pods()
         self.apply(images=[])
+        machine.wait("the last pod says what to do", lambda: "deploy/insecure" in machine.attempt(
+            "kubectl -n shop logs rasputin-2 -c start")[1])
+        self.await_writes()
+        for before, now in zip(old[:2], self.pods()):
+            self.assertEqual(now["metadata"]["uid"], before["metadata"]["uid"])
+            self.assertNotIn("deletionTimestamp", now["metadata"])
+
+    def update(self):
+        old = self.pods()
+        self.apply(components=["../one_machine", "../insecure"])
+        self.kubectl("delete pod rasputin-2 --ignore-not-found --wait=false")
         self.settle(gone=old)
         print(self.kubectl("exec rasputin-0 -- rasputin cluster upgrade --finish"), end="")
+
+    def move_to_the_secret(self):
+        self.roll_out("../tls_optional")
+        machine.run(lines_of("credential create"))
+        self.set_up_writer("/web", "/web/token")
+        self.roll_out()
+        self.expect_stranger_refused()
 
     def exceed_the_memory(self):
         def status():
@@ -246,13 +308,6 @@ class Life(Cluster):
         machine.wait("all containers have restarted", lambda: min(self.restarts(), default=0), 10)
         self.settle()
 
-    def run_backup(self):
-        machine.run(lines_of("create job"))
-        self.kubectl("wait --for=condition=complete job/backup-now --timeout=10m")
-        log = self.kubectl("logs job/backup-now")
-        self.kubectl("delete job backup-now")
-        return log
-
     def back_up_and_restore(self):
         saved = self.writes("acknowledged")
         name = re.search(r"backup-\d[\w.-]+\w", self.run_backup())[0]
@@ -265,19 +320,18 @@ class Life(Cluster):
         self.kubectl("wait --for=condition=complete job/restore --timeout=10m")
         self.assertEqual(self.find_missing(saved, "old"), set())
 
-    def secure(self):
+    def open_again(self):
+        self.roll_out("../tls_optional")
+        self.set_up_writer("")
+        self.roll_out("../insecure")
+
+    def move_to_certificates(self):
         ids = self.store_ids()
         machine.run(lines_of("certs create", "certs user", "=certs/rasputin",
                              "from-file=certs/root", "=certs/backup"))
-        optional = {"target": {"kind": "StatefulSet"},
-                    "patch": "- {op: add, value: --tls=optional, "
-                             "path: /spec/template/spec/containers/0/args/-}"}
-        for patches in ([optional], []):
-            old = self.pods()
-            self.apply(components=["../one_machine", "../secure"], patches=patches)
-            self.settle(gone=old)
-            self.kubectl("set env deployment/writer RASPUTIN_CERTS_DIR=/certs")
-            self.kubectl("rollout status deployment/writer")
+        self.roll_out("../secure", "../tls_optional")
+        self.set_up_writer("/certs")
+        self.roll_out("../secure")
         self.assertEqual(self.store_ids(), ids)
         self.assertIn("takes only TLS", self.in_pod("--certs-dir= store ls")[1])
         machine.run(lines_of("port-forward rasputin-0 8880").replace("&", "&>forward.log &"))

@@ -17,8 +17,11 @@ spec:
           volumeMounts:
             - {name: writes, mountPath: /writes}
             - {name: certs, mountPath: /certs}
+            - {name: web, mountPath: /web}
       volumes:
         - name: writes
           hostPath: {path: /share/writes}
         - name: certs
           secret: {secretName: rasputin-root, optional: true, defaultMode: 256}
+        - name: web
+          secret: {secretName: web, optional: true, defaultMode: 256}

@@ -251,6 +251,7 @@ class Pod(Sandbox):
         self.held = False  # While this is set, the container is dead, as after a loss of power.
         self.deadline = None  # It is set once the pod terminates.
         self.hook_code = self.exit_code = None
+        self.failed_starts = 0  # So often an init container has failed.
         self._process = None
         self._abandoned = False
         self.life = concurrent.futures.ThreadPoolExecutor(1).submit(self._live)
@@ -274,9 +275,11 @@ class Pod(Sandbox):
             return (self.folder / "log").read_text(errors="replace")
         return ""
 
+    def start_command(self, *command):
+        return self.enter(self._pid(), command)
+
     def start_hook(self, *more):
-        return self.enter(self._pid(),
-                          [*self.container["lifecycle"]["preStop"]["exec"]["command"], *more])
+        return self.start_command(*self.container["lifecycle"]["preStop"]["exec"]["command"], *more)
 
     def _pid(self):
         with contextlib.suppress(OSError, ValueError):
@@ -294,6 +297,7 @@ class Pod(Sandbox):
                 elif self.start(container=waiting[0], stdout=log, stderr=log).wait() == 0:
                     waiting.pop(0)
                 else:
+                    self.failed_starts += 1
                     time.sleep(1)
 
     def _run(self, log):

@@ -44,7 +44,7 @@ class Scenario(harness.TestCase):
         _kubernetes()  # This may need the machine's network, which each test leaves.
 
     def start_kubernetes(self, gates="", prefix=""):
-        self.began, self.name, self.certs = time.monotonic(), prefix + "rasputin", ""
+        self.began, self.name = time.monotonic(), prefix + "rasputin"
         witness = os.path.join(programs.bin_folder(), "tests/packaging/kubernetes/witness")
         self.programs = {os.path.basename(path): os.path.realpath(path)
                          for path in (*programs.TODAY, witness)}
@@ -56,7 +56,8 @@ class Scenario(harness.TestCase):
         self.plane.start()
         self.machine = pods.Machine(self.folder, self.programs, self.plane, "shop")
         self.runner = self.enterContext(contextlib.closing(pod_runner.PodRunner(self.machine)))
-        for name in ("base", "namespace", "secure"):
+        for name in ("base", "namespace", "secure", "insecure", "tls_optional",
+                     "backups_without_secret"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
         self.overlay = {}
@@ -68,7 +69,7 @@ class Scenario(harness.TestCase):
         self.overlay["images"][0]["newName"] = "registry.example/rasputin"
         self.apply(namePrefix=prefix, replicas=[{"name": "rasputin", "count": replicas}], **more)
         self.settle()
-        self.operator = self.job(volumes=[])
+        self.act_with(None if "../insecure" in more.get("components", ()) else "secret")
         for key in _SPLIT_KEYS:
             self.rasputin("range", "split", key)
         self.wait_for_replicas()
@@ -115,11 +116,17 @@ class Scenario(harness.TestCase):
             self.kubectl(*words)
 
     def act_as_root(self):
-        secret = {"name": "root", "secret": {"secretName": "rasputin-root", "defaultMode": 0o440}}
-        self.operator, self.certs = self.job(volumes=[secret]), _CERTS
+        self.act_with("root")
+
+    def act_with(self, name):
+        """Gives the operator the cluster's "secret", the certificate of "root", or nothing."""
+        secret = {"secretName": f"{self.name}-{name}", "defaultMode": 0o440}
+        self.operator = self.job(volumes=[{"name": name, "secret": secret}] if name else [])
+        self.certs = _CERTS if name == "root" else ""
+        self.secret_file = f"{_CERTS}/secret" if name == "secret" else ""
 
     def job(self, volumes=None):
-        """Returns a pod like those of the backups. Other `volumes` are mounted as certificates."""
+        """Returns a pod like those of the backups. Other `volumes` are mounted as credentials."""
         cron_job = self.plane.check(
             "GET", f"/apis/batch/v1/namespaces/shop/cronjobs/{self.name}-backup")
         pod = cron_job["spec"]["jobTemplate"]["spec"]["template"]
@@ -143,8 +150,10 @@ class Scenario(harness.TestCase):
 
     def attempt(self, *words, ordinal=None):
         host = self.name if ordinal is None else f"{self.name}-{ordinal}.{self.name}-peer.shop.svc"
+        credential = (f"--certs-dir={self.certs}" if self.certs
+                      else f"--secret-file={self.secret_file}")
         return self.operator.complete(
-            ["/usr/bin/rasputin", f"--endpoints={host}:8880", f"--certs-dir={self.certs}",
+            ["/usr/bin/rasputin", f"--endpoints={host}:8880", credential,
              "--timeout=60s", "--output=json", *words])
 
     def stores(self):
@@ -237,8 +246,9 @@ class Scenario(harness.TestCase):
 
         Without `faults`, no call may fail, and each range must always have two current replicas.
         """
-        witness = self.operator.start(["/usr/bin/witness", f"{self.name}:8880", self.certs],
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        witness = self.operator.start(
+            ["/usr/bin/witness", f"{self.name}:8880", self.certs, self.secret_file],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self._loaded = True
         with witness, concurrent.futures.ThreadPoolExecutor(1) as thread:
             try:
@@ -286,6 +296,11 @@ class Scenario(harness.TestCase):
             time.sleep(0.1)
         self.assertGreater(looks, 0)
         return short
+
+
+def manual_block(beginning):
+    """Returns the block of the manual that begins so."""
+    return re.search(rf"(?s)```\n({re.escape(beginning)}.*?)```", _MANUAL)[1]
 
 
 def manual_commands(pattern):

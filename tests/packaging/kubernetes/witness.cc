@@ -1,6 +1,6 @@
 // Writes and reads through the C++ client while pods come and go, and looks at the replicas.
 //
-//   witness ENDPOINTS CERTS_DIR
+//   witness ENDPOINTS CERTS_DIR SECRET_FILE
 //
 // Each line on standard input is answered by a line of JSON, which names for each range the stores
 // of the voters that have caught up. At the end of the input it reads every acknowledged write
@@ -146,10 +146,11 @@ void Run(const ClientOptions& options) {
 }  // namespace rasputin::client
 
 int main(int argc, char** argv) {
-  if (argc != 3) return 2;
+  if (argc != 4) return 2;
   rasputin::client::ClientOptions options;
   options.endpoints = absl::StrSplit(argv[1], ',');
   options.certs_dir = argv[2];
+  options.secret_file = argv[3];
   rasputin::client::Run(options);
   return 0;
 }

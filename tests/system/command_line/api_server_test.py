@@ -4,6 +4,7 @@
 A small server of HTTPS stands in for it. tests/packaging/kubernetes uses the real one.
 """
 
+import base64
 import http.server
 import json
 import os
@@ -18,6 +19,7 @@ import unittest
 from tests.harness import network, programs
 
 RECORD = "/api/v1/namespaces/shop/configmaps/rasputin-founder"
+SECRET = "/api/v1/namespaces/shop/secrets/shared"
 
 
 class ConfigMap(http.server.BaseHTTPRequestHandler):
@@ -25,11 +27,12 @@ class ConfigMap(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.requests.append((self.command, self.path, self.headers["Authorization"],
                                      self.headers["Content-Type"]))
-        self.server.record.update(json.loads(body or "{}"))
+        record = self.server.records.setdefault(self.path, {"metadata": {"resourceVersion": "1"}})
+        record.setdefault("data", {}).update(json.loads(body or "{}").get("data", {}))
         if self.server.code is None:
             self.rfile.read()
             return
-        answer = json.dumps(self.server.record).encode()
+        answer = json.dumps(record).encode()
         self.send_response(self.server.code)
         self.send_header("Location", "/elsewhere")
         self.send_header("Content-Length", str(len(answer) + self.server.missing_bytes))
@@ -44,14 +47,14 @@ class ApiServerTest(unittest.TestCase):
         self.folder = pathlib.Path(
             self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         self.account = self.certificates("certs")
-        (self.account / "token").write_text("secret\n")
+        (self.account / "token").write_text("password\n")
         (self.account / "namespace").write_text("shop")
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         tls.load_cert_chain(self.account / "tls.crt", self.account / "tls.key")
         self.api = self.enterContext(http.server.HTTPServer((network.LOOPBACK, 0), ConfigMap))
         self.api.socket = tls.wrap_socket(self.api.socket, server_side=True)
         self.api.requests, self.api.code, self.api.missing_bytes = [], 200, 0
-        self.api.record = {"metadata": {"resourceVersion": "1"}}
+        self.api.records = {}
         threading.Thread(target=self.api.serve_forever).start()
         self.addCleanup(self.api.shutdown)
 
@@ -60,23 +63,38 @@ class ApiServerTest(unittest.TestCase):
                         f"--dir={self.folder / name}"], capture_output=True, check=True)
         return self.folder / name / "api"
 
-    def start_pod(self, code, **variables):
+    def start_pod(self, code, *flags, **variables):
         done = subprocess.run(
             [programs.RASPUTIN, "kubernetes", "start", f"--account-dir={self.account}",
-             f"--storage-dir={self.folder / 'data'}"],
+             f"--storage-dir={self.folder / 'data'}", *flags],
             env={"POD_NAME": "rasputin-0", "KUBERNETES_SERVICE_HOST": network.LOOPBACK,
                  "KUBERNETES_SERVICE_PORT": str(self.api.server_port), **variables},
             capture_output=True, text=True, check=False, timeout=120)
         self.assertEqual(done.returncode, code, done.stderr)
-        self.assertNotIn("secret", done.stderr)
+        self.assertNotIn("password", done.stderr)
         return done.stdout + done.stderr
 
     def test_a_record_is_read_and_patched_without_a_proxy(self):
         proxy = f"http://{network.LOOPBACK}:{self.api.server_port}"  # It is none.
         self.assertIn("founds the cluster", self.start_pod(0, https_proxy=proxy, all_proxy=proxy))
         self.assertEqual(self.api.requests[-2:], [
-            ("GET", RECORD, "Bearer secret", None),
-            ("PATCH", RECORD, "Bearer secret", "application/merge-patch+json")])
+            ("GET", RECORD, "Bearer password", None),
+            ("PATCH", RECORD, "Bearer password", "application/merge-patch+json")])
+
+    def test_a_store_that_ran_with_tls_off_gets_the_secret_back_only_with_tls_optional(self):
+        copy = self.folder / "copy"
+        flags = ("--secret-name=shared", f"--secret-copy={copy}")
+        output = self.start_pod(0, *flags)
+        secret = base64.b64decode(self.api.records[SECRET]["data"]["secret"]).decode()
+        self.assertEqual((copy.read_text(), copy.stat().st_mode & 0o777), (secret, 0o640))
+        self.assertNotIn(secret.strip(), output)
+        (self.folder / "data/log").mkdir()
+        (self.folder / "data/log/MANIFEST").touch()
+        self.start_pod(2, *flags, "--tls=of")
+        self.start_pod(0, *flags, "--tls=off")
+        self.assertIn("deploy/tls_optional", self.start_pod(4, *flags))
+        self.start_pod(0, *flags, "--tls=optional")
+        self.assertEqual(copy.read_text(), secret)
 
     def test_nothing_is_sent_to_a_server_of_another_authority(self):
         shutil.copyfile(self.certificates("other") / "ca.crt", self.account / "ca.crt")

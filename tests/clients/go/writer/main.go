@@ -18,7 +18,7 @@ func main() {
 		log.Fatal("usage: writer FOLDER")
 	}
 	client, err := rasputin.New(rasputin.Config{Endpoints: []string{"rasputin:8880"},
-		CertsDir: os.Getenv("RASPUTIN_CERTS_DIR")})
+		CertsDir: os.Getenv("RASPUTIN_CERTS_DIR"), TokenFile: os.Getenv("RASPUTIN_TOKEN_FILE")})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -11,6 +11,8 @@ spec:
     matchLabels:
       app.kubernetes.io/name: rasputin
       app.kubernetes.io/component: server
+      # An apply over an open cluster must not cut its clients off before any node has restarted.
+      rasputin-secured: "true"
   # What leaves a pod is not limited, so that its preStop hook reaches the API server.
   policyTypes:
     - Ingress
