@@ -34,7 +34,7 @@ Outcome RunWith(const std::string& endpoints, const std::vector<std::string>& ar
   std::ostringstream out;
   std::ostringstream err;
   Outcome run;
-  run.code = RunProgram(arguments, endpoints, {&in, &out, &err, false});
+  run.code = RunProgram(arguments, endpoints, {&in, &out, &err});
   run.out = out.str();
   run.err = err.str();
   return run;
@@ -286,7 +286,8 @@ TEST_F(ProgramTest, AsksOnATerminalBeforeItRemovesAPrefix) {
     std::istringstream in(answer);
     std::ostringstream out;
     std::ostringstream err;
-    Streams streams = {&in, &out, &err, /*terminal=*/true};
+    Streams streams = {&in, &out, &err};
+    streams.terminal = true;
     streams.in_terminal = true;
     const bool yes = answer[0] == 'y';
     EXPECT_EQ(RunProgram({"kv", "del", "--prefix", "b"}, server_.address(), streams), yes ? 0 : 1);
@@ -563,7 +564,9 @@ TEST_F(ProgramTest, ShowsOnATerminalWhatAReplacementOrAReadWaitsFor) {
     std::ostringstream out;
     std::ostringstream err;
     arguments.emplace_back("--timeout=3s");
-    RunProgram(arguments, server_.address(), {&in, &out, &err, /*terminal=*/true});
+    Streams streams = {&in, &out, &err};
+    streams.terminal = true;
+    RunProgram(arguments, server_.address(), streams);
     return err.str();
   };
   FakeFailure hangs;
