@@ -197,6 +197,7 @@ class AllTypesTest(unittest.TestCase):
             with self.subTest(recording.parent.name), self.begin(recording) as cluster:
                 nodes.unpack(recording / "backup.tar.xz", cluster.folder)
                 backup = os.path.join(cluster.folder, "backup")
+                cluster.flags.append("--tls=off")  # The keyspace has passwords.
                 cluster.restart()
                 self.do(cluster, "cluster", "init")
                 self.do(cluster, "verify-backup", backup)
@@ -238,6 +239,7 @@ class AllTypesTest(unittest.TestCase):
                 nodes.unpack(recording / "window.tar.xz", cluster.folder)
                 window = os.path.join(cluster.folder, "window")
                 key = f"--key-file={recording}/window_key.txt"
+                cluster.flags.append("--tls=off")  # The keyspace has passwords.
                 cluster.restart()
                 self.do(cluster, "cluster", "init")
                 self.assertIn(b"--key-file", cluster.check("restore", window, code=4).stderr)

@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """./run.sh keeps its data, whatever ports and number of nodes the next start has."""
 
+import re
 import shutil
 import signal
 import socket
+import urllib.request
 
 import harness
 from harness import run
@@ -52,6 +54,14 @@ class RunScriptTest(harness.TestCase):
                 self.assertIn(harness.ETCD_VALUE, harness.get_through_etcd(port))
         with self.cluster("--etcd", "--base-port=20000"):
             harness.wait_for(harness.ETCD_VALUE, lambda: harness.get_through_etcd(20032))
+
+    def test_the_printed_address_opens_the_data_also_after_a_restart(self):
+        with self.cluster("1") as cluster:
+            base, secret = re.search(r"Console: (\S+)#secret=(\w{32})\n", cluster.output()).groups()
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        opener.addheaders = [("Rasputin-Console", secret)]
+        with self.cluster(), opener.open(base + "console/data?view=keys") as answer:
+            self.assertEqual(answer.status, 200)
 
     def test_a_kept_cluster_grows_and_does_not_shrink(self):
         with self.cluster("1"):
