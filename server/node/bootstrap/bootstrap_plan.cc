@@ -189,9 +189,9 @@ std::string DescribeAwaited(const std::vector<std::string>& seed_peers,
                         seeds, ", then run `rasputin cluster init` once");
   }
   return absl::StrCat("this node joins the cluster of --seed-peers=", seeds,
-                      " by itself, but none of them answers and is in a cluster: start them, or "
-                      "correct the list; if there is no cluster yet, run `rasputin cluster init` "
-                      "at one of them");
+                      " by itself, but none of them answers and is in a cluster: start them, "
+                      "correct the list, or give this node their --secret-file; if there is no "
+                      "cluster yet, run `rasputin cluster init` at one of them");
 }
 
 }  // namespace rasputin::server

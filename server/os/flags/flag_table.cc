@@ -401,7 +401,7 @@ std::vector<Flag> SecurityFlags() {
              "nobody connects without a certificate."),
       Number("rights-age-max-seconds", "SECONDS", &Flags::rights_age_max_seconds, 0, 86400 * 365,
              "If a node cannot refresh its copy of the rights for this long, it admits only root. "
-             "0 means no limit."),
+             "With 0, it refuses only stale reads, after a minute."),
   };
 }
 

@@ -72,8 +72,8 @@ class NetworkTest(Case):
     def setUpClass(cls):
         network.require_own_names([("private", PRIVATE), ("debian", "127.0.1.1")])
         for address in (PRIVATE, PUBLIC):
-            subprocess.run([installed.require("ip"), "address", "add", address + "/32", "dev", "lo"],
-                           check=True)
+            subprocess.run([installed.require("ip"), "address", "add", address + "/32", "dev",
+                            "lo"], check=True)
 
     def test_plaintext_beyond_the_loopback_needs_a_word(self):
         for flags in (["--single-node", "--listen-host=0.0.0.0"], [f"--listen-host={PRIVATE}"],
