@@ -124,6 +124,6 @@ class ContainerTest(harness.TestCase):
     def test_a_folder_of_another_user_is_refused_with_advice_that_helps(self):
         self.folder.chmod(0o755)
         mount = f"--volume={self.folder}:/var/lib/rasputin"
-        self.assertIn("user 65532", run("podman", "run", "--rm", mount, IMAGE, code=1))
+        self.assertIn("user 65532", run("podman", "run", "--rm", mount, IMAGE, code=2))
         os.chown(self.folder, 65532, 65532)
         self.container(mount)
