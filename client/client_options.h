@@ -61,7 +61,7 @@ struct ClientOptions {
   // block. Pipelines do not report.
   std::function<void(const std::string&)> on_wait{};
   // If this is not 0, nodes of any other cluster refuse the calls with HISTORY_GONE. Addresses that
-  // the client learns are always checked [L-18].
+  // the client learns are always checked [L-18]. With 0, several endpoints are compared [L-37].
   uint64_t cluster_id = 0;
   // The client calls other nodes than its endpoints only if one of these is a node's own address.
   // So it does not go around a proxy or a balancer [L-17].

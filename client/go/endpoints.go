@@ -47,6 +47,7 @@ type endpoint struct {
 	ip           string // It is set if the name in the address has several.
 	channels     [laneCount][]*channel
 	avoidedUntil time.Time
+	answer
 }
 
 func (node *endpoint) String() string {
@@ -68,6 +69,8 @@ type endpoints struct {
 	turn    uint64     // It counts how often the client has moved on.
 	retired []*channel // They were replaced, and serve the calls that began with them.
 	closed  bool
+
+	roll rollCall
 
 	searchDue time.Time // No search for the nearest endpoint begins before this.
 
@@ -134,6 +137,7 @@ func parseEndpoint(typed string) (string, error) {
 func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credentialSet,
 	limit time.Duration) (link, *failure) {
 	e.awaitNames(ctx, limit)
+	began := time.Now()
 	l, err := e.acquire(lane, credentials)
 	if err != nil {
 		return link{}, &failure{err: err}
@@ -141,6 +145,13 @@ func (e *endpoints) connect(ctx context.Context, lane lane, credentials *credent
 	cause := l.await(ctx, min(limit, connectTimeMax))
 	if cause == nil {
 		e.stopDialling(l.turn)
+		if f := e.admit(ctx, l, limit-time.Since(began)); f != nil {
+			if f.moveOn && ctx.Err() != context.Canceled {
+				e.leave(l)
+			}
+			l.release()
+			return link{}, f
+		}
 		return l, nil
 	}
 	l.release()

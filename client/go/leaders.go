@@ -44,6 +44,9 @@ func (c *Client) lookUpLeader(t target, former string) {
 		}
 	}
 	defer l.release()
+	if !direct && !c.endpoints.admits(l.node) {
+		return
+	}
 	response := l.lookUp(ctx, t)
 	if response == nil {
 		return
@@ -125,7 +128,7 @@ func (e *endpoints) leader(address string, credentials *credentialSet) (link, bo
 	defer e.mu.Unlock()
 	node := e.leaders[address]
 	ch := node.established(credentials)
-	if ch == nil {
+	if ch == nil || !e.roll.isCalm() {
 		return link{}, false
 	}
 	ch.users.Add(1)

@@ -99,6 +99,7 @@ func (e *endpoints) place(address string, ips []string) {
 		all = append(all, &endpoint{address: address, ip: ip})
 	}
 	e.all = all
+	e.compare()
 	if e.current = slices.Index(all, present); e.current < 0 {
 		e.turn++
 		for i, node := range all {

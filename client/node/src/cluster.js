@@ -7,6 +7,7 @@ const { ignore } = require('./errors');
 const { Failure } = require('./failure');
 const { Name } = require('./name');
 const { searchNearest } = require('./nearest');
+const { RollCall } = require('./roll-call');
 const { startTimer } = require('./scope');
 
 /** @import { Interceptor } from '../types' */
@@ -23,7 +24,9 @@ const { startTimer } = require('./scope');
  * @typedef {object} Route
  * @property {Endpoint} endpoint
  * @property {Credentials} credentials
- * @property {Link | undefined} link There is none while there is no connection.
+ * @property {Link | undefined} link There is none while there is no connection, or the roll call
+ * keeps requests back.
+ * @property {boolean} [connected] Only the roll call is missing.
  * @property {boolean} [direct] The node is a leader, and not one of the client's endpoints.
  */
 
@@ -88,6 +91,7 @@ class Cluster {
     this.#current = this.#endpoints[Math.floor(Math.random() * addresses.length)];
     this.#files = files;
     this.#journal = journal;
+    this.rollCall = new RollCall(() => this.#endpoints, scope, interceptors);
   }
 
   /**
@@ -102,7 +106,9 @@ class Cluster {
       endpoint = this.#others().find((other) => !refusedBy.has(other)) ?? endpoint;
     }
     const credentials = this.#files.current();
-    return { endpoint, credentials, link: endpoint.link(credentials.tls, lasting) };
+    const link = endpoint.link(credentials.tls, lasting);
+    if (!link || this.rollCall.admits(endpoint)) return { endpoint, credentials, link };
+    return { endpoint, credentials, link: undefined, connected: true };
   }
 
   /**
@@ -113,7 +119,8 @@ class Cluster {
   provenRoute() {
     const credentials = this.#files.current();
     const link = this.#current.provenLink(credentials.tls);
-    return link && { endpoint: this.#current, credentials, link };
+    if (!link || !this.rollCall.admits(this.#current)) return undefined;
+    return { endpoint: this.#current, credentials, link };
   }
 
   /**
@@ -148,13 +155,20 @@ class Cluster {
   }
 
   /**
-   * Waits until the route's endpoint has a link. It rejects with a Failure if that takes too long.
+   * Waits until the route's endpoint has a link, or until the roll call admits that. It rejects
+   * with a Failure if that takes too long or is refused.
    * @param {Route} route
    * @param {number} ms
    * @param {Scope} scope
    */
-  async connect({ endpoint, credentials }, ms, scope) {
+  async connect({ endpoint, credentials, connected }, ms, scope) {
     if (!this.#settled) return this.#settle(ms, scope);
+    const link = connected && endpoint.anyLink(credentials.tls);
+    if (link) {
+      const cause = await this.rollCall.admit({ endpoint, credentials, link }, ms, scope);
+      if (cause) throw this.#unreachable(endpoint, new Error(cause), false);
+      return;
+    }
     const wait = scope.child();
     const giveUp = () => wait.end(new Error('it does not answer'));
     const stop = startPatience(ms, giveUp);
@@ -162,11 +176,8 @@ class Cluster {
       await wait.race(endpoint.dial(credentials.tls, this.#endpoints.length === 1));
     } catch (cause) {
       scope.check();
-      const all = this.#names.map((each) => each.address.text).join(', ');
-      const { text, ip } = endpoint.address;
-      const why = `${ip ? `${text} (${ip})` : text}: ${/** @type {Error} */ (cause).message}`;
       const refused = endpoint.refusesHandshake && !wait.ended;
-      throw Failure.ofConnection(`no node of ${all} can be reached; ${why}`, cause, refused);
+      throw this.#unreachable(endpoint, /** @type {Error} */ (cause), refused);
     } finally {
       stop();
       wait.end();
@@ -214,6 +225,17 @@ class Cluster {
   }
 
   /**
+   * @param {Endpoint} endpoint
+   * @param {Error} cause
+   * @param {boolean} refused The TLS handshake has failed.
+   */
+  #unreachable({ address: { text, ip } }, cause, refused) {
+    const all = this.#names.map((each) => each.address.text).join(', ');
+    const why = `${ip ? `${text} (${ip})` : text}: ${cause.message}`;
+    return Failure.ofConnection(`no node of ${all} can be reached; ${why}`, cause, refused);
+  }
+
+  /**
    * Gives the first lookups a short time. The caller then chooses its route again.
    * @param {number} ms
    * @param {Scope} scope
@@ -234,6 +256,7 @@ class Cluster {
     const update = async (/** @type {Name} */ name) => {
       if (!(await name.lookUp())) return;
       this.#endpoints = this.#names.flatMap((each) => each.endpoints);
+      this.rollCall.compare();
       if (this.#endpoints.includes(this.#current)) return;
       [this.#current] = [...name.endpoints].sort((a, b) => a.avoidedUntil - b.avoidedUntil);
     };

@@ -92,6 +92,14 @@ class Endpoint {
   }
 
   /**
+   * Returns any link that is established, and does not decide which calls it carries.
+   * @param {TlsFiles | undefined} files
+   */
+  anyLink(files) {
+    return this.#links.find((link) => link.files === files && link.usable);
+  }
+
+  /**
    * Makes a link. Calls share one try, and also its error for a short while.
    * @param {TlsFiles | undefined} files
    * @param {boolean} sole The client has no other address.

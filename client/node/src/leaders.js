@@ -86,6 +86,7 @@ class Leaders {
   find(request) {
     // Any replica can answer a read of an older state.
     if (request.at || request.stalenessMaxMs) return undefined;
+    if (!this.#cluster.rollCall.isCalm) return undefined;
     const collection = request.collection || 'default';
     const { leader, due } = this.#routes.find(collection, request.key);
     const known = this.#connected.get(leader);

@@ -35,7 +35,7 @@ const alreadyEncoded = (bytes) => bytes;
 
 /**
  * @param {Credentials} credentials
- * @param {bigint} cluster
+ * @param {bigint | string} cluster
  */
 function headersOf({ token }, cluster) {
   const headers = new grpc.Metadata();
@@ -134,9 +134,10 @@ class Link {
    * @param {Credentials} credentials
    * @param {number} ms
    * @param {Scope} scope
+   * @param {bigint | string} cluster
    * @returns {Promise<Message>}
    */
-  unary(method, request, credentials, ms, scope) {
+  unary(method, request, credentials, ms, scope, cluster = this.cluster) {
     const large = request.length > WATCHED_BYTES_MAX;
     return new Promise((resolve, reject) => {
       /** @type {grpc.ClientUnaryCall | undefined} There is none if an interceptor throws. */
@@ -151,7 +152,7 @@ class Link {
         alreadyEncoded,
         method.decode,
         request,
-        headersOf(credentials, this.cluster),
+        headersOf(credentials, cluster),
         deadlineIn(ms),
         (error, response) => {
           ended = true;

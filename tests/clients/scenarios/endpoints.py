@@ -152,7 +152,7 @@ def check_stays_in_congestion(s, command, later_ones=True):
         time.sleep(12)
     for answer in result_of(s.driver.receive()):
         result_of(answer)
-    same({call.node for call in s.calls()}, {node})
+    same({call.node for call in s.calls() if call.name != "Auth/WhoAmI"}, {node})
 
 
 @scenario(without=("ruby", "c", "cpp"))

@@ -23,7 +23,7 @@ _CONNECT_MS = 10_000
 _CONNECT_SOLE_MS = 5000
 
 
-def metadata(credentials: Credentials, cluster: int) -> tuple[tuple[str, str], ...] | None:
+def metadata(credentials: Credentials, cluster: int | str) -> tuple[tuple[str, str], ...] | None:
     """Returns the headers of each call. A node of another cluster refuses it [L-18]."""
     if not cluster:
         return credentials.metadata

@@ -59,6 +59,7 @@ CONSISTENCY_READ_INDEX = 2
 DURABILITY_QUORUM = 1
 DURABILITY_ASYNC = 2
 HEALTH_CHECK_PATH = "/grpc.health.v1.Health/Check"
+WHO_AM_I_PATH = "/rasputin.auth.v1.AuthService/WhoAmI"
 
 GET = _method("kv", "Kv", "Get")
 SET = _method("kv", "Kv", "Set")

@@ -22,6 +22,7 @@ from rasputin.aio._leaders import Leaders
 from rasputin.aio._lookout import Lookout
 from rasputin.aio._nearest import Nearest
 from rasputin.aio._nodes import WATCHED_BYTES_MAX, Link, Nodes
+from rasputin.aio._roll_call import RollCall
 from rasputin.aio._scope import Scope
 from rasputin.aio._turn_lines import TurnLines
 
@@ -68,6 +69,7 @@ class Caller:
         self._routing = routing
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
+        self.roll_call = RollCall(self.nodes, self.scope)
         self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
@@ -79,7 +81,7 @@ class Caller:
     def _new_leaders(self) -> Leaders | None:
         if self._routing is False:
             return None
-        return Leaders(self.nodes, self.scope, forced=bool(self._routing))
+        return Leaders(self.nodes, self.roll_call, self.scope, forced=bool(self._routing))
 
     def start_afresh(self) -> None:
         """Replaces all that the child of a fork must not share with its parent [L-4]."""
@@ -88,6 +90,7 @@ class Caller:
         _forks.heirlooms += self.nodes, self.leaders, self._nearest
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
+        self.roll_call = RollCall(self.nodes, self.scope)
         self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
@@ -187,8 +190,8 @@ class Caller:
                 link = link or await self.nodes.link(address, attempts if waiting else None)
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
-                if not link.established:
-                    await link.establish(scope, min(left, attempt_timeout or left))
+                if not link.established or not self.roll_call.admits(link):
+                    await self._prepare(link, scope, attempts, attempt_timeout)
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
@@ -218,6 +221,17 @@ class Caller:
                 self._leave_gates(attempts)
             await scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
+
+    async def _prepare(
+        self, link: Link, scope: Scope, attempts: Attempts, attempt_timeout: float | None
+    ) -> None:
+        """Raises a Failure unless the link can take a request."""
+        if not link.established:
+            left = attempts.deadline - time.monotonic()
+            await link.establish(scope, min(left, attempt_timeout or left))
+        if not self.roll_call.admits(link):
+            left = attempts.deadline - time.monotonic()
+            await self.roll_call.admit(link, scope, min(left, self.attempt_timeout))
 
     def _leader_of(self, attempts: Attempts) -> Link | None:
         """Only the first attempt gets a leader."""

@@ -17,6 +17,7 @@ from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._nodes import Link, Nodes
+from rasputin.aio._roll_call import RollCall
 from rasputin.aio._scope import Scope
 
 _LOOKUP_SECONDS = 3.0
@@ -37,8 +38,9 @@ class Leaders:
     Unless it is `forced`, it connects only to leaders that are among the endpoints.
     """
 
-    def __init__(self, nodes: Nodes, scope: Scope, *, forced: bool) -> None:
+    def __init__(self, nodes: Nodes, roll_call: RollCall, scope: Scope, *, forced: bool) -> None:
         self._nodes = nodes
+        self._roll_call = roll_call
         self._scope = scope
         self._forced = forced
         self._routes = _routes.Routes()
@@ -60,7 +62,7 @@ class Leaders:
         collection = collection or "default"
         address, due = self._routes.find(collection, key)
         link = self._links.get(address)
-        if link is not None and link.broken:
+        if link is not None and (link.broken or not self._roll_call.is_calm()):
             link = None
         self._uses_left -= 1
         if self._uses_left <= 0:
@@ -88,7 +90,7 @@ class Leaders:
                 return
             # The node that gets the key's requests must have found the leader.
             link = leader or self._nodes.established_link()
-            if link is None:
+            if link is None or not self._roll_call.admits(link):
                 return
             self._calm, self._calm_until = True, time.monotonic() + _SECONDS_PER_LOOKUP
             request = protocol.LOOKUP_RANGE.request(collection=collection, key=key)
@@ -102,7 +104,8 @@ class Leaders:
         try:
             # Only the worker asks, since a signal can leave a user's thread with a lock of gRPC.
             if link.direct and not self.serves(link):
-                if (endpoint := self._nodes.established_link()) is None:
+                endpoint = self._nodes.established_link()
+                if endpoint is None or not self._roll_call.admits(endpoint):
                     return
                 link = endpoint
             await self._learn(request, await self._ask(link, request))

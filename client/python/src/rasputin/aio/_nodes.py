@@ -253,7 +253,7 @@ class Nodes:
         return None
 
     def open_direct(self, address: Address, cluster: int) -> Link:
-        """Returns a new link to a leader. It stays open until `retire_direct` or `close`."""
+        """Returns a new link to a leader, or for one question, until `retire_direct` or `close`."""
         credentials = self._files.present()
         with self._lock:
             if self._closed:

@@ -311,6 +311,9 @@ class Pump:
             if not link.established:
                 backlog.connecting = True
                 await link.establish(self.scope, CONNECT_SECONDS_MAX)
+            if not self._caller.roll_call.admits(link):
+                backlog.connecting = True
+                await self._caller.roll_call.admit(link, self.scope, self._caller.attempt_timeout)
             backlog.connecting = False
             leg = _Leg(link, turn, home, self._work)
             await self._exchange(leg)

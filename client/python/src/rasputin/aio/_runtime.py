@@ -351,6 +351,7 @@ class Connection:
         self._channel = _channels.open_channel(
             grpc.aio, address, credentials, sole, interceptors=interceptors
         )
+        self._credentials = credentials
         self._metadata = _channels.metadata(credentials, cluster)
         self._methods: dict[str, Any] = {}
         self._calls: set[Any] = set()
@@ -376,13 +377,14 @@ class Connection:
                 "the client belongs to the event loop of its first call; make one for each loop"
             )
 
-    async def call(self, path: str, request: bytes, timeout: float) -> bytes:
-        """Makes a call with one request and one response."""
+    async def call(self, path: str, request: bytes, timeout: float, cluster: str = "") -> bytes:
+        """Makes a call with one request and one response. It may name a cluster of its own."""
+        metadata = _channels.metadata(self._credentials, cluster) if cluster else self._metadata
         self._check()
         method = self._methods.get(path)
         if method is None:
             method = self._methods[path] = self._channel.unary_unary(path)
-        call = method(request, timeout=timeout, metadata=self._metadata)
+        call = method(request, timeout=timeout, metadata=metadata)
         self._calls.add(call)
         cancellations = _cancellations()
         try:

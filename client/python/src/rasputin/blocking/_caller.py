@@ -23,6 +23,7 @@ from rasputin.blocking._leaders import Leaders
 from rasputin.blocking._lookout import Lookout
 from rasputin.blocking._nearest import Nearest
 from rasputin.blocking._nodes import WATCHED_BYTES_MAX, Link, Nodes
+from rasputin.blocking._roll_call import RollCall
 from rasputin.blocking._scope import Scope
 from rasputin.blocking._turn_lines import TurnLines
 
@@ -69,6 +70,7 @@ class Caller:
         self._routing = routing
         self.scope = Scope()
         self.nodes = Nodes(endpoints, files, interceptors)
+        self.roll_call = RollCall(self.nodes, self.scope)
         self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
@@ -80,7 +82,7 @@ class Caller:
     def _new_leaders(self) -> Leaders | None:
         if self._routing is False:
             return None
-        return Leaders(self.nodes, self.scope, forced=bool(self._routing))
+        return Leaders(self.nodes, self.roll_call, self.scope, forced=bool(self._routing))
 
     def start_afresh(self) -> None:
         """Replaces all that the child of a fork must not share with its parent [L-4]."""
@@ -89,6 +91,7 @@ class Caller:
         _forks.heirlooms += self.nodes, self.leaders, self._nearest
         self.scope = Scope()
         self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
+        self.roll_call = RollCall(self.nodes, self.scope)
         self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
         self._nearest = Nearest(self.nodes, self.scope)
         self.leaders = self._new_leaders()
@@ -188,8 +191,8 @@ class Caller:
                 link = link or self.nodes.link(address, attempts if waiting else None)
                 if not attempts.may_use(link.credentials.identity):
                     raise attempts.error()
-                if not link.established:
-                    link.establish(scope, min(left, attempt_timeout or left))
+                if not link.established or not self.roll_call.admits(link):
+                    self._prepare(link, scope, attempts, attempt_timeout)
                     left = attempts.deadline - time.monotonic()
                     if left < attempts.attempt_min:
                         raise attempts.error()
@@ -219,6 +222,17 @@ class Caller:
                 self._leave_gates(attempts)
             scope.pause(wait)
         raise Closed().error(unknown=attempts.unknown)
+
+    def _prepare(
+        self, link: Link, scope: Scope, attempts: Attempts, attempt_timeout: float | None
+    ) -> None:
+        """Raises a Failure unless the link can take a request."""
+        if not link.established:
+            left = attempts.deadline - time.monotonic()
+            link.establish(scope, min(left, attempt_timeout or left))
+        if not self.roll_call.admits(link):
+            left = attempts.deadline - time.monotonic()
+            self.roll_call.admit(link, scope, min(left, self.attempt_timeout))
 
     def _leader_of(self, attempts: Attempts) -> Link | None:
         """Only the first attempt gets a leader."""

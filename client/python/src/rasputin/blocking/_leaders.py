@@ -18,6 +18,7 @@ from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._nodes import Link, Nodes
+from rasputin.blocking._roll_call import RollCall
 from rasputin.blocking._scope import Scope
 
 _LOOKUP_SECONDS = 3.0
@@ -38,8 +39,9 @@ class Leaders:
     Unless it is `forced`, it connects only to leaders that are among the endpoints.
     """
 
-    def __init__(self, nodes: Nodes, scope: Scope, *, forced: bool) -> None:
+    def __init__(self, nodes: Nodes, roll_call: RollCall, scope: Scope, *, forced: bool) -> None:
         self._nodes = nodes
+        self._roll_call = roll_call
         self._scope = scope
         self._forced = forced
         self._routes = _routes.Routes()
@@ -61,7 +63,7 @@ class Leaders:
         collection = collection or "default"
         address, due = self._routes.find(collection, key)
         link = self._links.get(address)
-        if link is not None and link.broken:
+        if link is not None and (link.broken or not self._roll_call.is_calm()):
             link = None
         self._uses_left -= 1
         if self._uses_left <= 0:
@@ -89,7 +91,7 @@ class Leaders:
                 return
             # The node that gets the key's requests must have found the leader.
             link = leader or self._nodes.established_link()
-            if link is None:
+            if link is None or not self._roll_call.admits(link):
                 return
             self._calm, self._calm_until = True, time.monotonic() + _SECONDS_PER_LOOKUP
             request = protocol.LOOKUP_RANGE.request(collection=collection, key=key)
@@ -103,7 +105,8 @@ class Leaders:
         try:
             # Only the worker asks, since a signal can leave a user's thread with a lock of gRPC.
             if link.direct and not self.serves(link):
-                if (endpoint := self._nodes.established_link()) is None:
+                endpoint = self._nodes.established_link()
+                if endpoint is None or not self._roll_call.admits(endpoint):
                     return
                 link = endpoint
             self._learn(request, self._ask(link, request))

@@ -266,6 +266,7 @@ class Connection:
         self._interceptors = interceptors
         self.closed = False
         self._address = address
+        self._credentials = credentials
         self._metadata = _channels.metadata(credentials, cluster)
         self._methods: dict[str, Any] = {}
         # This has one item for each thread in a call. Appending and popping need no lock.
@@ -296,8 +297,9 @@ class Connection:
             return False
         return state == _READY and not self.closed
 
-    def call(self, path: str, request: bytes, timeout: float) -> bytes:
-        """Makes a call with one request and one response."""
+    def call(self, path: str, request: bytes, timeout: float, cluster: str = "") -> bytes:
+        """Makes a call with one request and one response. It may name a cluster of its own."""
+        metadata = _channels.metadata(self._credentials, cluster) if cluster else self._metadata
         self._callers.append(None)
         try:
             if self.closed:
@@ -306,7 +308,7 @@ class Connection:
             if method is None:
                 channel = grpc.intercept_channel(self._channel, *self._interceptors)
                 method = self._methods[path] = channel.unary_unary(path)
-            response: bytes = method(request, timeout=timeout, metadata=self._metadata)
+            response: bytes = method(request, timeout=timeout, metadata=metadata)
         except grpc.RpcError as error:
             raise Interrupted(sent=True) if self.closed else _failure.of_rpc(error) from None
         except ValueError:

@@ -39,7 +39,7 @@ module Rasputin
         locked { @open.find { |one| one.address == address && !one.left? && one.takes?(false) } }
       end
 
-      # Returns a new connection to a leader, which stays until #drop, or nil after #close.
+      # Returns a connection to a leader or for one question until #drop, or nil after #close.
       def open_direct(address, tls, cluster)
         locked do
           next if @closed

@@ -19,7 +19,8 @@ module Rasputin
       SECONDS_AFTER_NEWS = 2
 
       # Unless it is forced, it connects only to leaders that are among the endpoints.
-      def initialize(endpoints, connections, credentials, interceptors, scope, forced:)
+      def initialize(endpoints, connections, credentials, interceptors, scope, roll_call:, forced:)
+        @roll_call = roll_call
         @endpoints = endpoints
         @connections = connections
         @credentials = credentials
@@ -44,6 +45,7 @@ module Rasputin
       # read of an older state.
       def find(fields)
         return if fields[:at] || fields[:staleness_max_ms]&.positive?
+        return unless @roll_call.calm?
 
         collection = fields[:collection]
         collection = "default" if collection.nil? || collection.empty?
@@ -82,6 +84,8 @@ module Rasputin
 
           # The node that gets the key's requests must have found the leader.
           asked = leader || @connections.existing(@endpoints.current) or next
+          next unless leader || @roll_call.admits?(asked.address)
+
           @calm = true
           @calm_until = now + SECONDS_PER_LOOKUP
           question = { collection: collection.dup, key: key.b }

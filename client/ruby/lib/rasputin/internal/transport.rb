@@ -15,7 +15,8 @@ module Rasputin
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
-                         :producers, :pipelines, :turn_lines, :leaders, :nearest, :commit_gate)
+                         :producers, :pipelines, :turn_lines, :leaders, :nearest, :commit_gate,
+                         :roll_call)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
 
@@ -161,6 +162,7 @@ module Rasputin
         state.scope.cancel
         state.leaders&.close
         state.nearest.close
+        state.roll_call.close
         state.connections.close
         state.workers.close
         # A producer that is cut off must get to warn before the program ends.
@@ -185,9 +187,10 @@ module Rasputin
 
         outcome = state.connections.borrow(address, identity.tls, waiting) do |connection|
           patience = [CONNECT_SECONDS, attempt_timeout, attempts.left].min
-          cause = connection.establish(patience, scope)
+          cause = connection.establish(patience, scope) ||
+                  admit(connection, identity, attempts, scope)
           next if scope.cancelled?
-          next unreachable(address, cause) if cause
+          next cause.is_a?(Failure) ? cause : unreachable(address, cause) if cause
           raise attempts.error unless attempts.time_for_another?
 
           seconds = [attempt_timeout, attempts.left].min
@@ -196,6 +199,10 @@ module Rasputin
           result
         end
         outcome || Failure.closed(sent: false)
+      end
+
+      def admit(connection, identity, attempts, scope)
+        state.roll_call.admit(connection, identity, [@attempt_timeout, attempts.left].min, scope)
       end
 
       def unreachable(address, cause)
@@ -224,14 +231,15 @@ module Rasputin
         endpoints = Endpoints.new(@addresses)
         scope = Scope.new
         connections = Connections.new(workers, endpoints)
+        roll_call = RollCall.new(endpoints, connections, @interceptors, scope)
         unless @routing == false
           leaders = Leaders.new(endpoints, connections, @credentials, @interceptors, scope,
-                                forced: @routing)
+                                roll_call:, forced: @routing)
         end
         State.new(Process.pid, RequestIds.new, endpoints, scope, workers, connections,
                   Crowd.new(self), ObjectSpace::WeakMap.new, ObjectSpace::WeakMap.new,
                   TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope),
-                  CommitGate.new)
+                  CommitGate.new, roll_call)
       end
     end
   end

@@ -19,6 +19,7 @@ final class Cluster {
   final Threads threads;
   final Rotation rotation;
   final Nearest nearest = new Nearest(this);
+  final RollCall rollCall = new RollCall(this);
   /** This is null if routing is switched off. */
   final Leaders leaders;
   final long silenceNanos;

@@ -54,12 +54,47 @@ final class Exchange<R> {
 
   /** Begins the call. With 0 nanoseconds it has no deadline. */
   void start(Method<R> method, long nanos, boolean oneRequest) {
+    if (observer instanceof Probe || isQuestion() || cluster.rollCall.admits(route)) {
+      begin(method, nanos, oneRequest);
+    } else {
+      awaitRollCall(method, nanos, oneRequest, System.nanoTime());
+    }
+  }
+
+  /** The question for the cluster is the first to wait for a connection [L-37]. */
+  private void awaitRollCall(Method<R> method, long nanos, boolean oneRequest, long since) {
+    if (over) {
+      return;
+    }
+    long waited = System.nanoTime() - since;
+    boolean hurried = nanos != 0 && waited >= nanos / 2;
+    Failure verdict = cluster.rollCall.judge(route, method.lasting(), since, hurried);
+    if (verdict == null) {
+      begin(method, nanos == 0 ? 0 : Math.max(1, nanos - waited), oneRequest);
+    } else if (verdict == RollCall.UNDECIDED && (nanos == 0 || waited < nanos)) {
+      long pause = Math.min(Math.max(waited / 4, Rotation.POLL_NANOS), RollCall.ROUND_MIN);
+      cluster.threads.schedule(
+          pause, () -> serial.execute(() -> awaitRollCall(method, nanos, oneRequest, since)));
+    } else if (verdict.reason() == Reason.STORE_UNREACHABLE
+        || verdict.code() == Code.FAILED_PRECONDITION || verdict.code() == Code.UNAUTHENTICATED) {
+      cancel();
+      observer.ended(verdict);
+    } else {
+      fail(verdict == RollCall.UNDECIDED ? Failure.SILENT : verdict);
+    }
+  }
+
+  private boolean isQuestion() {
+    return observer instanceof RollCall.Question;
+  }
+
+  private void begin(Method<R> method, long nanos, boolean oneRequest) {
     connection = route.node().acquire(route.credentials(), method.lasting());
     if (connection == null) {
       fail(Failure.CLOSED);
       return;
     }
-    if (!(observer instanceof UnaryCall || observer instanceof Probe)) {
+    if (!(observer instanceof UnaryCall || observer instanceof Probe || isQuestion())) {
       noteTransfer();
     }
     // A user's gRPC server may have made a context current, whose end must not cancel this call.
@@ -72,6 +107,8 @@ final class Exchange<R> {
       Metadata headers = route.credentials().headers();
       if (route.direct) {
         headers.put(CLUSTER_HEADER, Long.toUnsignedString(route.node().clusterId));
+      } else if (isQuestion()) {
+        headers.put(CLUSTER_HEADER, "none");
       }
       var described = established && oneRequest ? method.single() : method.streaming();
       call = ClientInterceptors.interceptForward(connection.channel, cluster.interceptors)

@@ -43,13 +43,19 @@ final class Leaders {
 
   /** Returns the key's leader if there is a connection, or null. It begins a lookup that is due. */
   Node find(String collection, ByteString key) {
+    if (!cluster.rollCall.isCalm()) {
+      return null;
+    }
     LeaderTable.Answer answer = table.find(collection, key, System.nanoTime());
     Node known = answer.leader() == null ? null : connected.get(answer.leader());
     Node leader = known != null && known.isEstablished(cluster.credentials()) ? known : null;
     if (answer.lookUp()) {
       cluster.threads.submit(() -> {
         try {
-          lookUp(collection, key, cluster.route(leader));
+          Route route = cluster.route(leader);
+          if (cluster.rollCall.admits(route)) {
+            lookUp(collection, key, route);
+          }
         } catch (RasputinException e) {
           return; // The calls keep their routes, and a later one asks again.
         } finally {

@@ -32,6 +32,7 @@ final class Node {
   final String ip;
   /** This is 0 unless the address is that of a leader. Each call then carries it [L-18]. */
   final long clusterId;
+  final RollCall.Answer answer = new RollCall.Answer();
   /** Replaced connections stay here until their calls have ended. */
   private final List<Connection> connections = new ArrayList<>();
   private boolean retired;
