@@ -36,21 +36,24 @@ absl::Status RefuseClusterWithoutSecret() {
       "secret, delete this pod's PVC and the pod instead)");
 }
 
-// A restart would do it too, but the hook holds that back while another pod is down.
-std::string HowToRefill(const std::string& name) {
-  return absl::StrCat("`kubectl exec POD -- rasputin kubernetes start --secret-name=", name,
-                      "` with a pod that runs");
+// A pod that runs may have started with the wrong secret, so the one that refuses refills it.
+std::string HowToUndo(const std::string& name) {
+  return absl::StrCat("if the Secret is wrong, run `kubectl patch secret ", name,
+                      " -p '{\"data\":null}'`, delete this pod so that it puts its secret back, "
+                      "and then delete each pod that has started with the wrong one");
 }
 
 // Returns why a volume without a copy may not make the secret. The ConfigMap has been read.
 absl::Status CheckSecretMayBeMade(const PodSecret& pod, const SharedRecord& config_map) {
   if (config_map.Value(kKeyOfSecuredMark).has_value()) {
+    // A restart would do it too, but the hook holds that back while another pod is down.
     return absl::FailedPreconditionError(absl::StrCat(
         "the Secret ", pod.name,
-        " is empty, and a new secret would split the cluster; to put the secret back, run ",
-        HowToRefill(pod.name),
-        "; if all volumes are lost, clear the ConfigMap as the manual says under \"Lost "
-        "volumes\""));
+        " is empty, and a new secret would split the cluster; to put the secret back, run "
+        "`kubectl exec POD -- rasputin kubernetes start --secret-name=",
+        pod.name,
+        "` with a pod that runs; if all volumes are lost, clear the ConfigMap as the manual says "
+        "under \"Lost volumes\""));
   }
   const bool is_founded = config_map.Value("founder").has_value();
   return is_founded && !pod.accepts_plaintext ? RefuseClusterWithoutSecret() : absl::OkStatus();
@@ -104,13 +107,15 @@ absl::StatusOr<std::string> PrepareSecret(const PodSecret& pod) {
   if (!text.ok()) return text.status();
   const absl::StatusOr<ClusterSecret> shared =
       ClusterSecret::Parse(*text, "the Secret " + pod.name);
-  if (!shared.ok() || (has_store && own.ok() && !HaveOneSecretInCommon(*own, *shared))) {
+  if (!shared.ok()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(shared.status().message(), "; ", HowToUndo(pod.name)));
+  }
+  if (has_store && own.ok() && !HaveOneSecretInCommon(*own, *shared)) {
     return absl::FailedPreconditionError(absl::StrCat(
-        shared.ok() ? "this volume has missed a replacement of the secret, or the Secret is wrong; "
-                      "if the other pods have started with it, delete this pod's PVC and the pod"
-                    : shared.status().message(),
-        "; to get the volumes' secret back, run `kubectl patch secret ", pod.name,
-        " -p '{\"data\":null}'`, and then ", HowToRefill(pod.name)));
+        "the Secret ", pod.name, " holds none of this volume's secrets; ", HowToUndo(pod.name),
+        "; only if you have replaced the secret without this pod, and all other pods are ready, "
+        "delete this pod's PVC and the pod instead"));
   }
 
   // The mark must precede the first copy. Later starts only repair it, if they can.

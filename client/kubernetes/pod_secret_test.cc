@@ -107,6 +107,20 @@ TEST_F(PodSecretTest, OnlyAVolumeWithACopyFillsASecretThatWasEmptied) {
   EXPECT_EQ(Copy(1), first);
 }
 
+TEST_F(PodSecretTest, AStoreWinsOverTheSecretThatAnEmptyVolumeHasMadeInNewObjects) {
+  ASSERT_TRUE(Start(1).ok());
+  MakeStore(1);
+  const std::string first = Copy(1);
+  secret_.erase("data");
+  config_map_.erase("data");
+  ASSERT_TRUE(Start(0).ok());
+  EXPECT_TRUE(IsRefused(1, "delete this pod so that it puts its secret back"));
+  secret_.erase("data");
+  EXPECT_TRUE(Start(1).ok());
+  EXPECT_TRUE(Start(0).ok());
+  EXPECT_EQ(Copy(0), first);
+}
+
 TEST_F(PodSecretTest, AnOpenClusterGetsASecretOnlyWhileItAcceptsPlaintext) {
   MakeStore(1);
   MakeStore(2);
