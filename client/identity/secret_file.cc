@@ -65,9 +65,11 @@ absl::Status ReadError(const std::string& path, int error) {
                         "); check the path and the disk");
 }
 
+// The user is named by number, because the host of a container knows no name for it.
 absl::Status WriteError(const std::string& path, int error) {
   return UnusableSecret(path, " cannot be written (", std::generic_category().message(error),
-                        "); check that its folder exists, is yours and has room");
+                        "); check that its folder exists, belongs to user ", geteuid(),
+                        " and has room");
 }
 
 absl::Status NameIsTaken(const std::string& path) {
