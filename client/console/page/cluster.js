@@ -29,7 +29,7 @@ export class Cluster {
     this.overview = feeds.overview.data;
     this.stores = this.overview?.stores ?? [];
     this.collections = feeds.collections.data?.collections ?? [];
-    this.keysHidden = Object.values(feeds).some((feed) => feed.keysHidden);
+    this.keysHidden = Object.values(feeds).some((feed) => feed.data && feed.keysHidden);
     // Ages are measured by the node's clock, because the browser's may be wrong.
     this.nowMs = Date.now() +
         (this.overview ? this.overview.now_ms - feeds.overview.receivedMs : 0);

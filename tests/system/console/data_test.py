@@ -167,10 +167,13 @@ class Pages(PageCase):
         self.open_data(self.cluster.page(0, "#secret=" + "0" * 32))
         self.await_found("This address shows no data")
         self.browser.await_text("#notices", r"no valid secret.*run\.sh.*--dev.*rasputin console")
+        self.browser.find("nav a[href='#calls']").click()
+        self.browser.await_text(".chart h3", "Calls a second")
 
         # The right address is pasted into the same tab, which loads no new page.
         self.browser.driver.get(self.cluster.page(0, FRAGMENT))
         self.browser.await_text("#collections", "default")
+        self.browser.wait(lambda: "secret" not in self.browser.text("#notices"), "no notice")
         self.browser.find("nav a[href='#data']").click()
         self.search("default", "secret", SECRET)
         self.browser.driver.refresh()
