@@ -153,6 +153,7 @@ absl::Status Node::Start() {
   });
   // Nodes that start at the same time probe each other, so this one answers before it asks.
   status = store_.Publish(manifest, [&] {
+    serving_since_ = Now();
     listeners_.Serve();
     runtime_.StartThreads(listeners_.client_queues(), listeners_.peer_queue());
     if (!manifest.has_value()) return absl::OkStatus();
@@ -328,8 +329,11 @@ BootstrapService::Ports Node::BootstrapPorts() {
   // A development node holds nothing that a cluster could rely on, and must start at once.
   if (!flags_.dev) {
     ports.last_greeting = [this] { return runtime_.lease_thread()->LastGreetingWithoutStore(); };
-    ports.last_refused_peer = [this] { return tls_.LastRefusedPeer(); };
+    ports.serving_since = [this] { return serving_since_; };
   }
+  // Only a single node makes a new secret by itself. Seeds call each other before they are founded,
+  // and one that gives up a slow handshake must not stop that.
+  if (flags_.single_node) ports.last_refused_peer = [this] { return tls_.LastRefusedPeer(); };
   ports.ranges_have_leaders = [this] { return runtime_.access()->RangesHaveLeaders(); };
   ports.finish_init = [this](const CallResult& result) {
     runtime_.access()->Run([&] {

@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "client/console/console.h"
+#include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "range/types/halt.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -122,6 +123,7 @@ class Node {
   const NodeInfo info_;
   // Ends the process, after marking the store if the cause is damage.
   const std::function<void(const absl::Status&)> fatal_;
+  consensus::Instant serving_since_{};  // It is set before the first call can arrive.
   Catalog catalog_;
   MetricsRegistry registry_;
   SlowWork slow_work_;

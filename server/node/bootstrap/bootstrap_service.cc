@@ -13,6 +13,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/version/version.h"
+#include "client/identity/hosts.h"
+#include "client/route/host_port.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
@@ -29,6 +31,8 @@ constexpr consensus::Duration kPeerCallTimeout = std::chrono::seconds(20);
 constexpr consensus::Duration kSeedProbeTimeout = std::chrono::seconds(3);
 // The stores of an existing cluster knock every second, and a new one is not begun before that.
 constexpr consensus::Duration kKnockWait = std::chrono::milliseconds(1300);
+// If a name has had another address, every second knock goes there.
+constexpr consensus::Duration kKnockWaitAtName = kKnockWait + std::chrono::seconds(1);
 // Init waits this long for the first ranges to get leaders, and then answers anyway.
 constexpr consensus::Duration kFirstLeadersWait = std::chrono::seconds(10);
 // Join is answered within this time, which is less than its caller waits.
@@ -75,10 +79,14 @@ ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store,
                              const BootstrapService::Ports& outer) {
   ClusterInit::Ports ports;
   if (outer.last_greeting != nullptr) {
-    ports.check_unclaimed = [outer, listens_until = Now() + kKnockWait] {
-      std::this_thread::sleep_for(listens_until - Now());
+    const auto own = client::SplitHostPort(node.peer_address).value_or(client::HostPort());
+    const consensus::Duration wait = client::IsIpAddress(own.host) ? kKnockWait : kKnockWaitAtName;
+    ports.check_unclaimed = [outer, wait] {
+      std::this_thread::sleep_for(outer.serving_since() + wait - Now());
       absl::Status status = RefuseIfClaimed(outer.last_greeting());
-      status.Update(RefuseIfCalledByStranger(outer.last_refused_peer()));
+      if (outer.last_refused_peer != nullptr) {
+        status.Update(RefuseIfCalledByStranger(outer.last_refused_peer()));
+      }
       return status;
     };
   }

@@ -41,8 +41,9 @@ class BootstrapService {
         start_join;
     // Returns who has just looked for a store at this node. It may be null.
     std::function<std::optional<consensus::wire::Hello>()> last_greeting{};
-    // Returns the address of one whose handshake at the peer port has just failed. It is null if
-    // and only if `last_greeting` is.
+    // Returns since when greetings can arrive. It is null if and only if `last_greeting` is.
+    std::function<consensus::Instant()> serving_since{};
+    // Returns the address of one whose handshake at the peer port has just failed. It may be null.
     std::function<std::optional<std::string>()> last_refused_peer{};
   };
 
