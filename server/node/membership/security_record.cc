@@ -12,15 +12,15 @@
 namespace rasputin::server {
 
 void SecurityRecord::Start() {
-  if (auto marked = ReadSecurityMark(storage_dir_); marked.ok() && !marked->empty()) {
-    marked_ = *std::move(marked);
-  }
+  if (auto marked = ReadSecurityMark(storage_dir_); marked.ok()) marked_ = *std::move(marked);
   Update();
 }
 
 void SecurityRecord::Update() {
   if (scheduler_->shutting_down()) return;
-  if (Fingerprints trusted = trusted_(); trusted != marked_) {
+  Fingerprints trusted = trusted_();
+  if (trusted.empty()) trusted = {kMarkOfCertificates};
+  if (trusted != marked_) {
     const absl::Status written = WriteSecurityMark(storage_dir_, trusted);
     if (written.ok()) marked_ = std::move(trusted);
     LOG_IF(WARNING, !written.ok() && !has_warned_)

@@ -6,7 +6,6 @@
 #define RASPUTIN_SERVER_NODE_MEMBERSHIP_SECURITY_RECORD_H_
 
 #include <functional>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,7 +18,7 @@ class SecurityRecord {
  public:
   using Fingerprints = std::vector<std::string>;
 
-  // The scheduler must outlive this object.
+  // The scheduler must outlive this object. `trusted` returns none for a node with --certs-dir.
   SecurityRecord(std::string storage_dir, WorkScheduler* scheduler,
                  std::function<Fingerprints()> trusted)
       : storage_dir_(std::move(storage_dir)), scheduler_(scheduler), trusted_(std::move(trusted)) {}
@@ -33,7 +32,7 @@ class SecurityRecord {
   const std::string storage_dir_;
   WorkScheduler* const scheduler_;
   const std::function<Fingerprints()> trusted_;
-  std::optional<Fingerprints> marked_;
+  Fingerprints marked_;
   bool has_warned_ = false;
 };
 

@@ -3,10 +3,14 @@
 #include "server/node/supervisor/security_check.h"
 
 #include <algorithm>
+#include <cstring>
+#include <filesystem>
 #include <string>
+#include <system_error>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "api/base/files/durable_file.h"
 #include "client/identity/cluster_secret.h"
 #include "server/node/storage/security_mark.h"
 #include "server/node/supervisor/store_layout.h"
@@ -17,22 +21,24 @@ namespace {
 // `given` has the fingerprints of the node's secrets, and is empty if their file is missing.
 absl::Status CheckSecuredStore(const Flags& store, const std::vector<std::string>& marked,
                                const std::vector<std::string>& given) {
+  const bool had_secret = !marked.empty() && marked.front() != kMarkOfCertificates;
   const std::string lead = absl::StrCat("the store in ", store.storage_dir, " was secured by ",
-                                        marked.empty() ? "certificates" : "a secret");
-  const char* remedy = marked.empty() ? "name its --certs-dir again"
-                                      : "give it the --secret-file of the other nodes";
+                                        had_secret ? "a secret" : "certificates");
+  const char* remedy =
+      had_secret ? "give it the --secret-file of its cluster" : "name its --certs-dir again";
   if (!store.is_secured()) {
     return absl::InvalidArgumentError(absl::StrCat(lead, ", and would now serve anybody: ", remedy,
                                                    ", or say --tls=off if that is meant"));
   }
+  // An open node learns of the rights while the others of its cluster are being secured.
   const bool fits = marked.empty() ? !given.empty()
                                    : std::find_first_of(marked.begin(), marked.end(), given.begin(),
                                                         given.end()) != marked.end();
   if (fits || store.accept_new_secret) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat(
-      lead, ", but ", store.secret_file,
-      given.empty() ? " is missing: " : " holds a secret that it has never had: ", remedy,
-      "; to change to another secret, start once with --accept-new-secret"));
+  return absl::InvalidArgumentError(
+      absl::StrCat(lead, ", but ", store.secret_file,
+                   given.empty() ? " is missing: " : " holds another secret: ", remedy,
+                   "; to change to another secret, start once with --accept-new-secret"));
 }
 
 absl::Status CheckSecuredStores(const std::vector<Flags>& stores,
@@ -44,6 +50,19 @@ absl::Status CheckSecuredStores(const std::vector<Flags>& stores,
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
+}
+
+// The storage directory, which is made later, often lies in the same new folder.
+absl::Status CreateSecretWithFolder(const std::string& path) {
+  const std::string folder = std::filesystem::path(path).parent_path();
+  // Create reports a folder that cannot be made.
+  if (std::error_code ignored; std::filesystem::create_directories(folder, ignored)) {
+    if (const int error = api::SyncFolder(folder + "/.."); error != 0) {
+      return absl::UnavailableError(
+          absl::StrCat(folder, " cannot be saved (", std::strerror(error), "): check its disk"));
+    }
+  }
+  return client::ClusterSecret::Create(path);
 }
 
 }  // namespace
@@ -61,7 +80,7 @@ absl::Status PrepareSecurity(const Flags& node, const std::vector<Flags>& stores
         " is missing: copy it from another node, or make the first one with `rasputin secret "
         "create`; to keep an open cluster open, say --tls=off"));
   }
-  return client::ClusterSecret::Create(node.secret_file);
+  return CreateSecretWithFolder(node.secret_file);
 }
 
 }  // namespace rasputin::server

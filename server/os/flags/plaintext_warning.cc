@@ -22,9 +22,8 @@ absl::Status CheckNotOpenByAccident(const Flags& flags) {
   return absl::InvalidArgumentError(
       "whoever reaches this node over the network could read and change all data: give all nodes "
       "the same --secret-file (`rasputin secret create FILE` makes one, and so does "
-      "--single-node), "
-      "or give them --certs-dir, or say --tls=off to stay open; CHANGELOG.md has the steps for a "
-      "running cluster");
+      "--single-node), or give them --certs-dir, or say --tls=off to stay open; CHANGELOG.md has "
+      "the steps for a running cluster");
 }
 
 }  // namespace rasputin::server

@@ -102,7 +102,7 @@ class MarkTest(Case):
         own = self.secret.read_text()
         self.expect_refusal(["--single-node"], "would now serve anybody", "--tls=off")
         self.write_secret(secrets.token_hex(32))
-        self.expect_refusal(self.secured, "never had", "--accept-new-secret")
+        self.expect_refusal(self.secured, "another secret", "--accept-new-secret")
         self.write_secret(secrets.token_hex(8))
         self.expect_refusal(self.secured, str(self.secret), "64")
         self.secret.unlink()
@@ -117,7 +117,7 @@ class MarkTest(Case):
         self.assertEqual(self.read_card(self.secured[1]), b"4111")
         self.nodes.stop(0)
         self.write_secret(own)
-        self.expect_refusal(self.secured, "never had")
+        self.expect_refusal(self.secured, "another secret")
 
     def test_a_store_with_certificates_is_known_also_by_its_rights(self):
         self.nodes.create_certificates()
@@ -129,8 +129,20 @@ class MarkTest(Case):
             self.expect_refusal(self.secured, "--certs-dir", "is missing")
             (self.nodes.storage(0) / "SECURED").unlink(missing_ok=True)
 
-    def test_only_a_single_node_makes_a_secret(self):
-        self.expect_refusal([self.secured[1]], "is missing", "rasputin secret create")
+    def test_a_secret_that_certificates_have_replaced_does_not_come_back_unasked(self):
+        self.store_under_secret()
+        self.nodes.create_certificates()
+        self.serve(*self.secured, f"--certs-dir={self.nodes.certs_of(0)}")
+        self.nodes.stop(0)
+        self.expect_refusal(self.secured, "--certs-dir", "--accept-new-secret")
+        self.serve(*self.secured, "--accept-new-secret")
+        self.assertEqual(self.read_card(self.secured[1]), b"4111")
+
+    def test_only_a_single_node_makes_a_secret_and_its_folder(self):
+        flag = f"--secret-file={self.folder}/var/lib/secret"
+        self.expect_refusal([flag], "is missing", "rasputin secret create")
+        self.serve("--single-node", flag)
+        self.nodes.check(flag, "whoami")
 
 
 class FoundingTest(Case):
