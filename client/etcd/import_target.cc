@@ -91,7 +91,15 @@ absl::Status ImportTarget::CheckProtection(const std::string& demand) const {
 absl::Status ImportTarget::CheckRoomForUsers(bool authenticates) const {
   const bool has_own = found_.users_revision() != 0 && !found_.loading();
   const bool opens = found_.authenticates() && !authenticates;
-  if (options_->users == UsersWanted::kYes || (!has_own && !opens)) {
+  const bool is_asked = options_->users == UsersWanted::kYes;
+  // No call tells what a keyspace's port will demand.
+  if (authenticates && options_->shows_certificate && cluster_.uses_tls() && !is_asked) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "etcd asks for a certificate besides a password, but the keyspace's port does so only on "
+        "nodes with --etcd-tls=",
+        options_->keyspace, "=DIR; give them that flag, and then import with --with-users"));
+  }
+  if (is_asked || (!has_own && !opens)) {
     return authenticates ? CheckProtection("a password") : absl::OkStatus();
   }
   return absl::FailedPreconditionError(

@@ -4,12 +4,15 @@
 
 #include <sys/stat.h>
 
+#include <filesystem>
 #include <initializer_list>
+#include <system_error>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "client/identity/pem.h"
 #include "client/identity/secret_file.h"
 
 namespace rasputin::server {
@@ -38,6 +41,22 @@ absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::
   return OptionalFile();
 }
 
+// A list under another name than ca.crl would let its holders in without a word.
+absl::Status CheckNoListIsOverlooked(const std::string& folder) {
+  std::error_code error;
+  for (std::filesystem::directory_iterator file(folder, error), end; !error && file != end;
+       file.increment(error)) {
+    const std::string path = file->path();
+    if (std::error_code ignored; !file->is_regular_file(ignored)) continue;
+    if (!client::ParseRevocations(client::ReadPublicFile(path).value_or("")).ok()) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat(path,
+                     " revokes certificates, but the port would not use it; rename it to ca.crl, "
+                     "name it with KEYSPACE:crl=FILE, or move it away"));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<KeyspaceFiles> ReadKeyspaceFiles(const KeyspaceTlsPaths& paths) {
@@ -61,6 +80,9 @@ absl::StatusOr<KeyspaceFiles> ReadKeyspaceFiles(const KeyspaceTlsPaths& paths) {
     return absl::NotFoundError(
         "the port has no authority for the certificates of its clients; add ca.crt to its folder, "
         "name the file with KEYSPACE:ca=FILE, or ask for no certificate with KEYSPACE:ca=none");
+  }
+  if (!admits_all && !revocations->has_value()) {
+    if (absl::Status all = CheckNoListIsOverlooked(paths.folder); !all.ok()) return all;
   }
   return KeyspaceFiles{**certificate, **key, *authorities, *revocations};
 }

@@ -29,7 +29,7 @@ class KeyspaceMovesTest(SecurityCase):
         self.protos = read_etcd_protos(self.folder)
         self.pki = self.folder / "pki"
         self.pki.mkdir()
-        authority = Certificate.new_authority("etcd-ca")
+        authority = self.authority = Certificate.new_authority("etcd-ca")
         authority.save(self.pki, "ca")
         authority.sign(host=network.LOOPBACK).save(self.pki, "server")
         authority.sign(common_name="root").save(self.pki)
@@ -86,6 +86,9 @@ class KeyspaceMovesTest(SecurityCase):
         self.assertIn(REMEDY, self.refused_start(flag))
         (self.pki / "ca.crt").rename(self.pki / "ca.pem")
         self.assertIn("KEYSPACE:ca=FILE", self.refused_start(flag, "--tls=off"))
+        (self.pki / "ca.pem").rename(self.pki / "ca.crt")
+        (self.pki / "revoked.pem").write_bytes(self.authority.revoke(self.authority.sign()))
+        self.assertIn("KEYSPACE:crl=FILE", self.refused_start(flag, "--tls=off"))
 
     def test_an_open_node_takes_nothing_that_was_guarded(self):
         ways = self.start_old()
@@ -120,6 +123,12 @@ class KeyspaceMovesTest(SecurityCase):
         new.check("restore", self.folder / "backup")
         for way in ("from", "file", "certificate"):
             new.check("etcd", "import", way, *ways[way])
+        both = self.connect(OLD_PORT + 1, self.pki)
+        self.add_root(both)
+        both.ok("Auth/AuthEnable")
+        words = ["etcd", "import", "both", *ways["certificate"]]
+        self.assertIn(b"--etcd-tls=both=DIR", new.check(*words, code=4).stderr)
+        new.check(*words, "--with-users")
         for flags in ([], [f"--certs-dir={public}"]):
             new.client_flags = ["--timeout=1s", *flags]
             for words in (["etcd", "export", "from", self.folder / "stolen"],
