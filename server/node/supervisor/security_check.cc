@@ -5,13 +5,16 @@
 #include <algorithm>
 #include <cstring>
 #include <filesystem>
+#include <fstream>
 #include <string>
 #include <system_error>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "api/nodes/node_groups.h"
 #include "client/identity/cluster_secret.h"
+#include "rasputin/storage/v1/storage.pb.h"
 #include "server/node/storage/security_mark.h"
 #include "server/node/supervisor/store_layout.h"
 
@@ -52,6 +55,13 @@ absl::Status CheckSecuredStores(const std::vector<Flags>& stores,
   return absl::OkStatus();
 }
 
+bool ListsOtherNodes(const std::string& storage_dir) {
+  storage::v1::StoreBook book;
+  std::ifstream file(storage_dir + "/STORES", std::ios::binary);
+  return HoldsStore(storage_dir) && book.ParseFromIstream(&file) &&
+         api::GroupByNode(book.stores()).size() > 1;
+}
+
 // The storage directory, which is made later, often lies in the same new folder.
 absl::Status CreateSecretWithFolder(const std::string& path) {
   const std::string folder = std::filesystem::path(path).parent_path();
@@ -79,6 +89,13 @@ absl::Status PrepareSecurity(const Flags& node, const std::vector<Flags>& stores
         "--secret-file ", node.secret_file,
         " is missing: copy it from another node, or make the first one with `rasputin secret "
         "create`; to keep an open cluster open, say --tls=off"));
+  }
+  if (node.tls == TlsMode::kRequired && !node.accept_new_secret &&
+      ListsOtherNodes(node.storage_dir)) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--secret-file ", node.secret_file,
+        " is missing, and a new secret would cut this node off from the others of its cluster: say "
+        "--tls=off to stay open, or give all nodes one secret as CHANGELOG.md describes"));
   }
   return CreateSecretWithFolder(node.secret_file);
 }

@@ -138,6 +138,15 @@ class MarkTest(Case):
         self.serve(*self.secured, "--accept-new-secret")
         self.assertEqual(self.read_card(self.secured[1]), b"4111")
 
+    def test_a_single_node_that_others_have_joined_makes_no_secret_that_cuts_it_off(self):
+        self.serve("--single-node")
+        self.serve(f"--seed-peers={self.nodes.peer_endpoint(0)}", node=1)
+        until(lambda: self.nodes.peer_endpoint(1).encode()
+              in (self.nodes.storage(0) / "STORES").read_bytes(), "the list of stores")
+        self.nodes.kill(1)
+        self.nodes.stop(0)
+        self.expect_refusal(self.secured, "cut this node off", "--tls=off")
+
     def test_only_a_single_node_makes_a_secret_and_its_folder(self):
         flag = f"--secret-file={self.folder}/var/lib/secret"
         self.expect_refusal([flag], "is missing", "rasputin secret create")
