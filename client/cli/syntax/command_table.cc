@@ -81,12 +81,13 @@ CommandTable MakeTable() {
       {"version", "", "", "Shows the version, the commit and the formats that can be read."},
   };
   for (const auto& commands :
-       {KvCommands(),         BulkCommands(),     BackupCommands(),     BackupListCommands(),
-        TxnCommands(),        ChangeCommands(),   LockCommands(),       ClientLeaseCommands(),
-        LogCommands(),        ObjectCommands(),   MetricsCommands(),    EtcdCommands(),
-        CollectionCommands(), RangeCommands(),    AdminCommands(),      LoadCommands(),
-        StoreCommands(),      WithdrawCommands(), SecretCommands(),     CertsCommands(),
-        RoleCommands(),       UserCommands(),     CredentialCommands(), ProgramCommands()}) {
+       {KvCommands(),         BulkCommands(),       BackupCommands(),   BackupListCommands(),
+        TxnCommands(),        ChangeCommands(),     LockCommands(),     ClientLeaseCommands(),
+        LogCommands(),        ObjectCommands(),     MetricsCommands(),  EtcdCommands(),
+        CollectionCommands(), RangeCommands(),      AdminCommands(),    LoadCommands(),
+        StoreCommands(),      KubernetesCommands(), WithdrawCommands(), SecretCommands(),
+        CertsCommands(),      RoleCommands(),       UserCommands(),     CredentialCommands(),
+        ProgramCommands()}) {
     table.commands.insert(table.commands.end(), commands.begin(), commands.end());
   }
   table.commands.push_back(BenchCommand());

@@ -124,10 +124,6 @@ std::vector<CommandRow> LoadCommands() {
 }
 
 std::vector<CommandRow> StoreCommands() {
-  const FlagRow storage = {"storage-dir", "FOLDER", "/var/lib/rasputin/data",
-                           "The --storage-dir of the pod's node."};
-  const FlagRow account = {"account-dir", "FOLDER", "/var/run/secrets/kubernetes.io/serviceaccount",
-                           "Holds the service account's files token, ca.crt and namespace."};
   return {
       {"store ls",
        "",
@@ -172,6 +168,15 @@ std::vector<CommandRow> StoreCommands() {
        "STORE",
        "Takes a store that holds no replica any more off the list, for good. Repeating it is safe.",
        {}},
+  };
+}
+
+std::vector<CommandRow> KubernetesCommands() {
+  const FlagRow storage = {"storage-dir", "FOLDER", "/var/lib/rasputin/data",
+                           "The --storage-dir of the pod's node."};
+  const FlagRow account = {"account-dir", "FOLDER", "/var/run/secrets/kubernetes.io/serviceaccount",
+                           "Holds the service account's files token, ca.crt and namespace."};
+  return {
       {"kubernetes start",
        "",
        "Runs as the init container of a pod. It ensures that only the first volume of pod 0 can "

@@ -50,6 +50,7 @@ std::vector<CommandRow> RangeCommands();
 std::vector<CommandRow> AdminCommands();
 std::vector<CommandRow> LoadCommands();
 std::vector<CommandRow> StoreCommands();
+std::vector<CommandRow> KubernetesCommands();
 std::vector<CommandRow> WithdrawCommands();
 std::vector<CommandRow> BackupListCommands();
 
