@@ -19,13 +19,17 @@ import (
 	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
-// A fakeNode maps the names of methods to their handlers. Other methods hang.
+// A fakeNode maps the names of methods to their handlers. Other methods hang, but the question
+// for the cluster is unimplemented [L-37].
 type fakeNode map[string]func(grpc.ServerStream) error
 
 func (n fakeNode) serve(_ any, stream grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(stream)
 	if handler := n[method]; handler != nil {
 		return handler(stream)
+	}
+	if method == whoAmI {
+		return status.Error(codes.Unimplemented, method)
 	}
 	return hang(stream)
 }
