@@ -33,8 +33,8 @@ ClusterAnswer AskOneEndpoint(const ClientOptions& options, const Credentials& cr
   pthread_setname_np(pthread_self(), "ask-cluster");
   ClusterAnswer answer{AskForCluster(NewChannelWith(credentials, address), timeout, nullptr)};
   const absl::Status& error = answer.cluster.status();
-  // gRPC reports a failed handshake like a node that is down.
-  if (!absl::IsUnauthenticated(error) && !absl::IsUnavailable(error)) return answer;
+  // A failed handshake looks like any broken connection.
+  if (!absl::IsUnauthenticated(error) && !absl::IsUnknown(error)) return answer;
   const std::optional<NamedAddress> named = SplitNamedAddress(address);
   const EndpointFacts facts =
       ExamineEndpoint(options, named.has_value() ? named->target : address, error);
