@@ -19,6 +19,7 @@
 #include "client/internal/error_table.h"
 #include "client/internal/quiet_thread.h"
 #include "client/route/host_port.h"
+#include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
 namespace {
@@ -210,7 +211,10 @@ std::optional<Endpoints::Connection> Endpoints::Admit(Connection connection,
     Leave(connection.channel.get());
     if (!wait.IsOver()) return std::nullopt;
   } while (!wait.IsOver());
-  return Connection{nullptr, connection.credentials, {}};
+  // The node has a connection, so the time for connections does not end the call.
+  connection.refusal = {absl::StatusCode::kUnavailable, address + " has not answered in time", {}};
+  connection.refusal->detail.emplace().set_reason(v1::ERROR_REASON_STORE_UNREACHABLE);
+  return connection;
 }
 
 std::vector<std::string> Endpoints::NodeAddresses() {

@@ -29,6 +29,8 @@ constexpr auto kRacePoll = std::chrono::milliseconds(1);
 constexpr auto kRaceTimeMax = std::chrono::milliseconds(100);
 
 bool SaysServing(const std::shared_ptr<grpc::Channel>& channel, const Cancellation* cancellation) {
+  // Interceptors point into this text until the call has ended.
+  const std::string method = "/grpc.health.v1.Health/Check";
   grpc::CompletionQueue queue;
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + kHealthCheckTimeout);
@@ -39,7 +41,7 @@ bool SaysServing(const std::shared_ptr<grpc::Channel>& channel, const Cancellati
   grpc::ByteBuffer answer;
   grpc::Status status;
   const auto call = grpc::GenericStub(channel).PrepareUnaryCall(
-      &context, "/grpc.health.v1.Health/Check", grpc::ByteBuffer(&bytes, 1), &queue);
+      &context, method, grpc::ByteBuffer(&bytes, 1), &queue);
   call->StartCall();
   call->Finish(&answer, &status, &status);
   void* tag = nullptr;

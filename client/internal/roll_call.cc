@@ -53,6 +53,8 @@ uint64_t ClusterInRefusal(const std::string& message) {
 absl::StatusOr<uint64_t> AskForCluster(const std::shared_ptr<grpc::Channel>& channel,
                                        std::chrono::nanoseconds timeout,
                                        const Cancellation* cancellation) {
+  // Interceptors point into this text until the call has ended.
+  const std::string method = "/rasputin.auth.v1.AuthService/WhoAmI";
   grpc::CompletionQueue queue;
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() +
@@ -63,7 +65,7 @@ absl::StatusOr<uint64_t> AskForCluster(const std::shared_ptr<grpc::Channel>& cha
   grpc::ByteBuffer answer;
   grpc::Status status;
   const auto call = grpc::GenericStub(channel).PrepareUnaryCall(
-      &context, "/rasputin.auth.v1.AuthService/WhoAmI", grpc::ByteBuffer(&empty, 1), &queue);
+      &context, method, grpc::ByteBuffer(&empty, 1), &queue);
   call->StartCall();
   call->Finish(&answer, &status, &status);
   void* tag = nullptr;
@@ -144,9 +146,8 @@ RollCall::Verdict RollCall::Check(const Visit& visit, Clock::duration patience,
     verdict = Judge(visit);
   }
   if (verdict == Verdict::kMixed) *refusal = CallErrorOf(mixed_);
-  if (verdict == Verdict::kUnauthenticated) {
+  if (verdict == Verdict::kRefused)
     *refusal = CallErrorOf(entries_[visit.address].cluster.status());
-  }
   return verdict;
 }
 
@@ -163,10 +164,10 @@ RollCall::Verdict RollCall::Judge(const Visit& visit) {
   if (!mixed_.ok()) return Verdict::kMixed;
   if (own.cluster.ok()) return Verdict::kAdmitted;
   if (own.open) return Verdict::kSilent;
-  if (absl::IsUnauthenticated(own.cluster.status())) return Verdict::kUnauthenticated;
+  const v1::ErrorReason reason = ReasonOf(own.cluster.status());
   // A node without a cluster refuses all calls but those that create or describe one.
-  const bool is_new = ReasonOf(own.cluster.status()) == v1::ERROR_REASON_NOT_INITIALIZED;
-  return is_new ? Verdict::kAdmitted : Verdict::kSilent;
+  if (reason == v1::ERROR_REASON_NOT_INITIALIZED) return Verdict::kAdmitted;
+  return reason == v1::ERROR_REASON_UNSPECIFIED ? Verdict::kSilent : Verdict::kRefused;
 }
 
 void RollCall::BeginRound(const Visit& visit, Clock::time_point now) {

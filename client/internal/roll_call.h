@@ -41,7 +41,7 @@ class RollCall {
  public:
   using Clock = std::chrono::steady_clock;
 
-  enum class Verdict { kAdmitted, kWaiting, kSilent, kUnauthenticated, kMixed };
+  enum class Verdict { kAdmitted, kWaiting, kSilent, kRefused, kMixed };
 
   // A request that is about to be sent on an established connection to one of `addresses`.
   struct Visit {

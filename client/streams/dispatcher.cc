@@ -168,7 +168,8 @@ void Dispatcher::Route(OperationPtr operation) {
 }
 
 void Dispatcher::RouteUnconnected() {
-  const bool limited = options_.connect_time_max.count() != 0 && AnyLink() == nullptr;
+  const bool limited = options_.connect_time_max.count() != 0 && AnyLink() == nullptr &&
+                       !verdict_awaited_.has_value();
   const Diagnosis::Finding finding = Diagnose();
   if (AnyLink() == nullptr) {
     options_.logger.OnFailure(endpoints_text_,
@@ -184,6 +185,7 @@ void Dispatcher::RouteUnconnected() {
     } else if (refusal_.has_value() && refuser_ == nullptr) {
       Fail(std::move(operation), ToAbslStatus(*refusal_));
     } else if (refusal_.has_value()) {
+      operation->checks_route = false;  // That node's routes may be those of another cluster.
       OnError(*refuser_, std::move(operation), *refusal_);
     } else if (now_ < until) {
       Route(std::move(operation));
@@ -247,7 +249,7 @@ bool Dispatcher::Admits(const NodeLink& link) {
   if (!verdict_awaited_.has_value()) verdict_awaited_ = now_;
   CallError refusal;
   const RollCall::Verdict verdict = CheckRoll(link, *verdict_awaited_, &refusal);
-  refuser_ = verdict == RollCall::Verdict::kUnauthenticated ? &link : nullptr;
+  refuser_ = verdict == RollCall::Verdict::kRefused ? &link : nullptr;
   if (refuser_ != nullptr || verdict == RollCall::Verdict::kMixed) refusal_ = refusal;
   if (verdict != RollCall::Verdict::kWaiting) verdict_awaited_.reset();
   if (verdict == RollCall::Verdict::kSilent) MoveOnFrom(link);

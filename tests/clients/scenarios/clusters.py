@@ -8,8 +8,9 @@ import re
 import grpc
 
 from tests.clients import faults
+from tests.clients.driver import error_of
 from tests.clients.scenarios.addresses import behind_name
-from tests.clients.scene import same, scenario
+from tests.clients.scene import same, scenario, until
 
 QUESTION = "Auth/WhoAmI"
 THEIRS = str(2**63 + 1)
@@ -91,6 +92,22 @@ def a_frozen_or_new_endpoint_fails_no_call_and_is_not_asked_again(s):
     for _ in range(5):
         s.call("set", key=s.key, value=b"v")
     assert 0 < asked == questions(), s.calls()
+
+
+@scenario
+def endpoints_that_are_all_starting_say_so_and_get_no_request(s):
+    s.always(QUESTION, faults.refuse("NOT_LEADER", message="the node is starting"))
+    write = dict(op="set", key=s.key, value=b"v")
+
+    def says_so():
+        error = error_of(s.driver.ask(**write, timeout_ms=1000))
+        assert not error.outcome_unknown, error
+        return "the node is starting" in error.message
+    # The time can also end during a question.
+    until(says_so, "the words of a node")
+    same(requests(s), [])
+    s.always(QUESTION, tell())
+    s.call(**write)
 
 
 @scenario
