@@ -65,9 +65,9 @@ final class FakeNode implements AutoCloseable {
     server = builder.maxInboundMessageSize(20 << 20).fallbackHandlerRegistry(new HandlerRegistry() {
       @Override
       public ServerMethodDefinition<?, ?> lookupMethod(String name, String authority) {
-        // Lookups run in the background, and would disturb the counts of other tests.
-        boolean unwanted =
-            name.endsWith("/LookupRange") && !handlers.containsKey("DirectoryService/LookupRange");
+        // The library makes these calls by itself, which would disturb the counts of other tests.
+        boolean unwanted = name.endsWith("/WhoAmI") || name.endsWith("/LookupRange")
+            && !handlers.containsKey("DirectoryService/LookupRange");
         return unwanted ? null : define(name);
       }
     }).build().start();
