@@ -32,8 +32,17 @@ std::string Frame(char type, char flags, uint32_t stream, const std::string& pay
   return api::BigEndian(payload.size(), 3) + type + flags + api::BigEndian(stream, 4) + payload;
 }
 
+// The length has a prefix of seven bits (RFC 7541, 5.1).
+std::string HpackString(absl::string_view text) {
+  if (text.size() < 127) return absl::StrCat(api::BigEndian(text.size(), 1), text);
+  std::string length = "\x7f";
+  size_t rest = text.size() - 127;
+  for (; rest >= 128; rest /= 128) length += api::BigEndian(128 + rest % 128, 1);
+  return absl::StrCat(length, api::BigEndian(rest, 1), text);
+}
+
 std::string Literal(absl::string_view name, absl::string_view value) {
-  return absl::StrCat(api::BigEndian(name.size(), 2), name, api::BigEndian(value.size(), 1), value);
+  return api::BigEndian(0, 1) + HpackString(name) + HpackString(value);
 }
 
 }  // namespace
