@@ -105,7 +105,7 @@ class KeyspaceMovesTest(SecurityCase):
         self.assertIn(REMEDY, etcd.call("Auth/AuthEnable").message)
 
         self.new.check("collection", "drop", "open", "--yes")
-        said = self.new.check("restore", self.folder / "backup", code=4).stderr.decode()
+        said = self.new.check("restore", self.folder / "backup", code=5).stderr.decode()
         self.assertIn(REMEDY, said)
         self.assertEqual(self.read_card(etcd), [])
 
