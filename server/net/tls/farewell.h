@@ -30,7 +30,7 @@ class Farewell final : public Watcher {
     kAnswer,  // Its first calls get the status before that.
   };
 
-  // The message of `status` is plain ASCII of less than 127 bytes, without a percent sign.
+  // The message of `status` is plain ASCII, without a percent sign.
   Farewell(Socket socket, Notice notice, absl::Status status)
       : Watcher(/*urgent=*/false),
         socket_(std::move(socket)),
