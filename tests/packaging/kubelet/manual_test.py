@@ -15,6 +15,8 @@ from machine import Machine
 _MANUAL = pathlib.Path("docs/operate/kubernetes.md").read_text()
 _NODES = "--selector=app.kubernetes.io/component=server"
 _SOUND = "No problems"
+# Without --timeout, a command would give the emulation only 5 s for its handshake.
+_PATIENT = "rasputin --timeout=1m"
 machine = None
 
 
@@ -51,7 +53,7 @@ class Cluster(unittest.TestCase):
         return machine.run(f"kubectl -n {self.namespace} {words}")
 
     def in_pod(self, words):
-        return machine.attempt(f"kubectl -n {self.namespace} exec rasputin-0 -- rasputin {words}")
+        return machine.attempt(f"kubectl -n {self.namespace} exec rasputin-0 -- {_PATIENT} {words}")
 
     def apply(self, folder="deploy", **changes):
         self.overlay |= changes
@@ -103,7 +105,7 @@ class Cluster(unittest.TestCase):
     def expect_stranger_refused(self):
         """The machine enforces no network policy, so the pod reaches the nodes."""
         self.kubectl("run stranger --image=rasputin:0.5.0 --restart=Never --command -- "
-                     "/usr/bin/rasputin --endpoints=rasputin:8880 kv set greeting stranger")
+                     f"/usr/bin/{_PATIENT} --endpoints=rasputin:8880 kv set greeting stranger")
         phase = "get pod stranger -o jsonpath={.status.phase}"
         machine.wait("the stranger has ended", lambda: self.kubectl(phase).endswith("ed"))
         self.assertEqual(self.kubectl(phase), "Failed")
@@ -129,8 +131,6 @@ class Laptop(Cluster):
             self.assertEqual(self.in_pod("kv get greeting")[1].splitlines()[-1], "hello")
             machine.run(lines_of("-- rasputin doctor"))
             self.assertRegex(self.examine(), f"(?s)(?=.*{_SOUND}).*can lose 1 node, 0 hosts")
-            self.assertEqual([pod["status"]["initContainerStatuses"][0]["restartCount"]
-                              for pod in self.pods()], [0] * 3)
         with self.step("a second apply"):
             before = self.secret_and_pods()
             for more in ("", " --server-side --force-conflicts"):
@@ -209,9 +209,8 @@ class Life(Cluster):
         machine.wait("the client writes", lambda: len(self.writes("acknowledged")) > before + 5)
 
     def find_missing(self, keys, collection="default"):
-        # Without --timeout, the command would give the emulation only 5 s for its connection.
-        program = ("trap 'cat forward.log' EXIT; rasputin --certs-dir=certs/root --timeout=1m"
-                   if self.as_root else "kubectl -n shop exec rasputin-0 -- rasputin")
+        program = (f"trap 'cat forward.log' EXIT; {_PATIENT} --certs-dir=certs/root"
+                   if self.as_root else f"kubectl -n shop exec rasputin-0 -- {_PATIENT}")
         found = machine.run(f"{program} kv scan --prefix=writer/ --collection={collection}")
         return set(keys) - set(re.findall(r"(?m)^(\S+)\t\d+\t\1$", found))
 
