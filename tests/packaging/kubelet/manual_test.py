@@ -181,20 +181,21 @@ class Deletion(Cluster):
             machine.wait("the pods are gone", lambda: "No res" in self.kubectl("get pods"))
 
 
-class Life(Cluster):
+class Update(Cluster):
     """A client writes all the time. No write may be lost, and only a reset may fail one."""
+
+    def steps(self):
+        return [self.start_the_former_release, self.forget_the_component, self.update,
+                self.move_to_the_secret]
 
     def test_from_the_former_release_to_the_removal(self):
         self.failed, self.as_root = 0, False
-        for step in (self.start_the_former_release, self.forget_the_component, self.update,
-                     self.move_to_the_secret, self.exceed_the_memory, self.delete_all_pods,
-                     self.scale, self.lose_a_volume, self.reset, self.back_up_and_restore,
-                     self.open_again, self.move_to_certificates):
+        for step in self.steps():
             with self.step(step.__name__.replace("_", " ")):
                 step()
                 self.examine()
-                self.count_writes(may_fail=step == self.reset)
-        self.assertIn(_SOUND, self.in_pod("doctor")[1])
+                self.count_writes(may_fail=step.__name__ == "reset")
+        machine.wait("doctor finds no problem", lambda: _SOUND in self.in_pod("doctor")[1])
         with self.step("removal", seconds_max=120):
             self.remove()
 
@@ -271,6 +272,13 @@ class Life(Cluster):
         self.roll_out()
         self.expect_stranger_refused()
 
+
+class Life(Update):
+    def steps(self):
+        return [*super().steps(), self.exceed_the_memory, self.delete_all_pods, self.scale,
+                self.lose_a_volume, self.reset, self.back_up_and_restore, self.open_again,
+                self.move_to_certificates]
+
     def exceed_the_memory(self):
         def status():
             return self.pods()[1]["status"]["containerStatuses"][0]
@@ -340,3 +348,8 @@ class Life(Cluster):
         since = machine.run("sleep 11; date -u +%FT%TZ").strip()  # A node logs one failure in 10 s.
         log = self.run_backup() + self.kubectl(f"logs {_NODES} --since-time={since} --tail=-1")
         self.assertNotRegex(log, "(?i)handshake.failed")
+
+
+def load_tests(loader, *_):
+    """Life begins with the steps of Update, which therefore runs only if it is named."""
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Base, Deletion, Laptop, Life)))
