@@ -2,8 +2,6 @@
 
 #include "server/net/tls/keyspace_files.h"
 
-#include <sys/stat.h>
-
 #include <filesystem>
 #include <initializer_list>
 #include <system_error>
@@ -34,9 +32,6 @@ absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::
     absl::StatusOr<std::string> bytes = client::ReadPublicFile(path);
     if (bytes.ok()) return OptionalFile(KeyspaceFiles::File{path, *std::move(bytes)});
     if (!named.empty() || !absl::IsNotFound(bytes.status())) return bytes.status();
-    if (struct stat link = {}; lstat(path.c_str(), &link) == 0) {
-      return absl::NotFoundError(absl::StrCat(path, " is a link to a missing file; restore that"));
-    }
   }
   return OptionalFile();
 }

@@ -95,7 +95,7 @@ TEST_F(KeyspaceTlsTest, ALinkToAMissingFileStopsTheStart) {
   Remove("ca.crt");
   for (const std::string name : {"ca.crt", "ca.crl"}) {
     ASSERT_EQ(symlink("missing", (folder_ + "/" + name).c_str()), 0);
-    EXPECT_THAT(Load(), HasSubstr(name + " is a link to a missing file"));
+    EXPECT_THAT(Load(), HasSubstr(name + " is a link that leads nowhere"));
     Remove(name);
   }
 }

@@ -73,6 +73,8 @@ def an_endpoint_that_answers_later_must_lead_to_the_same_cluster(s):
     s.call("set", key=s.key, value=b"v")
     ours.relay.close()
     late.relay.open()
+    # A write could still take the connection that was cut, and its outcome would be unknown.
+    s.refused("FAILED_PRECONDITION", "get", key=s.key)
     check_refuses_all(s)
     same({call.node for call in requests(s)}, {ours})
 

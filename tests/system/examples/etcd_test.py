@@ -136,7 +136,9 @@ class EtcdTest(unittest.TestCase):
         value = b"This value has moved."
         old("put", value=base64.b64encode(value).decode())
         self.type("rasputin collection drop k8s --yes; rasputin collection create k8s --type etcd")
-        self.type(f"{moving_in.strip()} >following &\n"
+        # This etcd wants certificates and passwords, for which the first step names a flag.
+        self.assertIn("--with-users", self.type(f"! {moving_in.strip()} 2>&1"))
+        self.type(f"{moving_in.strip()} --with-users >following &\n"
                   "until grep -qs 'caught up' following; do kill -0 $!; sleep 0.1; done\n"
                   "kill -USR1 $!; wait $!")
         self.assertEqual(kube("range")["kvs"], old("range")["kvs"])
