@@ -277,6 +277,13 @@ judges_of_etcd() {
     steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
 }
 
+# Linux gives each of Bazel's actions as much processor time as all other work of this script
+# together. So beside the libraries' many processes, the judges' nodes would starve.
+libraries_and_judges() {
+  [[ "$tier" == long ]] || client_libraries
+  judges_of_etcd
+}
+
 # Without Coq the checker of traces cannot even be built, so its tests cannot skip themselves.
 exclude_users_of_coq() {
   local all="set(${targets[*]})" users label
@@ -397,8 +404,7 @@ $whole || tools+=("${long_tools[@]}")
 
 if $full; then
   # These often wait, and need neither Bazel nor the tests' programs.
-  in_background 0 judges_of_etcd
-  [[ "$tier" == long ]] || in_background 0 client_libraries
+  in_background 0 libraries_and_judges
   # With the many jobs of the tests that wait, compilers would take all memory.
   phase "compiling the tests" first_bazel build "${building[@]}" "${progress[@]}" "${tools[@]}" \
     "${choice[@]}" -- "${targets[@]}" "${excluded[@]}" || true
