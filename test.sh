@@ -277,7 +277,7 @@ judges_of_etcd() {
     steps etcd env RASPUTIN_BIN=bazel-bin tests/etcd/run.sh --light
 }
 
-# Linux gives each of Bazel's actions as much processor time as all other work of this script
+# Linux may give each of Bazel's actions as much processor time as all other work of this script
 # together. So beside the libraries' many processes, the judges' nodes would starve.
 libraries_and_judges() {
   [[ "$tier" == long ]] || client_libraries
