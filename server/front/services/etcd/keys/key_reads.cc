@@ -58,7 +58,7 @@ void KeyReads::Read(const ClockReading& now, const KeyCall& call, storage::v1::K
   const uint64_t keyspace = call.keyspace;
   const Instant deadline = EtcdStepDeadline(now, call.deadline);
   keyspaces_->NameVisitor(call.id, &read);
-  if (!is_serializable) {
+  if (!is_serializable || !keyspaces_->MayReadStale(now.boot, call.id, keyspace)) {
     return keyspaces_->Read(now, keyspace, std::move(read), deadline, std::move(then),
                             call.deadline);
   }

@@ -177,9 +177,13 @@ void KeyspaceLink::Read(const ClockReading& now, uint64_t keyspace, storage::v1:
   RangeCall call = NewRead(keyspace, operation, absl::Cord(read.SerializeAsString()), deadline);
   call.any_replica = read.any_replica();
   call.patient_until = patient_until;
-  auto on_answer = [this, keyspace, deadline, patient_until, read = std::move(read),
+  auto on_answer = [this, keyspace, deadline, patient_until, sent = now.boot,
+                    read = std::move(read),
                     then = std::move(then)](const ClockReading& when, RangeAnswer answer) mutable {
     auto reply = ReplyOf<storage::v1::KeyspaceAnswer>(keyspace, /*mutates=*/false, &answer);
+    if (answer.ok() && !read.any_replica()) {
+      confirmed_at_[keyspace] = std::max(ConfirmedAt(keyspace), sent);
+    }
     const storage::v1::KeyspaceRefusal refusal = reply.message.refusal();
     const bool is_behind = refusal == storage::v1::KEYSPACE_REFUSAL_BEHIND ||
                            (refusal == storage::v1::KEYSPACE_REFUSAL_USERS_CHANGED &&
@@ -219,6 +223,11 @@ uint64_t KeyspaceLink::Shown(uint64_t keyspace) const {
 uint64_t KeyspaceLink::UsersStamp(uint64_t keyspace) const {
   const auto found = reports_.find(keyspace);
   return found == reports_.end() ? 0 : UsersStampOf(found->second.state);
+}
+
+Instant KeyspaceLink::ConfirmedAt(uint64_t keyspace) const {
+  const auto found = confirmed_at_.find(keyspace);
+  return found == confirmed_at_.end() ? Instant::min() : found->second;
 }
 
 void KeyspaceLink::FillHeader(uint64_t keyspace, uint64_t revision,

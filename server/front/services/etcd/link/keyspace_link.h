@@ -106,6 +106,8 @@ class KeyspaceLink : public FrontPart {
   uint64_t Shown(uint64_t keyspace) const;
   // Returns UsersStampOf the newest state that was noted.
   uint64_t UsersStamp(uint64_t keyspace) const;
+  // Returns when the last Read was sent that the leader has answered, or Instant::min().
+  Instant ConfirmedAt(uint64_t keyspace) const;
   void FillHeader(uint64_t keyspace, uint64_t revision, etcdserverpb::ResponseHeader* header) const;
   // Returns the keyspace's range if it is cached, or else null. Do not keep the pointer.
   const range::RangeDescriptor* RangeOf(uint64_t keyspace) const;
@@ -129,6 +131,7 @@ class KeyspaceLink : public FrontPart {
   AttemptNumbers request_numbers_;
   uint64_t lease_number_;
   std::map<uint64_t, KeyspaceReport> reports_;
+  std::map<uint64_t, Instant> confirmed_at_;
 };
 
 }  // namespace rasputin::server

@@ -3,6 +3,7 @@
 #include "server/front/services/etcd/link/keyspaces.h"
 
 #include <algorithm>
+#include <chrono>
 #include <iterator>
 #include <string>
 #include <utility>
@@ -11,6 +12,10 @@ namespace rasputin::server {
 namespace {
 
 using storage::v1::KeyspaceInterval;
+
+// A node that is cut off learns of no revocation, so it trusts the users that it knows only so
+// long.
+constexpr Duration kUsersAgeMax = std::chrono::minutes(1);
 
 // As in etcd, an empty interval counts as its first key.
 bool IsGranted(const google::protobuf::RepeatedPtrField<KeyspaceInterval>& granted,
@@ -69,6 +74,13 @@ bool Keyspaces::MayWrite(CallId id, const Collection& collection,
   }
   const Caller* const caller = calls_->CallerOf(id);
   return caller != nullptr && caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
+}
+
+// Root must be able to save data from a node whose cluster is lost.
+bool Keyspaces::MayReadStale(Instant now, CallId id, uint64_t keyspace) const {
+  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  return verdict == nullptr || verdict->has_all_rights() ||
+         ConfirmedAt(keyspace) >= now - kUsersAgeMax;
 }
 
 EtcdError Keyspaces::DenialOf(CallId id) const {

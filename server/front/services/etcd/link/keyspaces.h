@@ -37,6 +37,8 @@ class Keyspaces : public KeyspaceLink {
                 const storage::v1::KeyspaceInterval& keys) const;
   // With true, the two above need not be asked.
   bool HasAllRights(CallId id) const;
+  // [E-31] Returns false if the caller needs the leader's word before a replica shows him keys.
+  bool MayReadStale(Instant now, CallId id, uint64_t keyspace) const;
   // Returns the error for a denial that does not end the call.
   EtcdError DenialOf(CallId id) const;
   // Returns the error unless the caller may administer the keyspace. A visitor needs the role root

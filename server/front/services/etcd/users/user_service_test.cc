@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/route/full_key.h"
 #include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -352,6 +353,42 @@ TEST_F(KeyspaceUsers, WatchesAndLocksLoseWhatTheirUserLoses) {
   EXPECT_EQ(first_.result.value().code, absl::StatusCode::kUnavailable);
   EXPECT_EQ(first_.encoded_pages.size(), 1u);
   EXPECT_EQ(second_.result.value().message, kDenied);
+}
+
+TEST_F(KeyspaceUsers, AfterAMinuteWithoutALeaderOnlyRootGetsOldKeys) {
+  Enable();
+  ASSERT_EQ(Put(anna_, "a"), "");
+  pb::RangeRequest range;
+  range.set_key("a");
+  range.set_serializable(true);
+  pb::TxnRequest txn;
+  *txn.add_success()->mutable_request_range() = range;
+  pb::WatchRequest watch;
+  watch.mutable_create_request()->set_key("a");
+  watch.mutable_create_request()->set_start_revision(1);
+  Pass(minutes(2));
+  ASSERT_EQ(Try(anna_, Rpc::kEtcdRange, range, 3), "");  // An idle node asks the leader again.
+  cluster_.visitor = &anna_;
+  cluster_.Open(3, Rpc::kEtcdWatch, watch, &first_);
+
+  const uint64_t id = cluster_.RangeOf(client::KeyPrefix(cluster_.keyspace))->range_id();
+  const uint64_t leader = cluster_.Leader(id);
+  cluster_.SetLeader(id, 0);
+  Pass(seconds(30));
+  EXPECT_EQ(Try(anna_, Rpc::kEtcdRange, range, 3), "");
+  Pass(seconds(31));
+  EXPECT_NE(Try(anna_, Rpc::kEtcdRange, range, 3), "");
+  EXPECT_NE(Try(anna_, Rpc::kEtcdTxn, txn, 3), "");
+  EXPECT_EQ(Try(root_, Rpc::kEtcdRange, range, 3), "");
+  ASSERT_FALSE(first_.result.has_value());
+  const size_t pages = first_.encoded_pages.size();
+  cluster_.Send(watch, &first_);
+  Pass(seconds(3));
+  EXPECT_EQ(first_.result.value().message, "etcdserver: no leader");
+  EXPECT_EQ(first_.encoded_pages.size(), pages);
+
+  cluster_.SetLeader(id, leader);
+  EXPECT_EQ(Try(anna_, Rpc::kEtcdRange, range, 3), "");
 }
 
 TEST_F(KeyspaceUsers, ThousandsAreLoadedAndDumpedWhileTheKeyspaceIsClosed) {

@@ -36,6 +36,7 @@ void LeaderProbe::Refresh() {
 Task<> LeaderProbe::Probe() {
   KeyspaceReadReply reply = co_await ReadState(/*any_replica=*/false);
   is_leader_silent_ = !ShowsState(reply);
+  probed_at_ = now().boot;
   if (is_leader_silent_) {
     reply = co_await ReadState(/*any_replica=*/true);
   } else {

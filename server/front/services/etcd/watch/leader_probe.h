@@ -36,6 +36,8 @@ class LeaderProbe : private WatchContext {
   bool is_leader_silent() const { return is_leader_silent_; }
   // Returns when a leader last answered, or else when the object was made.
   Instant leader_seen() const { return leader_seen_; }
+  // Returns when the leader was last found to answer or to be silent.
+  Instant probed_at() const { return probed_at_; }
   // This is set if reads have failed, and none has ever succeeded.
   const std::optional<CallResult>& failure() const { return failure_; }
 
@@ -52,6 +54,7 @@ class LeaderProbe : private WatchContext {
   uint64_t compacted_ = 0;
   bool is_leader_silent_ = false;
   Instant leader_seen_;
+  Instant probed_at_ = Instant::max();
   std::optional<CallResult> failure_;
   TaskGroup tasks_{scheduler_};
 };

@@ -161,7 +161,10 @@ bool WatchStream::ExecuteRequest() {
     return true;
   }
   const etcdserverpb::WatchRequest request = requests_.Pop();
-  if (request.has_create_request()) {
+  if (request.create_request().start_revision() != 0 && probe.is_leader_silent() &&
+      !keyspaces_->MayReadStale(probe.probed_at(), id_, collection_->id())) {
+    failure_ = EtcdRefusal(EtcdError::kNoLeader);
+  } else if (request.has_create_request()) {
     Create(request.create_request());
   } else if (request.has_cancel_request()) {
     const auto watch = watches_.find(request.cancel_request().watch_id());
