@@ -384,7 +384,7 @@ TEST_F(KeyspaceUsers, AfterAMinuteWithoutALeaderOnlyRootGetsOldKeys) {
   const size_t pages = first_.encoded_pages.size();
   cluster_.Send(watch, &first_);
   Pass(seconds(3));
-  EXPECT_EQ(first_.result.value().message, "etcdserver: no leader");
+  EXPECT_EQ(first_.result.value().message, "etcdserver: request timed out");
   EXPECT_EQ(first_.encoded_pages.size(), pages);
 
   cluster_.SetLeader(id, leader);

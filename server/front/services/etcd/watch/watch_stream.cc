@@ -163,7 +163,8 @@ bool WatchStream::ExecuteRequest() {
   const etcdserverpb::WatchRequest request = requests_.Pop();
   if (request.create_request().start_revision() != 0 && probe.is_leader_silent() &&
       !keyspaces_->MayReadStale(probe.probed_at(), id_, collection_->id())) {
-    failure_ = EtcdRefusal(EtcdError::kNoLeader);
+    // After "no leader", etcd's Go client would end all its watches instead of resuming them.
+    failure_ = EtcdRefusal(EtcdError::kTimeout);
   } else if (request.has_create_request()) {
     Create(request.create_request());
   } else if (request.has_cancel_request()) {
