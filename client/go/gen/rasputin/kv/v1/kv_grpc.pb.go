@@ -43,9 +43,9 @@ type KvServiceClient interface {
 	Cas(ctx context.Context, in *CasRequest, opts ...grpc.CallOption) (*CasResponse, error)
 	// Removes one key. A missing key is not an error.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
-	// Reads keys in order. Each response is linearizable for the keys in its field `covered`.
-	// Different responses can show different moments, unless you set `snapshot` or `at`. A scan
-	// without a deadline runs for as long as it makes progress.
+	// Reads keys in order, as they were at one moment within the call. If they need several
+	// responses, all have the same `read_version`. After a break, go on at any node with that as
+	// `at`. A scan without a deadline runs for as long as it makes progress.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (KvService_ScanClient, error)
 	// Carries out many independent operations, each with a result of its own, in no promised order
 	// and without atomicity. Writes of one batch may share a version.
@@ -187,9 +187,9 @@ type KvServiceServer interface {
 	Cas(context.Context, *CasRequest) (*CasResponse, error)
 	// Removes one key. A missing key is not an error.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
-	// Reads keys in order. Each response is linearizable for the keys in its field `covered`.
-	// Different responses can show different moments, unless you set `snapshot` or `at`. A scan
-	// without a deadline runs for as long as it makes progress.
+	// Reads keys in order, as they were at one moment within the call. If they need several
+	// responses, all have the same `read_version`. After a break, go on at any node with that as
+	// `at`. A scan without a deadline runs for as long as it makes progress.
 	Scan(*ScanRequest, KvService_ScanServer) error
 	// Carries out many independent operations, each with a result of its own, in no promised order
 	// and without atomicity. Writes of one batch may share a version.

@@ -45,9 +45,10 @@ type LogServiceClient interface {
 	// records or none. After an error, nothing was appended, unless the error says that the outcome
 	// is unknown.
 	Produce(ctx context.Context, in *ProduceRequest, opts ...grpc.CallOption) (*ProduceResponse, error)
-	// Delivers the records of a partition in order. The first response has none, and says where they
-	// begin. If the call breaks, read on at any node from the last `next_offset`. OUT_OF_RANGE means
-	// that the offset is trimmed or lies beyond the end; the ErrorDetail names both bounds.
+	// Delivers the records of one partition, or of all, each in its order. The first response has
+	// none, and says where they begin. If the call breaks, read on at any node from the last
+	// `next_offset`, or with `places`. OUT_OF_RANGE means that the offset is trimmed or lies beyond
+	// the end; the ErrorDetail names both bounds.
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (LogService_ReadClient, error)
 	// Removes the oldest records of a partition. It is safe to send again.
 	Trim(ctx context.Context, in *TrimRequest, opts ...grpc.CallOption) (*TrimResponse, error)
@@ -217,9 +218,10 @@ type LogServiceServer interface {
 	// records or none. After an error, nothing was appended, unless the error says that the outcome
 	// is unknown.
 	Produce(context.Context, *ProduceRequest) (*ProduceResponse, error)
-	// Delivers the records of a partition in order. The first response has none, and says where they
-	// begin. If the call breaks, read on at any node from the last `next_offset`. OUT_OF_RANGE means
-	// that the offset is trimmed or lies beyond the end; the ErrorDetail names both bounds.
+	// Delivers the records of one partition, or of all, each in its order. The first response has
+	// none, and says where they begin. If the call breaks, read on at any node from the last
+	// `next_offset`, or with `places`. OUT_OF_RANGE means that the offset is trimmed or lies beyond
+	// the end; the ErrorDetail names both bounds.
 	Read(*ReadRequest, LogService_ReadServer) error
 	// Removes the oldest records of a partition. It is safe to send again.
 	Trim(context.Context, *TrimRequest) (*TrimResponse, error)
