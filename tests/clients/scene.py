@@ -182,6 +182,14 @@ class Scene:
                 {"set": dict(key=key, value=key)} for key in keys[first:first + 1000]])
         return keys
 
+    def create(self, collection, kind="KV"):
+        """Creates a collection past the library."""
+        self.direct.ok("CollectionService/CreateCollection", name=collection,
+                       type="COLLECTION_TYPE_" + kind)
+
+    def drop(self, collection):
+        self.direct.ok("CollectionService/DropCollection", name=collection)
+
     def stored(self, key):
         """Reads past the library, and returns the value or None."""
         response = self.direct.ok("KvService/Get", key=key)

@@ -259,7 +259,7 @@ def a_node_that_lacks_a_call_or_a_field_must_be_upgraded(s):
                         ("INVALID_ARGUMENT", refuse("INVALID_ARGUMENT", message=field))):
         s.always("Txn/Commit", fault)
         error = s.refused(code, "transaction", steps=[*steps, dict(op="delete", key=s.key)])
-        assert "upgrade the cluster" in error.message and "0.5.0" in error.message, error
+        assert "upgrade the cluster" in error.message and "0.6.0" in error.message, error
     assert all(request.within_run for request in s.requests("Txn/Commit"))
 
 

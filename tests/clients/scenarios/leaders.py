@@ -45,7 +45,8 @@ def write(s):
 
 
 def write_in_a_pipeline(s, count=20):
-    for answer in s.call("pipeline", operations=[dict(op="set", key=s.key, value=b"v")] * count):
+    operations = [dict(op="set", key=s.key, value=b"v")] * count
+    for answer in s.call("pipeline", operations=operations, unordered=True):
         result_of(answer)
 
 
@@ -229,7 +230,7 @@ def a_pipeline_has_a_stream_to_each_leader_and_outlasts_a_silent_one(s):
 
     def write_both():
         operations = [dict(op="set", key=key, value=b"v") for key in keys * 300]
-        return [result_of(answer) for answer in s.call("pipeline", operations=operations)]
+        return list(map(result_of, s.call("pipeline", operations=operations, unordered=True)))
     s.connect([endpoint], routing=True, attempt_timeout_ms=2000)
     until(lambda: write_both() and pipelined_keys(s, low) and pipelined_keys(s, high), "streams")
     same([pipelined_keys(s, low), pipelined_keys(s, high)], [{keys[0]}, {keys[1]}])

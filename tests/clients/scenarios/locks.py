@@ -107,6 +107,22 @@ def a_lock_is_lost_with_its_key_but_not_with_its_watch(s):
 
 
 @scenario
+def a_lock_is_lost_with_its_collection(s):
+    place = dict(collection="locks-" + s.prefix[:-1].decode(), key=s.key)
+    s.connect(attempt_timeout_ms=3000)
+    s.create(place["collection"])
+    for campaign, made_anew in ((False, True), (True, False)):
+        watches = len(s.calls("Change/Watch"))
+        s.call("lock", holder=b"me", campaign=campaign, **place, **LONG)
+        until(lambda: len(s.calls("Change/Watch")) > watches, "the watch")
+        s.drop(place["collection"])
+        if made_anew:
+            s.create(place["collection"])
+        same(s.call("lock_lost", wait_ms=30000), True)
+        s.driver.ask("unlock")
+
+
+@scenario
 def a_cluster_without_locks_must_be_upgraded(s):
     s.always(ACQUIRE, faults.refuse(None, "UNIMPLEMENTED"))
     error = error_of(s.driver.ask("lock", key=s.key, **LONG))

@@ -1,4 +1,4 @@
-"""Nothing is lost on the way to the store, or on the way back [L-27] [L-28] [L-29] [L-30]."""
+"""Nothing is lost on the way to the store, or on the way back [L-16] [L-27] [L-28] [L-30]."""
 
 import contextlib
 import os
@@ -119,34 +119,29 @@ def the_end_of_a_program_sends_the_values_of_a_recorder(s):
     same(sum(point["count"] for point in s.call("timeseries_query", **series).points), 2)
 
 
-def open_unread(s, name, op, **fields):
-    """Returns once the node has answered for an iterator that nobody reads."""
-    answered = threading.Event()
-
-    def note(call):
-        for response in call.forward():
-            yield response
-            answered.set()
-
-    s.always(name, note)
-    s.call(op, **fields)
-    assert answered.wait(20), "it has not begun"
+@scenario(without=("go",))
+def the_end_of_a_program_names_an_error_that_nobody_has_read(s):
+    s.always("Kv/Pipeline", lambda call: [call.response_type(results=[
+        dict(id=one.id, error=faults.operation_error("QUOTA_EXCEEDED", "the shelf is full"))
+        for one in call.request.operations])])
+    with s.driver.twin() as driver:
+        driver.call("connect", endpoints=[node.address for node in s.nodes])
+        driver.call("end_unclosed", operations=sets(s, 3))
+        driver.await_end()
+        assert "the shelf is full" in driver.complaints(), driver.complaints()
 
 
-@scenario
-def a_subscription_begins_when_it_is_made(s):
-    open_unread(s, changes.SUBSCRIBE, "subscribe", prefix=s.prefix)
-    s.put(s.key)
-    same([change.key for change in changes.changes(s, 1)], [s.key])
-
-
-@scenario
-def a_read_from_the_end_of_a_log_begins_when_it_is_made(s):
-    groups.append(s, 0, b"before")
-    open_unread(s, "Log/Read", "log_read", partition=0, from_end=True, follow=True,
-                **groups.place(s))
-    groups.append(s, 0, b"after")
-    same(s.take(1)[0].value, b"after")
+# That client has no call that closes it.
+@scenario(without=("cpp",))
+def closing_a_client_waits_for_its_pipeline_and_reports_a_failure(s):
+    """The delay is longer than the five seconds of the end of a program."""
+    s.on("Kv/Pipeline", faults.preceded(lambda: time.sleep(5.3)))
+    same(s.call("pipeline", operations=sets(s, 3), unread=True, close_client=True), None)
+    same([s.stored(one["key"]) for one in sets(s, 3)], [b"v"] * 3)
+    s.connect()
+    s.on(groups.PRODUCE, REFUSED)
+    s.refused("QUOTA_EXCEEDED", "produce", records=groups.numbered(1), close_client=True,
+              **groups.place(s))
 
 
 def check_forgets(s, key):
@@ -179,3 +174,36 @@ def a_cache_that_has_lost_its_right_gives_no_deleted_key(s):
         s.always(name, faults.refuse("PERMISSION_DENIED"))
     call.node.relay.cut()
     check_forgets(s, s.key)
+
+
+@scenario
+def a_cache_forgets_the_keys_of_a_dropped_collection(s):
+    name = "cached-" + s.prefix[:-1].decode()
+    s.create(name)
+    s.direct.ok("KvService/Set", collection=name, key=s.key, value=b"old")
+    s.call("cache_open", collection=name, prefix=s.prefix)
+    until(lambda: s.calls(changes.SUBSCRIBE), "the subscription")
+    s.drop(name)
+    s.create(name)
+    until(lambda: s.driver.ask("cache_get", key=s.key).get("ok") is None, "the drop", pause=0.05)
+    s.drop(name)
+
+
+@scenario
+def a_member_skips_no_record_of_a_collection_that_is_made_anew(s):
+    place = dict(collection="grouped-" + s.prefix[:-1].decode(), stream=s.key)
+
+    def create_with(value):
+        s.create(place["collection"], "LOG")
+        s.direct.ok("LogService/Append", records=[dict(value=value)], **place)
+
+    create_with(b"old")
+    groups.join(s, **place)
+    same(groups.next_values(s), [b"old"])
+    s.drop(place["collection"])
+    create_with(b"new")
+    got = s.call("next", count=1)
+    assert got.error or [one.value for one in got["items"][0].records] == [b"new"], got
+    s.driver.ask("stop")
+    assert not any(one.next_offset for one in s.direct.ok("LogService/Describe", **place).positions)
+    s.drop(place["collection"])

@@ -97,6 +97,22 @@ def deleting_an_object_of_version_zero_is_refused(s):
 
 
 @scenario
+def a_source_at_its_end_does_not_empty_an_object(s):
+    data, fields = source(s, 1000)
+    s.call("object_put", **fields)
+    s.refused("FAILED_PRECONDITION", "object_put", skip=len(data), **fields)
+    pipe = s.folder / "pipe"
+    os.mkfifo(pipe)
+    s.driver.send("object_put", path=str(pipe), **place(s))
+    pipe.write_bytes(b"")
+    s.check_refused("FAILED_PRECONDITION", s.driver.receive())
+    check_download(s, data)
+    assert s.call("object_put", skip=len(data), allow_empty=True, **fields).success
+    check_download(s, b"")
+    assert s.call("object_put", **source(s, 0)[1]).success
+
+
+@scenario
 def an_upload_survives_failures(s):
     data, fields = source(s, 3 * MIB + 17)
     s.on("Object/BeginUpload", lose_answer)

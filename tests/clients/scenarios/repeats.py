@@ -54,10 +54,11 @@ def a_repeat_does_not_undo_a_later_write(s):
     same(s.stored(s.key), b"later")
 
 
-def _write_in_children_and_parent(s):
+def _write_in_children_and_parent(s, **how):
     """Returns the children's answers. Two processes with one id would lose a write."""
     keys = [s.prefix + name for name in (b"first child", b"second child", b"parent")]
-    answers = [s.call("fork", commands=[dict(op="set", key=key, value=key)])[0] for key in keys[:2]]
+    answers = [s.call("fork", commands=[dict(op="set", key=key, value=key)], **how)[0]
+               for key in keys[:2]]
     s.call("set", key=keys[2], value=keys[2])
     for key, answer in zip(keys, [*answers, {"ok": None}]):
         same(s.stored(key), key if "ok" in answer else None)
@@ -86,6 +87,24 @@ def a_used_client_loses_no_write_after_a_fork(s):
             result_of(answer)
         else:
             assert "fork" in s.check_refused("FAILED_PRECONDITION", answer).message
+
+
+@scenario(without=("go", "java", "node"))
+def a_fork_without_hooks_shares_no_id(s):
+    """uWSGI forks its workers in this way."""
+    with s.driver.twin() as driver:
+        s.driver = driver
+        if s.call("hello").fork == "none":
+            raise NotApplicable
+        s.connect()
+        for answer in _write_in_children_and_parent(s, raw=True):
+            result_of(answer)
+        same(len({one.client_id for one in ids(s)}), 3)
+        # The parent has used its client by now.
+        s.prefix += b"used/"
+        for answer in _write_in_children_and_parent(s, raw=True):
+            if "ok" not in answer:
+                assert "fork" in s.check_refused("FAILED_PRECONDITION", answer).message
 
 
 @scenario
