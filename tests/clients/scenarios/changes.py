@@ -1,4 +1,4 @@
-"""Subscriptions, watches and client leases [L-11]."""
+"""Subscriptions, watches and client leases [L-11] [L-40]."""
 
 import time
 
@@ -41,6 +41,17 @@ def a_subscription_delivers_writes_and_deletions(s):
     assert deleted.deleted and not written.deleted
     s.call("stop")
     assert s.calls(SUBSCRIBE)[0].ended.wait(8), "the call is still open"
+
+
+@scenario
+def a_subscription_has_begun_when_its_call_returns(s):
+    # The node is slow, so the write would overtake a subscription that begins in the background.
+    s.on(SUBSCRIBE, broken, faults.preceded(lambda: time.sleep(0.3)))
+    s.call("subscribe", prefix=s.prefix)
+    version = s.put(s.key)
+    assert s.take(1)[0].complete_to < version, "the subscription begins after the write"
+    same([change.key for change in changes(s, 1)], [s.key])
+    s.refused("NOT_FOUND", "subscribe", prefix=s.prefix, collection="missing")
 
 
 @scenario

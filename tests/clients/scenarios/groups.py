@@ -118,18 +118,25 @@ def a_producer_keeps_a_named_timeout_and_hands_its_records_back(s):
 
 # A producer of C++ keeps its connections when its client is destroyed.
 @scenario(without=("cpp",))
-def closing_a_client_lets_its_producer_finish_or_hand_back(s):
+def closing_a_client_lets_its_producer_finish_or_reports_its_failure(s):
     s.node_in_use()
     s.on(PRODUCE, faults.refuse("NOT_LEADER"))
     done = s.call("produce", records=numbered(100), close_client=True, **place(s))
     same((done.appended, stored_count(s)), (100, 100))
-    s.connect(timeout_ms=600000)
+    s.on(PRODUCE, faults.refuse("NOT_LEADER"), faults.refuse("PERMISSION_DENIED"))
+    s.connect()
+    s.refused("PERMISSION_DENIED", "produce", records=numbered(1), close_client=True, **place(s))
+
+
+@scenario
+def a_producer_hands_back_only_what_it_has_not_appended(s):
+    s.node_in_use()
     s.on(PRODUCE, faults.forward)
     s.always(PRODUCE, faults.refuse("STORE_UNREACHABLE"))
     records = numbered(2500)
-    done = s.call("produce", records=records, close_client=True, hand_back=True, **place(s))
+    done = s.call("produce", records=records, timeout_ms=3000, hand_back=True, **place(s))
     check_handed_back(done, records)
-    same(stored_count(s), 100 + done.appended)
+    same(stored_count(s), done.appended)
 
 
 @scenario
@@ -179,6 +186,24 @@ def a_member_marks_a_delivery_when_it_asks_for_the_next(s):
     same(next_values(s), [b"%d" % second])
     s.check_refused("NOT_FOUND", s.drain_to_error(
         "member", collection="missing", stream=s.key, group="g")[1])
+
+
+@scenario
+def a_delivery_whose_commit_has_failed_comes_again(s):
+    for value in (b"a", b"b"):
+        append(s, 2, value)
+    join(s, limit=1)
+    for _ in range(2):
+        same(next_values(s), [b"a"])
+        s.on("Txn/Commit", faults.refuse("QUOTA_EXCEEDED"))
+        s.refused("QUOTA_EXCEEDED", "member_commit", key=s.key, amount=1)
+    same(next_values(s), [b"a"])
+    # This time no commit gets the position, so asking for the next delivery marks it.
+    same(next_values(s), [b"b"])
+    s.on("Txn/Commit", faults.refuse("QUOTA_EXCEEDED"))
+    s.refused("QUOTA_EXCEEDED", "member_commit", key=s.key, amount=1)
+    s.call("stop")
+    same([one.next_offset for one in group(s).positions if one.next_offset], [1])
 
 
 @scenario

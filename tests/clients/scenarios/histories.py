@@ -4,6 +4,7 @@ from tests.clients.faults import answer, broken
 from tests.clients.scenarios.changes import SUBSCRIBE, WATCH
 from tests.clients.scenarios.logs import place
 from tests.clients.scene import scenario
+from tests.clients.servers import PARTITIONS
 
 # The real node belongs to another cluster, so it must not take these positions for its own.
 FOREIGN = "1/2"
@@ -20,5 +21,8 @@ def a_position_of_another_cluster_is_not_continued(s):
     assert s.call("wait_for_change", key=s.key, after=version, wait_ms=30000).changed
     assert s.requests(WATCH)[-1].history == FOREIGN
 
-    s.on("Log/Read", answer(dict(history=FOREIGN + "/3"), then=broken))
-    s.check_refused("HISTORY_GONE", s.drain_to_error("log_read", follow=True, **place(s))[1])
+    places = [dict(partition=partition) for partition in range(PARTITIONS)]
+    for named, first in ((dict(partition=0), {}), ({}, dict(places=places))):
+        s.on("Log/Read", answer(dict(history=FOREIGN + "/3", **first), then=broken))
+        s.check_refused("HISTORY_GONE",
+                        s.drain_to_error("log_read", follow=True, **named, **place(s))[1])

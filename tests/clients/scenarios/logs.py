@@ -1,4 +1,4 @@
-"""Logs [L-11]."""
+"""Logs [L-11] [L-40]."""
 
 import time
 import zlib
@@ -14,9 +14,20 @@ def place(s):
     return dict(collection="log", stream=s.key)
 
 
-def append(s, *numbers):
+def first_partition(s):
+    return dict(partition=0, **place(s))
+
+
+def append(s, *numbers, partition=0):
     """Appends past the library."""
-    s.direct.ok("LogService/Append", records=[dict(value=b"%d" % n) for n in numbers], **place(s))
+    s.direct.ok("LogService/Append", records=[dict(value=b"%d" % n) for n in numbers],
+                partition=partition, **place(s))
+
+
+def places_of(records):
+    """Orders the records by partition, and keeps the order within each."""
+    return sorted(zip((record.partition or 0 for record in records), numbers_of(records)),
+                  key=lambda pair: pair[0])
 
 
 def numbers_of(records):
@@ -30,7 +41,19 @@ def batch_by_batch(call):
             yield response
         for batch in response.batches:
             yield call.response_type(batches=[batch], end_offset=response.end_offset,
-                                     next_offset=batch.first_offset + len(batch.records))
+                                     next_offset=batch.first_offset + len(batch.records),
+                                     partition=response.partition)
+
+
+def after_batches(count, then):
+    def fault(call):
+        left = count
+        for response in batch_by_batch(call):
+            yield response
+            if not (left := left - len(response.batches)):
+                break
+        yield from then(call)
+    return fault
 
 
 @scenario
@@ -41,6 +64,7 @@ def records_keep_their_parts_and_order(s):
     assert done.success and done.partition == 2 and not done.first_offset, done
     first, second = s.drain("log_read", partition=2, **place(s))
     same(first.pick("key", "value", "headers"), (b"\0k", b"\xfe", headers))
+    same((first.partition, s.requests("Log/Read")[0].all_partitions), (2, False))
     assert second.offset == 1 and abs(second.time_ms / 1000 - time.time()) < 60, second
     same([item.stream for item in s.drain("log_list", collection="log", prefix=s.prefix)], [s.key])
 
@@ -80,11 +104,11 @@ def an_append_with_a_lost_answer_takes_effect_once(s):
 @scenario
 def a_read_begins_where_it_is_told(s):
     append(s, *range(6))
-    same(numbers_of(s.drain("log_read", from_offset=2, limit=3, **place(s))), [2, 3, 4])
-    same(s.drain("log_read", from_end=True, **place(s)), [])
-    same(s.drain("log_read", from_time_ms=int(time.time() + 60) * 1000, **place(s)), [])
-    assert s.call("log_set_position", group="g", next_offset=4, **place(s)).success
-    same(numbers_of(s.drain("log_read", from_group="g", **place(s))), [4, 5])
+    same(numbers_of(s.drain("log_read", from_offset=2, limit=3, **first_partition(s))), [2, 3, 4])
+    same(s.drain("log_read", from_end=True, **first_partition(s)), [])
+    same(s.drain("log_read", from_time_ms=int(time.time() + 60) * 1000, **first_partition(s)), [])
+    assert s.call("log_set_position", group="g", next_offset=4, **first_partition(s)).success
+    same(numbers_of(s.drain("log_read", from_group="g", **first_partition(s))), [4, 5])
 
 
 @scenario
@@ -92,9 +116,10 @@ def a_broken_read_keeps_its_offset_limit_and_end(s):
     for number in range(6):
         append(s, number)
     s.on("Log/Read", after(3, preceded(lambda: append(s, 6), broken), batch_by_batch))
-    same(numbers_of(s.drain("log_read", **place(s))), list(range(6)))
+    same(numbers_of(s.drain("log_read", **first_partition(s))), list(range(6)))
     s.on("Log/Read", after(3, broken, batch_by_batch), faults.cut)
-    same(numbers_of(s.drain("log_read", from_offset=1, limit=4, **place(s))), [1, 2, 3, 4])
+    same(numbers_of(s.drain("log_read", from_offset=1, limit=4, **first_partition(s))),
+         [1, 2, 3, 4])
 
 
 @scenario
@@ -102,7 +127,7 @@ def a_follower_from_the_end_misses_nothing_during_a_failure(s):
     append(s, 0)
     s.connect(silence_timeout_ms=1000)
     s.on("Log/Read", after(1, preceded(lambda: append(s, 1), faults.hang)))
-    s.call("log_read", from_end=True, follow=True, **place(s))
+    s.call("log_read", from_end=True, follow=True, **first_partition(s))
     same(numbers_of(s.take(1)), [1])
     append(s, 2)
     same(numbers_of(s.take(1)), [2])
@@ -111,19 +136,83 @@ def a_follower_from_the_end_misses_nothing_during_a_failure(s):
 
 
 @scenario
+def a_read_without_a_partition_has_all_partitions(s):
+    for partition in (0, 1, 3):
+        append(s, 0, 1, partition=partition)
+    everything = [(partition, offset) for partition in (0, 1, 3) for offset in (0, 1)]
+    same(places_of(s.drain("log_read", **place(s))), everything)
+    same(places_of(s.drain("log_read", **first_partition(s))), everything[:2])
+    same(places_of(s.drain("log_read", limit=3, **place(s))), everything[:3])
+    same(s.drain("log_read", from_end=True, **place(s)), [])
+    s.call("log_set_position", group="g", next_offset=1, **first_partition(s))
+    same(places_of(s.drain("log_read", from_group="g", **place(s))), everything[1:])
+    s.check_refused("INVALID_ARGUMENT", s.drain_to_error("log_read", from_offset=1, **place(s))[1])
+
+
+@scenario
+def a_broken_read_without_a_partition_keeps_its_places_limit_and_ends(s):
+    everything = [(partition, offset) for partition in (0, 1, 3) for offset in (0, 1)]
+    for partition, offset in everything:
+        append(s, offset, partition=partition)
+    s.on("Log/Read", after(1, broken), after_batches(3, broken), after_batches(1, broken))
+    same(places_of(s.drain("log_read", limit=5, **place(s))), everything[:5])
+
+    def append_everywhere():
+        for partition in range(PARTITIONS):
+            append(s, 0 if partition == 2 else 2, partition=partition)
+    s.on("Log/Read", after_batches(3, preceded(append_everywhere, broken)))
+    same(places_of(s.drain("log_read", **place(s))), everything)
+
+
+@scenario
+def a_read_from_the_end_has_begun_in_all_partitions_when_its_call_returns(s):
+    append(s, 0, partition=1)
+    # The node is slow, so the appends would overtake a read that begins in the background.
+    s.on("Log/Read", preceded(lambda: time.sleep(0.3), after_batches(
+        1, preceded(lambda: append(s, 0, partition=3), broken))))
+    s.call("log_read", from_end=True, follow=True, **place(s))
+    append(s, 1, partition=1)
+    same(places_of(s.take(2)), [(1, 1), (3, 0)])
+    append(s, 0, partition=2)
+    same(places_of(s.take(1)), [(2, 0)])
+    s.refused("NOT_FOUND", "log_read", from_end=True, follow=True, collection="missing",
+              stream=s.key)
+
+
+@scenario
+def only_a_stream_with_one_partition_needs_none_to_be_named(s):
+    lease = s.call("lease_grant", ttl_ms=60000).lease
+    commands = dict(log_trim=dict(before=1), log_set_position=dict(group="g", next_offset=1),
+                    log_claim=dict(group="g", lease=lease), log_release=dict(group="g", claim=1))
+    single = dict(collection=s.prefix[:-1].decode(), stream=s.key)
+    s.call("create_collection", type="log", partitions=1, collection=single["collection"])
+    s.call("log_append", records=[dict(value=b"0"), dict(value=b"1")], **single)
+    append(s, 0, 1)
+    for op, fields in commands.items():
+        answer = s.driver.ask(op, **fields, **place(s))
+        if not (answer.ok and answer.ok.not_applicable):
+            assert "partition" in s.check_refused("INVALID_ARGUMENT", answer).message, answer
+            s.call(op, **fields, **single)
+    same(numbers_of(s.drain("log_read", **place(s))), [0, 1])
+    same(numbers_of(s.drain("log_read", from_offset=1, **single)), [1])
+    s.call("lease_revoke")
+
+
+@scenario
 def a_trimmed_offset_names_the_bounds(s):
     append(s, *range(5))
-    same(s.call("log_trim", before=3, **place(s)).oldest_offset, 3)
-    answer = s.drain_to_error("log_read", from_offset=0, **place(s))[1]
+    same(s.call("log_trim", before=3, **first_partition(s)).oldest_offset, 3)
+    answer = s.drain_to_error("log_read", from_offset=0, **first_partition(s))[1]
     same(s.check_refused("OFFSET_OUT_OF_RANGE", answer).pick("oldest_offset", "end_offset"), (3, 5))
-    same(numbers_of(s.drain("log_read", from_offset=0, skip_trimmed=True, **place(s))), [3, 4])
+    same(numbers_of(s.drain("log_read", from_offset=0, skip_trimmed=True, **first_partition(s))),
+         [3, 4])
 
 
 @scenario
 def a_group_claims_and_moves_its_position_with_writes(s):
     append(s, 0, 1)
-    lease, group = s.call("lease_grant", ttl_ms=60000).lease, dict(group="g", **place(s))
-    s.call("log_join", lease=lease, **group)
+    lease, group = s.call("lease_grant", ttl_ms=60000).lease, dict(group="g", **first_partition(s))
+    s.call("log_join", lease=lease, group="g", **place(s))
     claim = s.call("log_claim", lease=lease, **group)
     assert claim.success and not s.call("log_set_position", next_offset=1, **group).success
     steps = [dict(op="add", key=s.key, amount=1),
