@@ -73,7 +73,7 @@ type LogServiceClient interface {
 	//
 	// Make one call at a time, and process its records before you make the next. The call is safe to
 	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
-	// records at the group's position were trimmed.
+	// group is owed records that were trimmed.
 	Poll(ctx context.Context, in *PollRequest, opts ...grpc.CallOption) (*PollResponse, error)
 }
 
@@ -246,7 +246,7 @@ type LogServiceServer interface {
 	//
 	// Make one call at a time, and process its records before you make the next. The call is safe to
 	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
-	// records at the group's position were trimmed.
+	// group is owed records that were trimmed.
 	Poll(context.Context, *PollRequest) (*PollResponse, error)
 	mustEmbedUnimplementedLogServiceServer()
 }
