@@ -1,4 +1,6 @@
-"""The pipeline [L-11]."""
+"""The pipeline, its order and its errors [L-11] [L-38] [L-39]."""
+
+import copy
 
 from tests.clients import faults
 from tests.clients.driver import result_of
@@ -135,3 +137,116 @@ def a_pipeline_without_a_node_executes_nothing(s):
     s.connect(timeout_ms=700)
     for answer in s.call("pipeline", operations=creations(s, 3)):
         s.check_refused("STORE_UNREACHABLE", answer)
+
+
+def put(key, value=b"v", **fields):
+    return dict(op="set", key=key, value=value, **fields)
+
+
+def get(key):
+    return dict(op="get", key=key)
+
+
+def content(operation):
+    return getattr(operation, operation.WhichOneof("operation"))
+
+
+def sent(s):
+    """Returns the operations that the nodes have received, with their repeats."""
+    return [one for request in s.requests("Kv/Pipeline") for one in request.operations]
+
+
+def run_at_once(s, operations, refusals, **fields):
+    """Lets no operation end before all have started. `refusals` has reasons for some values."""
+    last = s.prefix + b"last"
+
+    def fault(call):
+        if not any(content(one).key == last for one in sent(s)):
+            yield from refuse_all("RANGE_MISMATCH")(call)
+            return
+        twin = copy.copy(call)
+        twin.requests = [type(call.request)()]
+        for one in call.request.operations:
+            if reason := refusals.get(one.set.value):
+                yield call.response_type(
+                    results=[dict(id=one.id, error=faults.operation_error(reason))])
+            else:
+                twin.requests[0].operations.append(one)
+        if twin.requests[0].operations:
+            yield from twin.forward()
+
+    s.always("Kv/Pipeline", fault)
+    return s.call("pipeline", operations=[*operations, get(last)], **fields)[:-1]
+
+
+@scenario
+def a_pipeline_keeps_the_order_of_each_key(s):
+    keys = [s.prefix + b"%d" % number for number in range(40)]
+    s.on("Kv/Pipeline", refuse_all("RANGE_MISMATCH"), faults.lose_answer, backwards,
+         faults.executed(faults.broken), faults.executed(refuse_all("OUTCOME_UNKNOWN")))
+    results = [result_of(answer) for answer in s.call("pipeline", operations=[
+        one for key in keys for one in (
+            get(key), put(key, b"1"), get(key),
+            dict(op="cas", key=key, value=b"no", expected_absent=True),
+            put(key, b"2", collection="default"), dict(op="delete", key=key), get(key))])]
+    for first in range(0, len(results), 7):
+        before, _, between, swap, _, deleted, after = results[first:first + 7]
+        same((before, between and between.value, swap.success, deleted.previous_value, after),
+             (None, b"1", False, b"2", None))
+    for request in s.requests("Kv/Pipeline"):
+        same(len({content(one).key for one in request.operations}), len(request.operations))
+
+
+@scenario
+def gets_that_wait_in_a_pipeline_share_a_request(s):
+    gets = [get(s.key)] * 20
+    answers = run_at_once(s, [put(s.key, b"1"), *gets, put(s.key, b"2"), *gets], {})
+    same([result_of(one).value for one in answers[1:21] + answers[22:]], [b"1"] * 20 + [b"2"] * 20)
+    same(sum(one.get.key == s.key for one in sent(s)), 2)
+
+
+@scenario
+def a_failed_write_fails_what_waits_behind_it(s):
+    refused, unknown = s.prefix + b"refused", s.prefix + b"unknown"
+    first, second, elsewhere, *behind = run_at_once(s, [
+        put(refused, b"over"), put(unknown, b"lost"), put(refused, collection="other"),
+        put(refused), get(refused), put(unknown), get(unknown)],
+        {b"over": "QUOTA_EXCEEDED", b"lost": "SESSION_EXPIRED"})
+    s.check_refused("QUOTA_EXCEEDED", first)
+    s.check_unknown(second)
+    result_of(elsewhere)
+    for answer in behind:
+        s.check_refused("FAILED_PRECONDITION", answer)
+    assert faults.MESSAGE in behind[0].error.message, behind[0]
+    same((s.stored(refused), s.stored(unknown)), (None, None))
+
+
+@scenario
+def an_unordered_pipeline_lets_no_operation_wait_for_another(s):
+    first, second = run_at_once(s, [put(s.key, b"over"), put(s.key)], {b"over": "QUOTA_EXCEEDED"},
+                                unordered=True)
+    s.check_refused("QUOTA_EXCEEDED", first)
+    same(result_of(second).version, s.call("get", key=s.key).version)
+
+
+@scenario
+def closing_a_pipeline_reports_an_error_that_nobody_has_read(s):
+    s.always("Kv/Pipeline", refuse_all("QUOTA_EXCEEDED"))
+    for answer in s.call("pipeline", operations=creations(s, 3)):
+        s.check_refused("QUOTA_EXCEEDED", answer)
+    for close_client in (False, True):
+        error = s.refused("QUOTA_EXCEEDED", "pipeline", operations=creations(s, 38), unread=True,
+                          close_client=close_client)
+        assert "37" in error.message, error
+    s.connect()
+    s.refused("INVALID_ARGUMENT", "pipeline", operations=[put(bytes(8193))], unread=True)
+
+
+@scenario
+def closing_a_pipeline_or_its_client_waits_for_all_operations(s):
+    for close_client in (False, True):
+        s.on("Kv/Pipeline", refuse_all("RANGE_MISMATCH"), faults.lose_answer)
+        values = [b"%d/%d" % (close_client, number) for number in range(5)]
+        same(s.call("pipeline", operations=[put(s.key, value) for value in values], unread=True,
+                    close_client=close_client), None)
+        same(s.stored(s.key), values[-1])

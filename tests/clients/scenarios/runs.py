@@ -102,6 +102,7 @@ def the_pages_of_a_first_scan_show_one_state(s):
     s.on("Kv/Scan", followed(lambda: put_together(s, [keys[0], keys[-1]], b"new")))
     done = s.call("transaction", steps=[dict(op="scan", prefix=s.prefix)])
     same([(rows[0], rows[-1]) for rows in values(done.all_reads)], [(b"new", b"new")])
+    assert all(request.each_page for request in s.requests("Kv/Scan"))
 
 
 @scenario
@@ -219,6 +220,23 @@ def the_version_of_a_reader_shows_what_it_has_read(s):
     for steps in ([get(a)], [get(a), get(b)], [get(a), get(b)], [dict(op="scan", prefix=a)]):
         done = s.call("transaction", steps=steps)
         assert done.runs == 1 and done.version >= written, done
+
+
+@scenario(without=("python", "ruby", "node", "java"))
+def a_reader_runs_again_if_no_version_shows_what_it_has_read(s):
+    def without_version(response):
+        response.version, response.read_version = 0, early
+
+    a, b = s.prefix + b"a", s.prefix + b"b"
+    early = s.call("snapshot", prefix=s.prefix).version
+    put_together(s, [a, b], b"1")
+    s.on(COMMIT, edited(without_version), preceded(lambda: put_together(s, [a, b], b"2")))
+    done = s.call("transaction", steps=[get(a), get(b)])
+    same((done.runs, done.reads), (2, [b"2", b"2"]))
+    same([s.call("get", key=key, at=done.version).value for key in (a, b)], done.reads)
+    s.on(COMMIT, edited(without_version))
+    s.always(COMMIT, faults.refuse("PERMISSION_DENIED"))
+    s.refused("PERMISSION_DENIED", "transaction", steps=[get(a), get(b)])
 
 
 @scenario
