@@ -1,7 +1,7 @@
 """Scans in reverse, and counting and deleting the keys of an interval [L-8]."""
 
 from tests.clients import faults
-from tests.clients.scenarios.scans import keys_of
+from tests.clients.scenarios.scans import hold, keys_of
 from tests.clients.scene import same, scenario
 
 
@@ -22,11 +22,14 @@ def a_reverse_scan_keeps_its_bounds_and_limit(s):
 def a_broken_reverse_scan_goes_on_before_its_last_key(s):
     def two_rows(call):
         rows = next(call.forward()).rows[:2]
-        yield call.response_type(rows=rows, more=True, resume_key=rows[-1].key)
+        yield call.response_type(rows=rows, more=True, resume_key=rows[-1].key,
+                                 read_version=version)
         yield from faults.broken(call)
 
     keys, passed = s.put_rows(6), s.prefix + b"z"
-    s.on("Kv/Scan", faults.answer(dict(more=True, resume_key=passed), then=faults.broken), two_rows)
+    version = hold(s)
+    s.on("Kv/Scan", faults.answer(dict(more=True, resume_key=passed, read_version=version),
+                                  then=faults.broken), two_rows)
     same(backwards(s, start=s.prefix), keys[::-1])
     same([(request.start, request.end) for request in s.requests("Kv/Scan")],
          [(s.prefix, end) for end in (b"", passed, keys[4])])
@@ -40,6 +43,7 @@ def keys_are_counted_and_deleted_page_by_page(s):
     for op in ("count", "delete_interval"):
         same(s.call(op, start=keys[3], end=keys[8]).count, 5)
         same(s.call(op, collection="other", prefix=s.prefix).count, 1)
+    same([request.each_page for request in s.requests("Kv/Scan")], [False, False, True, True])
     same(s.call("count", prefix=s.prefix).count, 1095)
     s.on("Kv/Batch", faults.preceded(lambda: s.direct.ok("KvService/Delete", key=keys[0]),
                                      faults.lose_answer))

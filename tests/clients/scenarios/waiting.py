@@ -9,30 +9,36 @@ from tests.clients import faults, servers
 from tests.clients.driver import result_of
 from tests.clients.scene import same, scenario, until
 
-WATCH, RENEW = "Change/Watch", "Lease/KeepAlive"
+WATCH, SCAN, RENEW = "Change/Watch", "Kv/Scan", "Lease/KeepAlive"
 
 
 @scenario
-def waiting_calls_leave_room_for_renewals(s):
+def waiting_calls_and_scans_leave_room_for_renewals(s):
     streams_max, released = 8, threading.Event()
 
     def held(call):
         released.wait()
+        if call.name == SCAN:
+            return [call.response_type(rows=[dict(key=s.key, version=1)], read_version=2)]
         return [call.response_type(changed=True, version=2)]
     s.connect([s.add_node(streams_max=streams_max)], timeout_ms=60000, attempt_timeout_ms=30000,
               silence_timeout_ms=30000)
     s.node_in_use()
     s.always(WATCH, held)
+    s.always(SCAN, held)
     s.call("lease_grant", ttl_ms=6000)
-    s.driver.send("parallel", commands=[dict(op="wait_for_change", key=s.key)] * 2 * streams_max)
+    s.driver.send("parallel", commands=[
+        dict(op="wait_for_change", key=s.key), dict(op="count", prefix=s.prefix)] * 2 * streams_max)
     try:
-        until(lambda: len(s.calls(WATCH)) >= streams_max, "a full connection")
+        until(lambda: len(s.calls(WATCH) + s.calls(SCAN)) >= streams_max, "a full connection")
         earlier = len(s.calls(RENEW))
         until(lambda: len(s.calls(RENEW)) > earlier, "a renewal")
     finally:
         released.set()
-    assert all(result_of(answer).changed for answer in result_of(s.driver.receive()))
-    same({call.connection for call in s.calls(WATCH)} &
+    answers = [result_of(answer) for answer in result_of(s.driver.receive())]
+    assert all(wait.changed for wait in answers[::2])
+    same({scan["count"] for scan in answers[1::2]}, {1})
+    same({call.connection for call in s.calls(WATCH) + s.calls(SCAN)} &
          {call.connection for call in s.calls("Lease/Grant") + s.calls(RENEW)}, set())
     s.call("lease_revoke")
 
