@@ -59,7 +59,7 @@ def a_list_has_all_pages_or_fails(s):
     same([request.after_id for request in s.requests(call)[-3:]], [0, 5, 7])
     same(listed(page(more=False)), ["c2", "c5"])
     s.on(call, page(2, 5), page(2, 5))
-    assert "0.5.0" in s.refused("FAILED_PRECONDITION", "list_collections").message
+    assert "0.6.0" in s.refused("FAILED_PRECONDITION", "list_collections").message
     for reason in ("INVALID_ARGUMENT", "PERMISSION_DENIED"):
         s.on(call, page(2, 5), refuse(reason))
         s.refused(reason, "list_collections")
@@ -122,3 +122,17 @@ def an_update_changes_only_the_named_options(s):
     s.call("drop_collection", collection=name)
     s.refused("NOT_FOUND", "get_collection", collection=name)
     s.refused("NOT_FOUND", "update_collection", collection=name, options=changes)
+
+
+@scenario
+def an_update_deletes_data_only_if_the_program_allows_that(s):
+    def retention():
+        return int(s.call("get_collection", **log).options.retention_ms)
+
+    log, shorter = dict(collection=s.prefix[:-1].decode()), dict(retention_ms=3600000)
+    s.call("create_collection", type="log", options=dict(retention_ms=86400000), **log)
+    s.refused("FAILED_PRECONDITION", "update_collection", options=shorter, **log)
+    same(retention(), 86400000)
+    s.call("update_collection", options=shorter, allow_deletion=True, **log)
+    same(retention(), 3600000)
+    s.call("drop_collection", **log)

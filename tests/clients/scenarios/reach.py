@@ -34,7 +34,8 @@ def tour_keys(s, lease):
     for way in (ways := ways_to_read(s, "other")):
         s.call("get", **key, **way)
         s.drain("scan", limit=5, **span, **way)
-    s.drain("scan", keys_only=True, reverse=True, **span)
+    s.drain("scan", keys_only=True, reverse=True, each_page=True, page_size=7, **span)
+    s.drain("scan", snapshot=True, **span)
     s.call("snapshot", **span, **ways[0])
 
 
@@ -96,6 +97,10 @@ def tour_logs(s):
         s.drain("log_read", limit=1, skip_trimmed=True, **part, **way)
     s.on("Log/Read", answer(dict(history=HISTORY + "/3"), then=broken))
     s.drain_to_error("log_read", follow=True, **part)
+    places = [dict(partition=number, next_offset=1, end_offset=3) for number in range(4)]
+    s.on("Log/Read", answer(dict(places=places, next_offset=1, end_offset=3), then=broken),
+         faults.refuse("NOT_FOUND"))
+    s.drain_to_error("log_read", **stream)
     s.on("Log/Describe", answer(dict(next_page_token=b"on")), answer({}))
     s.call("log_describe", group="g", **stream, **ways[0])
     s.on("Log/List", answer(dict(streams=[s.key], more=True)))
@@ -179,6 +184,7 @@ def each_call_and_field_is_reachable_or_excused(s):
     tour_timeseries(s)
     collections.a_creation_and_an_update_carry_every_option(s)
     collections.an_update_changes_only_the_named_options(s)
+    collections.an_update_deletes_data_only_if_the_program_allows_that(s)
     collections.a_list_has_all_pages_or_fails(s)
     tour_leases(s, lease)
     calls, words = s.calls(), api_reach.words_of(s.language)
