@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -18,9 +19,8 @@
 #include "client/internal/lasting_stream.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
-#include "client/internal/scan_pages.h"
+#include "client/internal/scan_stream.h"
 #include "client/internal/session.h"
-#include "client/internal/started_reader.h"
 #include "client/route/prefix.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -37,62 +37,10 @@ using TxnStub = txn::v1::TxnService::Stub;
 using LeaseStub = lease::v1::LeaseService::Stub;
 using LockStub = lock::v1::LockService::Stub;
 
-// No round of a scan begins with less time left.
-constexpr auto kRoundTimeMin = std::chrono::milliseconds(50);
 // The answer of a far node may miss a wait for a lock that is shorter than this [L-13].
 constexpr auto kFarLockTime = std::chrono::seconds(1);
 // A node holds a wait for a turn this long.
 constexpr auto kTurnWaitTime = std::chrono::seconds(2);
-
-// A scan with a callback, over as many attempts as it takes. Unlike OpenScan it reads one stream,
-// because the node renews the hold in all ranges ahead for each new call that reads the past.
-struct ScanRun {
-  kv::v1::ScanRequest request;  // It says what is still to be read.
-  const std::function<bool(const kv::v1::KeyValue&)>& row;
-  uint64_t rows_left = 0;  // 0 means no limit.
-  uint64_t* read_version = nullptr;
-  kv::v1::ScanResponse* first = nullptr;  // It gets a part of the first response, and may be null.
-  uint64_t pages = 0;
-};
-
-// Returns true if the scan has all that is wanted.
-bool TakePage(const kv::v1::ScanResponse& page, ScanRun* scan) {
-  if (scan->pages == 0 && scan->first != nullptr && page.has_covered()) {
-    *scan->first->mutable_covered() = page.covered();
-    scan->first->set_read_version(page.read_version());
-  }
-  if (scan->pages == 0 || page.read_version() < *scan->read_version) {
-    *scan->read_version = page.read_version();
-  }
-  if (scan->request.snapshot()) {
-    // Another attempt must go on with this snapshot instead of taking a new one.
-    scan->request.set_snapshot(false);
-    scan->request.set_at(page.read_version());
-  }
-  for (const kv::v1::KeyValue& pair : page.rows()) {
-    const bool stopped = !scan->row(pair);
-    // What was delivered is not delivered again after a broken connection.
-    if (stopped || !GoOnBehindKey(pair.key(), &scan->request)) return true;
-    if (scan->rows_left != 0 && --scan->rows_left == 0) return true;
-  }
-  GoOnBehindResponse(page, &scan->request);
-  ++scan->pages;
-  return false;
-}
-
-grpc::Status ReadPages(Stub* stub, grpc::ClientContext* context, ScanRun* scan) {
-  scan->request.set_limit(scan->rows_left);
-  const std::unique_ptr<grpc::ClientReader<kv::v1::ScanResponse>> reader =
-      stub->Scan(context, scan->request);
-  kv::v1::ScanResponse page;
-  while (reader->Read(&page)) {
-    if (!TakePage(page, scan)) continue;
-    context->TryCancel();
-    reader->Finish();
-    return grpc::Status::OK;
-  }
-  return reader->Finish();
-}
 
 void NarrowToPrefix(const std::string& prefix, std::string* start, std::string* end) {
   if (*start < prefix) *start = prefix;
@@ -212,47 +160,6 @@ class Client::Impl {
     return response;
   }
 
-  // Scans in rounds. Each has the whole deadline, and begins where the one before it has ended.
-  // A round in which nothing has arrived is the last.
-  absl::Status Scan(ScanRun scan) {
-    const bool bounded = options().deadline != ClientOptions().deadline;
-    const Clock::time_point end =
-        bounded ? std::min(options().ends_at, Clock::now() + options().deadline)
-                : options().ends_at;
-    // A field that is still empty would move when the scan sets it.
-    CallPlan plan{&scan.request.collection(), scan.request.mutable_start()};
-    plan.follower = ReadsThePast(scan.request) || scan.request.snapshot();
-    plan.stale = scan.request.staleness_max_ms() != 0;
-    plan.wait.until = end;
-    plan.progress = &scan.pages;
-    bool elsewhere = true;
-    while (true) {
-      const uint64_t pages = scan.pages;
-      // A node that is cut off holds a call to its end, so the first round leaves time for another.
-      const bool spares_time = pages == 0 && caller_.EndpointCount() > 1;
-      plan.attempt_time_max = spares_time ? options().deadline / 2 : std::chrono::milliseconds(0);
-      const absl::Status status =
-          caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-            Stub stub(channel);
-            return ReadPages(&stub, context, &scan);
-          });
-      if (status.ok()) return status;
-      const bool mute =
-          absl::IsDeadlineExceeded(status) && ReasonOf(status) == v1::ERROR_REASON_UNSPECIFIED;
-      if (Clock::now() + kRoundTimeMin >= end) {
-        return mute ? absl::DeadlineExceededError("the scan had not come to its end") : status;
-      }
-      if (scan.pages > pages) continue;
-      if (!mute) return status;
-      if (pages == 0 || !elsewhere || caller_.EndpointCount() == 1) {
-        return absl::DeadlineExceededError(
-            absl::StrCat("nothing arrived for ", TimeText(options().deadline)));
-      }
-      // The node went silent in the middle; the next one is asked once.
-      elsewhere = false;
-    }
-  }
-
   template <typename Request>
   absl::Status Check(const Request& request) const {
     return CheckLimits(SizesOf(request), options().limits);
@@ -369,7 +276,7 @@ absl::Status StatusOf(const kv::v1::OperationError& error) {
 
 std::unique_ptr<Reader<kv::v1::ScanResponse>> Client::OpenScan(kv::v1::ScanRequest request) {
   ReplacePrefixByBounds(&request);
-  return OpenScanPages(impl_->caller(), std::move(request));
+  return OpenScanStream(impl_->caller(), std::move(request), options().ends_at);
 }
 
 absl::Status Client::Scan(kv::v1::ScanRequest request,
@@ -382,20 +289,20 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
-  ReplacePrefixByBounds(&request);
-  const absl::Status within = impl_->Check(request);
-  if (!within.ok()) return within;
-  const uint64_t limit = request.limit();
-  return impl_->Scan({std::move(request), row, limit, read_version});
+  return ScanPages(std::move(request), [&](const kv::v1::ScanResponse& page) {
+    *read_version = page.read_version();
+    return std::all_of(page.rows().begin(), page.rows().end(), std::cref(row));
+  });
 }
 
-absl::Status Client::ScanNotingFirst(kv::v1::ScanRequest request,
-                                     const std::function<bool(const kv::v1::KeyValue&)>& row,
-                                     kv::v1::ScanResponse* first) {
-  if (absl::Status within = impl_->Check(request); !within.ok()) return within;
-  const uint64_t limit = request.limit();
-  uint64_t read_version = 0;
-  return impl_->Scan({std::move(request), row, limit, &read_version, first});
+absl::Status Client::ScanPages(kv::v1::ScanRequest request,
+                               const std::function<bool(const kv::v1::ScanResponse&)>& take) {
+  ReplacePrefixByBounds(&request);
+  Clock::time_point end = options().ends_at;
+  if (options().deadline != ClientOptions().deadline) {
+    end = std::min(end, Clock::now() + options().deadline);
+  }
+  return OpenScanStream(impl_->caller(), std::move(request), end)->ForEach(take);
 }
 
 absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {
@@ -420,6 +327,7 @@ absl::StatusOr<uint64_t> Client::DeleteInterval(const txn::v1::Interval& interva
   scan.set_end(interval.end());
   scan.set_prefix(interval.prefix());
   scan.set_keys_only(true);
+  scan.set_each_page(true);
   const auto pages = OpenScan(std::move(scan));
   uint64_t count = 0;
   for (kv::v1::ScanResponse page;;) {
@@ -501,12 +409,10 @@ absl::Status Client::Subscribe(
 std::unique_ptr<Reader<change::v1::SubscribeResponse>> Client::OpenSubscription(
     change::v1::SubscribeRequest request, const WaitOptions& wait) {
   ReplacePrefixByBounds(&request);
-  const auto open = [&](const WaitOptions& own) {
-    return OpenChanges(impl_->caller(), std::move(request), own);
-  };
-  if (request.after() != 0) return open(wait);
-  return std::make_unique<StartedReader<change::v1::SubscribeResponse>>(impl_->caller(), wait,
-                                                                        open);
+  const bool from_now = request.after() == 0;
+  auto changes = OpenChanges(impl_->caller(), std::move(request), wait);
+  if (from_now) changes->Begin().IgnoreError();  // The reader keeps it.
+  return changes;
 }
 
 absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest request,

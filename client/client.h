@@ -74,16 +74,16 @@ class Client {
   // with it, and each is executed once. Otherwise it is empty again.
   absl::StatusOr<kv::v1::BatchResponse> Batch(kv::v1::BatchRequest request,
                                               type::v1::RequestId* id);
-  // Gives the rows in pages of at most `page_rows_max` [L-8]. There is at least one page, and a
-  // page may be empty. The deadline applies to each page. A page has only `rows`, `more` and
-  // `read_version`, up to which all rows so far include every change.
+  // Gives the rows as they were at one moment, in pages of at most `page_rows_max` [L-8]. There is
+  // at least one page, and a page may be empty. The deadline applies to the wait for each. With
+  // `each_page` or `staleness_max_ms`, each page has a moment of its own, and its `read_version` is
+  // the one up to which all rows so far include every change.
   std::unique_ptr<Reader<kv::v1::ScanResponse>> OpenScan(kv::v1::ScanRequest request);
-  // Calls `row`, which may take its time, for each key in order until it returns false. Goes on
-  // behind the last key after a broken connection. ClientOptions::deadline says how long it lasts.
+  // Calls `row`, which may take its time, for each of those rows until it returns false.
+  // ClientOptions::deadline says how long it lasts.
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row);
-  // Also reports the version up to which the rows include every change, before `row` is called.
-  // With `snapshot` or `at`, all rows are of that version, even after a broken connection.
+  // Also reports the `read_version`, before `row` is called.
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row,
                     uint64_t* read_version);
@@ -115,7 +115,8 @@ class Client {
   absl::Status Subscribe(change::v1::SubscribeRequest request,
                          const std::function<bool(const change::v1::SubscribeResponse&)>& take,
                          const WaitOptions& wait = {});
-  // Gives the same responses and errors as Subscribe, and ends when `wait.until` has come.
+  // Gives the same responses and errors as Subscribe, and ends when `wait.until` has come. Without
+  // `after`, it returns once the subscription has begun, or has failed as Reader::Begin tells.
   std::unique_ptr<Reader<change::v1::SubscribeResponse>> OpenSubscription(
       change::v1::SubscribeRequest request, const WaitOptions& wait = {});
   // Waits until something may have changed. `changed` is false if `wait.until` came first.
@@ -147,10 +148,9 @@ class Client {
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
 
-  // Also gives `covered` and `read_version` of the first response, which was read at one instant.
-  absl::Status ScanNotingFirst(kv::v1::ScanRequest request,
-                               const std::function<bool(const kv::v1::KeyValue&)>& row,
-                               kv::v1::ScanResponse* first);
+  // Works like Scan, but passes whole pages.
+  absl::Status ScanPages(kv::v1::ScanRequest request,
+                         const std::function<bool(const kv::v1::ScanResponse&)>& take);
 
   std::unique_ptr<Impl> impl_;
 };

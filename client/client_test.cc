@@ -524,17 +524,5 @@ TEST(Client, AScanGoesOnBehindAKeyOfTheGreatestLength) {
   for (int i = 0; i < 2; ++i) EXPECT_FALSE(pages->Next(&none).value());
 }
 
-TEST(Client, AScanCutsAPageOffAtFourMiB) {
-  FakeServer server;
-  for (const char* key : {"a", "b", "c"}) server.Put(key, std::string(2 << 20, 'v'));
-  std::vector<int> rows;
-  const auto count = [&](const kv::v1::ScanResponse& page) {
-    rows.push_back(page.rows_size());
-    return true;
-  };
-  EXPECT_TRUE(Client(Options({server.address()})).OpenScan({})->ForEach(count).ok());
-  EXPECT_EQ(rows, std::vector<int>({2, 1}));
-}
-
 }  // namespace
 }  // namespace rasputin::client

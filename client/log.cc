@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
-#include <optional>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -21,7 +21,6 @@
 #include "client/internal/lasting_stream.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/session.h"
-#include "client/internal/started_reader.h"
 #include "client/status.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
@@ -45,41 +44,89 @@ std::string HeadKeyOf(const std::string& stream, uint32_t partition) {
   return key.append(sizeof(uint64_t), '\xff');
 }
 
+// It serves the C interface too.
+constexpr char kAboutPartitionZero[] =
+    "to name partition 0, use ReadPartition in C++, or `one_partition` in C";
+
 // One read, over as many streams as it takes.
 class Reading : public Reader<ReadResponse> {
  public:
-  Reading(const Caller& caller, ReadRequest request, const WaitOptions& wait)
+  // Unless it is `named`, partition 0 stands for the only partition of the stream.
+  Reading(const Caller& caller, ReadRequest request, bool named, const WaitOptions& wait)
       : stream_(caller, "/rasputin.log.v1.LogService/Read", wait),
         request_(std::move(request)),
-        must_finish_(!request_.follow() && caller.options().ends_at < wait.until) {}
+        must_finish_(!request_.follow() && caller.options().ends_at < wait.until),
+        expects_one_(!named && request_.partition() == 0 && !request_.all_partitions()),
+        left_(request_.limit() == 0 ? kEndless : request_.limit()) {
+    if (named || expects_one_) request_.set_all_partitions(expects_one_);
+  }
 
  private:
   using Event = LastingStream<ReadResponse>::Event;
 
+  static constexpr uint64_t kEndless = ~uint64_t{0};
+
   absl::StatusOr<bool> Read(ReadResponse* response) override {
-    if (until_.has_value() && request_.from_offset() == *until_) return false;
-    absl::StatusOr<bool> found = until_.has_value() ? GoOn(response) : Begin(response);
+    if (!places_.empty() && IsComplete()) return false;
+    absl::StatusOr<bool> found = places_.empty() ? Start(response) : GoOn(response);
     if (!found.value_or(false)) return found;
-    CutAt(*until_, response);
-    // "From the end" must not begin again at another node, which would skip records.
-    request_.set_from_offset(response->next_offset());
     if (!response->history().empty()) request_.set_history(response->history());
-    request_.set_limit(*until_ - response->next_offset());
+    if (!request_.all_partitions()) response->set_partition(request_.partition());
+    // The first response of a stream tells what it has skipped.
+    for (const log::v1::Place& place : response->places()) {
+      Advance(place.partition(), place.next_offset());
+    }
+    if (!response->places().empty()) {
+      response->set_next_offset(response->places(0).next_offset());
+      response->set_end_offset(response->places(0).end_offset());
+    }
+    CutAt(Advance(response->partition(), response->next_offset()), response);
     return true;
   }
 
+  uint64_t EndOf(const log::v1::Place& place) const {
+    return request_.follow() ? kEndless : std::max(place.next_offset(), place.end_offset());
+  }
+
+  bool IsComplete() const {
+    return left_ == 0 || std::all_of(places_.begin(), places_.end(), [this](const auto& one) {
+             return one.second.next_offset() == EndOf(one.second);
+           });
+  }
+
+  // Moves a partition's place towards `offset`, as far as the read goes, and returns it.
+  uint64_t Advance(uint32_t partition, uint64_t offset) {
+    log::v1::Place& place = places_[partition];
+    const uint64_t from = place.next_offset();
+    const uint64_t passed = std::min(std::clamp(offset, from, EndOf(place)) - from, left_);
+    left_ -= passed;
+    place.set_next_offset(from + passed);
+    return from + passed;
+  }
+
   // The first choice is the leader of the head.
-  absl::StatusOr<bool> Begin(ReadResponse* response) {
+  absl::StatusOr<bool> Start(ReadResponse* response) {
     const std::string key = HeadKeyOf(request_.stream(), request_.partition());
     CallPlan plan = stream_.Plan();
     plan.collection = &request_.collection();
     plan.key = &key;
     plan.stale = request_.staleness_max_ms() != 0;
     plan.follower = plan.stale || request_.at() != 0;
-    if (absl::Status opened = stream_.Open(plan, request_, response); !opened.ok()) return opened;
-    const uint64_t first = response->next_offset();
-    const uint64_t all = (request_.follow() ? ~uint64_t{0} : response->end_offset()) - first;
-    until_ = first + (request_.limit() == 0 ? all : std::min(all, request_.limit()));
+    const absl::Status opened = stream_.Open(plan, request_, response);
+    if (expects_one_ && request_.has_from_offset() && absl::IsInvalidArgument(opened)) {
+      return InvalidRequestError(absl::StrCat(opened.message(), "; ", kAboutPartitionZero));
+    }
+    if (!opened.ok()) return opened;
+    if (expects_one_ && response->places_size() > 1) {
+      return InvalidRequestError(absl::StrCat("the stream has ", response->places_size(),
+                                              " partitions; set `all_partitions`, or name one; ",
+                                              kAboutPartitionZero));
+    }
+    for (const log::v1::Place& place : response->places()) places_[place.partition()] = place;
+    if (!places_.empty()) return true;
+    log::v1::Place& place = places_[request_.partition()];
+    place.set_next_offset(response->next_offset());
+    place.set_end_offset(response->end_offset());
     return true;
   }
 
@@ -95,9 +142,25 @@ class Reading : public Reader<ReadResponse> {
       stream_.OnProgress();
       return true;
     }
-    const absl::Status opened = stream_.Open(stream_.Plan(), request_, response);
+    const absl::Status opened = stream_.Open(stream_.Plan(), Rest(), response);
     if (!opened.ok()) return opened;
     return true;
+  }
+
+  // "From the end" must not begin again at another node, which would skip records.
+  ReadRequest Rest() const {
+    ReadRequest rest = request_;
+    if (!rest.all_partitions()) {
+      const log::v1::Place& place = places_.begin()->second;
+      rest.set_from_offset(place.next_offset());
+      rest.set_limit(std::min(left_, EndOf(place) - place.next_offset()));
+      return rest;
+    }
+    rest.clear_start();
+    rest.clear_places();
+    for (const auto& [partition, place] : places_) *rest.add_places() = place;
+    if (rest.limit() != 0) rest.set_limit(left_);
+    return rest;
   }
 
   // A resumed stream goes too far if it has begun behind trimmed records.
@@ -114,8 +177,18 @@ class Reading : public Reader<ReadResponse> {
   LastingStream<ReadResponse> stream_;
   ReadRequest request_;
   const bool must_finish_;
-  std::optional<uint64_t> until_;  // The first response tells at which offset the read ends.
+  const bool expects_one_;
+  uint64_t left_;                              // The limit allows so many further offsets.
+  std::map<uint32_t, log::v1::Place> places_;  // The first response fills it.
 };
+
+std::unique_ptr<Reader<ReadResponse>> OpenReading(const Caller& caller, ReadRequest request,
+                                                  bool named, const WaitOptions& wait) {
+  const bool from_end = request.from_end();
+  auto reading = std::make_unique<Reading>(caller, std::move(request), named, wait);
+  if (from_end) reading->Begin().IgnoreError();  // The reader keeps it.
+  return reading;
+}
 
 }  // namespace
 
@@ -211,15 +284,20 @@ absl::Status Log::Deliver(log::v1::ProduceRequest* request) {
 }
 
 absl::Status Log::Read(ReadRequest request, const Take& take, const WaitOptions& wait) {
-  return Reading(impl_->reading_caller(), std::move(request), wait).ForEach(take);
+  return OpenRead(std::move(request), wait)->ForEach(take);
+}
+
+absl::Status Log::ReadPartition(ReadRequest request, const Take& take, const WaitOptions& wait) {
+  return OpenPartition(std::move(request), wait)->ForEach(take);
 }
 
 std::unique_ptr<Reader<ReadResponse>> Log::OpenRead(ReadRequest request, const WaitOptions& wait) {
-  const auto open = [&](const WaitOptions& own) {
-    return std::make_unique<Reading>(impl_->reading_caller(), std::move(request), own);
-  };
-  if (!request.from_end()) return open(wait);
-  return std::make_unique<StartedReader<ReadResponse>>(impl_->reading_caller(), wait, open);
+  return OpenReading(impl_->reading_caller(), std::move(request), /*named=*/false, wait);
+}
+
+std::unique_ptr<Reader<ReadResponse>> Log::OpenPartition(ReadRequest request,
+                                                         const WaitOptions& wait) {
+  return OpenReading(impl_->reading_caller(), std::move(request), /*named=*/true, wait);
 }
 
 absl::StatusOr<log::v1::TrimResponse> Log::Trim(const log::v1::TrimRequest& request) {

@@ -47,11 +47,20 @@ class Log {
   // empty too. `take` may take its time. The result is OK at the end of the read, when `take`
   // returns false, or when `wait.until` has come. The deadline limits only the time in which no
   // node serves the read. OUT_OF_RANGE means that the next offset is trimmed or lies beyond the
-  // end.
+  // end. Each response names its partition.
+  //
+  // Set `all_partitions` or `partition`. A request cannot tell partition 0 from none, so with
+  // neither it is refused if the stream has several.
   absl::Status Read(log::v1::ReadRequest request, const Take& take, const WaitOptions& wait = {});
-  // Gives the same responses and errors as Read.
+  // Gives the same responses and errors as Read. With `from_end`, it returns once the read has
+  // begun, or has failed as Reader::Begin tells.
   std::unique_ptr<Reader<log::v1::ReadResponse>> OpenRead(log::v1::ReadRequest request,
                                                           const WaitOptions& wait = {});
+  // These two read only `request.partition`, also if that is 0.
+  absl::Status ReadPartition(log::v1::ReadRequest request, const Take& take,
+                             const WaitOptions& wait = {});
+  std::unique_ptr<Reader<log::v1::ReadResponse>> OpenPartition(log::v1::ReadRequest request,
+                                                               const WaitOptions& wait = {});
   absl::StatusOr<log::v1::TrimResponse> Trim(const log::v1::TrimRequest& request);
   // Returns all pages as one.
   absl::StatusOr<log::v1::DescribeResponse> Describe(log::v1::DescribeRequest request);

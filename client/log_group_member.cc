@@ -31,6 +31,7 @@ using log::v1::DescribeResponse;
 // Returns the records [from, until) of a page that has them all.
 log::v1::ReadResponse PartOfPage(const log::v1::ReadResponse& page, uint64_t from, uint64_t until) {
   log::v1::ReadResponse part;
+  part.set_partition(page.partition());
   part.set_next_offset(until);
   part.set_end_offset(page.end_offset());
   part.set_history(page.history());
@@ -181,6 +182,7 @@ class GroupMember {
     const log::v1::Progress& progress = polled->progress();
     log::v1::ReadResponse page;
     page.mutable_batches()->Swap(polled->mutable_batches());
+    page.set_partition(progress.partition());
     page.set_next_offset(progress.next_offset());
     page.set_end_offset(progress.next_offset());
     LogDelivery delivery{page, NewRequest<txn::v1::LogPosition>()};
@@ -256,7 +258,7 @@ class GroupMember {
         has_left_some = position.expected_offset() != page.next_offset();
         return status.ok() && !has_left_some;
       };
-      const absl::Status read = log_->Read(request, take, wait);
+      const absl::Status read = log_->ReadPartition(request, take, wait);
       if (!wait.IsOver()) status.Update(read);
     }
     return status;

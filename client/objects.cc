@@ -149,9 +149,10 @@ class Objects::Impl {
     return {caller_, collection, name};
   }
 
-  absl::StatusOr<PutResponse> Put(PutRequest request, const Source& source);
+  absl::StatusOr<PutResponse> Put(PutRequest request, const Source& source, bool allow_empty);
   absl::StatusOr<PutResponse> PutFile(PutRequest request, SourceFile& file,
-                                      const std::function<void(uint64_t)>& on_progress);
+                                      const std::function<void(uint64_t)>& on_progress,
+                                      bool allow_empty);
 
   // Changes an object under a new request id.
   template <typename Response, typename Request>
@@ -210,12 +211,18 @@ Objects Objects::With(const CallOptions& options) const {
   return Objects(std::make_unique<Impl>(*impl_, options));
 }
 
-absl::StatusOr<PutResponse> Objects::Impl::Put(PutRequest request, const Source& source) {
+absl::StatusOr<PutResponse> Objects::Impl::Put(PutRequest request, const Source& source,
+                                               bool allow_empty) {
   const ObjectTransfer transfer = To(request.collection(), request.name());
   Input input(std::exchange(*request.mutable_data(), {}), &source);
   const absl::StatusOr<bool> small = input.TakeIfSmall(request.mutable_data());
   if (!small.ok()) return AsNotExecuted(small.status());
   if (*small) {
+    if (request.data().empty() && source != nullptr && !allow_empty) {
+      return UnmetConditionError(
+          "the source gave no byte, so nothing was stored; rewind it or make it anew, or set "
+          "`allow_empty` to store an empty object");
+    }
     if (!request.has_crc32c()) request.set_crc32c(api::Crc32c(request.data()));
     return Write<PutResponse>(transfer, transfer.PatientPlan(/*mutation=*/true), "Put", &request);
   }
@@ -223,15 +230,18 @@ absl::StatusOr<PutResponse> Objects::Impl::Put(PutRequest request, const Source&
   return Upload(transfer, request, "", &input);
 }
 
-absl::StatusOr<PutResponse> Objects::Impl::PutFile(
-    PutRequest request, SourceFile& file, const std::function<void(uint64_t)>& on_progress) {
+absl::StatusOr<PutResponse> Objects::Impl::PutFile(PutRequest request, SourceFile& file,
+                                                   const std::function<void(uint64_t)>& on_progress,
+                                                   bool allow_empty) {
   request.clear_data();
   const Source source = [&](char* buffer, size_t size) {
     absl::StatusOr<size_t> read = file.Read(buffer, size);
     if (on_progress != nullptr) on_progress(file.bytes_read());
     return read;
   };
-  if (file.size() <= kSmallBytesMax) return Put(std::move(request), source);
+  if (file.size() <= kSmallBytesMax) {
+    return Put(std::move(request), source, allow_empty || file.is_empty());
+  }
   if (request.size() != 0 && request.size() != file.size()) {
     return InvalidRequestError(absl::StrCat("the file has ", file.size(), " bytes, but ",
                                             request.size(), " were announced: check its source"));
@@ -256,15 +266,18 @@ absl::StatusOr<PutResponse> Objects::Impl::PutFile(
   return Upload(transfer, request, "", &again);
 }
 
-absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source) {
-  return impl_->Put(std::move(request), source);
+absl::StatusOr<PutResponse> Objects::Put(PutRequest request, const Source& source,
+                                         const SourceOptions& options) {
+  return impl_->Put(std::move(request), source, options.allow_empty);
 }
 
 absl::StatusOr<PutResponse> Objects::PutFile(PutRequest request, int fd,
-                                             const std::function<void(uint64_t)>& on_progress) {
+                                             const std::function<void(uint64_t)>& on_progress,
+                                             const SourceOptions& options) {
   SourceFile file(fd);
   if (absl::Status usable = file.CheckNotSpent(); !usable.ok()) return usable;
-  absl::StatusOr<PutResponse> response = impl_->PutFile(std::move(request), file, on_progress);
+  absl::StatusOr<PutResponse> response =
+      impl_->PutFile(std::move(request), file, on_progress, options.allow_empty);
   if (!response.ok() || !response->success()) file.GiveBack();
   return response;
 }

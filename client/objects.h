@@ -24,6 +24,12 @@
 
 namespace rasputin::client {
 
+struct SourceOptions {
+  // Without it, a source that gives no byte is refused with FAILED_PRECONDITION, because it has
+  // mostly been used up or not been rewound [L-27]. A regular file of the size 0 does not need it.
+  bool allow_empty = false;
+};
+
 class Objects {
  public:
   // Writes up to `size` further bytes to `buffer`, and returns their number, or 0 at the end. It
@@ -46,7 +52,8 @@ class Objects {
   // one. The client sets the request id and the checksums. A failed condition is an answer, so
   // check `success`. After an error the object is unchanged, unless OutcomeIsUnknown (status.h).
   absl::StatusOr<object::v1::PutResponse> Put(object::v1::PutRequest request,
-                                              const Source& source = nullptr);
+                                              const Source& source = nullptr,
+                                              const SourceOptions& options = {});
   // Works like Put, with the rest of the open file `fd` in the place of `request.data`. A file
   // above the limit is refused at once, and one that grows gives its initial length. Any other
   // change meanwhile gives FAILED_PRECONDITION. If an earlier call without a condition has left an
@@ -55,7 +62,8 @@ class Objects {
   // and was read, later puts refuse it with FAILED_PRECONDITION [L-27].
   absl::StatusOr<object::v1::PutResponse> PutFile(
       object::v1::PutRequest request, int fd,
-      const std::function<void(uint64_t bytes)>& on_progress = nullptr);
+      const std::function<void(uint64_t bytes)>& on_progress = nullptr,
+      const SourceOptions& options = {});
   // Passes each requested byte to `sink` once, after checking it, and returns nullopt if there is
   // no such object. Otherwise `sink` is called at least once. A wrong checksum gives DATA_LOSS.
   absl::StatusOr<std::optional<object::v1::ObjectInfo>> Get(object::v1::GetRequest request,

@@ -337,7 +337,7 @@ TEST_F(Scripted, AnOldServerIsNamedAsTheCause) {
   for (const absl::Status& status :
        {client_.Commit({}).status(), client_.Subscribe({}, GoOn), client_.Watch({}).status(),
         client_.GrantLease(kLong).status(), Admin(options_).CreateCollection(create).status()}) {
-    EXPECT_THAT(status.ToString(), HasSubstr("needs at least version 0.5.0"));
+    EXPECT_THAT(status.ToString(), HasSubstr("needs at least version 0.6.0"));
     EXPECT_FALSE(OutcomeIsUnknown(status));
   }
 }
@@ -354,17 +354,51 @@ TEST_F(Scripted, ABrokenSnapshotScanGoesOnAtItsVersion) {
   EXPECT_THAT(node_.Requests("Scan"), ElementsAre("snapshot: true", "start: \"b\" at: 9"));
 }
 
-TEST_F(Scripted, AReaderOfAScanTakesItsSnapshotFirst) {
-  node_.On("Snapshot", {Say("version: 9")});
+TEST_F(Scripted, ABrokenScanGoesOnAtItsMomentWithTheRestOfItsLimit) {
   node_.On("Scan", {{{"rows {key: 'a'} more: true resume_key: 'b' read_version: 9"}, Broken()},
                     Say("rows {key: 'b'} read_version: 9")});
-  kv::v1::ScanResponse page;
-  ASSERT_TRUE(client_.OpenScan(Parse<kv::v1::ScanRequest>("snapshot: true"))->Next(&page).value());
-  EXPECT_EQ(page.rows_size(), 2);
-  EXPECT_EQ(page.read_version(), 9u);
-  EXPECT_THAT(node_.Requests("Snapshot"), ElementsAre("intervals { } hold_ms: 600000"));
-  EXPECT_THAT(node_.Requests("Scan"),
-              ElementsAre("limit: 1000 at: 9", "start: \"b\" limit: 999 at: 9"));
+  const auto request = Parse<kv::v1::ScanRequest>("limit: 5 at_least_version: 3");
+  EXPECT_EQ(client_.Count(request).value_or(0), 2u);
+  EXPECT_THAT(node_.Requests("Scan"), ElementsAre("limit: 5 keys_only: true at_least_version: 3",
+                                                  "start: \"b\" limit: 4 keys_only: true at: 9"));
+}
+
+TEST_F(Scripted, OnlyAScanOfEachPageAcceptsTwoMoments) {
+  const Reply both{
+      {"rows {key: 'a'} more: true read_version: 8", "rows {key: 'b'} read_version: 9"}};
+  node_.On("Scan", {both});
+  EXPECT_THAT(client_.Count({}).status().ToString(), HasSubstr("upgrade the cluster"));
+  EXPECT_EQ(client_.Count(Parse<kv::v1::ScanRequest>("each_page: true")).value_or(0), 2u);
+}
+
+TEST_F(Scripted, AReadOfAllPartitionsResumesAtItsPlaces) {
+  const std::string places = "places {end_offset: 1} places {partition: 1 end_offset: 2}";
+  const auto record = [](int partition, int offset) {
+    return absl::StrCat("partition: ", partition, " batches {first_offset: ", offset,
+                        " records {}} next_offset: ", offset + 1);
+  };
+  node_.On("Read", {{{places, record(0, 0), record(1, 0)}, Broken()}, {{places, record(1, 1)}}});
+  std::string seen;
+  const auto add = [&](const log::v1::ReadResponse& response) {
+    if (!response.batches().empty()) absl::StrAppend(&seen, response.partition());
+    return true;
+  };
+  const auto request = Parse<log::v1::ReadRequest>("from_time_ms: 1 limit: 9 all_partitions: true");
+  EXPECT_EQ(Log(options_).Read(request, add), absl::OkStatus());
+  EXPECT_EQ(seen, "011");
+  EXPECT_EQ(node_.Requests("Read").at(1),
+            "limit: 7 all_partitions: true places { next_offset: 1 end_offset: 1 } "
+            "places { partition: 1 next_offset: 1 end_offset: 2 }");
+}
+
+TEST_F(Scripted, AReadWithoutAPartitionNeverGivesOneOfSeveral) {
+  node_.On("Read", {Say("places {} places {partition: 1}"), Say("places {}"), Say("")});
+  Log log(options_);
+  const auto go_on = [](const log::v1::ReadResponse&) { return true; };
+  EXPECT_THAT(log.Read({}, go_on).ToString(), HasSubstr("has 2 partitions"));
+  EXPECT_EQ(log.Read({}, go_on), absl::OkStatus());
+  EXPECT_EQ(log.ReadPartition({}, go_on), absl::OkStatus());
+  EXPECT_EQ(node_.Requests("Read").at(2), "");
 }
 
 // Jepsen found that etcd takes revision 0 for "now". A stream that resumed with 0 would have a gap.
@@ -597,7 +631,7 @@ TEST_F(Scripted, ASilentNodeIsNotTakenForTheHolderOfALock) {
 }
 
 TEST_F(Scripted, AScanWithACallbackGoesOnInReverse) {
-  node_.On("Scan", {{{"rows {key: 'z'}", "more: true resume_key: 'm'"}, Broken()},
+  node_.On("Scan", {{{"rows {key: 'z'} more: true", "more: true resume_key: 'm'"}, Broken()},
                     Say("rows {key: 'b'} rows {key: 'a'}")});
   std::string keys;
   const auto add = [&](const kv::v1::KeyValue& row) { return !(keys += row.key()).empty(); };
@@ -605,13 +639,6 @@ TEST_F(Scripted, AScanWithACallbackGoesOnInReverse) {
   EXPECT_EQ(client_.Scan(request, add), absl::OkStatus());
   EXPECT_EQ(keys, "zba");
   EXPECT_EQ(node_.Requests("Scan").at(1), "end: \"m\" reverse: true");
-}
-
-// The advice leaves no time for another attempt.
-TEST_F(Scripted, APageThatBreaksAtTheEndOfItsTimeStillCounts) {
-  const grpc::Status late = Refusal(grpc::UNKNOWN, "OUTCOME_UNKNOWN retry_after {seconds: 3600}");
-  node_.On("Scan", {{{"rows {key: 'a'}"}, late}, Say("rows {key: 'b'}")});
-  EXPECT_EQ(client_.Count({}).value_or(0), 2u);
 }
 
 TEST_F(Scripted, AValidationWithinARunKeepsTheTurnForItsCommit) {
@@ -639,20 +666,21 @@ TEST_F(Scripted, AFirstScanIsCheckedUnlessOneResponseCoversAllOfIt) {
   EXPECT_THAT(node_.Requests("Commit"), ElementsAre(HasSubstr("within_run")));
 }
 
-TEST_F(Scripted, AReaderWhoseVersionIsUnknownAsksForItButNeverRunsAgain) {
+TEST_F(Scripted, AReaderWhoseVersionIsUnknownRunsAgainUntilItHasOne) {
   node_.On("Get", {Say("read_version: 5")});
   const Reply checked = Say("success: true results {get {}} read_version: 6");
-  node_.On("Commit", {checked, Say("success: true version: 8"), checked, Say(""), checked});
+  node_.On("Commit", {checked, Say("success: true version: 8"), checked, Say(""), checked,
+                      Say("success: true version: 9"), checked});
   const auto body = [](Transaction* transaction) {
     transaction->Get("a").IgnoreError();
     return transaction->Get("b").status();
   };
   EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 8u);
-  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 6u);
+  EXPECT_EQ(RunTransaction(&client_, body).value_or(0), 9u);
   TransactionOptions options;
   options.needs_version = false;
   EXPECT_TRUE(RunTransaction(&client_, options, body).ok());
-  EXPECT_EQ(node_.Requests("Commit").size(), 5u);
+  EXPECT_EQ(node_.Requests("Commit").size(), 7u);
 }
 
 TEST_F(Scripted, ATransactionOfTheProgramsOwnLearnsOfAConflictFromItsCommit) {
@@ -741,10 +769,15 @@ TEST_F(Scripted, ACacheStopsWithItsClient) {
   EXPECT_TRUE(absl::IsCancelled(cache->TryGet("a").status()));
 }
 
-TEST_F(Scripted, AnUnreadSubscriptionBeginsAndCanBeDropped) {
-  node_.On("Subscribe", {Fail(Silence())});
-  const auto changes = client_.With({kLong}).OpenSubscription({});
-  EXPECT_TRUE(Eventually([&] { return !node_.Requests("Subscribe").empty(); }));
+TEST_F(Scripted, ASubscriptionHasBegunOrFailedWhenItIsOpened) {
+  node_.On("Subscribe", {{{"complete_to: 5"}, Silence(), milliseconds(50)},
+                         Fail(Refusal(grpc::NOT_FOUND, "NOT_FOUND"))});
+  const auto changes = client_.OpenSubscription({});
+  EXPECT_EQ(node_.Requests("Subscribe").size(), 1u);
+  SubscribeResponse first;
+  ASSERT_TRUE(changes->Begin().ok() && changes->Next(&first).value());
+  EXPECT_EQ(first.complete_to(), 5u);
+  EXPECT_TRUE(absl::IsNotFound(client_.OpenSubscription({})->Begin()));
 }
 
 TEST_F(Scripted, AViewHasItsOwnDeadlineAndCancellationButSharesTheRequestIds) {
@@ -780,18 +813,17 @@ TEST_F(Scripted, EitherOfTwoCancellationsEndsASubscription) {
 
 TEST_F(Scripted, AScanAsksForNoKeyThatIsTooLong) {
   const std::string longest(ClientLimits().key_bytes_max, 'a');
-  node_.On("Scan", {{{"rows {key: '" + longest + "'}"}, Broken()}, Say("")});
+  node_.On("Scan", {{{"rows {key: '" + longest + "'} more: true"}, Broken()}, Say("")});
   ASSERT_TRUE(client_.Scan({}, [](const kv::v1::KeyValue&) { return true; }).ok());
   EXPECT_EQ(Parse<kv::v1::ScanRequest>(node_.Requests("Scan").at(1)).start(),
             longest.substr(1) + "b");
 }
 
-// A node sends nothing while it steps over deleted rows.
-TEST_F(Scripted, AScanGivesASilentNodeItsWholeDeadlineAndPassesRowsOnAtOnce) {
+TEST_F(Scripted, AScanGivesASlowNodeMoreTimeAndPassesRowsOnAtOnce) {
   node_.On("Scan", {{{"rows {key: 'a'} more: true"}, Silence(), milliseconds(200)}});
   options_.attempt_time_max = milliseconds(50);
   ASSERT_TRUE(Client(options_).Scan({}, [](const kv::v1::KeyValue&) { return false; }).ok());
-  EXPECT_THAT(node_.Requests("Scan"), ElementsAre(""));
+  EXPECT_THAT(node_.Requests("Scan"), ::testing::Each(""));
 }
 
 TEST_F(Scripted, TheStatesOfAKeyOutlastAWatchThatItsExpiryCutsOff) {

@@ -46,7 +46,7 @@ inline constexpr char kNeedsMajority[] = "it needs a majority of its stores up a
 
 // It ends the error of a node that does not know a call or a field [L-36].
 inline constexpr char kUpgradeAdvice[] =
-    "upgrade the cluster, because this client needs at least version 0.5.0";
+    "upgrade the cluster, because this client needs at least version 0.6.0";
 
 // The node has no such method: not executed. Code UNIMPLEMENTED without a reason.
 absl::Status NotAClientPortError(const std::string& address);

@@ -15,7 +15,7 @@
 #include "client/internal/request_stamp.h"
 #include "client/internal/run_checks.h"
 #include "client/internal/run_snapshot.h"
-#include "client/internal/scan_pages.h"
+#include "client/internal/scan_stream.h"
 #include "client/route/retry_policy.h"
 #include "client/status.h"
 
@@ -79,6 +79,13 @@ absl::Status KeyWasUsedError() {
                        "a transaction with this idempotency key was committed before, so nothing "
                        "was done again; read its result, or use a new key for new work",
                        detail});
+}
+
+kv::v1::ScanResponse WithoutRows(const kv::v1::ScanResponse& page) {
+  kv::v1::ScanResponse rest;
+  if (page.has_covered()) *rest.mutable_covered() = page.covered();
+  rest.set_read_version(page.read_version());
+  return rest;
 }
 
 // A node leaves out most responses without rows, so even a single one may cover only a part.
@@ -183,6 +190,7 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     if (!at.ok()) return at.status();
     request.set_at(*at);
   }
+  request.set_each_page(!read_only);
   std::vector<txn::v1::KeyVersion> seen;
   size_t key_bytes = 0;
   const auto take = [&](const kv::v1::KeyValue& row) {
@@ -194,8 +202,12 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     key_bytes += row.key().size();
     return key_bytes <= kKeyBytesMax;
   };
-  kv::v1::ScanResponse first;
-  if (absl::Status read = client_->ScanNotingFirst(request, take, &first); !read.ok()) return read;
+  std::optional<kv::v1::ScanResponse> first;
+  absl::Status read = client_->ScanPages(request, [&](const kv::v1::ScanResponse& page) {
+    if (!first.has_value()) first = WithoutRows(page);
+    return std::all_of(page.rows().begin(), page.rows().end(), take);
+  });
+  if (!read.ok()) return read;
   if (key_bytes > kKeyBytesMax) {
     return InvalidRequestError(absl::StrCat("the scan has more than ", kKeyBytesMax,
                                             " bytes of keys, which a commit cannot compare; give "
@@ -211,7 +223,7 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
   if (run_ == nullptr) {
     Protect({name, start}, seen_end, std::move(seen));
   } else if (!read_only) {
-    absl::Status checked = ProtectInRun({name, start}, seen_end, std::move(seen), first);
+    absl::Status checked = ProtectInRun({name, start}, seen_end, std::move(seen), *first);
     if (!checked.ok()) return checked;
   }
   for (auto& [key, value] : rows) {
@@ -359,8 +371,9 @@ std::optional<absl::StatusOr<uint64_t>> Transaction::OutcomeWithoutCommit() {
   if (checks.version() != 0 || reads_.empty() || !run_->options.needs_version) {
     return Outcome(checks.version());
   }
-  // The run has taken effect at its last read, so this call cannot make it fail.
-  return Outcome(Send(/*with_writes=*/false, /*ends_run=*/true).value_or(checks.read_version()));
+  // No version is known at which all reads hold, so only a commit can find one [L-31].
+  const Outcome version = Send(/*with_writes=*/false, /*ends_run=*/true);
+  return version.ok() ? version : AsNotExecuted(version.status());
 }
 
 absl::StatusOr<uint64_t> Transaction::Send(bool with_writes, bool ends_run) {

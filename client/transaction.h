@@ -124,7 +124,8 @@ struct TransactionOptions {
   bool read_only = false;
   // The snapshot covers these collections, or `default` if there are none.
   std::vector<std::string> collections{};
-  // With false, a run that only reads may return 0 as its version, which can save a call.
+  // With false, a run that only reads may return 0 as its version, which can save a call and a
+  // further run.
   bool needs_version = true;
 };
 

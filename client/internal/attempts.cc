@@ -71,7 +71,6 @@ class Attempts {
       context.set_deadline(ToSystem(AttemptDeadline(Clock::now())));
       if (!learned) BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
-      const uint64_t progress = Progress();
       const grpc::Status answer =
           refusal.has_value() ? grpc::Status::CANCELLED : hooks_.call(channel, &context);
       if (answer.ok()) {
@@ -89,7 +88,7 @@ class Attempts {
       }
       if (learned) error = WeighAsLearned(std::move(error));
       const AttemptJudge::Next next = Failed(error, channel.get());
-      NoteError(error, /*advanced=*/Progress() != progress);
+      NoteError(error);
       if (next.decision.retry) {
         endpoints_->logger().OnRepeat(endpoints_->AddressOf(channel.get()), error.message);
       }
@@ -123,10 +122,8 @@ class Attempts {
                                                 : retry_reason_);
   }
 
-  uint64_t Progress() const { return options_.progress == nullptr ? 0 : *options_.progress; }
-
-  void NoteError(const CallError& error, bool advanced) {
-    if (advanced || !IsSignOfOutage(error)) {
+  void NoteError(const CallError& error) {
+    if (!IsSignOfOutage(error)) {
       failing_since_ = Clock::time_point::max();
       return endpoints_->NoteAnswer();
     }

@@ -52,8 +52,6 @@ struct AttemptOptions {
   const Referral* referral = nullptr;
   // Refusals for overload end the call only at its deadline [L-16].
   bool outlasts_overload = false;
-  // If an attempt raises this number, its failure is no sign of an outage. It may be null.
-  const uint64_t* progress = nullptr;
 };
 
 struct AttemptHooks {

@@ -119,7 +119,6 @@ absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
   options.cluster_id = options_->cluster_id;
   options.waiting = plan.waiting;
   options.outlasts_overload = plan.outlasts_overload;
-  options.progress = plan.progress;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   if (plan.stale) shared_->nearest.OnStaleRead({options.cancellation, options.deadline});

@@ -46,8 +46,6 @@ struct CallPlan {
   bool waiting = false;
   // Refusals for overload end the call only at its deadline [L-16].
   bool outlasts_overload = false;
-  // If an attempt raises this number, its failure is no sign of an outage. It may be null.
-  const uint64_t* progress = nullptr;
   // It is a read with a bound on its staleness, for which a near endpoint pays [L-25].
   bool stale = false;
   // It is a commit that waits in the client while many others are under way.

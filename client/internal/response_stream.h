@@ -68,7 +68,6 @@ class ResponseStream {
 
   // Returns whether Read has failed only because the node has sent all.
   bool complete() const { return complete_; }
-  Deadline deadline() const { return context_.deadline(); }
   const Caller::Channel& channel() const { return channel_; }
 
  private:

@@ -54,7 +54,6 @@ absl::StatusOr<txn::v1::CommitResponse> RunChecks::Ask(const Reads& reads,
   summary_.assign(response->summary().begin(), response->summary().end());
   summarized_ = reads.size();
   version_ = response->version();
-  if (response->read_version() != 0) read_version_ = response->read_version();
   return response;
 }
 

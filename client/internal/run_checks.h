@@ -30,7 +30,7 @@ class RunChecks {
   RunChecks(Send send, std::string turn) : send_(std::move(send)), turn_(std::move(turn)) {}
 
   // Notes a first read that was made at one instant, and so needs no check.
-  void OnFirstRead(uint64_t read_version) { version_ = read_version_ = read_version; }
+  void OnFirstRead(uint64_t read_version) { version_ = read_version; }
   // Fails unless all reads hold at one moment. A conflict ends the run.
   absl::Status Check(const Reads& reads);
   // Also gets a key at that moment. After a success, the caller must add that read to `reads`.
@@ -53,8 +53,6 @@ class RunChecks {
   bool too_slow() const { return too_slow_; }
   // All reads show the state at this version, unless it is 0.
   uint64_t version() const { return version_; }
-  // The reads include every change up to this version.
-  uint64_t read_version() const { return read_version_; }
 
  private:
   // `request` has the operations alone.
@@ -72,7 +70,6 @@ class RunChecks {
   std::string queue_;
   bool too_slow_ = false;
   uint64_t version_ = 0;
-  uint64_t read_version_ = 0;
 };
 
 // Returns the error of a transaction whose reads were out of date, as `response` says.

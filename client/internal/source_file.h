@@ -25,6 +25,8 @@ class SourceFile {
   // Returns how many bytes a regular file or a disk had left at first, or else 0. The small files
   // of /proc and /sys give other numbers than they have.
   uint64_t size() const { return size_; }
+  // Returns whether it is a regular file that had no byte at all, also before its position.
+  bool is_empty() const { return S_ISREG(first_.st_mode) && first_.st_size == 0; }
   uint64_t bytes_read() const { return bytes_read_; }
   // Returns a short text that differs for another file, and after any change of this one.
   std::string Identity() const;

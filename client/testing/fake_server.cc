@@ -210,12 +210,14 @@ class FakeKv : public kv::v1::KvService::Service {
           broken = true;
           return;
         }
-        kv::v1::KeyValue* pair = pages.emplace_back().add_rows();
+        pages.emplace_back().set_more(true);
+        kv::v1::KeyValue* pair = pages.back().add_rows();
         pair->set_key(row->first);
         pair->set_version(row->second.version);
         if (!request->keys_only()) pair->set_value(row->second.value);
       }
     });
+    if (!broken && !pages.empty()) pages.back().set_more(false);
     for (const kv::v1::ScanResponse& page : pages) {
       if (!state_->Pause()) return {grpc::StatusCode::UNAVAILABLE, "stopping"};
       if (!writer->Write(page)) break;
