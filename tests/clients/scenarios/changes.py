@@ -30,6 +30,13 @@ def begin(s, **fields):
     return first.complete_to
 
 
+def check_cannot_begin(s, op, **fields):
+    """In Go the call returns only an iterator, whose first item has the error."""
+    fields["collection"] = "missing"
+    s.check_refused("NOT_FOUND", s.drain_to_error(op, **fields)[1] if s.language == "go"
+                    else s.driver.ask(op, **fields))
+
+
 @scenario
 def a_subscription_delivers_writes_and_deletions(s):
     begin(s)
@@ -51,7 +58,7 @@ def a_subscription_has_begun_when_its_call_returns(s):
     version = s.put(s.key)
     assert s.take(1)[0].complete_to < version, "the subscription begins after the write"
     same([change.key for change in changes(s, 1)], [s.key])
-    s.refused("NOT_FOUND", "subscribe", prefix=s.prefix, collection="missing")
+    check_cannot_begin(s, "subscribe", prefix=s.prefix)
 
 
 @scenario

@@ -6,6 +6,7 @@ import zlib
 from tests.clients import faults
 from tests.clients.driver import result_of
 from tests.clients.faults import after, broken, preceded
+from tests.clients.scenarios.changes import check_cannot_begin
 from tests.clients.scene import same, scenario
 from tests.clients.servers import PARTITIONS
 
@@ -175,8 +176,7 @@ def a_read_from_the_end_has_begun_in_all_partitions_when_its_call_returns(s):
     same(places_of(s.take(2)), [(1, 1), (3, 0)])
     append(s, 0, partition=2)
     same(places_of(s.take(1)), [(2, 0)])
-    s.refused("NOT_FOUND", "log_read", from_end=True, follow=True, collection="missing",
-              stream=s.key)
+    check_cannot_begin(s, "log_read", from_end=True, follow=True, stream=s.key)
 
 
 @scenario
