@@ -334,6 +334,7 @@ class CollectionFill {
     for (const LostRange& lost : ranges_) {
       kv::v1::ScanRequest scan;
       scan.set_collection(name_);
+      scan.set_each_page(true);  // Each row is judged alone.
       scan.set_start(std::string(UserKeyOf(lost.range().start_key())));
       if (lost.range().end_key().size() > kKeyPrefixBytes)
         scan.set_end(std::string(UserKeyOf(lost.range().end_key())));
@@ -443,6 +444,7 @@ class CollectionFill {
     }
     present_ = found->collection().options();
     *request.mutable_options() = is_final ? FinalOptions() : OptionsWhileFilling();
+    request.set_allow_deletion(is_final);  // The levels get back the times that they had before.
     return admin_.UpdateCollection(request).status();
   }
 

@@ -116,7 +116,7 @@ class LogCopier final : public ItemCopier {
     Event event;
     event.set_partition(partition.partition());
     absl::Status status;
-    status.Update(log_.Read(request, [&](const log::v1::ReadResponse& page) {
+    status.Update(log_.ReadPartition(request, [&](const log::v1::ReadResponse& page) {
       for (const log::v1::Batch& batch : page.batches()) {
         *event.mutable_batch() = batch;
         status.Update(add(event));

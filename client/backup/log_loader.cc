@@ -90,11 +90,13 @@ absl::Status LogLoader::CheckRestored(const Record& record, uint64_t offset) {
   request.set_limit(1);
   request.set_skip_trimmed(true);
   bool is_new = false;
-  absl::Status status = cluster_->log.Read(request, [&](const log::v1::ReadResponse& page) {
-    for (const log::v1::Batch& batch : page.batches())
-      is_new |= batch.first_offset() <= offset && batch.time_ms() > MsOfVersion(record.version());
-    return true;
-  });
+  absl::Status status =
+      cluster_->log.ReadPartition(request, [&](const log::v1::ReadResponse& page) {
+        for (const log::v1::Batch& batch : page.batches())
+          is_new |=
+              batch.first_offset() <= offset && batch.time_ms() > MsOfVersion(record.version());
+        return true;
+      });
   if (!is_new) return status;
   return absl::FailedPreconditionError(absl::StrCat(
       "a producer has taken saved offsets of the stream '", absl::CEscape(record.key()), "' of ",

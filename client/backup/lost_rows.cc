@@ -139,10 +139,11 @@ absl::StatusOr<bool> LostRows::HasNewRecords(const std::string& stream, uint32_t
   request.set_from_time_ms(MsOfVersion(lost_at_));
   request.set_limit(1);
   bool found = false;
-  const absl::Status status = log_.Read(request, [&found](const log::v1::ReadResponse& page) {
-    found = !page.batches().empty();
-    return !found;
-  });
+  const absl::Status status =
+      log_.ReadPartition(request, [&found](const log::v1::ReadResponse& page) {
+        found = !page.batches().empty();
+        return !found;
+      });
   if (!status.ok()) return status;
   return found;
 }

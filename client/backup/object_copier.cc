@@ -142,22 +142,24 @@ class ObjectCopier final : public ItemCopier {
     uint64_t total = 0;
     size_t used = 0;
     bool broken_off = false;
-    const auto put =
-        objects_.Put(request, [&](char* buffer, size_t size) -> absl::StatusOr<size_t> {
-          if (!HasBytes(*record)) {
-            broken_off = total < info.size();
-            if (broken_off) return MalformedRecordError();
-            return size_t{0};
-          }
-          const size_t copied = (*record)->value().copy(buffer, size, used);
-          total += copied;
-          used += copied;
-          if (used == (*record)->value().size()) {
-            *record = next();
-            used = 0;
-          }
-          return copied;
-        });
+    const auto put = objects_.Put(request,
+                                  [&](char* buffer, size_t size) -> absl::StatusOr<size_t> {
+                                    if (!HasBytes(*record)) {
+                                      broken_off = total < info.size();
+                                      if (broken_off) return MalformedRecordError();
+                                      return size_t{0};
+                                    }
+                                    const size_t copied =
+                                        (*record)->value().copy(buffer, size, used);
+                                    total += copied;
+                                    used += copied;
+                                    if (used == (*record)->value().size()) {
+                                      *record = next();
+                                      used = 0;
+                                    }
+                                    return copied;
+                                  },
+                                  {/*allow_empty=*/info.size() == 0});
     // A backup of the formats 2 to 4 that broke off within an object has saved all of it again.
     if (broken_off && record->has_value() && (*record)->version() == head.version())
       return absl::OkStatus();

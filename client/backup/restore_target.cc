@@ -104,7 +104,7 @@ absl::Status RestoreTarget::CheckNoHistory() const {
                    "' is empty, but its history has writes that the restore would destroy; restore "
                    "it under another name with --collection and --into, or give the history up "
                    "with `rasputin collection update ",
-                   name_, " --history 0`"));
+                   name_, " --history 0 --yes`"));
 }
 
 absl::Status RestoreTarget::CheckEmpty() {
@@ -144,6 +144,7 @@ absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {
   kv::v1::ScanRequest scan;
   scan.set_collection(api::ServedName(collection_));
   scan.set_limit(limit);
+  scan.set_each_page(true);  // A seal or the closing keeps the writers out wherever that matters.
   return cluster_->client.Count(scan);
 }
 
@@ -284,6 +285,8 @@ absl::Status RestoreTarget::SetOptions(const CollectionOptions& options) {
   admin::v1::UpdateCollectionRequest request;
   request.set_name(api::ServedName(collection_));
   *request.mutable_options() = options;
+  // The collection holds only what the backup has too, and the restore has said what will age out.
+  request.set_allow_deletion(true);
   const auto found = cluster_->admin.GetCollection(name_);
   if (!found.ok()) return found.status();
   if (found->collection().id() == collection_.id()) {

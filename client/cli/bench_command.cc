@@ -274,6 +274,15 @@ int Bench(const Context& given) {
     context.Note(absl::StrCat("the result could not be written to ", path));
     return kRefused;
   }
+  // Some errors are a result of the measurement, but a loop without any success has measured
+  // nothing.
+  for (const BenchRow& row : *rows) {
+    for (const Measurement& round : row.rounds) {
+      if (round.loop.operations != 0 || round.loop.errors == 0) continue;
+      context.Note("all operations of a loop have failed: " + round.loop.first_error);
+      return kRefused;
+    }
+  }
   return kDone;
 }
 

@@ -95,6 +95,7 @@ rasputin::client::Streams StandardStreams() {
   streams.out_pipe =
       fstat(STDOUT_FILENO, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode));
   if (fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode)) {
+    streams.in_file = true;
     streams.in_bytes = static_cast<uint64_t>(file.st_size);
   }
   streams.out_escapes = streams.out_terminal && Variable("TERM") != "dumb";

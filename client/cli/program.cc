@@ -60,6 +60,7 @@
 #include "client/cli/syntax/command_table.h"
 #include "client/cli/syntax/completion.h"
 #include "client/cli/syntax/dashes.h"
+#include "client/cli/syntax/flag_pairs.h"
 #include "client/output/output.h"
 #include "client/route/host_port.h"
 #include "client/tls/credentials.h"
@@ -433,6 +434,10 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   absl::StatusOr<CommandLine> line = CommandLine::Parse(Commands(), arguments);
   if (!line.ok()) return context.FailUsage(line.status());
   context.line = *std::move(line);
+  if (context.line.Has("version") && !context.line.help && context.line.topic != "version") {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "--version shows the version of this program, and runs no command: leave out one of them"));
+  }
   if (context.line.Has("version") || (!context.line.help && context.line.topic == "version")) {
     *streams.out << "rasputin " << api::Version() << " (commit " << api::Commit()
                  << "; reads formats: API v1, rows as jsonl and csv, backup 1 to "
@@ -446,6 +451,7 @@ int RunProgram(const std::vector<std::string>& arguments, const std::string& end
   }
   absl::Status prepared = CheckNoToken(context.line);
   prepared.Update(CheckDashes(Commands(), context.line));
+  prepared.Update(CheckFlagPairs(context.line));
   prepared.Update(CheckSelection(context.line));
   prepared.Update(Prepare(endpoints, &context));
   prepared.Update(PrepareCredentials(defaults, &context));

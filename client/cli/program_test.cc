@@ -264,7 +264,7 @@ TEST_F(ProgramTest, RemovesAPrefixOnlyIfToldThatItIsMeant) {
   for (const char* key : {"a", "b1", "b2", "c"}) server_.Put(key, "v");
   const Outcome refused = Rasputin({"kv", "del", "--prefix", "b"});
   EXPECT_EQ(refused.code, 2);
-  EXPECT_THAT(refused.err, HasSubstr("add --yes"));
+  EXPECT_THAT(refused.err, HasSubstr("2 keys of collection default for good; add --yes"));
   EXPECT_EQ(Rasputin({"kv", "del", "--prefix", "b", "--dry-run"}).out, "2 keys would be removed\n");
   EXPECT_EQ(server_.Value("b1"), "v");
   EXPECT_EQ(RasputinJson({"kv", "del", "--prefix", "b", "--yes"})["keys_removed"], 2);
@@ -291,7 +291,7 @@ TEST_F(ProgramTest, AsksOnATerminalBeforeItRemovesAPrefix) {
     streams.in_terminal = true;
     const bool yes = answer[0] == 'y';
     EXPECT_EQ(RunProgram({"kv", "del", "--prefix", "b"}, server_.address(), streams), yes ? 0 : 1);
-    EXPECT_THAT(err.str(), HasSubstr("remove 1 keys of collection default for good?"));
+    EXPECT_THAT(err.str(), HasSubstr("remove 1 key of collection default for good?"));
     EXPECT_EQ(server_.Value("b1"), yes ? "" : "v");
   }
 }
@@ -535,10 +535,10 @@ TEST_F(ProgramTest, SaysPlainlyThatANodeIsTooOld) {
   server_.Fail("ListProblems", Failure(12, v1::ERROR_REASON_UNSPECIFIED));
   const Outcome doctor = Rasputin({"doctor", "--output=json"});
   EXPECT_EQ(doctor.code, 3);
-  EXPECT_THAT(doctor.out, HasSubstr("needs at least version 0.5.0"));
+  EXPECT_THAT(doctor.out, HasSubstr("needs at least version 0.6.0"));
   const Outcome heat = Rasputin({"top", "--heatmap"});
   EXPECT_EQ(heat.code, 4);
-  EXPECT_THAT(heat.err, HasSubstr("needs at least version 0.5.0"));
+  EXPECT_THAT(heat.err, HasSubstr("needs at least version 0.6.0"));
 }
 
 TEST_F(ProgramTest, AHoldSucceedsOnlyIfSomeStoreSavesIt) {

@@ -39,6 +39,7 @@ DataCall ScanCall(const DataQuestion& question) {
   request.set_start(std::max(question.name, question.start));
   request.set_end(question.single ? LeastKeyAbove(question.name) : KeyBeyond(question.name));
   request.set_limit(kDataRowsMax + 1);
+  request.set_each_page(true);  // Looking at a page must not make the cluster keep old values.
   return Encode(kDataScanPath, question, request);
 }
 

@@ -44,7 +44,7 @@ func firstLevels() string {
 // update changes options of the collection. Shorter times to keep begin a roll-up.
 func (c *collection) update(flags ...string) {
 	if !*control && has("roll-ups") {
-		must(command(append([]string{"collection", "update", c.name}, flags...)...))
+		must(command(append([]string{"collection", "update", c.name, "--yes"}, flags...)...))
 	}
 }
 

@@ -150,7 +150,7 @@ class AllTypesTest(unittest.TestCase):
                 f"--levels={first}:0:1,{2 * level.levels[0].interval_ms}ms:0:1")
         caller.ok("TimeseriesService/Record", collection="ageing", replace=True,
                   cells=scan("metrics"))
-        self.do(cluster, "collection", "update", "ageing",
+        self.do(cluster, "collection", "update", "ageing", "--yes",
                 f"--levels={first}:{first}:1,{2 * level.levels[0].interval_ms}ms:0:1")
         until(lambda: all(cell.level == 1 for cell in scan("ageing")), cluster.log_tails)
         self.assertEqual(packed("ageing"), {SAMPLED.decode()} if before[1] else set())

@@ -61,7 +61,7 @@ class DrawTest(unittest.TestCase):
     def test_every_option_of_a_collection_is_drawn(self):
         known = {name for verb in ("create", "update") for name in re.findall(
             r"^  --([a-z-]+)", help_of("collection", verb).split("Flags of every")[0], re.M)}
-        self.assertEqual(known, {name for work in WORKS for name in work.options},
+        self.assertEqual(known - {"yes"}, {name for work in WORKS for name in work.options},
                          "list a new option in options.py")
 
     def test_every_kind_is_drawn_and_left_out_by_most_seeds(self):

@@ -112,7 +112,7 @@ def copy_keyspace(scene: Scene) -> None:
             cluster.ask("etcd import", copy, "--without-users", "--from", url,
                         *tls * cluster.shape.tls)
             cluster.ask("etcd export", copy, pathlib.Path(cluster.folder, copy))
-            cluster.ask("etcd delete", copy, "key/")
+            cluster.ask("etcd delete", copy, "key/", "--yes")
 
 
 @contextlib.contextmanager
@@ -182,7 +182,7 @@ def update(scene: Scene) -> None:
     options = draw_options(scene.dice, cluster.shape, load.type, False, load.shunned_options)
     load.options.update(options)
     with cluster.record.judging(scene.name):
-        cluster.insist("collection update", load.collection, *flags_of(options))
+        cluster.insist("collection update", load.collection, "--yes", *flags_of(options))
 
 
 def lower_quota(scene: Scene) -> None:

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +14,7 @@
 #include "client/backup/fill.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
+#include "client/cli/context/question.h"
 #include "client/cli/context/time_flags.h"
 
 namespace rasputin::client {
@@ -67,10 +69,13 @@ int BackupsForget(const Context& context) {
     return context.FailUsage(
         absl::InvalidArgumentError("NAME must be one that `rasputin backups ls` shows"));
   }
-  if (backup::IsNoteOfFill(name) && !context.line.Has("yes")) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        "without this note, a repeat of that `restore --lost` would bring deleted keys back: "
-        "delete its LOST.json, and say --yes"));
+  if (backup::IsNoteOfFill(name)) {
+    const std::optional<int> refused = Confirm(context, [] {
+      return Loss{
+          "forget the note that keeps a repeat of that `restore --lost` from bringing deleted keys "
+          "back (delete its LOST.json first)"};
+    });
+    if (refused.has_value()) return *refused;
   }
   const auto found = backup::BackupClient(context.options).Forget(name);
   if (!found.ok()) return context.Fail(found.status(), /*mutation=*/true);

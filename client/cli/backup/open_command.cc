@@ -2,6 +2,7 @@
 //
 // It is the way out of a restore that cannot be finished, and for a lost keyspace without a backup.
 
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -16,6 +17,7 @@
 #include "client/backup/restore.h"
 #include "client/cli/backup/backup_commands.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/question.h"
 
 namespace rasputin::client {
 namespace {
@@ -40,6 +42,7 @@ absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collect
     admin::v1::UpdateCollectionRequest update;
     update.set_name(api::ServedName(collection));
     *update.mutable_options() = backup::OptionsAfterFill(collection.options());
+    update.set_allow_deletion(true);  // The levels get back the times that they had before.
     return cluster->admin.UpdateCollection(update).status();
   }
   if (collection.type() != type::v1::COLLECTION_TYPE_KV || collection.closed_by() != 0 ||
@@ -74,12 +77,12 @@ absl::Status OpenAsItIs(const ClientOptions& options, const std::string& name) {
 
 int CollectionOpen(const Context& context) {
   const std::string name = context.line.Operand(0);
-  if (!context.line.Has("yes")) {
-    return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
-        name,
-        " may lack data, options and passwords that a restore would bring, and no `restore "
-        "--lost` can fill a time series afterwards: say --yes")));
-  }
+  const std::optional<int> refused = Confirm(context, [&] {
+    return Loss{absl::StrCat("open ", name,
+                             " without the data, options and passwords that a restore may still "
+                             "bring, after which no `restore --lost` can fill a time series")};
+  });
+  if (refused.has_value()) return *refused;
   if (absl::Status status = OpenAsItIs(context.options, name); !status.ok())
     return context.Fail(status, /*mutation=*/true);
   context.Write({{"name", name}}, absl::StrCat("collection ", name, " is open\n"));

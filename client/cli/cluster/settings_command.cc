@@ -26,7 +26,7 @@ int ClusterSettings(const Context& context) {
   const std::string name = context.line.Operand(0);
   const std::string value = context.line.Operand(1);
   const bool resets = context.line.Has("reset");
-  if (name.empty() ? resets : resets != value.empty()) {
+  if (name.empty() ? resets || !context.line.operands().empty() : resets != value.empty()) {
     return context.FailUsage(absl::InvalidArgumentError(
         "give NAME with either VALUE or --reset, or nothing for the list"));
   }

@@ -8,6 +8,7 @@
 #include <future>
 #include <limits>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -23,9 +24,11 @@
 #include "client/auth.h"
 #include "client/backup/keyspace_client.h"
 #include "client/cli/collections/collection_flags.h"
+#include "client/cli/collections/collection_losses.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/placement_labels.h"
+#include "client/cli/context/question.h"
 #include "client/cli/context/time_flags.h"
 #include "client/output/output.h"
 #include "client/status.h"
@@ -309,6 +312,12 @@ int CollectionUpdate(const Context& context) {
                                       "end: repeat the restore with --without-retention instead"),
         false);
   }
+  if (UpdateDeletes(now->collection().options(), wanted)) {
+    const auto measure = [&] { return LossOfUpdate(context, now->collection(), wanted); };
+    if (const std::optional<int> refused = Confirm(context, measure)) return *refused;
+    if (context.line.Has("yes")) context.Note("this will " + measure().what);
+    request.set_allow_deletion(true);
+  }
   const auto response = admin.UpdateCollection(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   NoteIfNoStoreIsPreferred(context, response->collection());
@@ -317,10 +326,9 @@ int CollectionUpdate(const Context& context) {
 
 int CollectionDrop(const Context& context) {
   const std::string name = context.line.Operand(0);
-  if (!context.line.Has("yes")) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        absl::StrCat("this removes all keys of ", name, " for good: say --yes")));
-  }
+  if (const std::optional<int> refused =
+          Confirm(context, [&] { return LossOfDrop(context, name); }))
+    return *refused;
   const auto response = Admin(context.options).DropCollection(name);
   if (ReasonOf(response.status()) == v1::ERROR_REASON_NOT_LEADER) {
     return context.Fail(
@@ -365,10 +373,15 @@ int CollectionHolds(const Context& context) {
 
 int CollectionEndHolds(const Context& context) {
   const std::string name = context.line.Operand(0);
-  if (!context.line.Has("yes")) {
-    return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
-        "this may break off the snapshots, subscriptions and backups of ", name, ": say --yes")));
-  }
+  const std::optional<int> refused = Confirm(context, [&] {
+    const auto listed = Admin(context.options).ListHolds(name);
+    const absl::StatusOr<uint64_t> count =
+        listed.ok() ? absl::StatusOr<uint64_t>(listed->holds_size()) : listed.status();
+    return Loss{absl::StrCat("end ", CountedIfKnown(count, "hold"), " of collection ", name,
+                             ", which may break off its snapshots, subscriptions and backups"),
+                count.status()};
+  });
+  if (refused.has_value()) return *refused;
   const auto ended = Admin(context.options).EndHolds(name);
   if (!ended.ok()) return context.Fail(ended.status(), true);
   const auto count = static_cast<uint64_t>(ended->holds_size());

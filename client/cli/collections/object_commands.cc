@@ -292,11 +292,21 @@ int PutFromFile(const Context& context, const object::v1::PutRequest& request,
     return static_cast<size_t>(in.gcount());
   };
   Objects objects(context.options);
-  const auto response = is_input && size == 0
-                            ? objects.Put(request, read)
-                            : objects.PutFile(request, is_input ? STDIN_FILENO : file.fd(), show);
+  // A user who names /dev/null means it, but standard input is also that by accident.
+  const SourceOptions source = {context.line.Has("allow-empty") || path == "/dev/null"};
+  const auto response =
+      is_input && !context.streams.in_file
+          ? objects.Put(request, read, source)
+          : objects.PutFile(request, is_input ? STDIN_FILENO : file.fd(), show, source);
   progress.End();
   if (in.bad()) return context.FailUsage(response.status());
+  if (absl::IsFailedPrecondition(response.status()) &&
+      absl::StrContains(response.status().message(), "allow_empty")) {
+    context.Note(
+        "the input gave no byte, so nothing was changed: check the program that writes it, or add "
+        "--allow-empty to store an empty object");
+    return kRefused;
+  }
   if (!response.ok()) return context.Fail(response.status(), true);
   Json json = NameJson(request.name());
   if (response->success()) {
@@ -342,7 +352,8 @@ int ObjectPut(const Context& context) {
         "for the top; note that NAME comes first, and the files follow");
   }
   arguments.Check(CheckSourcesDiffer(paths));
-  const TreeOperands operands = arguments.Tree(paths, name, {"expect-version", "size"});
+  const TreeOperands operands =
+      arguments.Tree(paths, name, {"expect-version", "size", "allow-empty"});
   if (!arguments.status().ok()) return context.FailUsage(arguments.status());
   return PutTree(context, request, operands);
 }
@@ -403,11 +414,8 @@ int ObjectRm(const Context& context) {
   auto request = arguments.NewRequest<object::v1::DeleteRequest>();
   request.set_expected_version(arguments.Number("expect-version", 1));
   std::vector<std::string> names;
-  while (names.size() < context.line.operands().size()) {
+  while (names.size() < context.line.operands().size())
     names.push_back(arguments.Name(names.size()));
-    if (names.back().empty() && !context.line.Has("yes") && !context.line.Has("dry-run"))
-      arguments.Refuse("the empty NAME stands for all objects of the collection: add --yes");
-  }
   const bool is_tree = names.size() > 1 || arguments.AsksForTree();
   TreeOperands operands;
   if (is_tree) operands = arguments.Tree(names, "", {"expect-version"});

@@ -3,13 +3,18 @@
 #include "client/cli/collections/object_trees.h"
 
 #include <functional>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/amounts.h"
 #include "client/cli/collections/file_download.h"
 #include "client/cli/collections/object_paths.h"
 #include "client/cli/collections/target_file.h"
 #include "client/cli/collections/transfer_pool.h"
+#include "client/cli/context/progress.h"
+#include "client/cli/context/question.h"
 #include "client/objects.h"
 
 namespace rasputin::client {
@@ -97,6 +102,37 @@ absl::Status CheckPlace(const object::v1::ObjectInfo& info, const std::string& p
       "another object has the name of its folder; get that folder to another place");
 }
 
+// Counts the objects with these names, and those in the folders of these names.
+Loss LossOfFolders(const Context& context, const std::vector<std::string>& names,
+                   Objects* objects) {
+  Progress progress(context, "objects counted");
+  const std::string collection = context.line.Text("collection");
+  uint64_t count = 0;
+  uint64_t bytes = 0;
+  const auto add = [&](const object::v1::ObjectInfo& info) {
+    progress.Show(++count);
+    bytes += info.size();
+    return true;
+  };
+  absl::Status status;
+  for (size_t i = 0; i < names.size() && status.ok(); ++i) {
+    object::v1::ListRequest list;
+    list.set_collection(collection);
+    list.set_prefix(AsFolder(names[i]));
+    status = objects->List(list, add);
+    if (!status.ok() || names[i] == list.prefix()) continue;
+    object::v1::StatRequest stat;
+    stat.set_collection(collection);
+    stat.set_name(names[i]);
+    if (const auto own = objects->Stat(stat); own.ok() && own->has_info()) add(own->info());
+  }
+  const std::string amount =
+      absl::StrCat(Counted(count, "object"), " (", api::SizeText(static_cast<double>(bytes)), ")");
+  return {absl::StrCat("remove ", status.ok() ? amount : "the objects", " of collection ",
+                       collection, " for good"),
+          status};
+}
+
 }  // namespace
 
 int GetTree(const Context& context, const object::v1::GetRequest& request,
@@ -136,6 +172,10 @@ int GetTree(const Context& context, const object::v1::GetRequest& request,
 int RemoveTree(const Context& context, const object::v1::DeleteRequest& request,
                const TreeOperands& operands) {
   Objects objects(context.options);
+  if (context.line.Has("recursive") && !context.line.Has("dry-run")) {
+    const auto measure = [&] { return LossOfFolders(context, operands.sources, &objects); };
+    if (const std::optional<int> refused = Confirm(context, measure)) return *refused;
+  }
   TransferPool pool(context, TransferPool::kRemove, operands.parallel);
   const bool lists = context.line.Has("recursive") || context.line.Has("dry-run");
   const auto add = [&](const std::string& name) {

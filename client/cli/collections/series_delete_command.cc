@@ -3,6 +3,7 @@
 #include "client/cli/collections/series_delete_command.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -72,27 +73,22 @@ int MetricsDelete(const Context& context) {
   request.set_collection(context.line.Text("collection"));
   request.set_metric(context.line.Operand(0));
   *request.mutable_conditions() = *std::move(conditions);
-  const bool dry_run = context.line.Has("dry-run");
-  const bool asks = !dry_run && !context.line.Has("yes");
-  if (asks && !MayAsk(context)) {
-    return context.FailUsage(absl::InvalidArgumentError(
-        "this deletes the series with all their values, for good: add --yes, or --dry-run to count "
-        "them first"));
+  request.set_dry_run(true);
+  if (context.line.Has("dry-run")) {
+    const absl::StatusOr<DeleteSeriesResponse> found = DeleteWithProgress(context, request, 0);
+    return found.ok() ? ReportDeletion(context, *found, /*dry_run=*/true)
+                      : context.Fail(found.status(), false);
   }
   uint64_t total = 0;
-  if (dry_run || asks) {
-    request.set_dry_run(true);
+  const std::optional<int> refused = Confirm(context, [&] {
     const absl::StatusOr<DeleteSeriesResponse> found = DeleteWithProgress(context, request, 0);
-    if (!found.ok()) return context.Fail(found.status(), false);
-    total = found->series();
-    if (dry_run || total == 0) return ReportDeletion(context, *found, dry_run);
-    if (!UserAgrees(context, absl::StrCat("delete ", total, " series of ",
-                                          Show(request.metric(), /*hex=*/false), " in collection ",
-                                          request.collection(), " for good?"))) {
-      context.Note("nothing was deleted");
-      return kNo;
-    }
-  }
+    if (found.ok()) total = found->series();
+    return Loss{absl::StrCat("delete ", found.ok() ? absl::StrCat(total) : "the", " series of ",
+                             Show(request.metric(), /*hex=*/false), " in collection ",
+                             request.collection(), " with all their values, for good"),
+                found.status()};
+  });
+  if (refused.has_value()) return *refused;
   request.set_dry_run(false);
   const absl::StatusOr<DeleteSeriesResponse> deleted = DeleteWithProgress(context, request, total);
   if (!deleted.ok()) return context.Fail(deleted.status(), true);

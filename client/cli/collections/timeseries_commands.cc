@@ -111,6 +111,8 @@ absl::StatusOr<RecordRequest> RecordRequestOf(const Context& context) {
   const absl::StatusOr<uint64_t> time_ms = TimeFlag(line, "time");
   if (!time_ms.ok()) return time_ms.status();
   cell.set_time_ms(*time_ms);
+  if (line.Has("encoding") && line.Operand(1) != "-")
+    return absl::InvalidArgumentError("--encoding is for standard input: give the VALUE '-'");
   api::ValueCounter values;
   const absl::Status read =
       line.Operand(1) == "-" ? ReadValues(context, &values) : AddValue(line.Operand(1), &values);

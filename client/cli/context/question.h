@@ -1,34 +1,38 @@
-// Asks the user on a terminal before a command deletes much.
+// Gets the user's consent before a command removes much data.
 //
-// Without a terminal, such a command needs --yes. The functions are not thread-safe.
+// The user gives --yes, or answers on a terminal. Every command that chooses its victims by a
+// prefix, an age or a collection goes through here. The functions are not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CLI_CONTEXT_QUESTION_H_
 #define RASPUTIN_CLIENT_CLI_CONTEXT_QUESTION_H_
 
-#include <istream>
-#include <ostream>
+#include <cstdint>
+#include <functional>
+#include <optional>
 #include <string>
 
-#include "absl/strings/ascii.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "client/cli/context/context.h"
-#include "client/cli/context/line_reader.h"
-#include "client/cli/context/text_input.h"
 
 namespace rasputin::client {
+
+// What a command is about to do.
+struct Loss {
+  std::string what;          // It follows "this would", as in "remove 20 keys of c for good".
+  absl::Status uncounted{};  // This error is the reason why `what` lacks the amount.
+};
 
 inline bool MayAsk(const Context& context) {
   return context.streams.in_terminal && context.streams.terminal;
 }
 
-// Returns whether the user answers yes.
-inline bool UserAgrees(const Context& context, const std::string& question) {
-  *context.streams.err << "rasputin: " << question << " [y/N] " << std::flush;
-  std::string answer;
-  const auto typed = TextInput::Open(context.streams.in, "");
-  if (typed.ok()) LineReader(typed->get(), /*bytes_max=*/1024).Next(&answer);
-  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
-  return answer == "y" || answer == "yes";
-}
+// Returns "20 keys", or "the keys" if they could not be counted.
+std::string CountedIfKnown(const absl::StatusOr<uint64_t>& count, const std::string& noun);
+
+// Returns nothing if the command may go on, and otherwise its exit code. `measure` may take long,
+// so it is not called if the user has given --yes.
+std::optional<int> Confirm(const Context& context, const std::function<Loss()>& measure);
 
 }  // namespace rasputin::client
 

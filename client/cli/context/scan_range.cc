@@ -3,18 +3,23 @@
 #include "client/cli/context/scan_range.h"
 
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/cli/context/time_flags.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 
 absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line) {
-  if (line.Has("at") + line.Has("stale") + line.Has("snapshot") + line.Has("read-index") > 1) {
-    return absl::InvalidArgumentError(
-        "give at most one of --at, --stale, --snapshot and --read-index");
+  std::vector<std::string> given;
+  for (const char* flag : {"at", "stale", "snapshot", "each-page", "read-index"}) {
+    if (line.Has(flag)) given.push_back(absl::StrCat("--", flag));
   }
+  if (given.size() > 1)
+    return absl::InvalidArgumentError("give at most one of " + absl::StrJoin(given, " and "));
   const absl::StatusOr<uint64_t> at = VersionFlag(line, "at", Context::NowMs());
   if (!at.ok()) return at.status();
   const absl::StatusOr<uint64_t> staleness = MillisecondsFlag(line, "stale");
@@ -56,17 +61,30 @@ absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context) {
   request.set_staleness_max_ms(state->staleness_max_ms);
   request.set_at_least_version(state->at_least_version);
   request.set_snapshot(line.Has("snapshot") || (line.Has("at") && state->at == 0));
+  request.set_each_page(line.Has("each-page"));
   request.set_collection(line.Text("collection"));
   request.set_start(*std::move(start));
   request.set_end(*std::move(end));
   return request;
 }
 
-std::string HowToGoOn(uint64_t rows) {
+int FailScan(const Context& context, const absl::Status& error) {
+  const int code = context.Fail(error, false);
+  if (HistoryIsGone(error) && !context.line.Has("at")) {
+    context.Note(
+        "the cluster no longer keeps the moment of this scan: run it again, or add --each-page if "
+        "the rows need not be of one moment");
+  }
+  return code;
+}
+
+std::string HowToGoOn(uint64_t rows, bool reverse) {
   if (rows == 0) return "nothing was written";
   return absl::StrCat("it broke off after ", rows,
-                      " rows, and the output is incomplete; to go on from there, run it again with "
-                      "the last key as START (that row comes once more)");
+                      " rows, and the output is incomplete; to get the rest as of a later moment, "
+                      "run it again with ",
+                      reverse ? "START, and the last key as END"
+                              : "the last key as START (that row comes once more)");
 }
 
 void NoteReadVersion(const Context& context, uint64_t read_version) {

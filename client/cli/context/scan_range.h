@@ -27,8 +27,10 @@ absl::StatusOr<ReadState> ReadStateOf(const CommandLine& line);
 // command that broke off goes on.
 absl::StatusOr<kv::v1::ScanRequest> ScanRangeOf(const Context& context);
 
+// Explains the error of a scan, and returns its exit code.
+int FailScan(const Context& context, const absl::Status& error);
 // What to do after `rows` rows, for people. No keys are named: the user has seen the last one.
-std::string HowToGoOn(uint64_t rows);
+std::string HowToGoOn(uint64_t rows, bool reverse = false);
 // Names the version of a scan with --snapshot or --stale on the error stream.
 void NoteReadVersion(const Context& context, uint64_t read_version);
 

@@ -36,6 +36,7 @@ struct Streams {
   bool out_escapes = false;  // `out` understands escape sequences.
   bool out_colours = false;
   bool out_utf8 = false;
+  bool in_file = false;   // `in` is a regular file.
   uint64_t in_bytes = 0;  // The size of `in` if it is a file, and otherwise 0.
   // These three give the present state, and are thread-safe.
   WindowSize (*out_size)() = [] { return WindowSize(); };

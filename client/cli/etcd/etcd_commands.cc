@@ -4,17 +4,46 @@
 
 #include <signal.h>
 
+#include <optional>
 #include <string>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/backup/keyspace_client.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"
+#include "client/cli/context/question.h"
 #include "client/etcd/export.h"
 #include "client/status.h"
 
 namespace rasputin::client {
+namespace {
+
+absl::StatusOr<uint64_t> CountKeyspacePrefix(const Context& context,
+                                             const backup::KeyspaceClient& target,
+                                             const std::string& prefix) {
+  if (prefix.empty()) {
+    const auto state = target.Describe();
+    if (!state.ok()) return state.status();
+    return state->keys();
+  }
+  Progress progress(context, "keys counted");
+  keyspace::v1::DumpRequest request;
+  request.set_resume_key(prefix);
+  uint64_t count = 0;
+  while (absl::StartsWith(request.resume_key(), prefix)) {
+    const auto page = target.DumpPage(request);
+    if (!page.ok()) return page.status();
+    for (const keyspace::v1::Key& key : page->keys()) {
+      if (absl::StartsWith(key.key(), prefix)) progress.Show(++count);
+    }
+    request.set_resume_key(page->resume_key());
+  }
+  return count;
+}
+
+}  // namespace
 
 int FailTransfer(const Context& context, const absl::Status& error, bool mutation) {
   const bool own =
@@ -62,11 +91,20 @@ int EtcdExport(const Context& context) {
 int EtcdDelete(const Context& context) {
   const auto prefix = BytesOf(context.line.Operand(1), context.hex(), "the prefix");
   if (!prefix.ok()) return context.FailUsage(prefix.status());
-  if (prefix->empty() && !context.line.Has("yes")) {
-    return context.FailUsage(
-        absl::InvalidArgumentError("an empty prefix deletes all keys; add --yes if you mean that"));
-  }
   const backup::KeyspaceClient target(context.options, context.line.Operand(0));
+  if (context.line.Has("dry-run")) {
+    const absl::StatusOr<uint64_t> count = CountKeyspacePrefix(context, target, *prefix);
+    if (!count.ok()) return context.Fail(count.status(), /*mutation=*/false);
+    return context.Print({{{"keys", *count}}, absl::StrCat(*count, " keys would be deleted\n")});
+  }
+  const std::optional<int> refused = Confirm(context, [&] {
+    const absl::StatusOr<uint64_t> count = CountKeyspacePrefix(context, target, *prefix);
+    return Loss{
+        absl::StrCat("delete ", CountedIfKnown(count, "key"), " of keyspace ", target.name(),
+                     prefix->empty() ? ", which are all that it has," : "", " for good"),
+        count.status()};
+  });
+  if (refused.has_value()) return *refused;
   Progress progress(context, "keys deleted");
   keyspace::v1::DeletePrefixRequest request;
   request.set_prefix(*prefix);

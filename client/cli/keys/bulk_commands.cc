@@ -2,6 +2,8 @@
 
 #include "client/cli/keys/bulk_commands.h"
 
+#include <algorithm>
+#include <chrono>
 #include <fstream>
 #include <optional>
 #include <string>
@@ -17,9 +19,12 @@
 #include "client/cli/context/question.h"
 #include "client/cli/context/scan_range.h"
 #include "client/cli/context/text_input.h"
+#include "client/cli/keys/import_report.h"
+#include "client/cli/keys/repeated_keys.h"
 #include "client/cli/keys/row_input.h"
 #include "client/cli/keys/row_lives.h"
 #include "client/cli/keys/row_output.h"
+#include "client/versions.h"
 
 namespace rasputin::client {
 namespace {
@@ -36,6 +41,27 @@ std::string AdviceAfter(const absl::Status& status) {
   return absl::StrCat(barred ? "once you have access, " : "", "run the same command again");
 }
 
+// Expiries go by the cluster's clock. This machine's stands in for a user who may not read.
+uint64_t ClusterTimeMs(const Context& context, Client* client, const std::string& key) {
+  txn::v1::SnapshotRequest request;
+  txn::v1::Interval* interval = request.add_intervals();
+  interval->set_collection(context.line.Text("collection"));
+  interval->set_start(key);
+  interval->set_end(key + '\0');
+  request.set_hold_ms(1);
+  const auto snapshot = client->Snapshot(request);
+  return snapshot.ok() ? MsOfVersion(snapshot->version()) : Context::NowMs();
+}
+
+RowLives::Options LivesOptionsOf(const CommandLine& line) {
+  RowLives::Options options;
+  options.keeps_expiry = !line.Has("without-expiry");
+  options.writes_leased = line.Has("with-leased-keys");
+  options.demands_lives = line.Has("keep-expiry");
+  options.knows_leases = line.Text("key-column") == "key";
+  return options;
+}
+
 // The rows of one run of `kv import`.
 class Import {
  public:
@@ -44,53 +70,69 @@ class Import {
         client_(context.options),
         writer_(&client_, BulkOptionsOf(context)),
         progress_(context, "rows read"),
-        lives_(context.line.Has("keep-expiry")) {}
+        lives_(LivesOptionsOf(context.line), [this](const std::string& key) { return NowMs(key); }),
+        report_(&context) {}
 
   // `file_bytes` is 0 unless the text comes from `file`, and that has a size.
   int Run(RowInput* rows, const TextInput& text, std::streambuf* file, uint64_t file_bytes) {
     absl::Status status;
     InputRow row;
-    while (status.ok() && MayGoOn()) {
+    for (uint64_t read = 0; status.ok() && report_.MayGoOn();) {
       const absl::StatusOr<bool> more = rows->Next(&row);
       if (!more.ok()) {
-        Leave(rows->line(), more.status());
-        cannot_go_on_ = absl::IsFailedPrecondition(more.status());
+        report_.AddWrong(rows->line(), more.status());
         continue;
       }
       if (!*more) break;
       status = Write(&row, rows->line());
-      progress_.Show(rows_);
+      progress_.Show(++read);
       if (file_bytes != 0 && context_.streams.terminal) {
         const std::streamoff offset = file->pubseekoff(0, std::ios::cur, std::ios::in);
         progress_.ShowShare(static_cast<double>(offset) / static_cast<double>(file_bytes));
       }
     }
-    if (status.ok()) status = writer_.Finish();
+    if (status.ok()) status = SettleRepeats();
+    status.Update(writer_.Finish());
     TakeRefusals();
     progress_.End();
     for (const std::string& remark : rows->Remarks()) context_.Note(remark);
-    for (const std::string& remark : lives_.Remarks()) context_.Note(remark);
-    return Conclude(status, text.failed());
+    const int verdict = report_.Write(status.ok() ? rows_ : writer_.done(), status.ok());
+    if (!status.ok()) {
+      const int code = context_.Fail(status, false);
+      context_.Note(AdviceAfter(status) + ": rows that are there already are written anew");
+      return code;
+    }
+    if (!text.failed()) return verdict;
+    context_.Note("the input could not be read to its end; run the same command again");
+    return kRefused;
   }
 
  private:
-  bool MayGoOn() const { return bad_ == 0 || context_.line.Has("keep-going"); }
+  uint64_t NowMs(const std::string& key) {
+    if (cluster_ms_ == 0) {
+      cluster_ms_ = ClusterTimeMs(context_, &client_, key);
+      cluster_ms_at_ = std::chrono::steady_clock::now();
+    }
+    const auto passed = std::chrono::steady_clock::now() - cluster_ms_at_;
+    return cluster_ms_ + static_cast<uint64_t>(passed / std::chrono::milliseconds(1));
+  }
 
   absl::Status Write(InputRow* row, uint64_t line) {
+    kv::v1::BatchOperation operation;
     kv::v1::SetRequest checked;
-    checked.set_key(std::move(row->key));
+    checked.set_key(row->key);
     checked.set_value(std::move(row->value));
     absl::Status within = CheckLimits(SizesOf(checked), context_.options.limits);
     if (checked.key().empty()) within = absl::InvalidArgumentError("its key is empty");
-    if (!within.ok()) {
-      Leave(line, within);
+    const absl::StatusOr<RowLife> life = within.ok() ? lives_.Judge(*row) : within;
+    if (!life.ok()) {
+      report_.AddWrong(line, life.status());
       return absl::OkStatus();
     }
-    const auto life = lives_.Judge(*row, line, Context::NowMs());
-    if (!life.ok()) Leave(line, life.status());
-    if (!life.ok() || !life->has_value()) return absl::OkStatus();
-    kv::v1::BatchOperation operation;
-    operation.mutable_set()->set_expires_after_ms(**life);
+    report_.AddLife(*life, row->key, line);
+    seen_.Add(std::move(row->key), line, life->is_written());
+    if (!life->is_written()) return absl::OkStatus();
+    operation.mutable_set()->set_expires_after_ms(life->expires_after_ms);
     operation.mutable_set()->set_key(std::move(*checked.mutable_key()));
     operation.mutable_set()->set_value(std::move(*checked.mutable_value()));
     const absl::Status status = writer_.Add(std::move(operation), line);
@@ -99,42 +141,28 @@ class Import {
     return status;
   }
 
+  // The writer keeps the order of each key, so its last row wins. If that row was left out, the
+  // value of an earlier one must not stay.
+  absl::Status SettleRepeats() {
+    absl::Status status;
+    const absl::Status searched = seen_.ForEachRepeated([&](const RepeatedKeys::Repeat& repeat) {
+      report_.AddRepeat(repeat);
+      const uint64_t replaced = repeat.written - (repeat.last_is_written ? 1 : 0);
+      rows_ -= std::min(rows_, replaced);
+      if (repeat.last_is_written || replaced == 0 || !status.ok()) return;
+      kv::v1::BatchOperation operation;
+      operation.mutable_delete_()->set_key(repeat.key);
+      status = writer_.Add(std::move(operation), repeat.last_line);
+    });
+    if (!searched.ok()) report_.SetUnsearched(searched);
+    return status;
+  }
+
   void TakeRefusals() {
     for (const BulkWriter::Refusal& refusal : writer_.TakeRefusals()) {
-      --rows_;
-      Leave(refusal.tag, refusal.status);
+      rows_ -= std::min<uint64_t>(rows_, 1);
+      report_.AddWrong(refusal.tag, refusal.status);
     }
-  }
-
-  void Leave(uint64_t line, const absl::Status& why) {
-    ++bad_;
-    context_.Note(absl::StrCat("line ", line, ": ", why.message()));
-  }
-
-  int Conclude(const absl::Status& status, bool unreadable) const {
-    Json json;
-    json["rows_written"] = status.ok() ? rows_ : writer_.done();
-    json["lines_left_out"] = bad_;
-    lives_.AddCounts(&json);
-    context_.Write(json,
-                   absl::StrCat(status.ok() ? rows_ : writer_.done(), " rows written",
-                                bad_ == 0 ? "" : absl::StrCat(", ", bad_, " left out"), "\n"));
-    if (!status.ok()) {
-      const int code = context_.Fail(status, false);
-      context_.Note(AdviceAfter(status) + ": rows that are there already are written anew");
-      return code;
-    }
-    if (unreadable) {
-      context_.Note("the input could not be read to its end; run the same command again");
-      return kRefused;
-    }
-    if (bad_ == 0) return kDone;
-    if (!context_.line.Has("keep-going") && !cannot_go_on_) {
-      context_.Note(
-          "stopped there: correct the line and run the command again, or add --keep-going to leave "
-          "such lines out");
-    }
-    return kNo;
   }
 
   const Context& context_;
@@ -142,9 +170,11 @@ class Import {
   BulkWriter writer_;
   Progress progress_;
   RowLives lives_;
-  bool cannot_go_on_ = false;  // The rest of the input cannot be understood.
-  uint64_t rows_ = 0;          // Added, and not refused.
-  uint64_t bad_ = 0;
+  RepeatedKeys seen_;
+  ImportReport report_;
+  uint64_t rows_ = 0;        // These were added, and neither refused nor replaced.
+  uint64_t cluster_ms_ = 0;  // It is 0 until a row has an expiry.
+  std::chrono::steady_clock::time_point cluster_ms_at_;
 };
 
 absl::StatusOr<std::optional<char>> SeparatorOf(const Context& context) {
@@ -190,13 +220,16 @@ absl::StatusOr<RowInputOptions> RowInputOptionsOf(const Context& context) {
   return options;
 }
 
-// Counts what begins with the prefix. The number is worth something only if the status is OK.
-absl::Status Count(const Context& context, const kv::v1::ScanRequest& request, uint64_t* count) {
+absl::StatusOr<uint64_t> CountDoomedKeys(const Context& context,
+                                         const kv::v1::ScanRequest& request) {
   Progress progress(context, "keys counted");
-  return Client(context.options).Scan(request, [&](const kv::v1::KeyValue&) {
-    progress.Show(++*count);
+  uint64_t count = 0;
+  const absl::Status status = Client(context.options).Scan(request, [&](const kv::v1::KeyValue&) {
+    progress.Show(++count);
     return true;
   });
+  if (!status.ok()) return status;
+  return count;
 }
 
 // `total` is 0 if the keys were not counted.
@@ -247,9 +280,7 @@ int KvExport(const Context& context) {
   }
   RowOutput output(options, context.streams.out);
   Progress progress(context, "rows written", Progress::kItemsOfOutput);
-  uint64_t short_lived = 0;
   const auto write = [&](const kv::v1::KeyValue& row) {
-    if (row.expires() != 0 || row.lease_id() != 0) ++short_lived;
     if (!context.streams.out_terminal) progress.Show(output.rows() + 1);
     return output.Write(row);
   };
@@ -259,24 +290,12 @@ int KvExport(const Context& context) {
   progress.End();
   NoteReadVersion(context, version);
   if (!status.ok()) {
-    const int code = context.Fail(status, false);
+    const int code = FailScan(context, status);
     context.Note(HowToGoOn(output.rows()));
     return code;
   }
   if (!context.streams.out->good()) return kDone;
-  if (short_lived != 0 && *form != RowForm::kJsonLines) {
-    context.Note(absl::StrCat("CSV has no expiries or client leases, so an import makes ",
-                              short_lived,
-                              " of these keys permanent, even if they are held locks; use --format "
-                              "jsonl, and import it with --keep-expiry"));
-  }
-  if (request->snapshot() || request->at() != 0) {
-    context.Note(absl::StrCat(output.rows(), " rows written"));
-  } else {
-    context.Note(absl::StrCat(output.rows(),
-                              " rows written. They were read page by page, so the export may lack "
-                              "some changes that were made meanwhile"));
-  }
+  context.Note(absl::StrCat(output.rows(), " rows written"));
   return kDone;
 }
 
@@ -285,7 +304,7 @@ int KvImport(const Context& context) {
   if (!options.ok()) return context.FailUsage(options.status());
   const std::string path = context.line.Operand(0);
   const bool from_file = !path.empty() && path != "-";
-  if (!from_file && path.empty() && context.streams.in_terminal) {
+  if (path.empty() && (context.streams.in_terminal || !context.line.operands().empty())) {
     return context.FailUsage(
         absl::InvalidArgumentError("name a FILE, or send the rows to standard input"));
   }
@@ -323,32 +342,21 @@ int KvDelPrefix(const Context& context) {
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
   request->set_keys_only(true);
-  const bool only_count = context.line.Has("dry-run");
-  if (!only_count && !context.line.Has("yes")) {
-    if (!MayAsk(context)) {
-      return context.FailUsage(
-          absl::InvalidArgumentError("this removes every key with this prefix permanently: add "
-                                     "--yes, or --dry-run to count them first"));
-    }
-  } else if (!only_count) {
-    return RemoveAll(context, *request, 0);
+  // A snapshot would keep every deleted value, even on a full disk.
+  request->set_each_page(true);
+  absl::StatusOr<uint64_t> count = 0;
+  if (context.line.Has("dry-run")) {
+    count = CountDoomedKeys(context, *request);
+    if (!count.ok()) return context.Fail(count.status(), false);
+    return context.Print({{{"keys", *count}}, absl::StrCat(*count, " keys would be removed\n")});
   }
-  uint64_t count = 0;
-  const absl::Status counted = Count(context, *request, &count);
-  if (!counted.ok()) return context.Fail(counted, false);
-  if (only_count) {
-    Json json;
-    json["keys"] = count;
-    context.Write(json, absl::StrCat(count, " keys would be removed\n"));
-    return kDone;
-  }
-  if (count > 0 &&
-      !UserAgrees(context, absl::StrCat("remove ", count, " keys of collection ",
-                                        context.line.Text("collection"), " for good?"))) {
-    context.Note("nothing was removed");
-    return kNo;
-  }
-  return RemoveAll(context, *request, count);
+  const std::optional<int> refused = Confirm(context, [&] {
+    count = CountDoomedKeys(context, *request);
+    return Loss{absl::StrCat("remove ", CountedIfKnown(count, "key"), " of collection ",
+                             request->collection(), " for good"),
+                count.status()};
+  });
+  return refused.has_value() ? *refused : RemoveAll(context, *request, count.value_or(0));
 }
 
 }  // namespace rasputin::client

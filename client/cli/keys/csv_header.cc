@@ -86,6 +86,13 @@ absl::StatusOr<CsvHeader> HeaderOf(const RowInputOptions& options, char separato
     const bool leads = cell.quoted || cell.text.find_first_of(" \t") == 0;
     header.padded |= cell.padded && (leads || &cell != &record.cells.back());
   }
+  const auto place_of = [&header](const std::string& name) -> std::optional<size_t> {
+    const std::vector<size_t> places = PlacesOf(name, header.names);
+    return places.empty() ? std::nullopt : std::optional(places[0]);
+  };
+  header.expires = place_of("expires");
+  header.lease_id = place_of("lease_id");
+  header.is_of_export = place_of("version") && place_of("key_base64") && place_of("value_base64");
   absl::Status status = FindColumn(options.key_column, "key", header, &header.key);
   if (options.whole_row) FindColumn("value", "value", header, &header.value).IgnoreError();
   if (!options.whole_row) {
@@ -173,6 +180,7 @@ bool CsvHeader::ReadsRowsLike(const CsvHeader& other, const RowInputOptions& opt
   const auto in_same_place = [](const Column& a, const Column& b) {
     return a.text == b.text && a.base64 == b.base64;
   };
+  if (expires != other.expires || lease_id != other.lease_id) return false;
   if (!options.whole_row) return in_same_place(key, other.key) && in_same_place(value, other.value);
   for (size_t i = 0; i < std::min(names.size(), other.names.size()); ++i) {
     if (!absl::EqualsIgnoreCase(BareName(names[i]), BareName(other.names[i]))) return false;

@@ -43,6 +43,9 @@ struct CsvHeader {
   bool has_title = false;          // Lines with text stand above it.
   Column key;
   Column value;  // For whole rows, this is the column `value`, if there is one.
+  std::optional<size_t> expires;
+  std::optional<size_t> lease_id;
+  bool is_of_export = false;  // It has the columns that only `kv export` writes.
 };
 
 // Whether a record is an empty line, or an empty row of a spreadsheet.

@@ -10,6 +10,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "client/cli/keys/csv_header.h"
 #include "client/cli/keys/csv_records.h"
 #include "client/cli/keys/remarked_lines.h"
@@ -35,7 +36,9 @@ class CsvRows : public RowInput {
     if (!header.ok()) return header.status();
     header_ = *std::move(header);
     if (header_.has_title) titles_end_ = header_.line;
-    return absl::OkStatus();
+    if (header_.expires.has_value() || !options_.needs_lives) return absl::OkStatus();
+    return absl::InvalidArgumentError(
+        "this CSV has no column 'expires': export the keys again, or leave out --keep-expiry");
   }
 
   absl::StatusOr<bool> Next(InputRow* row) override {
@@ -56,6 +59,10 @@ class CsvRows : public RowInput {
     if (status.ok())
       status = options_.whole_row ? TakeAll(&row->value) : Take(header_.value, &row->value);
     if (!status.ok()) return status;
+    row->expires = NumberAt(header_.expires);
+    row->lease_id = NumberAt(header_.lease_id);
+    row->is_of_export = header_.is_of_export;
+    if (header_.is_of_export && !header_.expires.has_value()) lifeless_.Add(line_);
     if (absl::EqualsIgnoreCase(row->key, options_.key_column) &&
         (options_.whole_row || absl::EqualsIgnoreCase(row->value, options_.value_column))) {
       namesakes_.Add(line_);
@@ -70,6 +77,10 @@ class CsvRows : public RowInput {
       remarks.push_back(
           absl::StrCat("line ", titles_end_, " names the columns; the text above it was left out"));
     }
+    lifeless_.Tell(
+        "this export has no column 'expires', so the key is permanent; if keys had an expiry or a "
+        "client lease, export them again",
+        &remarks);
     padded_.Tell("blanks around a cell were kept; --trim leaves them out", &remarks);
     controls_.Tell("control characters, such as zero bytes or colours, were kept", &remarks);
     rules_.Tell("the dashes below the names of the columns were left out", &remarks);
@@ -168,6 +179,13 @@ class CsvRows : public RowInput {
     return cell.text;
   }
 
+  // An apostrophe keeps a spreadsheet from rounding a long number.
+  std::string NumberAt(std::optional<size_t> place) const {
+    if (!place.has_value()) return "";
+    return std::string(
+        absl::StripPrefix(absl::StripAsciiWhitespace(record_.cells[*place].text), "'"));
+  }
+
   absl::Status Take(const CsvHeader::Column& column, std::string* bytes) {
     std::optional<std::string> found = FromSheetCells(
         {TextAt(column.text), column.base64.has_value() ? record_.cells[*column.base64].text : ""});
@@ -207,6 +225,7 @@ class CsvRows : public RowInput {
   uint64_t titles_end_ = 0;  // The first header stands here, if text is above it.
   bool is_below_first_row_ = false;
   bool order_is_unknown_ = false;
+  RemarkedLines lifeless_;
   RemarkedLines padded_;
   RemarkedLines controls_;
   RemarkedLines rules_;

@@ -166,14 +166,6 @@ absl::Status ReadFlagsOfWrite(const CommandLine& line, Request* request) {
   return idempotency_key.status();
 }
 
-// A reverse scan reads one version, unless the request lets each range choose its own.
-kv::v1::ScanRequest FromLastKey(kv::v1::ScanRequest request) {
-  request.set_reverse(true);
-  if (request.at() == 0 && request.staleness_max_ms() == 0 && request.at_least_version() == 0)
-    request.set_snapshot(true);
-  return request;
-}
-
 }  // namespace
 
 int KvGet(const Context& context) {
@@ -282,11 +274,6 @@ int KvAdd(const Context& context) {
 
 int KvDel(const Context& context) {
   if (context.line.Has("prefix")) return KvDelPrefix(context);
-  for (const char* flag : {"yes", "dry-run"}) {
-    if (!context.line.Has(flag)) continue;
-    return context.FailUsage(
-        absl::InvalidArgumentError(absl::StrCat("--", flag, " belongs to --prefix PREFIX")));
-  }
   if (context.line.operands().empty()) {
     return context.FailUsage(absl::InvalidArgumentError(
         "name a KEY, or with --prefix PREFIX all keys with that prefix"));
@@ -327,7 +314,7 @@ int KvScan(const Context& context) {
   if (!request.ok()) return context.FailUsage(request.status());
   const absl::StatusOr<uint64_t> limit = context.line.Number("limit", 0, uint64_t{1} << 62);
   if (!limit.ok()) return context.FailUsage(limit.status());
-  const bool reverse = context.line.Has("reverse");
+  request->set_reverse(context.line.Has("reverse"));
   request->set_limit(*limit);
   request->set_keys_only(context.line.Has("keys-only"));
   RowOutput::Options options;
@@ -342,17 +329,12 @@ int KvScan(const Context& context) {
     return output.Write(row);
   };
   uint64_t version = 0;
-  Client client(context.options);
-  const absl::Status status =
-      client.Scan(reverse ? FromLastKey(*request) : *request, write, &version);
+  const absl::Status status = Client(context.options).Scan(*request, write, &version);
   output.End(status.ok());
   NoteReadVersion(context, version);
   if (status.ok()) return kDone;
-  const int code = context.Fail(status, false);
-  context.Note(reverse && output.rows() != 0
-                   ? "it broke off, and the output is incomplete; to go on from there, run it "
-                     "again with START, and the last key as END"
-                   : HowToGoOn(output.rows()));
+  const int code = FailScan(context, status);
+  context.Note(HowToGoOn(output.rows(), request->reverse()));
   return code;
 }
 
@@ -360,7 +342,6 @@ int KvCount(const Context& context) {
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
   request->set_keys_only(true);
-  request->set_snapshot(request->at() == 0);
   Progress progress(context, "keys counted");
   uint64_t count = 0;
   const auto add = [&](const kv::v1::KeyValue&) {
@@ -370,7 +351,7 @@ int KvCount(const Context& context) {
   uint64_t version = 0;
   const absl::Status status = Client(context.options).Scan(*std::move(request), add, &version);
   progress.End();
-  if (!status.ok()) return context.Fail(status, false);
+  if (!status.ok()) return FailScan(context, status);
   context.Write({{"count", count}, {"read_version", absl::StrCat(version)}},
                 absl::StrCat(count, "\n"));
   return kDone;

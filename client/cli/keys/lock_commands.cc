@@ -176,6 +176,11 @@ int Contend(const Context& context, const std::string& holder, size_t command_at
   if (command.empty() && context.line.dashes_at().has_value()) {
     return context.FailUsage(absl::InvalidArgumentError("a command must follow '--'"));
   }
+  if (context.line.dashes_at().value_or(0) > command_at) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "there are too many operands before '--': put a KEY or NAME with blanks in quotes, and the "
+        "whole command behind '--'"));
+  }
   Client client(context.options);
   const Election election(&client, *options);
   const WaitOptions wait = WaitOfTimeout(context);

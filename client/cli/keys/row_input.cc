@@ -56,12 +56,13 @@ absl::StatusOr<std::unique_ptr<RowInput>> RowInput::Open(const RowInputOptions& 
   if (absl::StartsWith(beginning, "<?xml"))
     return absl::InvalidArgumentError("the file is XML: convert it to CSV or JSON");
   const bool is_json = options.format.empty() ? LooksLikeJson(text) : options.format == "jsonl";
-  if (is_json) return OpenJsonRows(options, text);
-  if (options.needs_lives) {
+  if (!is_json) return OpenCsvRows(options, text);
+  if (!beginning.empty() && (options.separator.has_value() || options.trim || options.one_header)) {
     return absl::InvalidArgumentError(
-        "CSV has no expiries, so --keep-expiry needs the JSON of `kv export --format jsonl`");
+        "--separator, --trim and --one-header are for CSV, and the input is JSON: leave them out, "
+        "or add --format csv");
   }
-  return OpenCsvRows(options, text);
+  return OpenJsonRows(options, text);
 }
 
 absl::Status NotUtf8Error() {

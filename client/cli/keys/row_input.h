@@ -35,16 +35,17 @@ struct RowInputOptions {
   bool whole_row = false;
   // No line below the header of CSV is taken for the header of another file.
   bool one_header = false;
-  // The fields `expires` and `lease_id` are needed, so CSV is refused.
+  // The field `expires` is needed, so CSV without that column is refused.
   bool needs_lives = false;
 };
 
 struct InputRow {
   std::string key;
   std::string value;
-  // These have the fields of that name in JSON as they are written, or are empty.
+  // These have the fields of that name as they are written, or are empty.
   std::string expires;
   std::string lease_id;
+  bool is_of_export = false;  // The header of its CSV is that of `kv export`.
 };
 
 class RowInput {

@@ -8,62 +8,42 @@
 namespace rasputin::client {
 namespace {
 
-// This lies in 2001. Seconds and milliseconds since 1970 are far below it.
+// These lie in 2001 and 2286. Seconds, milliseconds and microseconds since 1970 are below them, and
+// nanoseconds above.
 constexpr uint64_t kExportedExpiryMin = VersionAtMs(1'000'000'000'000);
+constexpr uint64_t kExportedExpiryMax = VersionAtMs(10'000'000'000'000);
 
 }  // namespace
 
-absl::StatusOr<std::optional<uint64_t>> RowLives::Judge(const InputRow& row, uint64_t line,
-                                                        uint64_t now_ms) {
-  using Life = std::optional<uint64_t>;
+absl::StatusOr<RowLife> RowLives::Judge(const InputRow& row) const {
   // In the files of other programs, fields with these names may hold anything.
+  const bool is_export = row.is_of_export || options_.demands_lives;
+  const auto is_set = [](const std::string& field) { return !field.empty() && field != "0"; };
   uint64_t lease_id = 0;
   uint64_t expires = 0;
-  const bool leased = absl::SimpleAtoi(row.lease_id, &lease_id) && lease_id != 0;
-  const bool expiring = absl::SimpleAtoi(row.expires, &expires) && expires >= kExportedExpiryMin;
-  if (leased) {
-    leased_.AddRow(line);
-    return keeps_expiry_ ? Life() : Life(0);
-  }
-  if (!keeps_expiry_) {
-    if (expiring) expiring_.AddRow(line);
-    return Life(0);
-  }
-  if (row.expires.empty() || row.expires == "0") return Life(0);
-  if (!expiring) {
+  const bool leased =
+      is_set(row.lease_id) && (row.is_of_export || ((is_export || options_.knows_leases) &&
+                                                    absl::SimpleAtoi(row.lease_id, &lease_id)));
+  const bool expiring = absl::SimpleAtoi(row.expires, &expires) && expires >= kExportedExpiryMin &&
+                        expires <= kExportedExpiryMax;
+  RowLife life;
+  life.is_left_for_lease = leased && !options_.writes_leased;
+  if (life.is_left_for_lease) return life;
+  if (!options_.keeps_expiry) {
+    life.loses_expiry = expiring || (is_export && is_set(row.expires));
+  } else if (expiring) {
+    const uint64_t now_ms = clock_(row.key);
+    life.has_expired = MsOfVersion(expires) <= now_ms;
+    if (life.has_expired) return life;
+    life.expires_after_ms = MsOfVersion(expires) - now_ms;
+  } else if (is_export && is_set(row.expires)) {
     return absl::InvalidArgumentError(
         "its field 'expires' is not a version as `kv export` writes it, which is the milliseconds "
-        "since 1970 times 65536");
+        "since 1970 times 65536; if a spreadsheet has changed it, export with --format "
+        "spreadsheet, or add --without-expiry to make the keys permanent");
   }
-  if (MsOfVersion(expires) > now_ms) return Life(MsOfVersion(expires) - now_ms);
-  expiring_.AddRow(line);
-  return Life();
-}
-
-std::vector<std::string> RowLives::Remarks() const {
-  std::vector<std::string> remarks;
-  expiring_.Tell(keeps_expiry_
-                     ? "the key has expired, and was left out; if the collection has it already, "
-                       "it stays there"
-                     : "the key has lost its expiry, and is permanent; to keep the "
-                       "expiry, remove these keys, and import the file again with --keep-expiry",
-                 &remarks);
-  leased_.Tell(keeps_expiry_
-                   ? "the key had a client lease, like a held lock or its waiter, and was left out"
-                   : "the key has lost its client lease, and is permanent. If it is a held lock or "
-                     "its waiter, nobody gets that lock until you remove the key with `kv del`; "
-                     "--keep-expiry leaves such keys out",
-               &remarks);
-  return remarks;
-}
-
-void RowLives::AddCounts(Json* result) const {
-  if (expiring_.count() != 0) {
-    (*result)[keeps_expiry_ ? "expired_left_out" : "expiries_lost"] = expiring_.count();
-  }
-  if (leased_.count() != 0) {
-    (*result)[keeps_expiry_ ? "leased_left_out" : "leases_lost"] = leased_.count();
-  }
+  life.loses_lease = leased;
+  return life;
 }
 
 }  // namespace rasputin::client

@@ -1,4 +1,4 @@
-// Decides what an import does with rows that expire or have a client lease, and tells of that.
+// Decides what an import does with a row that expires or has a client lease.
 //
 // No lease can be imported, because its holder does not know the new key. A lock and each of its
 // waiters is such a key. Not thread-safe.
@@ -7,34 +7,46 @@
 #define RASPUTIN_CLIENT_CLI_KEYS_ROW_LIVES_H_
 
 #include <cstdint>
-#include <optional>
+#include <functional>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "absl/status/statusor.h"
-#include "client/cli/keys/remarked_lines.h"
 #include "client/cli/keys/row_input.h"
-#include "client/output/output.h"
 
 namespace rasputin::client {
 
+struct RowLife {
+  bool is_written() const { return !has_expired && !is_left_for_lease; }
+
+  uint64_t expires_after_ms = 0;  // It is 0 for a permanent key.
+  bool has_expired = false;
+  bool is_left_for_lease = false;
+  bool loses_expiry = false;
+  bool loses_lease = false;
+};
+
 class RowLives {
  public:
-  explicit RowLives(bool keeps_expiry) : keeps_expiry_(keeps_expiry) {}
+  struct Options {
+    bool keeps_expiry = true;
+    bool writes_leased = false;
+    // Every row counts as one of `kv export`, so an `expires` that is no version is wrong.
+    bool demands_lives = false;
+    // Without this, a `lease_id` is taken for another program's data, such as a tenancy.
+    bool knows_leases = true;
+  };
+  // Returns the milliseconds since 1970. It gets the key of the row.
+  using Clock = std::function<uint64_t(const std::string&)>;
 
-  // Returns the row's `expires_after_ms`, which is 0 for a permanent one, or nothing if the row is
-  // to be left out. An error means that its line is wrong.
-  absl::StatusOr<std::optional<uint64_t>> Judge(const InputRow& row, uint64_t line,
-                                                uint64_t now_ms);
+  RowLives(const Options& options, Clock clock) : options_(options), clock_(std::move(clock)) {}
 
-  std::vector<std::string> Remarks() const;
-  // Adds the counts that are not 0 to the result of the command.
-  void AddCounts(Json* result) const;
+  // An error means that the row's line is wrong.
+  absl::StatusOr<RowLife> Judge(const InputRow& row) const;
 
  private:
-  const bool keeps_expiry_;
-  RemarkedLines leased_;
-  RemarkedLines expiring_;  // If expiries are kept, this has only the rows that have expired.
+  const Options options_;
+  const Clock clock_;
 };
 
 }  // namespace rasputin::client

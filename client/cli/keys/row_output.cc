@@ -58,8 +58,9 @@ RowOutput::RowOutput(const Options& options, std::ostream* out) : options_(optio
   if (!IsCsv()) return;
   // Without the mark, Excel reads the file in the code page of its machine.
   buffer_ = options_.form == RowForm::kSpreadsheet ? "\uFEFF" : "";
-  buffer_ += absl::StrJoin({"key", "version", "value", "key_base64", "value_base64\n"},
-                           std::string(1, options_.separator));
+  buffer_ += absl::StrJoin(
+      {"key", "version", "value", "key_base64", "value_base64", "expires", "lease_id\n"},
+      std::string(1, options_.separator));
 }
 
 bool RowOutput::IsCsv() const {
@@ -94,10 +95,14 @@ std::string RowOutput::CellsOf(const kv::v1::KeyValue& row) const {
       options_.form == RowForm::kCsv ? CellGuard::kFormulas : CellGuard::kConversions;
   const SheetCells key = ToSheetCells(row.key(), guard);
   const SheetCells value = ToSheetCells(row.value(), guard);
-  const std::string version = ToSheetCells(absl::StrCat(row.version()), guard).text;
-  std::string text = absl::StrJoin({InQuotes(key.text), version, InQuotes(value.text),
-                                    InQuotes(key.base64), InQuotes(value.base64)},
-                                   std::string(1, options_.separator));
+  const auto number = [guard](uint64_t value) {
+    return ToSheetCells(absl::StrCat(value), guard).text;
+  };
+  const auto life = [&](uint64_t value) { return InQuotes(value == 0 ? "" : number(value)); };
+  std::string text = absl::StrJoin(
+      {InQuotes(key.text), number(row.version()), InQuotes(value.text), InQuotes(key.base64),
+       InQuotes(value.base64), life(row.expires()), life(row.lease_id())},
+      std::string(1, options_.separator));
   text.pop_back();  // The last quote comes with the next row.
   return text;
 }

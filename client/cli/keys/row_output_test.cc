@@ -47,9 +47,10 @@ TEST(RowOutput, WritesTheFieldsOfAScanInEveryForm) {
   EXPECT_EQ(Written(RowForm::kJsonLines, 1, Ending::kWhole),
             "{\"key_base64\":\"a/8=\",\"version\":\"7\",\"value\":\"v\\\"\\n\"}\n");
   EXPECT_EQ(Written(RowForm::kCsv, 1, Ending::kWhole),
-            "key,version,value,key_base64,value_base64\n\"\",7,\"v\"\"\n\",\"a/8=\",\"\"\n");
+            "key,version,value,key_base64,value_base64,expires,lease_id\n"
+            "\"\",7,\"v\"\"\n\",\"a/8=\",\"\",\"\",\"\"\n");
   EXPECT_EQ(Written(RowForm::kSpreadsheet, 0, Ending::kWhole),
-            "\uFEFFkey,version,value,key_base64,value_base64\n");
+            "\uFEFFkey,version,value,key_base64,value_base64,expires,lease_id\n");
   EXPECT_EQ(Written(RowForm::kJsonArray, 0, Ending::kWhole), "[]\n");
   EXPECT_EQ(Written(RowForm::kJsonLines, 0, Ending::kWhole), "");
 }

@@ -96,7 +96,8 @@ class ConsoleCalls::DataReader {
     if (log::v1::DescribeRequest r; is(kDataPartitionsPath, &r)) {
       return EncodedAnswer(logs_.Describe(r));
     }
-    if (log::v1::ReadRequest r; is(kDataRecordsPath, &r)) return JoinedAnswers(logs_.OpenRead(r));
+    if (log::v1::ReadRequest r; is(kDataRecordsPath, &r))
+      return JoinedAnswers(logs_.OpenPartition(r));
     if (object::v1::ListRequest r; is(kDataObjectsPath, &r)) return EncodedAnswer(ListPage(r));
     if (object::v1::GetRequest r; is(kDataObjectPath, &r))
       return JoinedAnswers(objects_.OpenGet(r));

@@ -146,6 +146,8 @@ std::vector<CommandRow> ObjectCommands() {
         {"ttl", "TIME", "", "The object expires after this time, such as 30s or 7d."},
         {"content-type", "TYPE", "", "Names the kind of content, such as image/png."},
         {"meta", "KEY=VALUE", "", "Keeps a text with the object. It may be repeated."},
+        {"allow-empty", "", "",
+         "Stores an empty object even if a pipe or a used file gives no byte."},
         {"size", "BYTES", "", "Refuses an input of any other size, as from a broken pipe."}}},
       {"object get",
        "NAME... [FILE]",
@@ -168,14 +170,10 @@ std::vector<CommandRow> ObjectCommands() {
        {collection, hex, kAt}},
       {"object rm",
        "NAME...",
-       "Removes objects. Exit code 1 if one is missing, or has another version.",
-       {collection,
-        hex,
-        recursive,
-        parallel,
-        dry_run,
-        expect,
-        {"yes", "", "", "Allows the NAME '' with --recursive, which removes all objects."}}},
+       "Removes objects. With --recursive it counts them, asks on a terminal, and otherwise needs "
+       "--yes; the NAME '' then stands for all. Exit code 1 if one is missing, or has another "
+       "version.",
+       {collection, hex, recursive, parallel, dry_run, expect, kYes}},
       {"object ls",
        "[PREFIX]",
        "Lists objects in order, with their sizes and the times of their writes. Columns are "
@@ -231,7 +229,7 @@ std::vector<CommandRow> MetricsCommands() {
        {collection,
         {"label", "NAME=VALUE", "", "Only these series, as in `metrics query`; may be repeated."},
         {"dry-run", "", "", "Only counts the series."},
-        {"yes", "", "", "Deletes without asking."}}},
+        kYes}},
   };
 }
 
@@ -242,6 +240,8 @@ std::vector<CommandRow> CollectionCommands() {
       {{"type", "TYPE", "kv", "What it holds: kv, log, object, timeseries or etcd."},
        {"partitions", "COUNT", "1",
         "Log: partitions of each stream, at most 1,024. The number cannot be changed later."}});
+  std::vector<FlagRow> update = CollectionOptionFlags();
+  update.push_back(kYes);
   return {
       {"collection create", "NAME",
        "Creates a collection. Repeating it is safe, and leaves the options of one that is there as "
@@ -254,8 +254,9 @@ std::vector<CommandRow> CollectionCommands() {
        {}},
       {"collection update", "NAME",
        "Changes options of a collection while it serves; those that are not given stay. Splits, "
-       "merges and moves of replicas follow by themselves.",
-       CollectionOptionFlags()},
+       "merges and moves of replicas follow by themselves. A shorter retention, level or history "
+       "deletes data, so the command says how much, asks on a terminal, and otherwise needs --yes.",
+       update},
       {"collection drop",
        "NAME",
        "Removes a collection with all its keys, for good. If it breaks off, repeat it.",

@@ -166,7 +166,7 @@ std::vector<std::string> DataExamples() {
       "kv scan --prefix users/ --keys-only",
       "kv scan --prefix events/ --reverse --limit 10",
       "kv count --prefix users/",
-      "kv export --collection orders --snapshot > orders.jsonl",
+      "kv export --collection orders > orders.jsonl",
       "kv import people.csv --key-column id --value-column name",
       "txn --file transfer.txt",
       "snapshot --prefix accounts/ --hold 5min",

@@ -10,8 +10,11 @@ namespace {
 const FlagRow kFile = {"file", "PATH", "",
                        "Reads the value from a file, byte for byte, instead of the operand."};
 const FlagRow kPrefix = {"prefix", "PREFIX", "", "Only keys that begin with this; instead of END."};
-const FlagRow kSnapshot = {"snapshot", "", "",
-                           "Reads all rows at one version, which it names on standard error."};
+const FlagRow kSnapshot = {
+    "snapshot", "", "", "Names the version on standard error, and keeps it readable for a minute."};
+const FlagRow kEachPage = {"each-page", "", "",
+                           "Reads each page at a moment of its own, so the cluster keeps no old "
+                           "values. It can show a part of a transaction."};
 const FlagRow kTtl = {"ttl", "TIME", "", "The value expires after this time, such as 30s or 7d."};
 const FlagRow kLease = {"lease", "ID", "", "The key is deleted when this client lease ends."};
 const FlagRow kKeepExpiry = {
@@ -22,7 +25,8 @@ CommandRow KvScanRow() {
   return {
       "kv scan",
       "[START] [END]",
-      "Lists keys in order from START (inclusive) to END (exclusive). Columns are separated by "
+      "Lists keys in order from START (inclusive) to END (exclusive), as of one moment. Columns "
+      "are separated by "
       "tabs; bytes that cannot be shown are escaped, and values cut after 200 bytes: use --output "
       "json for all of them. It goes on as long as rows arrive, unless --timeout is given. If it "
       "breaks off, the last line says so, or the JSON has no end.",
@@ -30,12 +34,12 @@ CommandRow KvScanRow() {
        kHex,
        kPrefix,
        kSnapshot,
+       kEachPage,
        kAt,
        kStale,
        kAtLeast,
        {"limit", "COUNT", "0", "At most this many keys; 0: all."},
-       {"reverse", "", "",
-        "Begins with the last key. Without --stale or --at-least, it reads one version."},
+       {"reverse", "", "", "Begins with the last key."},
        {"keys-only", "", "", "Leaves the values out."}}};
 }
 
@@ -105,7 +109,7 @@ std::vector<CommandRow> KvCommands() {
        "Counts the keys from START (inclusive) to END (exclusive), as of one moment. It reads "
        "every "
        "key, but no value.",
-       {kCollection, kHex, kPrefix, kAt}},
+       {kCollection, kHex, kPrefix, kEachPage, kAt}},
   };
 }
 
@@ -116,11 +120,12 @@ std::vector<CommandRow> BulkCommands() {
        "Writes rows to standard output, one JSON object a line, with the fields of `kv scan "
        "--output json`; bytes that are no text are in key_base64 and value_base64. It goes on as "
        "long as rows arrive, unless --timeout is given. If it breaks off, the last line is not "
-       "valid JSON. The rows form a consistent snapshot only with --snapshot or --at.",
+       "valid JSON. The rows are of one moment, and have their expiries.",
        {kCollection,
         kHex,
         kPrefix,
         kSnapshot,
+        kEachPage,
         kAt,
         {"format", "FORMAT", "jsonl",
          "jsonl, csv or spreadsheet; `kv import` gets the exact bytes back from each. In csv, an "
@@ -129,11 +134,12 @@ std::vector<CommandRow> BulkCommands() {
         {"separator", "CHARACTER", ",", "What stands between columns: a comma, ;, | or tab."}}},
       {"kv import",
        "[FILE]",
-       "Writes the rows of a file, or of standard input, replacing existing keys with their "
-       "expiries and leases. The input is JSON objects in lines or in an array, or CSV with a line "
-       "that names the columns. It names each line that is wrong, and stops at the first one; exit "
-       "code 1 if there was any. It gives up after a minute without progress; you can then run it "
-       "again.",
+       "Writes the rows of a file, or of standard input, replacing existing keys. The input is "
+       "JSON objects in lines or in an array, or CSV with a line that names the columns. Keys of "
+       "`kv export` expire when they would have. Those that have expired or had a client lease, "
+       "such as locks, are left out. It names each line that is wrong, and stops at the first one. "
+       "Exit code 1 for a wrong line, a leased key or a repeated key. It gives up after a minute "
+       "without progress; you can then run it again.",
        {kCollection,
         {"format", "FORMAT", "",
          "jsonl or csv. By default, the format is detected from the first character."},
@@ -146,9 +152,14 @@ std::vector<CommandRow> BulkCommands() {
         {"encoding", "NAME", "",
          "The input's encoding as `iconv --list` names it, for example windows-1252. The default "
          "is UTF-8, or what a byte order mark says."},
+        {"skip-leased", "", "", "Accepts that keys with a client lease are left out."},
+        {"with-leased-keys", "", "",
+         "Writes such keys without their leases. A lock then stays taken for good."},
+        {"last-wins", "", "", "Accepts that a key has several rows, of which the last counts."},
+        {"without-expiry", "", "", "Makes all keys permanent, also those that have expired."},
         {"keep-expiry", "", "",
-         "Keys from the JSON of `kv export` expire when they would have. Those that have expired "
-         "or had a client lease, such as locks, are left out. Otherwise all become permanent."},
+         "Refuses an `expires` that is not as `kv export` writes it, instead of taking it for "
+         "other data. It includes --skip-leased."},
         {"one-header", "", "", "All lines below the header of CSV are rows, whatever they hold."},
         {"keep-going", "", "", "Leaves wrong lines out and goes on."}}},
   };
@@ -277,8 +288,8 @@ std::vector<CommandRow> EtcdCommands() {
       {"etcd delete",
        "NAME PREFIX",
        "Deletes all keys of a keyspace that begin with a prefix. It takes many small revisions, so "
-       "it delays no writer. An empty prefix needs --yes.",
-       {kHex, kYes}},
+       "it delays no writer. It counts them, asks on a terminal, and otherwise needs --yes.",
+       {kHex, {"dry-run", "", "", "Only counts the keys."}, kYes}},
   };
 }
 
@@ -332,7 +343,8 @@ std::vector<CommandRow> ChangeCommands() {
       {"subscribe",
        "[START] [END]",
        "Shows every change of the keys, one a line. A line `mark` says that all changes up to its "
-       "version were shown; go on from there with --after. With --output json, each line is one "
+       "version were shown; go on from there with --after. The first line is a mark, and tells "
+       "that the subscription has begun. With --output json, each line is one "
        "object. It runs for ever unless --timeout or --limit is given. Exit code 4 if the history "
        "is gone.",
        {kCollection,

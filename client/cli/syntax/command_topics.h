@@ -19,7 +19,8 @@ inline const FlagRow kIdempotencyKey = {
     "idempotency-key", "TEXT", "",
     "Your own name for this write. For 24 hours, a repeat with it changes nothing and shows the "
     "first answer."};
-inline const FlagRow kYes = {"yes", "", "", "Really."};
+inline const FlagRow kYes = {"yes", "", "",
+                             "Goes on without asking. Without a terminal, it is needed."};
 inline const FlagRow kAt = {
     "at", "VERSION", "",
     "Reads the state at a version, or at a time like 2026-03-01T12:00:00Z, 2026-03-01 or -5m."};

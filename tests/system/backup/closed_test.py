@@ -85,7 +85,7 @@ class ClosedTest(Test):
         for words in (["l", "--retention=0"], ["l", "--retention-bytes=0"],
                       ["t", "--levels=10s:0:1,5m:0:2,1h:0:4"]):
             self.cluster.fails(4, "--without-retention", "collection", "update", *words)
-        self.cluster.run("collection", "update", "l", "--retention=1h")
+        self.cluster.run("collection", "update", "l", "--retention=1h", "--yes")
         self.cluster.run("collection", "open", "l", "--yes")
         self.cluster.run("collection", "update", "l", "--retention=0")
 
@@ -165,7 +165,7 @@ class ClosedTest(Test):
         self.cluster.set(b"k")
         self.cluster.run("kv", "del", "k")
         self.cluster.fails(4, "its history has writes", "restore", self.backup)
-        self.cluster.run("collection", "update", "default", "--history=0")
+        self.cluster.run("collection", "update", "default", "--history=0", "--yes")
         self.cluster.run("restore", self.backup)
 
     def test_a_collection_that_never_got_its_replicas_can_be_opened(self):
@@ -210,7 +210,7 @@ class ClosedTest(Test):
             (last,) = self.cluster.call("LogService/Append", collection="jobs", **STREAM,
                                         records=[dict(value=os.urandom(1000))])
         self.cluster.call("LogService/Trim", collection="jobs", before=50, **STREAM)
-        self.cluster.run("collection", "update", "jobs", "--retention-bytes=10KiB")
+        self.cluster.run("collection", "update", "jobs", "--retention-bytes=10KiB", "--yes")
         self.cluster.restart(0)
         until(lambda: self.cluster.nodes.http(0, "readyz")[0] == 200)
         await_mark(self.cluster.start("backup", self.backup, "--collection=jobs", "--follow"),

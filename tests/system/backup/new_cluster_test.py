@@ -180,8 +180,8 @@ class RetentionTest(harness.Test):
                      options=dict(expires_after_ms=5000))
         mark = cluster.set(b"k", expires_after_ms=5000)
         # The backup takes the options from behind the mark, as if its rows had grown old.
-        cluster.run("collection", "update", "events", "--retention=1h")
-        cluster.run("collection", "update", "metrics", "--levels=10s:1h:1,1m:4h:1")
+        cluster.run("collection", "update", "events", "--retention=1h", "--yes")
+        cluster.run("collection", "update", "metrics", "--levels=10s:1h:1,1m:4h:1", "--yes")
         follower.terminate()
         self.ends(follower)
         until(lambda: not cluster.get(b"k").found)

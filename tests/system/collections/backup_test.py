@@ -168,7 +168,7 @@ class BackupTest(cluster.ClusterCase):
             record(0, 3)
             record(40, 5)
             self.cluster.rasputin("collection", "update", self.name,
-                                  "--levels", "10s:20m:1,5m:7d:2")
+                                  "--levels", "10s:20m:1,5m:7d:2", "--yes")
             until(lambda: sum(cell.level == 0 for cell in self.cells(self.name)) == 600, "roll-ups")
 
         self.create("--type", "timeseries", "--levels", "10s:1h:1,5m:7d:2")

@@ -155,7 +155,7 @@ class JournalTest(PrometheusCase):
         pieces = self.total("pieces_handed_over_total")
         self.cluster.rasputin("collection", "update", self.name, "--history", "1s")
         until(lambda: self.total("pieces_handed_over_total") > pieces, "the handover")
-        self.cluster.rasputin("collection", "update", self.name, "--history", "0")
+        self.cluster.rasputin("collection", "update", self.name, "--history", "0", "--yes")
         check()
 
 

@@ -95,7 +95,7 @@ class Trial:
         print(f"the copy equals the tree in all {len(self._expected)} files and folders")
         for words, verb in ((put, "sent"), (get, "received")):
             assert self._run(words)[verb] == 0
-        assert self._run(("rm", "t"))["removed"] == len(self._paths) + 1
+        assert self._run(("rm", "t", "--yes"))["removed"] == len(self._paths) + 1
         assert self._cluster.rasputin("object", "ls", "--collection", self._collection) == b""
 
     def _words(self, words: tuple[str, ...]) -> list[str]:

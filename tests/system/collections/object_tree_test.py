@@ -122,7 +122,8 @@ class FolderTest(TreeCase):
         self.store(b"t", b"t-1/a", b"t/", b"t/a", b"t/b/c", b"t0", b"u/", b"u/a")
         self.assertEqual(self.cli("rm", "t/", "-r", "--dry-run"),
                          "t/\nt/a\nt/b/c\n3 objects to be removed\n")
-        self.assertEqual(self.cli("rm", "t", "-r"), "4 objects removed\n")
+        self.assertRegex(self.cli("rm", "t", "-r", code=2), "remove 4 objects .* add --yes")
+        self.assertEqual(self.cli("rm", "t", "-r", "--yes"), "4 objects removed\n")
         self.assertIn("'no': no such", self.cli("rm", "u/", "no", "t0", code=1))
         self.assertEqual(self.names(), ["t-1/a", "u/a"])
         self.cli("rm", "", "-r", "--yes")

@@ -49,7 +49,7 @@ class PrometheusCase(collections.ClusterCase):
                 done = all(one.level >= level or one.time_ms >= before * 1000 for one in page.cells)
                 token = page.next_page_token or None
             return done
-        self.cluster.rasputin("collection", "update", self.name, "--levels", levels)
+        self.cluster.rasputin("collection", "update", self.name, "--levels", levels, "--yes")
         until(is_done, "the roll-up")
 
     def compare(self, what, found, wanted, tolerance):

@@ -171,11 +171,13 @@ class TimeseriesTest(collections.ClusterCase):
             self.record(*(cell(i, -i, time_ms=start + 1000 * i) for i in range(first, first + 600)))
         at = self.cluster.call("TxnService/Snapshot", intervals=[dict(collection=self.name)],
                                hold_ms=600_000)[0].version
-        self.cluster.rasputin("collection", "update", self.name, "--levels", "1s:1s:1,1m:0:4")
+        self.cluster.rasputin("collection", "update", self.name, "--yes",
+                              "--levels", "1s:1s:1,1m:0:4")
         until(lambda: self.call(QUERY, metric="rtt")[0].cells == 20, "the roll-up")
         self.assertEqual(self.count(), 2400)
         cells = self.scan()
-        self.cluster.rasputin("collection", "update", self.name, "--levels", "1s:1s:1,1m:1m:4")
+        self.cluster.rasputin("collection", "update", self.name, "--yes",
+                              "--levels", "1s:1s:1,1m:1m:4")
         until(lambda: self.call("TimeseriesService/ListMetrics")[0].series == 0, "the expiry")
         self.assertEqual((self.count(), self.count(at=at), len(self.scan(at=at))), (0, 2400, 1200))
         self.create("--levels", "1s:0:1,1m:0:4", suffix="2")

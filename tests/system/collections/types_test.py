@@ -51,10 +51,12 @@ class TypesTest(cluster.ClusterCase):
         self.assertEqual(options["object"]["keep_ms"], 3_600_000)
         self.assertEqual([level["interval_ms"] for level in options["timeseries"]["levels"]],
                          [10_000, 300_000, 3_600_000])
-        log = self.collection("update", "o-log", "--retention", "7d", "--durability", "Async")
+        log = self.collection("update", "o-log", "--retention", "7d", "--durability", "Async",
+                              "--yes")
         self.assertEqual([log["options"][name] for name in ("retention_ms", "durability")],
                          [604_800_000, "async"])
-        series = self.collection("update", "o-timeseries", "--levels", "10s:1h:1, 5m:0:2, 1h:0:4")
+        series = self.collection("update", "o-timeseries", "--levels", "10s:1h:1, 5m:0:2, 1h:0:4",
+                                 "--yes")
         self.assertEqual([one["keep_ms"] for one in series["options"]["levels"]], [3_600_000, 0, 0])
         levels = "create x --type timeseries --levels "
         for words, code, complaint in (

@@ -289,7 +289,7 @@ class Keyspace(Load):
         return Answer("OK", [])
 
     def delete_a(self):
-        self.cluster.check("etcd", "delete", NAME, "a")
+        self.cluster.check("etcd", "delete", NAME, "a", "--yes")
         self.etcd("Compact", revision=self.etcd("Range", key=b"a").header.revision, physical=True)
 
     def count(self, half):

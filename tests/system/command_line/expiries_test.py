@@ -7,6 +7,8 @@ import unittest
 
 from tests.harness import network, servers
 
+EXPIRED = str(1700000000000 << 16)
+
 
 class ExpiriesTest(unittest.TestCase):
 
@@ -29,35 +31,67 @@ class ExpiriesTest(unittest.TestCase):
         for name in collections:
             self.cli(f"collection create {name}")
 
-    def test_an_import_says_what_becomes_permanent_or_keeps_the_expiries(self):
-        self.create("source", "plain", "kept")
+    def test_every_format_keeps_the_expiries_and_names_the_leased_keys(self):
+        self.create("source")
         lease = self.cli("client-lease grant 1h").stdout.strip()
         for line in ("a 1", "b 2 --ttl 1h", f"c 3 --lease {lease}"):
             self.cli(f"kv set --collection source {line}")
-        text = self.cli("kv export --collection source").stdout
-        text += json.dumps({"key": "d", "value": "4", "expires": str(1700000000000 << 16)})
+        expires = int(self.rows("source")["b"]["expires"])
+        for form in ("jsonl", "csv", "spreadsheet"):
+            self.create(form)
+            text = self.cli(f"kv export --collection source --format {form}").stdout
+            done = self.cli(f"kv import --collection {form}", text, 1)
+            self.assertRegex(done.stdout, r"^2 rows written, 1 left out .*\nleased\tc\tline \d\n$")
+            self.assertIn("--skip-leased", done.stderr)
+            for flag in ("--skip-leased", "--keep-expiry"):
+                self.cli(f"kv import --collection {form} {flag}", text)
+            kept = self.rows(form)
+            self.assertEqual((list(kept), "expires" in kept["a"]), (["a", "b"], False))
+            self.assertAlmostEqual(int(kept["b"]["expires"]) >> 16, expires >> 16, delta=30000)
 
-        done = self.cli("kv import --collection plain --output json", text)
-        self.assertEqual(json.loads(done.stdout), {
-            "rows_written": 4, "lines_left_out": 0, "expiries_lost": 2, "leases_lost": 1})
-        self.assertRegex(done.stderr, "line 2 and 1 more: .* lost its expiry")
-        self.assertRegex(done.stderr, "line 3: .* held lock")
-        self.assertFalse(any("expires" in row for row in self.rows("plain").values()))
+            done = self.cli(f"kv import --collection {form} --output json --without-expiry "
+                            "--with-leased-keys", text)
+            self.assertEqual(json.loads(done.stdout), {
+                "rows_written": 3, "lines_left_out": 0, "expiries_lost": 1, "leases_lost": 1})
+            self.assertEqual([len(row) for row in self.rows(form).values()], [3, 3, 3])
 
-        done = self.cli("kv import --collection kept --keep-expiry --output json", text)
-        self.assertEqual(json.loads(done.stdout), {
-            "rows_written": 2, "lines_left_out": 0, "expired_left_out": 1, "leased_left_out": 1})
-        kept = self.rows("kept")
-        self.assertEqual((list(kept), "expires" in kept["a"]), (["a", "b"], False))
-        self.assertAlmostEqual(int(kept["b"]["expires"]) >> 16,
-                               int(self.rows("source")["b"]["expires"]) >> 16, delta=30000)
+    def test_a_row_that_has_expired_is_counted_and_not_written(self):
+        text = json.dumps({"key": "ended", "value": "4", "expires": EXPIRED})
+        self.assertEqual(self.cli("kv import", text).stdout, "0 rows written, 1 expired\n")
+        self.cli("kv get ended", code=1)
 
-        table = self.cli("kv export --collection source --format csv")
-        self.assertIn("makes 2 of these keys permanent", table.stderr)
-        self.assertIn("jsonl", self.cli("kv import --keep-expiry", table.stdout, 2).stderr)
+    def test_no_table_makes_a_key_permanent_in_silence(self):
+        header = "key,version,value,key_base64,value_base64"
+        older = f'{header}\n"old",7,"1","",""\n'
+        self.assertIn("the key is permanent", self.cli("kv import", older).stderr)
+        self.cli("kv import --keep-expiry", older, 2)
+        rounded = f"{header},expires,lease_id\nrounded,7,1,,,1.17928E+17,\n"
+        self.assertIn("spreadsheet", self.cli("kv import", rounded, 1).stderr)
+        self.cli("kv get rounded", code=1)
+
+    def test_repeated_keys_are_named_and_their_last_row_wins(self):
+        self.create("twice")
+        rows = [{"key": "near", "value": "1"}, {"key": "near", "value": "2"},
+                {"key": "gone", "value": "1"},
+                *({"key": f"far{number % 1000}", "value": str(number)} for number in range(1001)),
+                {"key": "gone", "value": "2", "expires": EXPIRED}]
+        text = "\n".join(map(json.dumps, rows))
+        done = self.cli("kv import --collection twice", text, 1)
+        self.assertEqual(done.stdout.splitlines(), [
+            "1001 rows written, 1 expired, 3 replaced by a later row",
+            "repeated\tfar0\tlines 4 and 1004", "repeated\tgone\tlines 3 and 1005",
+            "repeated\tnear\tlines 1 and 2"])
+        self.assertIn("--last-wins", done.stderr)
+        self.cli("kv import --collection twice --last-wins", text)
+        found = self.rows("twice")
+        self.assertEqual((len(found), found["near"]["value"], found["far0"]["value"]),
+                         (1001, "2", "1000"))
+
+    def test_a_column_of_another_program_is_no_client_lease(self):
+        self.cli("kv import --key-column flat --value=json", "flat,lease_id\nflat-1,17\n")
 
     def test_an_expiry_of_another_program_is_never_guessed(self):
-        for expires in (1900000000, 1900000000000, "2030-01-01"):
+        for expires in (1900000000, 1900000000000, 1900000000000000000, "2030-01-01"):
             text = json.dumps({"key": "foreign", "value": "1", "expires": expires})
             self.assertEqual(self.cli("kv import", text).stderr, "")
             self.assertIn("not a version", self.cli("kv import --keep-expiry", text, 1).stderr)
@@ -101,11 +135,19 @@ class ExpiriesTest(unittest.TestCase):
 
     def test_flags_that_would_have_no_effect_are_refused(self):
         for line in ("kv set k v --idempotency-key=", "kv set k v --keep-expiry --lease 7",
+                     "kv set k v --version", "kv get k --raw --output json",
+                     "kv del --prefix k --yes --raw", "kv scan --each-page --snapshot",
+                     "lock k stray -- true", "backup unused --mark-interval 1s",
+                     "metrics record m 1 --encoding UTF-8", "object rm o --collection c --yes",
+                     "kv import --keep-expiry --without-expiry",
                      "kv del --prefix k --yes --idempotency-key a",
                      "log append --collection events s --idempotency-key a",
                      "log append --collection events s v --expect 0 --idempotency-key a"):
             self.cli(line, code=2)
         self.cli("txn", "set k v --keep-expiry --lease 7", 2)
+        self.cli("kv import --trim", '{"key": "k", "value": "v"}', 2)
+        for words in (["kv", "import", ""], ["cluster", "settings", "", "5"]):
+            self.assertEqual(self.server.run(*words).returncode, 2, words)
 
 
 if __name__ == "__main__":

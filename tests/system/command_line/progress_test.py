@@ -112,7 +112,7 @@ class ProgressTest(unittest.TestCase):
         with self.stopped_server():
             terminal.type("y\n")
             terminal.expect(rf"0 of 1 key removed, {RATE}, 0%")
-        self.expect_end(terminal, r"rasputin: remove 1 keys .* \[y/N\] y", "1 keys removed")
+        self.expect_end(terminal, r"rasputin: remove 1 key .* \[y/N\] y", "1 keys removed")
 
     def test_objects_show_their_bytes(self):
         self.do("collection create files --type object")

@@ -133,7 +133,8 @@ class TransactionsTest(unittest.TestCase):
         self.assertEqual((options["history_retention_ms"], options["real_time_order"]),
                          (7 * 86_400_000, True))
         self.assertEqual(
-            self.json("collection update ordered --history 0 --no-real-time-order")["options"],
+            self.json("collection update ordered --history 0 --no-real-time-order --yes")[
+                "options"],
             self.json("collection create plain")["options"])
 
     def test_the_backup_commands_of_etcd_are_refused_and_name_ours(self):

@@ -227,7 +227,7 @@ def taken_back(stage):
         assert abs((int(row["expires"]) >> 16) / 1000 - time.time() - days * 86400) < 3600, row
     must(stage, "kv set brief value --ttl 1s")
     must(stage, "object rm future --collection files")
-    must(stage, "collection update events --retention 1s")
+    must(stage, "collection update events --retention 1s --yes")
     must(stage, "collection create fresh")
     must(stage, "kv set key value --collection fresh")
     until(lambda: run(stage, "kv get brief").returncode == 1, lambda: "an expiry")

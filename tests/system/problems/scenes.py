@@ -550,7 +550,7 @@ def _samples_slow(stage: Stage, watch: Watch) -> None:
     with repeating(write):
         command = watch.see("samples-slow", "cannot take the fast way")["details"][-1]
         stage.do(" ".join(shlex.split(command)[1:]))
-        stage.do("collection update scraped --history 0")
+        stage.do("collection update scraped --history 0 --yes")
         watch.see_end("samples-slow")
 
 
@@ -577,7 +577,7 @@ def _let_a_group_lag(stage: Stage, collection: str) -> str:
 def _log_group_behind(stage: Stage, watch: Watch) -> None:
     stream = _let_a_group_lag(stage, "slow")
     size_bytes = stage.do(f"log describe {stream}")["partitions"][0]["size_bytes"]
-    stage.do(f"collection update slow --retention-bytes {size_bytes}")
+    stage.do(f"collection update slow --retention-bytes {size_bytes} --yes")
     watch.see("log-group-behind", r"in collection \d+ have unread records")
     stage.do("collection update slow --retention-bytes 1MiB")
     watch.see_end("log-group-behind")

@@ -130,7 +130,7 @@ class GrownClusterTest(unittest.TestCase):
         self.ask(1, "collection", "create", "orders", "--history=3h")
         self.move_to_newcomers("orders")
         self.ask(1, "kv", "set", "--collection=orders", "key", "value")
-        self.ask(1, "collection", "update", "events", "--retention=9h")
+        self.ask(1, "collection", "update", "events", "--retention=9h", "--yes")
         self.lose_two_founders()
         self.assertIn("value", self.ask(0, "kv", "get", "--collection=orders", "key"))
         self.assertRegex(self.ask(0, "collection", "describe", "orders"), r"history +3h")

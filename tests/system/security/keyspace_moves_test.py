@@ -133,7 +133,7 @@ class KeyspaceMovesTest(SecurityCase):
             new.client_flags = ["--timeout=1s", *flags]
             for words in (["etcd", "export", "from", self.folder / "stolen"],
                           ["backup", self.folder / "copied", "--collection=from"],
-                          ["etcd", "delete", "certificate", "card"],
+                          ["etcd", "delete", "certificate", "card", "--yes"],
                           ["collection", "drop", "file", "--yes"]):
                 self.assertNotEqual(new.cli(*words).returncode, 0, (flags, words))
 

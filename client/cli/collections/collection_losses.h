@@ -1,0 +1,26 @@
+// Says how much data a drop or an update of a collection would remove.
+//
+// The amounts are estimates for a person. Measuring ends after a few seconds, and then gives a
+// lower bound. The functions keep no state.
+
+#ifndef RASPUTIN_CLIENT_CLI_COLLECTIONS_COLLECTION_LOSSES_H_
+#define RASPUTIN_CLIENT_CLI_COLLECTIONS_COLLECTION_LOSSES_H_
+
+#include <string>
+
+#include "client/cli/context/context.h"
+#include "client/cli/context/question.h"
+#include "rasputin/type/v1/collection.pb.h"
+
+namespace rasputin::client {
+
+// Returns whether the update shortens a retention, a level or the history. It calls no node.
+bool UpdateDeletes(const type::v1::CollectionOptions& before,
+                   const type::v1::CollectionOptions& after);
+Loss LossOfUpdate(const Context& context, const type::v1::Collection& collection,
+                  const type::v1::CollectionOptions& after);
+Loss LossOfDrop(const Context& context, const std::string& name);
+
+}  // namespace rasputin::client
+
+#endif  // RASPUTIN_CLIENT_CLI_COLLECTIONS_COLLECTION_LOSSES_H_
