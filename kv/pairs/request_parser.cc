@@ -376,7 +376,8 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       continue;
     }
     const bool is_bytes = field <= 3;
-    if (field > 13 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
+    // The node has replaced field 14, the prefix, by bounds.
+    if (field == 14 || field > 15 || (is_bytes ? !IsBytes(reader) : !IsNumber(reader))) {
       return UnknownField("ScanRequest", field);
     }
     if (!seen.Add(field)) return Repeated("ScanRequest", field);
@@ -422,9 +423,16 @@ absl::Status ParseScan(const absl::Cord& request, ParsedScan* parsed) {
       case 13:
         parsed->reverse = reader.number() != 0;
         break;
+      case 15:
+        parsed->each_page = reader.number() != 0;
+        break;
     }
   }
   if (!reader.ok()) return Malformed("ScanRequest");
+  if (parsed->each_page && (parsed->at != 0 || parsed->snapshot)) {
+    return absl::InvalidArgumentError(
+        "at and snapshot read all pages at one version: leave each_page out with them");
+  }
   return CheckReadPoint(parsed->at, parsed->staleness_max_ms, parsed->snapshot, parsed->read_index,
                         parsed->at_least_version);
 }

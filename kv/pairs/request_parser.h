@@ -74,6 +74,7 @@ struct ParsedScan {
   uint64_t at = 0;
   uint64_t staleness_max_ms = 0;
   bool snapshot = false;
+  bool each_page = false;
   uint64_t at_least_version = 0;
 };
 

@@ -39,11 +39,9 @@ Page PageOf(absl::string_view start, absl::string_view end, const absl::Cord& re
   page.end = std::string(range_ends_first ? end : stop);
   if (scan.reverse ? first < start : range_ends_first)
     page.next_range = std::string(scan.reverse ? start : end);
-  page.rows_max =
-      scan.page_rows_max == 0 ? kPageRowsMax : std::min(scan.page_rows_max, kPageRowsMax);
+  page.rows_max = PageRowsMax(scan.page_rows_max);
   if (scan.limit != 0) page.rows_max = std::min(page.rows_max, scan.limit);
-  page.bytes_max =
-      scan.page_bytes_max == 0 ? kPageBytesDefault : std::min(scan.page_bytes_max, kPageBytesMax);
+  page.bytes_max = PageBytesMax(scan.page_bytes_max);
   return page;
 }
 

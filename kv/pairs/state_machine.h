@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
 #define RASPUTIN_KV_PAIRS_STATE_MACHINE_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -46,6 +47,13 @@ absl::StatusOr<Outcome> Get(const RangeScope& scope, const absl::Cord& request,
 inline constexpr uint64_t kPageRowsMax = 1000;
 inline constexpr uint64_t kPageBytesDefault = 1 << 20;
 inline constexpr uint64_t kPageBytesMax = (4 << 20) - (32 << 10);
+// These turn the fields of a request into the limits of its pages.
+constexpr uint64_t PageRowsMax(uint64_t asked) {
+  return asked == 0 ? kPageRowsMax : std::min(asked, kPageRowsMax);
+}
+constexpr uint64_t PageBytesMax(uint64_t asked) {
+  return asked == 0 ? kPageBytesDefault : std::min(asked, kPageBytesMax);
+}
 // A page may step over this many deleted entries. At a measured 0.3 us each, that is as much work
 // as a full page of rows.
 inline constexpr uint64_t kPagePassesMax = 2000;

@@ -130,6 +130,15 @@ void Snapshots(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   HoldBack(0.5, 20, load);
 }
 
+// Rows move between ranges while a scan goes through them.
+void MovingRows(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Calm(cluster, load, plan);
+  load->mix.intervals = 1;
+  load->mix.payments = load->mix.tokens = 1;
+  load->actions = 12;
+  HoldBack(0.3, 10, load);
+}
+
 // A range is read at the version of a fast clock, and then gets a leader with a slow one.
 void Handovers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
@@ -281,6 +290,7 @@ constexpr Focus kFocuses[] = {
     {"late-votes", LateVotes},
     {"slow-reads", SlowReads},
     {"snapshots", Snapshots},
+    {"moving-rows", MovingRows},
     {"handovers", Handovers},
     {"real-time", RealTimeOrder},
     {"retention", Retention},

@@ -204,6 +204,8 @@ constexpr MutantInfo kMutants[] = {
     {147, "the floor does not count for an absent key", {kTxn, "slow-reads", 200, false}},
     {148, "a snapshot does not wait for locks", {kTxn, "snapshots", 200, false}},
     {149, "a snapshot takes its version from the node's clock", {kTxn, "snapshots", 200, false}},
+    {731, "the pieces of a small scan are joined unchecked", {kTxn, "moving-rows", 200, false}},
+    {732, "a long scan reads each page at its own moment", {kTxn, "moving-rows", 200, false}},
     {150, "pages at a version pass locks", {kTxn, "snapshots", 200, false}},
     // The leader reads above its floor, and a snapshot sends no second close. That also holds for
     // 152, but under 151 that leader's later versions stay above the read.

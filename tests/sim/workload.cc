@@ -479,6 +479,7 @@ void Client::BeginScan() {
   const std::string& start = workload_->keys_[random_.Below(workload_->keys_.size())];
   kv::v1::ScanRequest request;
   request.set_start(start);
+  request.set_each_page(true);  // The workload of transactions judges the other scans.
   request.set_limit(1 + random_.Below(workload_->keys_.size()));
   if (pages_.Chance(0.3)) request.set_page_rows_max(1 + static_cast<uint32_t>(pages_.Below(3)));
   const Operation read = NewOperation(Kind::kGet, start);

@@ -143,7 +143,7 @@ class HistoryTest : public ::testing::Test {
     page.set_resume_key("b");
     page.set_read_version(scan.at());
     range::Response response = Answer(page);
-    if (!Keeps(kLeft, scan.at())) response.outcome = range::Outcome::kHistoryGone;
+    if (scan.at() != 0 && !Keeps(kLeft, scan.at())) response.outcome = range::Outcome::kHistoryGone;
     return response;
   }
 
@@ -166,7 +166,7 @@ class HistoryTest : public ::testing::Test {
   void StartScan(uint64_t at) {
     kv::v1::ScanRequest request;
     request.set_at(at);
-    request.set_snapshot(at == 0);
+    request.set_page_rows_max(1);
     scan_.takes_pages = false;
     cluster_.Start(2, Rpc::kKvScan, request.SerializeAsString(), &scan_, hours(9));
     Pass(seconds(1));
@@ -276,7 +276,7 @@ TEST_F(HistoryTest, AScanLastsWhileItIsUsedUntilTheGreatestAge) {
   ExpectError(scan_, StatusCode::kOutOfRange, "7200 s (--history-age-max-seconds)");
 }
 
-TEST_F(HistoryTest, TheLimitedScansOfALibraryWriteNothingToTheRangesAhead) {
+TEST_F(HistoryTest, ShortScansAtAVersionWriteNothingToTheRangesAhead) {
   kv::v1::ScanRequest request;
   request.set_at(Snapshot());
   request.set_limit(3);
@@ -286,11 +286,42 @@ TEST_F(HistoryTest, TheLimitedScansOfALibraryWriteNothingToTheRangesAhead) {
   EXPECT_TRUE(windows_[right_].commands.empty());
 }
 
-TEST_F(HistoryTest, AStalledScanLosesItsHoldAndIsToldWhy) {
+TEST_F(HistoryTest, AStalledScanKeepsItsHoldButCountsAsReleased) {
   StartScan(0);
-  Pass(minutes(12));
+  Pass(minutes(30));
+  EXPECT_EQ(windows_[kLeft].commands.back().hold().in_use_ms(), 0u);
   TakePage();
-  ExpectError(scan_, StatusCode::kOutOfRange, "took nothing for more than 600 s");
+  EXPECT_EQ(scan_.pages.size(), 2u);
+  Pass(minutes(2));
+  EXPECT_GT(windows_[kLeft].commands.back().hold().in_use_ms(), 0u);
+}
+
+TEST_F(HistoryTest, AFinishedScanKeepsItsVersionForSecondsUnlessItAskedForASnapshot) {
+  for (const bool snapshot : {false, true}) {
+    kv::v1::ScanRequest request;
+    request.set_page_rows_max(1);
+    request.set_limit(3);
+    request.set_snapshot(snapshot);
+    const FakeCall call = cluster_.Call(2, Rpc::kKvScan, request);
+    ASSERT_EQ(call.pages.size(), 3u);
+    const uint64_t version = call.pages[0].read_version();
+    EXPECT_EQ(call.pages[2].read_version(), version);
+    for (int second = 0; second < 9; ++second) {
+      EXPECT_TRUE(second > 5 || Keeps(right_, version));
+      Pass(seconds(1));
+    }
+    EXPECT_EQ(Keeps(right_, version), snapshot);
+  }
+}
+
+TEST_F(HistoryTest, TheEndOfAScanLeavesTheHoldsOfOthers) {
+  StartScan(0);
+  kv::v1::ScanRequest request;
+  request.set_page_rows_max(1);
+  request.set_limit(3);
+  ASSERT_TRUE(cluster_.Call(2, Rpc::kKvScan, request).ok());
+  Pass(seconds(30));
+  EXPECT_TRUE(Keeps(right_, scan_.pages.at(0).read_version()));
 }
 
 TEST_F(HistoryTest, ACancelledScanIsNotRenewed) {

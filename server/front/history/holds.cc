@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "api/wire/big_endian.h"
 #include "kv/history/history_start.h"
@@ -40,6 +41,8 @@ constexpr uint64_t kPlausibleVersionMax = uint64_t{7'258'118'400'000} << 16;
 uint64_t HolderOf(uint64_t seed, StoreId store) {
   return (seed ^ (store.value() * 0x9e3779b97f4a7c15)) | uint64_t{1} << 63;
 }
+
+Instant RoundDown(Instant time, Duration step) { return time - time.time_since_epoch() % step; }
 
 std::string SecondsText(Duration time) {
   return absl::StrCat(std::chrono::ceil<std::chrono::seconds>(time).count(), " s");
@@ -94,6 +97,12 @@ void Holds::Hold::Advance(uint64_t from) {
 void Holds::Hold::SetStalled(const ClockReading& now, bool stalled) {
   if (stalled == stalled_since_.has_value()) return;
   stalled_since_ = stalled ? std::optional(now.boot) : std::nullopt;
+  if (!stalled && promise_.has_value()) holds_->SetRunning(this, true);
+}
+
+void Holds::Hold::LingerFor(Duration time) {
+  CHECK(reader_ == HoldFor::kScan && intervals_.size() == 1);
+  lingers_ = time;
 }
 
 Holds::Holds(const FrontContext& context, RangeCloser* closer)
@@ -130,7 +139,7 @@ Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline
     co_return answer;
   }
   SetWished(hold, false);
-  if (!IsTooOld(now(), hold->from_)) MakePromise(*hold);
+  if (!IsTooOld(now(), hold->from_)) MakePromise(hold);
   hold->taken_ = true;
   co_return hold->from_;
 }
@@ -182,14 +191,20 @@ Task<AnswerOr<RangeCloser::Result>> Holds::Poll(uint64_t collection, uint64_t af
   if (!polled.ok()) co_return polled;
   const RangeAnswer settled = Settle(&hold, begins, *polled);
   if (!settled.ok()) co_return settled;
-  if (!IsTooOld(now(), hold.from_)) MakePromise(hold);
+  if (!IsTooOld(now(), hold.from_)) MakePromise(&hold);
   co_return polled;
 }
 
 void Holds::Release(Hold* hold) {
   SetWished(hold, false);
-  if (hold->running_ &&
-      (hold->reader_ == HoldFor::kScan || hold->reader_ == HoldFor::kSubscription)) {
+  const std::optional<Promise> promise = std::exchange(hold->promise_, std::nullopt);
+  if (promise.has_value()) {
+    ended_scans_.push_back(
+        {hold->intervals_[0].collection, *promise, std::min(hold->lingers_, hold->duration_)});
+  }
+  const bool is_counted =
+      hold->reader_ == HoldFor::kScan || hold->reader_ == HoldFor::kSubscription;
+  if (promise.has_value() || (hold->running_ && is_counted)) {
     released_.insert(released_.end(), hold->intervals_.begin(), hold->intervals_.end());
     has_released_.NotifyAll();
   }
@@ -227,22 +242,44 @@ void Holds::SetRunning(Hold* hold, bool running) {
   }
 }
 
-void Holds::MakePromise(const Hold& hold) {
+void Holds::MakePromise(Hold* hold) {
   // Polls are frequent and wait for no renewal, so those of a whole period share a promise.
-  const bool polls = hold.reader_ == HoldFor::kBackup;
-  const Duration step = polls ? hold.period_ : history_.renewal_period / kEndsPerPeriod;
-  Instant end = now().boot + hold.duration_ + (polls ? Duration::zero() : step);
-  end -= end.time_since_epoch() % step;
+  const bool polls = hold->reader_ == HoldFor::kBackup;
+  const Duration step = polls ? hold->period_ : history_.renewal_period / kEndsPerPeriod;
+  const Instant end = RoundDown(now().boot + hold->duration_ + (polls ? Duration() : step), step);
   const Instant in_use_until = std::min(end, now().boot + UseDuration());
-  for (const CollectionInterval& interval : hold.intervals_) {
+  const Promise promise = {end, hold->from_};
+  for (const CollectionInterval& interval : hold->intervals_) {
     Book& book = books_[interval.collection];
-    if (hold.reader_ == HoldFor::kSnapshot) {
+    if (hold->reader_ == HoldFor::kSnapshot) {
       book.snapshot_until = std::max(book.snapshot_until, in_use_until);
     }
     if (polls) book.backup_until = std::max(book.backup_until, in_use_until);
-    if (!hold.late_samples_) book.prompt_until = std::max(book.prompt_until, end);
-    uint64_t& from = book.promises.try_emplace(end, hold.from_).first->second;
-    from = std::min(from, hold.from_);
+    if (!hold->late_samples_) book.prompt_until = std::max(book.prompt_until, end);
+    if (hold->reader_ != HoldFor::kScan) {
+      book.Add(promise);
+      continue;
+    }
+    if (hold->promise_.has_value()) Withdraw(interval.collection, *hold->promise_);
+    hold->promise_ = promise;
+    book.scan_promises.insert(promise);
+  }
+}
+
+bool Holds::Withdraw(uint64_t collection, const Promise& promise) {
+  std::multiset<Promise>& promises = books_[collection].scan_promises;
+  const auto found = promises.find(promise);
+  if (found == promises.end()) return false;
+  promises.erase(found);
+  return true;
+}
+
+void Holds::ShortenEndedScans() {
+  const Duration step = history_.renewal_period / kEndsPerPeriod;
+  for (const EndedScan& scan : std::exchange(ended_scans_, {})) {
+    if (!Withdraw(scan.collection, scan.promise)) continue;
+    const Instant end = RoundDown(now().boot + scan.lingers + step, step);
+    books_[scan.collection].Add({std::min(end, scan.promise.first), scan.promise.second});
   }
 }
 
@@ -256,8 +293,9 @@ bool Holds::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
     if (before < book.ended_before && CheckNotAhead(now(), book.ended_before).ok()) continue;
     is_news = true;
     book.ended_before = before;
-    std::erase_if(book.promises,
-                  [&book](const auto& promise) { return promise.second < book.ended_before; });
+    const auto is_ended = [&](const auto& promise) { return promise.second < book.ended_before; };
+    std::erase_if(book.promises, is_ended);
+    std::erase_if(book.scan_promises, is_ended);
     if (book.promises.empty()) book.snapshot_until = book.backup_until = Instant::min();
     book.prompt_until = Instant::min();
     for (const auto& [renew_at, hold] : renewals_) {
@@ -269,6 +307,7 @@ bool Holds::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
         continue;
       }
       hold->ended_ = true;
+      hold->promise_.reset();
       SetRunning(hold, false);
     }
   }
@@ -282,10 +321,12 @@ storage::v1::HoldRequest Holds::JointHold(uint64_t collection) {
   const bool wishes = !book.wished_from.empty();
   uint64_t from = wishes ? *book.wished_from.begin() : UINT64_MAX;
   Duration duration = wishes ? *book.wished_durations.rbegin() : Duration::zero();
-  for (const auto& [end, version] : book.promises) {
-    from = std::min(from, version);
-    duration = std::max(duration, end - present);
-  }
+  const auto keep = [&](const Promise& promise) {
+    from = std::min(from, promise.second);
+    duration = std::max(duration, promise.first - present);
+  };
+  absl::c_for_each(book.promises, keep);
+  absl::c_for_each(book.scan_promises, keep);
   storage::v1::HoldRequest request;
   request.set_holder(holder_);
   request.set_sequence(next_sequence_++);
@@ -333,7 +374,8 @@ void Holds::SweepBooks() {
   next_sweep_ = now().boot + history_.renewal_period;
   for (auto& [collection, book] : books_) book.Expire(now().boot);
   std::erase_if(books_, [](const auto& entry) {
-    return entry.second.promises.empty() && entry.second.running.empty();
+    const Book& book = entry.second;
+    return book.promises.empty() && book.scan_promises.empty() && book.running.empty();
   });
 }
 
@@ -350,9 +392,11 @@ void Holds::RenewDue() {
     hold->renewal_ = renewals_.emplace(present + hold->period_, hold);
     const bool stalled =
         present - hold->stalled_since_.value_or(present) > history_.subscription_hold;
-    hold->lapsed_ |= stalled;
-    if (stalled || hold->ended_ || IsTooOld(now(), hold->from_)) continue;
-    if (hold->taken_) MakePromise(*hold);
+    const bool lapses = stalled && hold->reader_ != HoldFor::kScan;
+    if (stalled && !lapses) SetRunning(hold, false);
+    hold->lapsed_ |= lapses;
+    if (lapses || hold->ended_ || IsTooOld(now(), hold->from_)) continue;
+    if (hold->taken_) MakePromise(hold);
     intervals.insert(intervals.end(), hold->intervals_.begin(), hold->intervals_.end());
   }
   if (!intervals.empty()) tasks_.Spawn(Send(std::move(intervals)));
@@ -364,6 +408,7 @@ Task<> Holds::KeepReportingReleases() {
     while (released_.empty()) co_await has_released_.Wait();
     co_await SleepUntil(next_report);
     next_report = now().boot + kReleasePause;
+    ShortenEndedScans();
     tasks_.Spawn(Send(std::move(released_)));
     released_.clear();
   }
@@ -429,7 +474,7 @@ void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
     why = absl::StrCat("the client took nothing for more than ",
                        SecondsText(history_.subscription_hold), " (--subscription-hold-seconds)");
   } else if (IsTooOld(now, version)) {
-    why = absl::StrCat("no snapshot or subscription may lag by more than ",
+    why = absl::StrCat("no scan, snapshot or subscription may lag by more than ",
                        SecondsText(history_.hold_age_max), " (--history-age-max-seconds)");
   } else if (hold != nullptr && hold->taken_) {
     why =
@@ -437,7 +482,8 @@ void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
         "or a full disk has ended it";
   } else {
     why = absl::StrCat("it is kept for ", SecondsText(history_.snapshot_hold),
-                       " after a snapshot, and for ", SecondsText(history_.subscription_hold),
+                       " after a snapshot or a broken scan, and for ",
+                       SecondsText(history_.subscription_hold),
                        " after a subscriber has left, unless an operator or a lack of disk space "
                        "ends that, and none is older than its collection");
   }

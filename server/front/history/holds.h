@@ -6,10 +6,12 @@
 #ifndef RASPUTIN_SERVER_FRONT_HISTORY_HOLDS_H_
 #define RASPUTIN_SERVER_FRONT_HISTORY_HOLDS_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -24,6 +26,9 @@ enum class HoldFor : uint8_t { kSnapshot, kScan, kSubscription, kBackup };
 
 class Holds : public FrontPart {
  public:
+  // A version stays readable until an instant.
+  using Promise = std::pair<Instant, uint64_t>;
+
   // One client's hold. After Take it keeps the intervals readable, until `lasts` after its
   // destruction or after the death of this node.
   class Hold {
@@ -44,9 +49,13 @@ class Holds : public FrontPart {
     // Moves the hold up to `from`, and sends nothing. The former position stays readable for
     // `lasts`, because the client may never receive what was sent to it.
     void Advance(uint64_t from);
-    // Reports whether the client takes nothing at present. A hold is not renewed while that has
-    // lasted for HistoryOptions::subscription_hold.
+    // Reports whether the client takes nothing at present. While that has lasted for
+    // HistoryOptions::subscription_hold, a subscription's hold is not renewed. That of a scan is,
+    // because a few pages can keep a slow reader busy for so long, but it counts as released
+    // [T-62].
     void SetStalled(const ClockReading& now, bool stalled);
+    // Makes the hold of a scan end at most this long after its destruction.
+    void LingerFor(Duration time);
 
    private:
     friend class Holds;
@@ -60,6 +69,9 @@ class Holds : public FrontPart {
     uint64_t from_ = 0;
     std::optional<std::multimap<Instant, Hold*>::iterator> renewal_;
     std::optional<Instant> stalled_since_;
+    // A scan's promise, which its end shortens to `lingers_`.
+    std::optional<Promise> promise_;
+    Duration lingers_ = Duration::max();
     bool wished_ = false;   // The hold is among the wishes of its books.
     bool running_ = false;  // Its books count the reader.
     bool taken_ = false;    // Take has succeeded.
@@ -98,10 +110,19 @@ class Holds : public FrontPart {
  private:
   // What this node needs of one collection's history.
   struct Book {
-    void Expire(Instant now) { promises.erase(promises.begin(), promises.upper_bound(now)); }
+    void Expire(Instant now) {
+      promises.erase(promises.begin(), promises.upper_bound(now));
+      scan_promises.erase(scan_promises.begin(), scan_promises.upper_bound({now, UINT64_MAX}));
+    }
+    void Add(Promise promise) {
+      uint64_t& from = promises.insert(promise).first->second;
+      from = std::min(from, promise.second);
+    }
 
     // Maps an instant to the lowest version that must stay readable until then.
     std::map<Instant, uint64_t> promises;
+    // Each running scan has one promise here instead, which can be taken back.
+    std::multiset<Promise> scan_promises;
     // The holds that are being taken. They become promises only if they succeed.
     std::multiset<uint64_t> wished_from;
     std::multiset<Duration> wished_durations;
@@ -114,6 +135,12 @@ class Holds : public FrontPart {
     Instant prompt_until = Instant::min();
   };
 
+  struct EndedScan {
+    uint64_t collection;
+    Promise promise;
+    Duration lingers;
+  };
+
   // A hold is in use for this long after a renewal, which is time enough for the next.
   Duration UseDuration() const { return history_.renewal_period * 3 / 2; }
   bool IsTooOld(const ClockReading& now, uint64_t version) const;
@@ -123,11 +150,14 @@ class Holds : public FrontPart {
   Task<RangeAnswer> Place(Hold* hold, bool is_snapshot, Instant deadline);
   // Ends the wish of a hold that has reached its ranges, and refuses it if they lack its history.
   RangeAnswer Settle(Hold* hold, bool is_snapshot, const RangeCloser::Result& closed);
-  // Ends the wish and the renewals. The promises stay.
+  // Ends the wish and the renewals. The promises stay, but a scan's is shortened.
   void Release(Hold* hold);
   void SetWished(Hold* hold, bool wished);
   void SetRunning(Hold* hold, bool running);
-  void MakePromise(const Hold& hold);
+  void MakePromise(Hold* hold);
+  // Returns whether the promise was still there.
+  bool Withdraw(uint64_t collection, const Promise& promise);
+  void ShortenEndedScans();
   // [T-63] Takes back what an operator has ended. The key is the collection id. Returns whether any
   // of it was news.
   bool LearnEnds(const std::map<uint64_t, uint64_t>& ended_before);
@@ -154,6 +184,7 @@ class Holds : public FrontPart {
   Instant next_sweep_ = Instant::min();
   Condition round_moved_{scheduler_};
   std::vector<CollectionInterval> released_;  // Their ranges still count a reader that has gone.
+  std::vector<EndedScan> ended_scans_;        // Their promises are yet to be shortened.
   Condition has_released_{scheduler_};
 };
 

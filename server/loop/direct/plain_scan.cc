@@ -79,9 +79,8 @@ std::optional<PlainScan> ParsePlainScan(absl::Cord* request) {
   scan.end = bytes.substr(parsed.end.offset, parsed.end.size);
   if (!scan.end.empty() && scan.start >= scan.end) return std::nullopt;
   scan.limit = parsed.limit;
-  scan.page_rows_max = parsed.page_rows_max == 0 ? kv::kPageRowsMax
-                                                 : std::min(parsed.page_rows_max, kv::kPageRowsMax);
-  scan.page_bytes_max = parsed.page_bytes_max == 0 ? kv::kPageBytesDefault : parsed.page_bytes_max;
+  scan.page_rows_max = kv::PageRowsMax(parsed.page_rows_max);
+  scan.page_bytes_max = kv::PageBytesMax(parsed.page_bytes_max);
   scan.keys_only = parsed.keys_only;
   return scan;
 }

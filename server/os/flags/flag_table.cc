@@ -607,8 +607,8 @@ Flag ConfirmDate() {
 std::vector<Flag> HistoryFlags() {
   return {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
-             "A subscriber may be disconnected for this long and still resume. A subscription or a "
-             "snapshot scan may stall for as long."),
+             "A subscriber may be disconnected for this long and still resume. A subscription may "
+             "stall for as long, and a scan for longer only while the disks have room."),
       Number("group-stall-seconds", "S", &Flags::group_stall_seconds, 1, 604800,
              "`rasputin doctor` reports a member of a consumer group that has unread records and "
              "moves no position for this long."),

@@ -19,6 +19,14 @@
 #include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::sim::transactions {
+namespace {
+
+bool PageCovers(const absl::Cord& page, const Span& span) {
+  const kv::v1::KeySpan covered = Parse<kv::v1::ScanResponse>(page).covered();
+  return covered.start() == span.start && covered.end() == span.end;
+}
+
+}  // namespace
 
 int64_t BalanceOf(const Fact& fact) { return std::stoll(fact.value.value_or("0")); }
 
@@ -64,6 +72,7 @@ void Reader::Scan(const Span& span, Moment moment, Done done) {
   request.set_at(moment.at);
   request.set_staleness_max_ms(moment.staleness / kMillisecond);
   request.set_snapshot(moment.snapshot);
+  request.set_each_page(moment.each_page);
   if (stage_->random.Chance(0.2)) request.set_page_rows_max(2);
   const bool reverse = stage_->journal.ops.size() % 3 == 0;
   request.set_reverse(reverse);
@@ -77,7 +86,11 @@ void Reader::Scan(const Span& span, Moment moment, Done done) {
 // Each page is an operation of its own. At one version, the gaps between pages count as read too.
 void Reader::OnScan(const Op& asked, const Span& span, Moment moment, bool reverse,
                     const Reply& reply, const Done& done) {
-  const bool one_state = moment.at != 0 || moment.snapshot;
+  // [T-98] A plain scan is strictly serializable if one response covers it, and else a snapshot.
+  const bool plain =
+      moment.at == 0 && moment.staleness == 0 && !moment.snapshot && !moment.each_page;
+  const bool took_snapshot = plain && !reply.pages.empty() && !PageCovers(reply.pages[0], span);
+  const bool one_state = moment.at != 0 || moment.snapshot || took_snapshot;
   promises_->Check(reply, span, moment.at, asked.start);
   std::vector<Fact> all;
   uint64_t version = moment.at;
@@ -87,6 +100,10 @@ void Reader::OnScan(const Op& asked, const Span& span, Moment moment, bool rever
     if (one_state && version != 0 && page.read_version() != version)
       stage_->Violate("Snapshots", asked.what + " changes its version");
     op = &stage_->journal.ops.emplace_back(asked);
+    if (took_snapshot) {
+      op->reads = Op::Reads::kAt;
+      op->order = Op::Order::kFresh;
+    }
     op->version = version = page.read_version();
     for (const kv::v1::KeyValue& row : page.rows()) {
       const bool follows =
@@ -105,7 +122,7 @@ void Reader::OnScan(const Op& asked, const Span& span, Moment moment, bool rever
   if (reverse) std::reverse(all.begin(), all.end());
   stage_->AddAbsent(span, &all);
   if (one_state) op->facts = all;
-  if (one_state && span.Covers({})) CheckInvariants(all);
+  if ((one_state || plain) && span.Covers({})) CheckInvariants(all);
   if (const auto found = snapshots_.find(moment.at);
       found != snapshots_.end() && found->second.first.Covers(span)) {
     op->order = Op::Order::kFresh;

@@ -21,7 +21,8 @@ namespace rasputin::sim::transactions {
 struct Moment {
   uint64_t at = 0;
   RealTime staleness = 0;
-  bool snapshot = false;  // Only scans take this.
+  bool snapshot = false;  // Only scans take this and the next.
+  bool each_page = false;
 };
 
 class Reader {

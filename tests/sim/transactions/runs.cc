@@ -30,6 +30,7 @@ struct Runs::Run {
     Rows rows;
     std::vector<txn::v1::Comparison> summary;
     size_t summarised = 0;  // The summary stands for so many of the reads.
+    bool lacks_version = false;
   };
 
   void Add(Condition read) {
@@ -91,7 +92,8 @@ void Runs::Continue(const Shared& run) {
   stage_->After(random_.ExponentialNs(stage_->load.pause_mean), [this, run] {
     if (run->progress.steps < run->steps.size())
       return Read(run, run->steps[run->progress.steps++]);
-    if (run->decide == nullptr) return Leave(run);
+    // [L-31] A reader commits only if it needs that for its version.
+    if (run->decide == nullptr && !run->progress.lacks_version) return Leave(run);
     Commit(run);
   });
 }
@@ -109,7 +111,7 @@ void Runs::Read(const Shared& run, const Span& span) {
     run->Add({facts, span});
     Check(run, "");
   };
-  if (scans) return reader_->Scan(span, {}, done);
+  if (scans) return reader_->Scan(span, {.each_page = true}, done);
   reader_->Get(span.start, {}, done);
 }
 
@@ -156,6 +158,7 @@ void Runs::OnChecked(const Shared& run, const std::string& key,
     run->Add({{FactOf(key, result.get().found(), result.get())}});
   for (const Condition& read : progress.reads)
     op->facts.insert(op->facts.end(), read.facts.begin(), read.facts.end());
+  progress.lacks_version = op->version == 0;
   if (op->version == 0) {
     op->version = response.read_version();
     stage_->Hit(Situation::kRunWithoutAVersion);
@@ -170,7 +173,7 @@ void Runs::OnChecked(const Shared& run, const std::string& key,
 void Runs::Commit(const Shared& run) {
   Plan plan;
   plan.conditions = run->progress.reads;
-  plan.operations.writes = run->decide(run->progress.rows);
+  if (run->decide != nullptr) plan.operations.writes = run->decide(run->progress.rows);
   plan.turn = run->turn;
   writer_->Submit("commit of a run", plan, [this, run](const Op& op) {
     if (!op.refuted.empty()) return Lose(run, op.queue);

@@ -188,6 +188,9 @@ class RepeatsTest(Test):
     def test_a_write_keeps_expiry_and_lease(self):
         self.create("other", "kv")
         lease = self.caller.ok("LeaseService/Grant", ttl_ms=600_000).lease_id
+        with self.assertRaisesRegex(Exception, "no expiry to keep"):
+            self.cluster.set(b"k", keep_expiry=True)
+        self.assertFalse(self.cluster.get(b"k").found)
         self.cluster.set(b"k", expires_after_ms=600_000, keep_expiry=True)
         self.cluster.set(b"leased", lease_id=lease)
         for key in (b"k", b"leased"):

@@ -50,6 +50,39 @@ TEST(CreateCollection, GivesTheCollectionARangeOfItsOwnThatEveryNodeServes) {
   }
 }
 
+TEST(UpdateCollection, ShortensNoRetentionUnlessTheDeletionIsAllowed) {
+  FakeCluster cluster;
+  admin::v1::CreateCollectionRequest log = Create("log");
+  log.set_type(type::v1::COLLECTION_TYPE_LOG);
+  log.mutable_options()->set_retention_ms(60'000);
+  admin::v1::CreateCollectionRequest series = Create("series");
+  series.set_type(type::v1::COLLECTION_TYPE_TIMESERIES);
+  const auto shorten = [&](const admin::v1::CreateCollectionRequest& create, auto change) {
+    admin::v1::UpdateCollectionRequest update;
+    update.set_name(create.name());
+    admin::v1::GetCollectionRequest get;
+    get.set_name(create.name());
+    *update.mutable_options() = cluster.Call(1, Rpc::kCollectionGetCollection, get)
+                                    .Body<admin::v1::GetCollectionResponse>()
+                                    .collection()
+                                    .options();
+    change(update.mutable_options());
+    const auto unasked = cluster.Call(1, Rpc::kCollectionUpdateCollection, update).result->code;
+    update.set_allow_deletion(true);
+    EXPECT_TRUE(cluster.Call(1, Rpc::kCollectionUpdateCollection, update).ok());
+    return unasked == absl::StatusCode::kFailedPrecondition;
+  };
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, log).ok());
+  ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, series).ok());
+  EXPECT_TRUE(shorten(log, [](auto* options) { options->set_retention_ms(59'000); }));
+  EXPECT_FALSE(shorten(log, [](auto* options) { options->set_retention_ms(90'000); }));
+  EXPECT_FALSE(shorten(log, [](auto* options) { options->set_retention_ms(0); }));
+  EXPECT_TRUE(shorten(log, [](auto* options) { options->set_retention_bytes(1 << 30); }));
+  EXPECT_FALSE(shorten(series, [](auto* options) { options->mutable_levels(2)->set_keep_ms(0); }));
+  EXPECT_TRUE(
+      shorten(series, [](auto* options) { options->mutable_levels(0)->set_keep_ms(3'600'000); }));
+}
+
 TEST(CreateCollection, RepeatedAnywhereGivesTheSameCollection) {
   FakeCluster cluster;
   const FakeCall first = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"));

@@ -64,13 +64,38 @@ absl::Status CheckName(const std::string& name) {
   return absl::OkStatus();
 }
 
+// One wrong unit would otherwise delete nearly everything at once.
+absl::Status CheckKeepsData(const type::v1::Collection& present,
+                            const type::v1::CollectionOptions& next) {
+  const auto check = [](absl::string_view option, uint64_t before, uint64_t after) {
+    if (after == 0 || (before != 0 && after >= before)) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("the update lowers ", option, " from ",
+                     before == 0 ? "no limit" : absl::StrCat(before), " to ", after,
+                     ", which deletes data for good: check the unit, and confirm with the option "
+                     "allow_deletion; nothing was changed"));
+  };
+  const type::v1::CollectionOptions& old = present.options();
+  absl::Status kept;
+  if (present.type() == type::v1::COLLECTION_TYPE_LOG) {
+    kept.Update(check("retention_ms", old.retention_ms(), next.retention_ms()));
+    kept.Update(check("retention_bytes", old.retention_bytes(), next.retention_bytes()));
+  }
+  for (int i = 0; i < std::min(old.levels_size(), next.levels_size()); ++i) {
+    kept.Update(check(absl::StrCat("keep_ms of level ", i + 1), old.levels(i).keep_ms(),
+                      next.levels(i).keep_ms()));
+  }
+  return kept;
+}
+
 AnswerOr<type::v1::CollectionOptions> OptionsToStore(
     const admin::v1::UpdateCollectionRequest& request, const type::v1::Collection& present) {
   absl::StatusOr<type::v1::CollectionOptions> options = request.options();
   if (!request.basis().empty()) options = MergeOptions(request.basis(), request.options(), present);
-  const absl::Status valid = options.ok()
-                                 ? kv::SettleOptions(present.type(), &present.options(), &*options)
-                                 : options.status();
+  absl::Status valid = options.ok()
+                           ? kv::SettleOptions(present.type(), &present.options(), &*options)
+                           : options.status();
+  if (valid.ok() && !request.allow_deletion()) valid = CheckKeepsData(present, *options);
   if (valid.ok()) return *std::move(options);
   AnswerOr<type::v1::CollectionOptions> refused;
   refused.response = range::Refuse(

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/limits.h"
 #include "kv/pairs/pairs_type.h"
@@ -129,7 +130,7 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
       kv::PairsType().GrowthOf(operation, call.request) != kv::Growth::kNone) {
     return calls_->Finish(id, RefuseOverQuota(collection));
   }
-  if (fields.collection.empty() && collection.id() != range::kDefaultCollectionId &&
+  if (fields.collection.empty() && collection.id() != client::kDefaultCollectionId &&
       !kv::IsWrite(operation))
     NameDefault(&call.request);
   if (call.rpc == Rpc::kKvScan)
@@ -166,7 +167,7 @@ void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {
 
 Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
                                bool read_index) {
-  KvScan scan(*this, sender_, holds_, call, std::move(request), collection, read_index);
+  KvScan scan(*this, sender_, holds_, inner_, call, std::move(request), collection, read_index);
   co_return co_await scan.Run();
 }
 

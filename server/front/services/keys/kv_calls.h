@@ -21,16 +21,18 @@
 
 namespace rasputin::server {
 
+class InnerCalls;
 class TxnCalls;
 
 class KvCalls : public FrontPart {
  public:
   KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner, Holds* holds,
-          TxnCalls* txn_calls)
+          InnerCalls* inner, TxnCalls* txn_calls)
       : FrontPart(context),
         sender_(sender),
         combiner_(combiner),
         holds_(holds),
+        inner_(inner),
         txn_calls_(txn_calls) {}
 
   // Serves Get, Set, Cas, Delete, Scan and Batch. Only a scan may have the deadline Instant::max().
@@ -54,6 +56,7 @@ class KvCalls : public FrontPart {
   KvSender* const sender_;
   SetCombiner* const combiner_;
   Holds* const holds_;
+  InnerCalls* const inner_;
   TxnCalls* const txn_calls_;
 };
 

@@ -44,6 +44,12 @@ class ThreeRanges : public ::testing::Test {
   FakeCluster cluster_;
 };
 
+kv::v1::ScanRequest PageByPage() {
+  kv::v1::ScanRequest request;
+  request.set_each_page(true);
+  return request;
+}
+
 kv::v1::BatchRequest BatchOf(const std::vector<std::string>& operations) {
   kv::v1::BatchRequest request;
   for (const std::string& operation : operations) {
@@ -112,7 +118,7 @@ TEST_F(ThreeRanges, TheResumeKeyOfALimitedScanGoesOnWithoutGapOrRepetition) {
 TEST_F(ThreeRanges, AScanWaitsForItsClientBetweenPages) {
   FakeCall call;
   call.takes_pages = false;
-  cluster_.Start(1, Rpc::kKvScan, "", &call);
+  cluster_.Start(1, Rpc::kKvScan, PageByPage().SerializeAsString(), &call);
   cluster_.Settle();
   EXPECT_EQ(call.pages.size(), 1u);
   cluster_.front(1).Resume(call.id);
@@ -147,6 +153,61 @@ TEST_F(ThreeRanges, AScanEndsAtTheEndOfItsCollection) {
   EXPECT_EQ(Rows(call), "abcdefghij");
 }
 
+// [T-98]
+TEST_F(ThreeRanges, ASmallResultOfSeveralRangesIsOneResponseAndWritesNothing) {
+  cluster_.intercept = [](StoreId, const range::Request& request) {
+    EXPECT_FALSE(kv::IsWrite(request.operation));
+    return std::optional<range::Response>();
+  };
+  const struct {
+    bool reverse;
+    uint64_t limit;
+    std::string rows, start, end, resume_key;
+  } kCases[] = {{false, 0, "abcdefghij", "", "", ""},
+                {true, 0, "jihgfedcba", "", "", ""},
+                {false, 5, "abcde", "", "f", "f"},
+                {true, 3 + 4, "jihgfed", "d", "", "d"}};
+  for (const auto& c : kCases) {
+    kv::v1::ScanRequest request;
+    request.set_reverse(c.reverse);
+    request.set_limit(c.limit);
+    const FakeCall call = cluster_.Call(1, Rpc::kKvScan, request);
+    ASSERT_EQ(call.pages.size(), 1u);
+    EXPECT_EQ(Rows(call), c.rows);
+    EXPECT_EQ(call.pages[0].covered().start(), c.start);
+    EXPECT_EQ(call.pages[0].covered().end(), c.end);
+    EXPECT_EQ(call.pages[0].more(), c.limit != 0);
+    EXPECT_EQ(call.pages[0].resume_key(), c.resume_key);
+  }
+}
+
+TEST_F(ThreeRanges, PiecesThatHaveChangedMeanwhileAreReadAgainFromASnapshot) {
+  bool moved = false;
+  int closes = 0;
+  cluster_.intercept = [&](StoreId, const range::Request& request) {
+    closes += request.operation == kv::Operation::kClose;
+    if (request.operation == kv::Operation::kScan && request.range == RangeId(51) && !moved) {
+      moved = true;
+      kv::v1::DeleteRequest from;
+      from.set_key("a");
+      kv::v1::SetRequest to;
+      to.set_key("z");
+      EXPECT_TRUE(cluster_.Call(3, Rpc::kKvDelete, from).ok());
+      EXPECT_TRUE(cluster_.Call(3, Rpc::kKvSet, to).ok());
+    }
+    return std::optional<range::Response>();
+  };
+  EXPECT_EQ(Rows(cluster_.Call(1, Rpc::kKvScan, kv::v1::ScanRequest())), "bcdefghijz");
+  EXPECT_GE(closes, 3);
+}
+
+TEST_F(ThreeRanges, EachPageIsRefusedBesideAVersion) {
+  kv::v1::ScanRequest request = PageByPage();
+  request.set_snapshot(true);
+  EXPECT_EQ(cluster_.Call(1, Rpc::kKvScan, request).result->code,
+            absl::StatusCode::kInvalidArgument);
+}
+
 // The middle range is empty when it is read, and is written to before the last one is.
 TEST_F(ThreeRanges, AResponseSpeaksOfWhatWasReadAtOneInstant) {
   for (const char* key : {"d", "e", "f", "g"}) {
@@ -166,7 +227,7 @@ TEST_F(ThreeRanges, AResponseSpeaksOfWhatWasReadAtOneInstant) {
     }
     return std::optional<range::Response>();
   };
-  const FakeCall call = cluster_.Call(1, Rpc::kKvScan, kv::v1::ScanRequest());
+  const FakeCall call = cluster_.Call(1, Rpc::kKvScan, PageByPage());
   ASSERT_TRUE(call.ok()) << call.result->message;
   ASSERT_TRUE(written);
   EXPECT_EQ(Rows(call), "abchijz");
@@ -205,7 +266,7 @@ TEST_F(ThreeRanges, EmptyPagesInTheMiddleAreNotShown) {
     answer->body = absl::Cord(page.SerializeAsString());
     return answer;
   };
-  kv::v1::ScanRequest request;
+  kv::v1::ScanRequest request = PageByPage();
   request.set_start("a");
   request.set_limit(2);
   const FakeCall call = cluster_.Call(1, Rpc::kKvScan, request);
@@ -236,7 +297,7 @@ TEST_F(ThreeRanges, ASlowScanWithoutRowsSaysHowFarItHasCome) {
     answer->body = absl::Cord(page.SerializeAsString());
     return answer;
   };
-  kv::v1::ScanRequest request;
+  kv::v1::ScanRequest request = PageByPage();
   request.set_start("a");
   request.set_limit(1);
   FakeCall call;
@@ -256,6 +317,7 @@ TEST_F(ThreeRanges, AScanLastsAsLongAsItGetsOnOrItsDeadlineAllows) {
     call.takes_pages = false;
     ClientCall scan;
     scan.method = Rpc::kKvScan;
+    scan.request = PageByPage().SerializeAsString();
     scan.deadline = deadline;
     scan.completion = &call;
     call.id = cluster_.front(1).Start(cluster_.now, std::move(scan));

@@ -12,6 +12,8 @@
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
+#include "kv/pairs/state_machine.h"
+#include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_status.h"
 
 namespace rasputin::server {
@@ -20,9 +22,13 @@ namespace {
 // A scan without rows tells its client how far it has come after this time, or after a quarter of
 // what is left until its deadline.
 constexpr Duration kScanSilenceMax = std::chrono::milliseconds(100);
+// A small result is gathered for this long, or for a quarter of what is left until the deadline.
+constexpr Duration kGatheringMax = std::chrono::milliseconds(500);
+// A client that has missed the last pages notices that within its attempt timeout of 3 s.
+constexpr Duration kKeptAfterLastPage = std::chrono::seconds(6);
 
-Instant NextReportOfScan(Instant now, Instant deadline) {
-  return now + (std::clamp(deadline, now, now + 4 * kScanSilenceMax) - now) / 4;
+Instant WithinQuarter(Instant now, Duration wait, Instant deadline) {
+  return now + (std::clamp(deadline, now, now + 4 * wait) - now) / 4;
 }
 
 // Returns a key close below the end of a scan. The very last one would have 8 KiB.
@@ -52,63 +58,184 @@ bool AsksForWaiters(const kv::v1::ScanRequest& scan) {
 
 }  // namespace
 
-KvScan::KvScan(const FrontContext& context, KvSender* sender, Holds* holds, const OpenCall& call,
-               kv::v1::ScanRequest request, uint64_t collection, bool read_index)
+KvScan::KvScan(const FrontContext& context, KvSender* sender, Holds* holds, InnerCalls* inner,
+               const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection,
+               bool read_index)
     : FrontContext(context),
       sender_(sender),
       holds_(holds),
+      inner_(inner),
       id_(call.id),
       deadline_(call.deadline),
       collection_(collection),
-      read_index_(read_index),
+      each_page_(request.each_page()),
       request_(std::move(request)),
-      without_waiters_(!AsksForWaiters(request_)) {}
+      without_waiters_(!AsksForWaiters(request_)),
+      read_index_(read_index) {
+  request_.clear_each_page();  // A range reads only one page.
+}
 
 Task<CallResult> KvScan::Run() {
-  // From this time on, a page without rows is sent as well.
-  Instant reports_at = NextReportOfScan(now().boot, deadline_);
-  if (request_.snapshot()) {
-    NewHold();
-    const AnswerOr<uint64_t> snapshot = co_await TakeHold();
-    if (!snapshot.ok()) co_return ToCallResult(snapshot, *router_);
-    request_.clear_snapshot();
-    request_.set_at(*snapshot);
+  reports_at_ = WithinQuarter(now().boot, kScanSilenceMax, deadline_);
+  const bool keeps_snapshot = request_.snapshot();
+  if (each_page_ || request_.at() != 0 || request_.staleness_max_ms() != 0)
+    co_return co_await SendPages();
+  if (!keeps_snapshot) {
+    auto whole = co_await ReadAtOnce();
+    if (!whole.ok()) co_return whole.refusal;
+    if (whole->has_value()) {
+      calls_->Page(id_, std::move(**whole));
+      co_return CallResult();
+    }
+  }
+  NewHold();
+  if (keeps_snapshot) hold_->LingerFor(Duration::max());
+  const RangeAnswer taken = co_await TakeSnapshot();
+  if (!taken.ok()) co_return ToCallResult(taken, *router_);
+  const CallResult result = co_await SendPages();
+  // Old values make each write more expensive.
+  if (!keeps_snapshot && result.code == absl::StatusCode::kOk)
+    hold_->LingerFor(std::min(kKeptAfterLastPage, options_->history.snapshot_hold));
+  co_return result;
+}
+
+Task<RefusalOr<std::optional<absl::Cord>>> KvScan::ReadAtOnce() {
+  const Instant gives_up_at = WithinQuarter(now().boot, kGatheringMax, deadline_);
+  const uint64_t limit = request_.limit();
+  const uint64_t rows_max = kv::PageRowsMax(request_.page_rows_max());
+  const uint64_t bytes_max = kv::PageBytesMax(request_.page_bytes_max());
+  std::vector<Piece> pieces;
+  uint64_t rows = 0;
+  uint64_t bytes = 0;
+  while (true) {
+    RefusalOr<Piece> read = co_await ReadPiece();
+    if (!read.ok()) co_return read.refusal;
+    if (read->last && pieces.empty()) {
+      kv::SetCovered(read->start, read->end, &read->page);
+      co_return std::optional(std::move(read->page));
+    }
+    const Piece& piece = pieces.emplace_back(std::move(*read));
+    rows += piece.rows;
+    if (piece.rows > 0) bytes += piece.page.size();
+    // The confirmation relies on leases, so it would not do for a read index.
+    if (read_index_ || rows > rows_max || (bytes > bytes_max && rows > 1)) break;
+    if (piece.last) {
+      std::optional<absl::Cord> whole = co_await Confirm(&pieces);
+      if (whole.has_value()) co_return whole;
+      break;
+    }
+    if ((rows == rows_max && !piece.ends_range) || now().boot >= gives_up_at) break;
+  }
+  if (request_.reverse()) {
+    request_.set_end(pieces.front().end);
+  } else {
+    request_.set_start(pieces.front().start);
+  }
+  request_.set_limit(limit);
+  co_return std::optional<absl::Cord>();
+}
+
+Task<std::optional<absl::Cord>> KvScan::Confirm(const std::vector<Piece>* pieces) {
+  kv::v1::ScanResponse whole;
+  for (const Piece& piece : *pieces) {
+    whole.clear_more();
+    whole.clear_resume_key();
+    if (!whole.MergeFromString(std::string(piece.page))) co_return std::nullopt;
   }
   const bool reverse = request_.reverse();
-  std::string covered_start = request_.start();  // The first key that the next response covers.
+  whole.mutable_covered()->set_start((reverse ? pieces->back() : pieces->front()).start);
+  whole.mutable_covered()->set_end((reverse ? pieces->front() : pieces->back()).end);
+
+  txn::v1::CommitRequest check;
+  check.set_within_run(true);
+  txn::v1::Comparison& comparison = *check.add_comparisons();
+  comparison.set_collection(request_.collection());
+  comparison.set_key(whole.covered().start());
+  txn::v1::IntervalContent& content = *comparison.mutable_interval();
+  content.set_end(whole.covered().end());
+  for (int i = 0; i < whole.rows_size(); ++i) {
+    const kv::v1::KeyValue& row = whole.rows(reverse ? whole.rows_size() - 1 - i : i);
+    txn::v1::KeyVersion& seen = *content.add_rows();
+    seen.set_key(row.key());
+    seen.set_version(row.version());
+  }
+  // Whatever keeps the check from succeeding, the snapshot gives the answer or the error.
+  const Instant deadline = WithinQuarter(now().boot, kGatheringMax, deadline_);
+  const CallResult result = co_await inner_->Call(id_, Rpc::kTxnCommit, check, deadline);
+  txn::v1::CommitResponse checked;
+  if (result.code != absl::StatusCode::kOk || !checked.ParseFromString(std::string(result.body)) ||
+      !checked.success()) {
+    co_return std::nullopt;
+  }
+  whole.set_read_version(checked.read_version());
+  co_return absl::Cord(whole.SerializeAsString());
+}
+
+// The version of the first page cannot serve as the snapshot, because a closed window keeps
+// nothing.
+Task<RangeAnswer> KvScan::TakeSnapshot() {
+  if (request_.at_least_version() != 0) {
+    CollectionInterval keys = {collection_, request_.start(), request_.end()};
+    const RangeAnswer passed =
+        co_await holds_->Close(std::move(keys), request_.at_least_version(), DeadlineOfStep());
+    if (!passed.ok()) co_return passed;
+  }
+  const AnswerOr<uint64_t> snapshot = co_await hold_->Take(0, DeadlineOfStep());
+  if (!snapshot.ok()) co_return snapshot;
+  request_.set_at(*snapshot);
+  request_.clear_snapshot();
+  request_.clear_at_least_version();
+  // A snapshot passes through the log, so a quorum has confirmed it.
+  request_.clear_consistency();
+  read_index_ = false;
+  co_return RangeAnswer();
+}
+
+Task<CallResult> KvScan::SendPages() {
   while (true) {
-    RangeAnswer answer = co_await ReadPage();
-    if (!answer.ok()) co_return ToCallResult(answer, *router_);
-    absl::Cord page = std::move(answer.response.body);
-    const auto read = kv::SummarizeScanPage(page);
-    if (!read.ok()) {
-      co_return RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
-                           std::string(read.status().message()));
-    }
-    const std::string end = request_.end();
-    const bool more = Advance(*read, answer.descriptor, &page);
-    const bool last = !more || (request_.limit() != 0 && read->rows >= request_.limit());
-    const bool sends_page = read->rows > 0 || last || now().boot >= reports_at;
-    const std::string& reached = reverse ? request_.end() : request_.start();
+    RefusalOr<Piece> piece = co_await ReadPiece();
+    if (!piece.ok()) co_return piece.refusal;
     bool ready = true;
     // Most empty pages are not sent. The next response must not claim to cover their keys, because
     // they may have been written by the time that the next page is read.
-    if (sends_page) {
-      reports_at = NextReportOfScan(now().boot, deadline_);
-      kv::SetCovered(more && reverse ? reached : covered_start, more && !reverse ? reached : end,
-                     &page);
-      ready = calls_->Page(id_, std::move(page));
-    } else if (client::FullKey(collection_, reached) !=
-               (reverse ? answer.descriptor.start_key() : answer.descriptor.end_key())) {
+    if (piece->rows > 0 || piece->last || now().boot >= reports_at_) {
+      reports_at_ = WithinQuarter(now().boot, kScanSilenceMax, deadline_);
+      kv::SetCovered(piece->start, piece->end, &piece->page);
+      ready = calls_->Page(id_, std::move(piece->page));
+    } else if (!piece->ends_range) {
       ++counters_->empty_pages;
     }
-    if (last) co_return CallResult();
-    covered_start = request_.start();
-    if (request_.limit() != 0) request_.set_limit(request_.limit() - read->rows);
     // A scan of one page needs no hold, and so no log entry.
-    HoldRest();
-    if (!ready) co_await AwaitClient();
+    if (!piece->last) HoldRest(/*is_slow=*/!ready);
+    // The hold lasts until the last page has left, because a break until then needs it.
+    if (!ready && (!piece->last || hold_.has_value())) co_await AwaitClient();
+    if (piece->last) co_return CallResult();
   }
+}
+
+Task<RefusalOr<KvScan::Piece>> KvScan::ReadPiece() {
+  RangeAnswer answer = co_await ReadPage();
+  if (!answer.ok()) co_return ToCallResult(answer, *router_);
+  Piece piece{
+      .page = std::move(answer.response.body), .start = request_.start(), .end = request_.end()};
+  const auto read = kv::SummarizeScanPage(piece.page);
+  if (!read.ok()) {
+    co_return RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
+                         std::string(read.status().message()));
+  }
+  const range::RangeDescriptor& range = answer.descriptor;
+  const bool more = Advance(*read, range, &piece.page);
+  piece.rows = read->rows;
+  piece.last = !more || (request_.limit() != 0 && piece.rows >= request_.limit());
+  if (more && request_.reverse()) {
+    piece.start = request_.end();
+    piece.ends_range = client::FullKey(collection_, piece.start) == range.start_key();
+  } else if (more) {
+    piece.end = request_.start();
+    piece.ends_range = client::FullKey(collection_, piece.end) == range.end_key();
+  }
+  if (!piece.last && request_.limit() != 0) request_.set_limit(request_.limit() - piece.rows);
+  co_return piece;
 }
 
 // A reverse scan begins near its end, and moves up while the range that answers ends too early.
@@ -167,28 +294,31 @@ Task<> KvScan::AwaitClient() {
   if (hold_.has_value()) hold_->SetStalled(now(), false);
 }
 
-void KvScan::HoldRest() {
+void KvScan::HoldRest(bool is_slow) {
   if (request_.at() == 0 || hold_.has_value() || hold_refused_) return;
-  // Client libraries ask for one page at a time, and hold their snapshot themselves. A hold for
-  // each page would write to all ranges that the scan has yet to read.
-  constexpr uint64_t kUnheldRowsMax = 1000;
-  if (request_.limit() != 0 && request_.limit() <= kUnheldRowsMax) return;
+  // A short scan ends before a hold would be in place. Transactions send many of them.
+  const bool is_short = request_.limit() != 0 && request_.limit() <= kv::kPageRowsMax;
+  if (is_short && !is_slow) return;
   NewHold();
   holding_.Spawn(TakeHoldMeanwhile());
 }
 
+// If this node dies, a slow reader notices that only when it has used up the pages that it has.
 void KvScan::NewHold() {
+  const HistoryOptions& history = options_->history;
   std::vector<CollectionInterval> rest = {{collection_, request_.start(), request_.end()}};
-  hold_.emplace(holds_, HoldFor::kScan, std::move(rest), options_->history.snapshot_hold);
+  hold_.emplace(holds_, HoldFor::kScan, std::move(rest),
+                std::max(history.subscription_hold, history.snapshot_hold));
+  hold_->LingerFor(history.snapshot_hold);
 }
 
-Task<AnswerOr<uint64_t>> KvScan::TakeHold() {
-  return hold_->Take(request_.at(), std::min(deadline_, now().boot + options_->call_duration_max));
+Instant KvScan::DeadlineOfStep() const {
+  return std::min(deadline_, now().boot + options_->call_duration_max);
 }
 
 // The pages go on meanwhile. After a failure, the next one tries again if that can help.
 Task<> KvScan::TakeHoldMeanwhile() {
-  const AnswerOr<uint64_t> held = co_await TakeHold();
+  const AnswerOr<uint64_t> held = co_await hold_->Take(request_.at(), DeadlineOfStep());
   if (held.ok()) co_return;
   hold_.reset();
   hold_refused_ = !IsNotExecuted(held.outcome());

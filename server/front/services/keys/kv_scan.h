@@ -1,4 +1,4 @@
-// Serves one call of KvService.Scan, from range to range and one page at a time.
+// Serves one call of KvService.Scan, from range to range and one page at a time [T-98].
 //
 // It reads the next page only when the client is ready for it. The class is not responsible for
 // checking the request (kv_calls.h), and is not thread-safe.
@@ -9,11 +9,14 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "kv/pairs/scan_page.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/calls/inner_calls.h"
 #include "server/front/history/holds.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
@@ -23,12 +26,33 @@ namespace rasputin::server {
 class KvScan : public FrontContext {
  public:
   // With the deadline Instant::max(), the scan lasts while pages arrive.
-  KvScan(const FrontContext& context, KvSender* sender, Holds* holds, const OpenCall& call,
-         kv::v1::ScanRequest request, uint64_t collection, bool read_index);
+  KvScan(const FrontContext& context, KvSender* sender, Holds* holds, InnerCalls* inner,
+         const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection, bool read_index);
 
   Task<CallResult> Run();
 
  private:
+  // What one read of one range has found.
+  struct Piece {
+    absl::Cord page;  // It lacks `covered`.
+    uint64_t rows = 0;
+    std::string start;  // The piece covers the keys from here to `end`.
+    std::string end;
+    bool last = false;
+    bool ends_range = false;
+  };
+
+  // Returns the whole result as one response, or nullopt if it is too large or has changed while
+  // it was read. The request is then as it was.
+  Task<RefusalOr<std::optional<absl::Cord>>> ReadAtOnce();
+  // Joins the pieces, if they all hold at one moment.
+  Task<std::optional<absl::Cord>> Confirm(const std::vector<Piece>* pieces);
+  // Makes the request read at the version of a new snapshot.
+  Task<RangeAnswer> TakeSnapshot();
+  Task<CallResult> SendPages();
+
+  // Takes the piece's keys and rows out of the request.
+  Task<RefusalOr<Piece>> ReadPiece();
   // Reads from the range that has the next keys.
   Task<RangeAnswer> ReadPage();
   RangeCall CallForPage(std::string full_key) const;
@@ -38,20 +62,22 @@ class KvScan : public FrontContext {
   Task<> AwaitClient();
 
   // Begins to hold the rest of the scan at its version, if that is needed.
-  void HoldRest();
+  void HoldRest(bool is_slow);
   void NewHold();
-  // Without a version in the request, this takes a snapshot.
-  Task<AnswerOr<uint64_t>> TakeHold();
+  Instant DeadlineOfStep() const;
   Task<> TakeHoldMeanwhile();
 
   KvSender* const sender_;
   Holds* const holds_;
+  InnerCalls* const inner_;
   const CallId id_;
   const Instant deadline_;
   const uint64_t collection_;
-  const bool read_index_;
+  const bool each_page_;
   kv::v1::ScanRequest request_;  // Its bounds and its limit describe what is left.
   const bool without_waiters_;
+  bool read_index_;
+  Instant reports_at_;               // From this time on, a page without rows is sent as well.
   std::optional<Holds::Hold> hold_;  // It keeps `request_.at` readable.
   bool hold_refused_ = false;        // Another try would not help.
   TaskGroup holding_{scheduler_};

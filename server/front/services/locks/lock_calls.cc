@@ -185,6 +185,7 @@ class LockCalls::Contender : private FrontContext {
     scan.set_end(KeyWith(kQueueEnd));
     scan.set_limit(limit);
     scan.set_keys_only(true);
+    scan.set_each_page(true);  // The commit that follows compares what matters.
     return Call<Rows>(Rpc::kKvScan, std::move(scan));
   }
 

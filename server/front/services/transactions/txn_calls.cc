@@ -66,7 +66,15 @@ std::string EncodeCommit(const txn::v1::CommitRequest& commit, const CommitField
 bool RewriteSetAsCommit(const CommitFields& more, absl::Cord* request) {
   kv::v1::SetRequest set;
   if (!set.ParseFromString(std::string(*request))) return false;
-  *request = EncodeCommit(CommitOfWrite(set, more.keep_expiry), more);
+  txn::v1::CommitRequest commit = CommitOfWrite(set, more.keep_expiry);
+  // A session that has just expired would otherwise come back for ever.
+  if (more.keep_expiry && set.expires_after_ms() == 0) {
+    txn::v1::Comparison* condition = commit.add_comparisons();
+    condition->set_collection(set.collection());
+    condition->set_key(set.key());
+    condition->set_present(true);
+  }
+  *request = EncodeCommit(commit, more);
   return true;
 }
 
@@ -266,6 +274,14 @@ Task<CallResult> TxnCalls::Set(OpenCall call, CommitFields more) {
     co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest"));
   CallResult result = co_await Commit(std::move(call));
   if (result.code != absl::StatusCode::kOk) co_return result;
+  txn::v1::CommitResponse commit;
+  if (more.keep_expiry && commit.ParseFromString(std::string(result.body)) && !commit.success()) {
+    co_return RefuseCall(absl::StatusCode::kFailedPrecondition,
+                         rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
+                         "the key does not exist or has expired, so it has no expiry to keep, and "
+                         "nothing was written: also give the time to live of a new key, or set it "
+                         "without keep_expiry");
+  }
   kv::v1::SetResponse response;
   response.set_version(VersionIn(result.body));
   result.body = response.SerializeAsString();

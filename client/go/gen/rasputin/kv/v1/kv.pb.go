@@ -256,7 +256,8 @@ type SetRequest struct {
 	// write with a `lease_id` always waits.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// If the key exists, it keeps its expiry and its client lease, and `expires_after_ms` applies
-	// only if it does not. This cannot be combined with `lease_id`.
+	// only if it does not. Without that, the call then fails with FAILED_PRECONDITION. This cannot be
+	// combined with `lease_id`.
 	KeepExpiry bool `protobuf:"varint,8,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 	// Your own name for this write, which makes it safe to repeat from any process for 24 hours; see
 	// rasputin.txn.v1.CommitRequest.
@@ -873,8 +874,8 @@ type ScanRequest struct {
 	// Lets any replica give a response from a state that is at most this old. Each response then has
 	// a moment of its own, as with `each_page`.
 	StalenessMaxMs uint64 `protobuf:"varint,10,opt,name=staleness_max_ms,json=stalenessMaxMs,proto3" json:"staleness_max_ms,omitempty"`
-	// Keeps the scan's version readable for a minute after its end, so that Subscribe can continue
-	// from it. At most one of `at`, `staleness_max_ms`, `snapshot` and `each_page` may be set.
+	// Keeps the scan's version readable for ten minutes after its end, so that Subscribe can continue
+	// from it. At most one of `at`, `staleness_max_ms` and `snapshot` may be set.
 	Snapshot bool `protobuf:"varint,11,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	// Waits until each range has passed this version; see GetRequest. It cannot be combined with `at`
 	// or `snapshot`.
@@ -885,7 +886,7 @@ type ScanRequest struct {
 	// Names all keys that begin with these bytes. It cannot be combined with `start` or `end`.
 	Prefix []byte `protobuf:"bytes,14,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Reads each response at a moment of its own, so the cluster keeps no old values for the scan.
-	// Such a scan can show a part of a transaction.
+	// Such a scan can show a part of a transaction. It cannot be combined with `at` or `snapshot`.
 	EachPage bool `protobuf:"varint,15,opt,name=each_page,json=eachPage,proto3" json:"each_page,omitempty"`
 }
 
@@ -1537,7 +1538,8 @@ type SetOperation struct {
 	ExpiresAfterMs uint64 `protobuf:"varint,5,opt,name=expires_after_ms,json=expiresAfterMs,proto3" json:"expires_after_ms,omitempty"`
 	// See SetRequest. This field is allowed in a commit, but refused in a batch.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// See SetRequest. This field is allowed in a commit, but refused in a batch.
+	// See SetRequest, but a key that does not exist is written anyway, so compare it. This field is
+	// allowed in a commit, but refused in a batch.
 	KeepExpiry bool `protobuf:"varint,7,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 }
 
