@@ -1,12 +1,14 @@
 """A node for the unit tests. It runs as a process of its own, so that tests can fork.
 
 It stores nothing, and its scans and subscriptions have no end. It never answers for the key "hang".
+Its pipelines refuse keys that begin with "refuse", and lose those that begin with "lose".
 The version of a set is its client id, and that of a get is the counter that the key names.
 A lookup knows only a key that is an address, and names that as the leader.
 """
 
 import collections
 import concurrent.futures
+import itertools
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -44,9 +46,12 @@ def _set(request: Any, context: Any) -> Iterator[dict[str, Any]]:
 
 
 def _scan(request: Any, context: Any) -> Iterator[dict[str, Any]]:
-    _counters[b"pages"] += 1
-    first = int(request.start.rstrip(b"\0") or 0) + 1
-    yield {"rows": [{"key": b"%09d" % row} for row in range(first, first + request.limit)]}
+    _counters[b"scans"] += 1
+    size, value = request.page_rows_max or 1000, bytes(_MIB * (request.end == b"large"))
+    for first in itertools.count(int(request.start.rstrip(b"\0") or 0) + 1, size):
+        _counters[b"pages"] += 1
+        rows = [{"key": b"%09d" % row, "value": value} for row in range(first, first + size)]
+        yield {"rows": rows, "more": True, "read_version": 1}
 
 
 def _subscribe(request: Any, context: Any) -> Iterator[dict[str, Any]]:
@@ -94,10 +99,18 @@ def _poll(request: Any, context: Any) -> Iterator[dict[str, Any]]:
     yield {}
 
 
+def _outcome(write: Any) -> dict[str, Any]:
+    if write.key.startswith(b"refuse"):
+        return {"error": {"code": 8, "message": "full", "detail": {"reason": 21}}}
+    if write.key.startswith(b"lose"):
+        return {"error": {"code": 2, "message": "lost", "detail": {"reason": 9}}}
+    return {"set": {"version": write.request_id.client_id}}
+
+
 def _pipeline(requests: Iterator[Any], context: Any) -> Iterator[Any]:
     for request in requests:
         results = [
-            {"id": one.id, "set": {"version": one.set.request_id.client_id}}
+            {"id": one.id, **_outcome(one.set)}
             for one in request.operations
             if one.set.key != b"hang"
         ]

@@ -1,5 +1,9 @@
 """Tests [L-4] in programs of their own. The fake node answers a set with its client id."""
 
+import pytest
+
+import rasputin
+
 
 def test_children_work_while_the_parent_is_busy(run_program):
     run_program("""
@@ -91,3 +95,39 @@ def test_a_fork_may_meet_the_opening_of_the_first_channel(run_program):
         assert os.waitpid(child, 0)[1] == 0
         first_call.join()
     """)
+
+
+@pytest.mark.parametrize("mark", ["_forks.mark", "_forks._PidMark()"])
+def test_a_child_of_a_fork_without_hooks_starts_afresh(run_program, mark):
+    run_program(f"""
+        import ctypes, os, signal, sys, pytest, rasputin
+        from rasputin import _forks
+        _forks.mark = {mark}
+        _forks.mark[0] = 1
+
+        def in_child(check):
+            if (child := ctypes.PyDLL(None).fork()) == 0:
+                signal.alarm(30)
+                sys.exit(not check())
+            assert os.waitpid(child, 0)[1] == 0
+
+        with rasputin.Client(ENDPOINT) as before:
+            before.set("key", "")
+        client = rasputin.Client(ENDPOINT)
+        pipeline, producer = client.pipeline(), client.logs("l").producer("raw")
+        in_child(lambda: next(client.scan()))
+        in_child(lambda: pipeline.set("key", "").result())
+        in_child(lambda: producer.send("record") or producer.flush() or producer.appended)
+
+        lease = client.grant_lease(60)
+        in_child(lambda: lease.lost)
+        in_child(lambda: pytest.raises(rasputin.FailedPreconditionError, client.set, "key", ""))
+        assert client.set("key", "") and not lease.lost
+    """)
+
+
+def test_the_first_write_draws_the_id(monkeypatch, endpoint):
+    with rasputin.Client(endpoint) as client, client.pipeline() as pipeline:
+        client.get("key")
+        monkeypatch.setattr("secrets.randbelow", lambda _: 41)
+        assert client.set("key", "").version == pipeline.set("key", "").result().version == 42

@@ -23,8 +23,7 @@ def until(condition):
 
 @pytest.fixture(autouse=True)
 def short_grace(monkeypatch):
-    for folder in ("aio", "blocking"):
-        monkeypatch.setattr(f"rasputin.{folder}._caller._GRACE_SECONDS", 0.1)
+    monkeypatch.setattr("rasputin._exit.SECONDS", 0.1)
 
 
 @pytest.fixture
@@ -50,7 +49,7 @@ def test_closing_ends_everything(client, counter):
         writes = [pool.submit(client.set, "hang", ""), pipeline.set("hang", "")]
         pipeline.set("key", "").result()
         until(lambda: counter("hanging") == 3)
-        client.close()
+        client.__exit__(KeyboardInterrupt)
         assert all(isinstance(read.exception(), rasputin.ClosedError) for read in reads)
         assert all(write.exception().outcome_unknown for write in writes)
     assert lease.lost
@@ -63,14 +62,14 @@ def test_closing_ends_everything_in_asyncio_without_cancelling_tasks(endpoint, c
         lease, pipeline, subscription = (
             await client.grant_lease(60),
             client.pipeline(),
-            client.subscribe(),
+            await client.subscribe(),
         )
         await anext(subscription)
         calls = client.get("hang"), anext(subscription), client.set("hang", "")
         all_calls = asyncio.gather(*calls, await pipeline.set("hang", ""), return_exceptions=True)
         await (await pipeline.set("key", ""))
         await asyncio.to_thread(until, lambda: counter("hanging") == 3)
-        await client.close()
+        await client.__aexit__(KeyboardInterrupt)
         kinds = [type(error) for error in await all_calls]
         assert kinds == [rasputin.ClosedError] * 2 + [rasputin.OutcomeUnknownError] * 2
         assert lease.lost
@@ -134,13 +133,18 @@ def test_a_client_of_asyncio_refuses_a_second_loop(endpoint):
     asyncio.run(client.close())
 
 
-def test_a_scan_reads_one_page_ahead(client, counter):
+def test_a_scan_reads_a_bounded_amount_ahead(client, counter):
     before = counter("pages")
-    with client.scan(page_size=10) as scan:
-        assert [int(entry.key) for entry in itertools.islice(scan, 25)] == list(range(1, 26))
-        until(lambda: counter("pages") == before + 4)
-        time.sleep(0.1)
-        assert counter("pages") == before + 4
+    with client.scan(page_size=1, end="large") as scan:
+        assert [int(entry.key) for entry in itertools.islice(scan, 3)] == [1, 2, 3]
+        time.sleep(0.5)
+        assert counter("pages") - before < 40
+
+
+def test_open_scans_share_one_thread_for_their_timeouts(client):
+    scans = [client.scan(page_size=1, end="large") for _ in range(3)]
+    assert all(map(next, scans))
+    assert [one.name for one in threading.enumerate()].count("rasputin-silence") == 1
 
 
 def test_a_subscription_reads_a_bounded_amount_ahead(client, counter):
@@ -150,10 +154,12 @@ def test_a_subscription_reads_a_bounded_amount_ahead(client, counter):
 
 
 def test_a_full_pipeline_lets_its_user_wait(client):
-    pipeline = client.pipeline()
+    pipeline = client.pipeline(unordered=True)
     futures = [pipeline.set("hang", bytes(4 * MIB - 1000), timeout=1) for _ in range(5)]
     pipeline.set("key", "").result()
     assert futures[0].done()
+    with pytest.raises(rasputin.OutcomeUnknownError):
+        pipeline.close()
 
 
 def test_a_cancelled_future_does_not_disturb_its_pipeline(client):

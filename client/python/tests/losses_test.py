@@ -1,4 +1,4 @@
-"""Tests that no argument, buffer or worker loses data silently [L-27] [L-28] [L-29] [L-30]."""
+"""Tests that no argument, buffer or worker loses data silently [L-27] [L-28] [L-30] [L-40]."""
 
 import asyncio
 import concurrent.futures
@@ -13,7 +13,7 @@ import pytest
 
 import rasputin
 from rasputin import _endpoints
-from rasputin.blocking import _caller, _runtime
+from rasputin.blocking import _runtime
 
 MIB = 1 << 20
 
@@ -268,11 +268,26 @@ def test_the_end_of_a_loop_sends_what_waits_and_counts_the_rest(client, endpoint
     assert "given up 1 records" in caplog.text and "with 2 operations" in caplog.text
 
 
-def test_closing_a_client_counts_what_its_pipeline_loses(client, caplog, monkeypatch):
-    monkeypatch.setattr(_caller, "_GRACE_SECONDS", 0.1)
-    client.pipeline().set("hang", "")
-    client.close()
+def test_an_interrupted_client_counts_what_its_pipeline_loses(client, caplog, monkeypatch):
+    monkeypatch.setattr("rasputin._exit.SECONDS", 0.1)
+    with pytest.raises(KeyboardInterrupt), client:
+        client.pipeline().set("hang", "")
+        raise KeyboardInterrupt
     assert "with 1 operations" in caplog.text
+
+
+def test_a_subscription_of_asyncio_begins_at_once_or_fails(endpoint):
+    async def main():
+        async with rasputin.aio.Client(endpoint) as client:
+            assert await anext(client.subscribe())
+            awaited = await asyncio.wait_for(client.subscribe(), 20)
+            forgotten, resumed = client.subscribe(), client.subscribe(after=5)
+            await client.set("key", "")
+            assert await anext(awaited) and await anext(resumed)
+            with pytest.raises(rasputin.FailedPreconditionError, match="await"):
+                await anext(forgotten)
+
+    asyncio.run(main())
 
 
 def test_an_unread_subscription_does_not_disturb_the_exit(run_program):

@@ -1,8 +1,10 @@
 """Tests that usual mistakes and interruptions lose nothing silently."""
 
+import inspect
 import io
 import os
 import threading
+from unittest import mock
 
 import pytest
 
@@ -33,17 +35,38 @@ def interrupt_after_start(monkeypatch, name):
 @pytest.mark.parametrize(
     "call",
     [
-        lambda logs: logs.read("stream", partition=None),
-        lambda logs: logs.trim("stream", 5, partition=None),
-        lambda logs: logs.trim("stream", None),
-        lambda logs: logs.claim("stream", "group", 7, partition=None),
-        lambda logs: logs.set_position("stream", "group", 5, partition=None),
-        lambda logs: logs.set_position("stream", "group", None),
+        lambda client: client.logs("events").trim("stream", None),
+        lambda client: client.logs("events").set_position("stream", "group", None),
+        lambda client: client.delete_interval(prefix="a", collection=None),
+        lambda client: client.timeseries("metrics").delete_series("m", dry_run=None),
+        lambda client: client.update_collection("events", allow_deletion="no"),
+        lambda client: client.update_collection("events", retention=True),
+        lambda client: client.compare_and_set("k", "v", expected_absent="no"),
+        lambda client: client.set("k", "v", expires_after=True),
+        lambda client: client.set("k", "v", lease=True),
+        lambda client: client.scan(limit=""),
+        lambda client: client.snapshot("prefix"),
+        lambda client: client.cache(None),
+        lambda client: client.pipeline().get("k", collection=None),
+        lambda client: client.transaction(lambda run: run.delete("k", collection=None)),
+        lambda client: client.logs("events").append("stream", {"name": "value"}),
+        lambda client: rasputin.Delete("k", collection=None),
+        lambda client: rasputin.Compare("k", exists="no"),
+        lambda client: rasputin.LabelCondition("host", "a", negated=None),
     ],
 )
-def test_none_is_not_zero(client, call):
-    with pytest.raises(TypeError, match="must be an integer"):
-        call(client.logs("events"))
+def test_a_value_of_the_wrong_type_is_refused(client, call):
+    with pytest.raises(TypeError, match="must be"):
+        call(client)
+
+
+@pytest.mark.parametrize("folder", [rasputin.aio, rasputin.blocking])
+def test_each_public_call_checks_its_arguments(folder):
+    for kind in (getattr(folder, name) for name in folder.__all__):
+        for name, method in inspect.getmembers(kind, inspect.isfunction):
+            takes = inspect.signature(method).parameters.keys() - {"self", "key", "value"}
+            if takes and not name.startswith("_"):
+                assert method.__code__.co_filename.endswith("_signatures.py"), (kind, name)
 
 
 def test_an_empty_end_does_not_widen_an_interval(client):
@@ -73,14 +96,23 @@ def test_bytes_are_not_taken_for_a_list(client, data):
 def test_a_consumed_source_stores_no_empty_object(client):
     file, chunks = io.BytesIO(), (chunk for chunk in [b"data"])
     file.writelines(chunks)
-    for source in (file, chunks):
-        with pytest.raises(ValueError, match="already at its end"):
+    used = iter([b"data"])
+    list(used)
+    for source in (file, chunks, used, []):
+        with pytest.raises(rasputin.FailedPreconditionError, match="already at its end"):
             client.objects("files").put("name", source)
+        assert client.objects("files").put("name", source, allow_empty=True)
 
 
 def test_an_empty_source_stores_an_empty_object(client):
-    for source in (b"", io.BytesIO(), (chunk for chunk in ())):
+    for source in (b"", "", io.BytesIO()):
         assert client.objects("files").put("name", source)
+
+
+@pytest.mark.parametrize("source", [{"name": "value"}, {b"a", b"b"}])
+def test_a_dict_or_a_set_is_no_source(client, source):
+    with pytest.raises(TypeError, match="no source"):
+        client.objects("files").put("name", source)
 
 
 def test_a_file_that_would_block_truncates_nothing(client):
@@ -124,7 +156,7 @@ def test_an_option_without_effect_is_refused(client, call, advice):
 
 def test_an_interrupted_scan_skips_no_page(client, monkeypatch):
     scan = client.scan(page_size=10)
-    interrupt_after_start(monkeypatch, "rasputin-scan")
+    monkeypatch.setattr(rasputin.blocking.scan, "Entry", mock.Mock(side_effect=KeyboardInterrupt))
     with pytest.raises(KeyboardInterrupt):
         next(scan)
     monkeypatch.undo()

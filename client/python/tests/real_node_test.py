@@ -40,13 +40,16 @@ def test_the_options_of_a_collection_make_another(rasputin_client):
         options = client.get_collection(kind).options
         client.create_collection(f"{kind}2", kind, **options)
         assert client.get_collection(f"{kind}2").options == options
-    assert client.update_collection("log", retention=week).options["retention"] == week
+    assert (
+        client.update_collection("log", retention=week, allow_deletion=True).options["retention"]
+        == week
+    )
     with pytest.raises(TypeError, match="retention_bytes"):
         client.update_collection("log", retension=week)
     with pytest.raises(TypeError, match="retention must not be None"):
         client.update_collection("log", retention=None)
     for text in ("7d", ""):
-        with pytest.raises(TypeError, match="retention must be a number of seconds"):
+        with pytest.raises(TypeError, match="retention must be int, float, timedelta"):
             client.update_collection("log", retention=text)
     assert not client.update_collection("log", retention=0).options["retention"]
 

@@ -52,17 +52,18 @@ def test_a_producer_flushes_when_it_closes(endpoint):
 
 
 def test_a_full_producer_waits_and_then_keeps_its_failure(endpoint, monkeypatch, caplog):
-    monkeypatch.setattr("rasputin.aio._caller._GRACE_SECONDS", 0.1)
+    monkeypatch.setattr("rasputin._exit.SECONDS", 0.1)
 
     async def main():
-        async with rasputin.aio.Client(endpoint, timeout=600, attempt_timeout=600) as client:
-            producer = client.logs("log").producer("hang")
-            for _ in range(16):
-                await producer.send(bytes(1 << 20))
-            waiting = asyncio.create_task(producer.send(""))
-            while not (await client.get("hanging")).version:
-                await asyncio.sleep(0.01)
-            assert not waiting.done()
+        client = rasputin.aio.Client(endpoint, timeout=600, attempt_timeout=600)
+        producer = client.logs("log").producer("hang")
+        for _ in range(16):
+            await producer.send(bytes(1 << 20))
+        waiting = asyncio.create_task(producer.send(""))
+        while not (await client.get("hanging")).version:
+            await asyncio.sleep(0.01)
+        assert not waiting.done()
+        await client.__aexit__(KeyboardInterrupt)
         for call in (waiting, producer.flush(), producer.send(""), producer.close()):
             with pytest.raises(rasputin.OutcomeUnknownError):
                 await call

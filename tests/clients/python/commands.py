@@ -34,6 +34,18 @@ async def repeat(attempts, call):
     return await call()
 
 
+async def with_stray(call, *positional, stray=None, **fields):
+    arguments = [fields.pop(name) for name in positional]
+    if stray == "argument":
+        arguments.append({"collection": "other"})
+    elif stray == "option":
+        fields["dry_run"] = True
+    try:
+        return await call(*arguments, **fields)
+    except TypeError as error:
+        raise rasputin.InvalidArgumentError(str(error)) from None
+
+
 def taken(fields, *names):
     return {name: fields.pop(name) for name in names if name in fields}
 
@@ -74,7 +86,7 @@ class Commands:
         return await self._client.get(**fields)
 
     async def set(self, **fields):
-        return await self._client.set(**fields)
+        return await with_stray(self._client.set, "key", "value", **fields)
 
     async def cas(self, **fields):
         return await self._client.compare_and_set(**fields)
@@ -89,25 +101,27 @@ class Commands:
         return {"count": await self._client.count(**fields)}
 
     async def delete_interval(self, **fields):
-        return {"count": await self._client.delete_interval(**fields)}
+        return {"count": await with_stray(self._client.delete_interval, **fields)}
 
     async def batch(self, operations, **options):
         results = await self._client.batch([wire.operation(**one) for one in operations], **options)
         return list(map(wire.outcome, results))
 
-    async def pipeline(self, operations, timeout=None, **shared):
+    async def pipeline(self, operations, unread=False, close_client=False, **shared):
         started = []
-        async with self._client.pipeline(timeout=timeout) as pipeline:
+        async with self._client.pipeline(**taken(shared, "timeout", "unordered")) as pipeline:
             for fields in operations:
                 start = getattr(pipeline, fields.pop("op").replace("cas", "compare_and_set"))
                 try:
                     started.append(await start(**shared | fields))
                 except rasputin.RasputinError as error:
+                    if unread:
+                        raise
                     started.append(error)
-        return [
-            wire.outcome(one if isinstance(one, Exception) else one.exception() or one.result())
-            for one in started
-        ]
+            if not unread:
+                return [wire.outcome(await self._runner.outcome(one)) for one in started]
+            if close_client:
+                await self.close()
 
     async def _open(self, cursor, convert=lambda item: item):
         await self.stop()
@@ -132,7 +146,7 @@ class Commands:
         await self._open(self._client.scan(**options))
 
     async def subscribe(self, **options):
-        await self._open(self._client.subscribe(**options))
+        await self._open(await self._client.subscribe(**options))
 
     async def watch(self, **options):
         await self._open(self._client.watch(**options))
@@ -322,7 +336,7 @@ class Commands:
         return await self._client.logs(collection).append(records=wire.records(records), **fields)
 
     async def log_read(self, collection, **fields):
-        await self._open(self._client.logs(collection).read(**fields))
+        await self._open(await self._client.logs(collection).read(**fields))
 
     async def log_trim(self, collection, **fields):
         return {"oldest_offset": await self._client.logs(collection).trim(**fields)}

@@ -8,6 +8,7 @@ This file has what differs: how commands are cancelled, and how they run at the 
 
 import asyncio
 import concurrent.futures
+import ctypes
 import json
 import os
 import pathlib
@@ -65,6 +66,13 @@ class AsyncioRunner:
                 raise one
         return results
 
+    async def outcome(self, future):
+        if isinstance(future, Exception):
+            return future
+        if not future.done():
+            await asyncio.wait([future])
+        return future.exception() or future.result()
+
     async def sleep(self, seconds):
         await asyncio.sleep(seconds)
 
@@ -110,13 +118,17 @@ class BlockingRunner:
         with concurrent.futures.ThreadPoolExecutor(len(several)) as pool:
             return list(pool.map(function, several))
 
+    def outcome(self, future):
+        return future if isinstance(future, Exception) else future.exception() or future.result()
+
     def sleep(self, seconds):
         time.sleep(seconds)
 
 
-def in_child(runner, several):
+def in_child(runner, several, raw):
     reading, writing = os.pipe()
-    child = os.fork()
+    # Unlike CDLL, PyDLL keeps the interpreter's lock, which the child could not get back.
+    child = ctypes.PyDLL(None).fork() if raw else os.fork()
     if child == 0:
         try:
             runner.start_afresh()
@@ -141,8 +153,10 @@ def main(kind, variant=None):
     runner = AsyncioRunner() if kind == "aio" else BlockingRunner()
     while line := runner.read_line():
         command = json.loads(line)
-        forks = command["op"] == "fork"
-        answer = in_child(runner, command["commands"]) if forks else runner.answer(command)
+        if command["op"] == "fork":
+            answer = in_child(runner, command["commands"], command.get("raw"))
+        else:
+            answer = runner.answer(command)
         print(json.dumps(answer), flush=True)
         if command["op"] == "end_unclosed":
             runner.end()

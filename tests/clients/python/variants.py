@@ -15,9 +15,13 @@ from rasputin import (
     _attempts,
     _backlog,
     _channels,
+    _deliveries,
     _endpoints,
+    _forks,
     _kv_messages,
     _protocol,
+    _request_ids,
+    _unread,
 )
 from rasputin.blocking import (
     _caller,
@@ -27,7 +31,9 @@ from rasputin.blocking import (
     _feed,
     _run_reads,
     _runs,
+    cursor,
     lease,
+    scan,
     transaction,
 )
 
@@ -72,9 +78,67 @@ def new_id_for_each_attempt():
 def keeps_its_id_after_a_fork():
     @replace(_caller.Caller, "start_afresh")
     def _(right, caller):
-        ids = caller.ids
+        ids = caller._ids
         right(caller)
-        caller.ids = ids
+        caller._ids = ids
+
+
+@caught_by("a_fork_without_hooks_shares_no_id")
+def relies_on_the_hooks_of_a_fork():
+    _forks.mark = bytearray([1])
+    replace(_request_ids.RequestIds, "__init__")(
+        lambda right, ids: right(ids) or ids.end(ids.begin(_protocol.SET.request().request_id, 1))
+    )
+
+
+@caught_by("a_pipeline_keeps_the_order_of_each_key")
+def pipeline_ignores_the_order():
+    replace(_backlog.Backlog, "__init__")(lambda right, *args: right(*args[:2], True))
+
+
+@caught_by("a_pipeline_keeps_the_order_of_each_key")
+def pipeline_takes_default_for_another_collection():
+    @replace(_backlog.Operation, "__init__")
+    def _(right, operation, *args):
+        right(operation, *args)
+        if getattr(operation.request, "collection", ""):
+            operation.place = operation.request.collection, operation.request.key
+
+
+@caught_by("a_failed_write_fails_what_waits_behind_it")
+def pipeline_goes_on_behind_a_failed_write():
+    @replace(_backlog.Backlog, "_give_up_place")
+    def _(right, backlog, holders, operation, outcome):
+        operation.write = False
+        right(backlog, holders, operation, outcome)
+
+
+@caught_by("closing_a_pipeline_reports_an_error_that_nobody_has_read")
+def pipeline_hides_unread_errors():
+    replace(_unread.UnreadErrors, "add")(lambda *_: None)
+
+
+@caught_by("a_scan_shows_one_moment_also_after_a_break")
+def scan_resumes_at_the_newest_state():
+    replace(scan.Pages, "_pin")(lambda *_: None)
+
+
+@caught_by("a_scan_shows_one_moment_also_after_a_break")
+def scan_reads_each_page_at_its_own_moment():
+    @replace(scan.Pages, "__init__")
+    def _(right, pages, caller, request, *args, **options):
+        request.each_page = not (request.at or request.snapshot or request.staleness_max_ms)
+        right(pages, caller, request, *args, **options)
+
+
+@caught_by("a_subscription_has_begun_when_its_call_returns")
+def subscription_begins_with_its_first_read():
+    replace(cursor.LiveCursor, "_begin")(lambda *_: None)
+
+
+@caught_by("a_delivery_whose_commit_has_failed_comes_again")
+def member_marks_a_delivery_whose_commit_has_failed():
+    replace(_deliveries, "note_given")(lambda *_: None)
 
 
 @caught_by("a_broken_scan_goes_on_behind_its_last_key")

@@ -4,7 +4,7 @@ import datetime
 import math
 import operator
 import types
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import Protocol, TypeVar
 
 from rasputin import _spent
@@ -56,6 +56,10 @@ def listed(name: str, items: Iterable[T]) -> list[T]:
     """Returns a list. Text and bytes are refused, because Python would take them apart."""
     if isinstance(items, str | bytes | bytearray | memoryview):
         raise TypeError(f"{name} must be a list, also if there is only one")
+    if isinstance(items, Mapping):
+        raise TypeError(
+            f"{name} must be a list, because a {type(items).__name__} gives only its keys"
+        )
     return _spent.drain(items)
 
 
@@ -77,7 +81,8 @@ def too_large(what: str, size: int, limit: int) -> InvalidArgumentError:
 
 def key(data: Data) -> bytes:
     """Returns a key."""
-    data = as_bytes(data)
+    if type(data) is not bytes:
+        data = as_bytes(data)
     if not data:
         raise InvalidArgumentError(f"the key has 0 bytes, but needs 1 to {KEY_BYTES_MAX} bytes")
     if len(data) > KEY_BYTES_MAX:
@@ -87,7 +92,8 @@ def key(data: Data) -> bytes:
 
 def value(data: Data) -> bytes:
     """Returns a value."""
-    data = as_bytes(data)
+    if type(data) is not bytes:
+        data = as_bytes(data)
     if len(data) > VALUE_BYTES_MAX:
         raise too_large("value", len(data), VALUE_BYTES_MAX)
     return data
@@ -138,6 +144,8 @@ def partition(given: int) -> int:
 
 def lease_id(lease: LeaseOrId | None) -> int:
     """Returns the id of a lease."""
+    if isinstance(lease, bool) or not (isinstance(lease, int | None) or hasattr(lease, "id")):
+        raise TypeError(f"lease must be a Lease or its id, not {type(lease).__name__}")
     return version("lease", lease if lease is None or isinstance(lease, int) else lease.id)
 
 

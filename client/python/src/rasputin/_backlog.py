@@ -1,10 +1,12 @@
 """The operations of a pipeline that have no result: their queues, numbers, repeats and timeouts.
 
 This module sends nothing and does not wait, and a Backlog is not thread-safe. An open operation is
-in exactly one place: in a queue of its lane, on that lane's stream, or waiting for its repeat.
+in exactly one place: behind the operation that has its key [L-38], in a queue of its lane, on that
+lane's stream, or waiting for its repeat.
 """
 
 import collections
+import copy
 import math
 import time
 from collections.abc import Callable
@@ -17,15 +19,22 @@ from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Closed, Failure, NoConnection
 from rasputin._protocol import Message
 from rasputin._request_ids import Numbering, now_ms
+from rasputin.errors import FailedPreconditionError, OutcomeUnknownError, RasputinError
 
 _MESSAGE_OPERATIONS_MAX = 256
 _MESSAGE_BYTES_MAX = 256 << 10
 _OPEN_OPERATIONS_MAX = 4096
 _OPEN_BYTES_MAX = 16 << 20
+# Beyond this, a pipeline refuses all keys instead of remembering further ones.
+_BARRED_BYTES_MAX = 16 << 20
+_BARRED_KEY_BYTES = 512
 # The id of an operation, its request id and their tags take at most so many bytes.
 _ENVELOPE_BYTES = 64
 # A look at all timers takes long, so it happens at most this often.
 _CHECK_EVERY_SECONDS = 0.004
+
+# This is a key of the default collection, or the name of another one with a key.
+Place = bytes | tuple[str, bytes]
 
 
 class Lane:
@@ -34,6 +43,8 @@ class Lane:
     def __init__(self, address: Address, identity: bytes = b"") -> None:
         self.address = address
         self.identity = identity
+        # The lane of a leader takes no further operations.
+        self.closed = False
         self.unnumbered: collections.deque[Operation] = collections.deque()
         self.ready: collections.deque[Operation] = collections.deque()
         # The oldest comes first. The stream may owe a result whose timeout has passed.
@@ -48,8 +59,12 @@ class Operation(Attempts):
 
     sequence = 0
     repeat_at = math.inf
-    # It was sent last in this lane.
+    # It was sent last in this lane, or waits for its key to enter it.
     lane: Lane | None = None
+    # These wait for the key while this operation has it, in the order of the program.
+    behind: collections.deque["Operation"] | None = None
+    # It began to wait for its key at this time.
+    queued_at = 0.0
 
     def __init__(
         self, rotation: Rotation, timeout: float, kind: str, request: Message | bytes, future: Any
@@ -57,7 +72,12 @@ class Operation(Attempts):
         Attempts.__init__(self, rotation, timeout, kind != "get")
         self.kind = kind
         self.request: Any = request
-        size = len(request) if isinstance(request, bytes) else request.ByteSize()
+        self.place: Place
+        if isinstance(request, bytes):
+            size, self.place = len(request), request
+        else:
+            size, name = request.ByteSize(), request.collection
+            self.place = (name, request.key) if name and name != "default" else request.key
         self.size: int = size + _ENVELOPE_BYTES
         self.future = future
         self.id = 0
@@ -73,10 +93,32 @@ class Operation(Attempts):
 Blame = Callable[[Failure], bool]
 
 
+def _not_executed(cause: object) -> FailedPreconditionError:
+    advice = "use a new pipeline" if isinstance(cause, OutcomeUnknownError) else "start both again"
+    return FailedPreconditionError(
+        f"the operation was not executed, because an earlier write of its key has failed, so "
+        f"{advice}; the cause: {cause}"
+    )
+
+
+def _is_same_get(operation: Operation, request: Message | bytes) -> bool:
+    return type(operation.request) is type(request) and bool(operation.request == request)
+
+
+def _is_own_trouble(outcome: object) -> bool:
+    """Tells whether another operation with more time might succeed where this one has failed."""
+    return isinstance(outcome, RasputinError) and _failure.is_outage(outcome)
+
+
 class Backlog:
     """The state of a pipeline."""
 
-    def __init__(self, attempt_timeout: float) -> None:
+    def __init__(self, attempt_timeout: float, unordered: bool) -> None:
+        # These operations have their keys. An unordered pipeline has no such thing.
+        self._holders: dict[Place, Operation] | None = None if unordered else {}
+        # A write with an unknown outcome may still overtake any later operation on these keys.
+        self._barred: dict[Place, OutcomeUnknownError] = {}
+        self._barred_bytes = 0
         self._attempt_timeout = attempt_timeout
         self._numbering = Numbering()
         self._count = 0
@@ -102,18 +144,41 @@ class Backlog:
 
     def add(self, operation: Operation, lane: Lane) -> bool:
         """Starts an operation. Returns whether it is the first in its queue."""
+        holders, place = self._holders, operation.place
+        queue = lane.unnumbered if operation.write else lane.ready
+        if holders is not None and (place in holders or self._barred):
+            if self._barred and (refusal := self._refusal(place)):
+                operation.id = self.last_id = self.last_id + 1
+                operation.done, self.open[operation.id] = True, operation
+                self.outcomes.append((operation, refusal))
+                self.next_check = min(self.next_check, time.monotonic())
+                return False
+            if holder := holders.get(place):
+                queue = holder.behind = holder.behind or collections.deque()
+                operation.lane, operation.queued_at = lane, time.monotonic()
+        # No call stands between these steps, so no signal can come between them.
+        if holders is not None and not operation.queued_at:
+            holders[place] = operation
         operation.id = self.last_id = self.last_id + 1
         self.open[operation.id] = operation
         self._count += 1
         self._bytes += operation.size
-        queue = lane.unnumbered if operation.write else lane.ready
         queue.append(operation)
         if operation.deadline < self.next_check:
             self.next_check = operation.deadline
-        return len(queue) == 1
+        return len(queue) == 1 and not operation.queued_at
+
+    def _refusal(self, place: Place) -> FailedPreconditionError | None:
+        if self._barred_bytes > _BARRED_BYTES_MAX:
+            return FailedPreconditionError(
+                "the operation was not executed, because too many writes of its pipeline have an "
+                "unknown outcome; use a new pipeline"
+            )
+        return _not_executed(self._barred[place]) if place in self._barred else None
 
     def send_home(self, lane: Lane) -> None:
         """Gives the endpoints what a leader's lane has not sent."""
+        lane.closed = True
         self.home.ready += lane.ready
         self.home.unnumbered += lane.unnumbered
         lane.ready.clear()
@@ -254,6 +319,64 @@ class Backlog:
                 self._end(operation, closed if unknown or error is None else error)
 
     def _end(self, operation: Operation, outcome: object) -> None:
+        holders = self._holders
+        if holders is None:
+            self._settle(operation, outcome)
+        elif operation.queued_at or operation.behind or operation.unknown:
+            self._give_up_place(holders, operation, outcome)
+        else:
+            del holders[operation.place]
+            self._settle(operation, outcome)
+
+    def _give_up_place(
+        self, holders: dict[Place, Operation], operation: Operation, outcome: object
+    ) -> None:
+        """Ends an operation that has its key or waits for it, and decides on those behind it."""
+        place, request = operation.place, operation.request
+        holder = holders[place]
+        line = holder.behind or collections.deque()
+        self._settle(operation, outcome)
+        first = 0 if holder is operation else line.index(operation)
+        if holder is not operation:
+            del line[first]
+        unknown = isinstance(outcome, OutcomeUnknownError)
+        # The program has withdrawn a write that it has cancelled and that was not executed.
+        if (
+            operation.write
+            and isinstance(outcome, Exception)
+            and (unknown or not operation.future.cancelled())
+        ):
+            for later in reversed([line.pop() for _ in range(len(line) - first)]):
+                self._settle(later, _not_executed(outcome))
+        if holder is not operation:
+            return
+        if isinstance(outcome, OutcomeUnknownError):
+            self._bar(place, outcome)
+        # A get may share an answer only if its request has left after the get began.
+        if not operation.write and not _is_own_trouble(outcome):
+            while line and _is_same_get(line[0], request) and line[0].queued_at < operation.sent_at:
+                self._settle(
+                    line.popleft(),
+                    copy.copy(outcome) if isinstance(outcome, Exception) else outcome,
+                )
+        if not line:
+            del holders[place]
+            return
+        following = holders[place] = line.popleft()
+        following.behind, following.queued_at = line, 0.0
+        if isinstance(outcome, Exception):
+            following.failure_ahead = operation.last or operation.failure_ahead
+        lane = following.lane
+        lane = self.home if lane is None or lane.closed else lane
+        (lane.unnumbered if following.write else lane.ready).append(following)
+
+    def _bar(self, place: Place, error: OutcomeUnknownError) -> None:
+        if self._barred_bytes <= _BARRED_BYTES_MAX:
+            key = place if isinstance(place, bytes) else place[1]
+            self._barred[place] = copy.copy(error)
+            self._barred_bytes += len(key) + len(error.message) + _BARRED_KEY_BYTES
+
+    def _settle(self, operation: Operation, outcome: object) -> None:
         operation.done = True
         operation.request = None
         self._count -= 1

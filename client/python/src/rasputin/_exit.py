@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Callable
 
+from rasputin import _forks
 from rasputin._outages import logger
 
 SECONDS = 5.0
@@ -46,6 +47,7 @@ def warn(count: int, what: str) -> None:
 
 def _run(last: bool) -> None:
     global _seconds_left, _last_run
+    _forks.notice()
     # Threads that have gone on since the first run earn its time back.
     now = time.monotonic()
     deadline = now + min(_seconds_left + now - _last_run, SECONDS)

@@ -13,7 +13,7 @@ from rasputin import _protocol, errors
 from rasputin.errors import Code, RasputinError, Reason
 
 # It begins the error of a node that does not know a call or a field [L-36].
-UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.5.0"
+UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.6.0"
 
 
 class Repeat(enum.Enum):

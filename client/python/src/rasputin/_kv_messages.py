@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 from rasputin import _arguments as arguments
+from rasputin import _deliveries
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._protocol import Message
@@ -170,10 +171,11 @@ def comparison_fields(comparison: Compare | CompareInterval) -> Fields:
 
 def position_fields(position: SetPosition) -> Fields:
     """Returns the fields that LogPosition and SetPositionRequest share."""
+    _deliveries.note_given(position)
     fields = {
         "collection": position.collection,
         "stream": arguments.as_bytes(position.stream),
-        "partition": arguments.partition(position.partition),
+        "partition": arguments.partition(position.partition or 0),
         "group": position.group,
         "next_offset": arguments.number("next_offset", position.next_offset),
         "claim": arguments.number("claim", position.claim or 0),

@@ -40,7 +40,7 @@ def append_fields(appends: Iterable[Append]) -> list[Fields]:
     return result
 
 
-def records(batch: Message) -> list[Record]:
+def records(batch: Message, partition: int) -> list[Record]:
     """Reads a Batch."""
     time = arguments.datetime_of(batch.time_ms)
     return [
@@ -51,6 +51,7 @@ def records(batch: Message) -> list[Record]:
             tuple((header.name, header.value) for header in record.headers),
             time,
             batch.version,
+            partition,
         )
         for offset, record in enumerate(batch.records, batch.first_offset)
     ]

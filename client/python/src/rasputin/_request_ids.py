@@ -21,7 +21,8 @@ class Numbering:
     """One `client_id` with the writes that have not ended."""
 
     def __init__(self) -> None:
-        self._client_id = secrets.randbelow(2**64 - 1) + 1
+        # The first write draws it, so that the clones of a memory snapshot differ.
+        self._client_id = 0
         self._next = 1
         self._lowest_open = 1
         # For each ended write above the lowest open one, this has the sequence that follows it.
@@ -34,6 +35,8 @@ class Numbering:
     def begin(self, request_id: Message, count: int, issued_at_ms: int) -> int:
         """Fills the RequestId of a write that takes so many numbers, and returns the first."""
         sequence = self._next
+        if sequence == 1:
+            self._client_id = secrets.randbelow(2**64 - 1) + 1
         request_id.client_id = self._client_id
         request_id.sequence = sequence
         request_id.acked_below = self._lowest_open

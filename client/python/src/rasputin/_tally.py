@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 
 from rasputin import _arguments as arguments
+from rasputin import _forks
 from rasputin import _protocol as protocol
 from rasputin._value_counter import VALUE_MAX, ValueCounter
 from rasputin.errors import ClosedError, InvalidArgumentError, OverloadedError
@@ -64,6 +65,8 @@ class Series:
 
         NaN and values further than 2**64 from 0 are lost instead.
         """
+        if not _forks.mark[0]:
+            _forks.notice()
         tally = self._tally
         if not -VALUE_MAX <= value <= VALUE_MAX:
             problem = "a value is NaN, infinite or further than 2**64 from 0: leave it out"

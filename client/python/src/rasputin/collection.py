@@ -5,8 +5,10 @@ from dataclasses import dataclass
 from typing import Literal, TypedDict
 
 from rasputin._arguments import Duration
+from rasputin._signatures import checked_with_init
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SplitThresholds:
     """A range splits beyond any of these. With 0, the flag of its leader's node applies."""
@@ -18,6 +20,7 @@ class SplitThresholds:
     written_bytes_per_second: int = 0
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Level:
     """One resolution of time series.
@@ -33,6 +36,7 @@ class Level:
     buckets_joined: int = 1
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeyspaceOptions:
     """The port, the announced URLs and the limits of a keyspace of etcd. 0 is the default."""

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import KW_ONLY, dataclass
 
 from rasputin._arguments import Data, as_bytes
+from rasputin._signatures import checked_with_init
 from rasputin.operations import SetPosition
 from rasputin.results import Conditional
 
@@ -15,6 +16,7 @@ def partition_of(key: Data, partition_count: int) -> int:
     return zlib.crc32(as_bytes(key)) % partition_count
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class NewRecord:
     """A record to append. Its key chooses the partition, and its headers are names with values."""
@@ -25,6 +27,7 @@ class NewRecord:
     headers: Sequence[tuple[Data, Data]] = ()
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Append:
     """Appends records together with the writes of a commit.
@@ -41,7 +44,7 @@ class Append:
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """A record that was read, with the time and the version of its append."""
+    """A record that was read, with its partition, and the time and the version of its append."""
 
     offset: int
     key: bytes
@@ -49,6 +52,7 @@ class Record:
     headers: tuple[tuple[bytes, bytes], ...]
     time: datetime.datetime
     version: int
+    partition: int = 0
 
 
 @dataclass(frozen=True, slots=True)

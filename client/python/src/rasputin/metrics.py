@@ -5,8 +5,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 
 from rasputin._arguments import Time
+from rasputin._signatures import checked_with_init
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Histogram:
     """Describes a set of values.
@@ -33,6 +35,7 @@ class Histogram:
     last_time: datetime.datetime | None = None
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Measurement:
     """Values to record for one series.
@@ -77,6 +80,7 @@ class RecordResult:
     early: bool
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class LabelCondition:
     """A label has one of these values, or with `negated` none of them.

@@ -3,8 +3,10 @@
 from dataclasses import KW_ONLY, dataclass
 
 from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin._signatures import checked_with_init
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Get:
     """Reads a key. Its result is an `Entry`, or None."""
@@ -14,6 +16,7 @@ class Get:
     collection: str = ""
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Set:
     """Writes a key. Its result is a `SetResult`. Only a commit takes `lease` and `keep_expiry`."""
@@ -27,6 +30,7 @@ class Set:
     keep_expiry: bool = False
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class CompareAndSet:
     """Writes a key on exactly one condition, in a batch. Its result is a `CompareAndSetResult`."""
@@ -41,6 +45,7 @@ class CompareAndSet:
     expires_after: Duration | None = None
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Delete:
     """Removes a key. Its result is a `DeleteResult`."""
@@ -50,6 +55,7 @@ class Delete:
     collection: str = ""
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Add:
     """Adds to the number in a key, in a commit. Its result is an `AddResult`. See `Client.add`."""
@@ -61,6 +67,7 @@ class Add:
     expires_after: Duration | None = None
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Compare:
     """A condition on a key. Give exactly one of `value`, `version` and `exists`."""
@@ -73,6 +80,7 @@ class Compare:
     collection: str = ""
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class Interval:
     """The keys of a collection that have the prefix, and lie from `start` to before `end`."""
@@ -84,6 +92,7 @@ class Interval:
     collection: str = ""
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class CompareInterval:
     """A condition of a commit: the interval holds exactly these keys, with these versions."""
@@ -92,6 +101,7 @@ class CompareInterval:
     versions: dict[bytes, int]
 
 
+@checked_with_init
 @dataclass(frozen=True, slots=True)
 class SetPosition:
     """Notes how far a group has read a log, together with the writes of a commit.
@@ -101,7 +111,7 @@ class SetPosition:
         stream: The name of the stream.
         group: The name of the group.
         next_offset: The group reads on at this offset. 0 removes the position.
-        partition: The partition.
+        partition: The partition. Only a stream with a single one needs none.
         claim: The partition's claim must have this number. With None it must be free.
         expected_offset: The position must be this one. With 0 there must be none.
     """
@@ -111,6 +121,6 @@ class SetPosition:
     group: str
     next_offset: int
     _: KW_ONLY
-    partition: int = 0
+    partition: int | None = None
     claim: int | None = None
     expected_offset: int | None = None

@@ -2,7 +2,7 @@
 
 from rasputin.aio.cache import Cache
 from rasputin.aio.client import Client
-from rasputin.aio.cursor import Cursor
+from rasputin.aio.cursor import Cursor, LiveCursor
 from rasputin.aio.lease import Lease
 from rasputin.aio.lock import Election, Lock
 from rasputin.aio.logs import Logs
@@ -21,6 +21,7 @@ __all__ = [
     "Cursor",
     "Election",
     "Lease",
+    "LiveCursor",
     "Lock",
     "Logs",
     "Member",

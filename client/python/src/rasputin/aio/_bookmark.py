@@ -48,6 +48,10 @@ class Bookmark:
             _spent.check(stream)
         return self
 
+    def is_at_beginning(self) -> bool:
+        """Tells whether the stream can seek, and the transfer has found it at its first byte."""
+        return self.seeks and self._start == 0
+
     async def note_write(self, size: int) -> None:
         """Precedes each write to a sink."""
         is_first, self.moved = not self.moved, True

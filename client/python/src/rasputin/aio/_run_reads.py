@@ -83,7 +83,7 @@ class CheckedReads:
 
     async def scan(self, name: str, start: bytes, end: bytes, limit: int | None) -> list[Entry]:
         """Returns rows that the function must not see before `protect`."""
-        request = protocol.SCAN.request(collection=name, start=start, end=end)
+        request = protocol.SCAN.request(collection=name, start=start, end=end, each_page=True)
         pages = Pages(self._commits.caller, request, self._commits.timeout, limit=limit)
         seen = []
         key_bytes = 0

@@ -14,6 +14,7 @@ from rasputin._attempts import next_wait
 from rasputin._protocol import Message
 from rasputin.aio._caller import Caller
 from rasputin.aio._commits import RunCommits, send_commit
+from rasputin.aio._partitions import check_sole_partition
 from rasputin.aio._run_reads import CheckedReads, SnapshotReads
 from rasputin.aio.transaction import Transaction
 from rasputin.errors import (
@@ -107,6 +108,8 @@ class Runs:
         required, changes = transaction._required, transaction._changes()
         if not (required or any(changes.values())):
             return True
+        for name in transaction._without_partition:
+            await check_sole_partition(self._caller, name, self._seconds)
         comparisons = [*required, *reads.comparisons]
         try:
             response = await commits.commit(

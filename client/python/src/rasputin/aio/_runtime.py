@@ -19,7 +19,7 @@ from collections.abc import (
     Iterable,
     Sequence,
 )
-from typing import Any, ParamSpec, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, Self, TypeVar
 
 import grpc
 
@@ -61,11 +61,14 @@ Source = _Readable | Iterable[bytes] | AsyncIterable[bytes]
 class Lock:
     """Marks what must not be interleaved. Tasks only switch where they wait, so it does nothing."""
 
-    def __enter__(self) -> None:
-        pass
+    if TYPE_CHECKING:
 
-    def __exit__(self, *_: object) -> None:
-        pass
+        def __enter__(self) -> None: ...
+        def __exit__(self, *_: object) -> None: ...
+
+    else:
+        # This takes any arguments and returns nothing true, at a part of the cost of a method.
+        __enter__ = __exit__ = "".format
 
 
 class Condition(Lock):
@@ -150,6 +153,26 @@ def enterable(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Ente
     return begin
 
 
+class Beginning:
+    """Lets the program await the beginning of a cursor, since no plain call can wait [L-40]."""
+
+    # Other tasks have run since the cursor was made.
+    _is_late = False
+
+    async def _begin(self) -> None:
+        raise NotImplementedError
+
+    def _ensure_beginning(self) -> None:
+        if in_event_loop():
+            asyncio.get_running_loop().call_soon(setattr, self, "_is_late", True)
+        else:
+            self._is_late = True
+
+    def __await__(self) -> Generator[Any, None, Self]:
+        yield from self._begin().__await__()
+        return self
+
+
 def start(function: Callable[[], Coroutine[Any, Any, None]], name: str) -> Worker:
     """Runs a function in the background."""
     return asyncio.get_running_loop().create_task(function(), name=name)
@@ -191,6 +214,11 @@ async def join(worker: Worker) -> None:
         await asyncio.wait([worker])
 
 
+def current_worker() -> object:
+    """Returns the task that is running."""
+    return asyncio.current_task()
+
+
 def is_running(worker: Worker) -> bool:
     """Tells whether a worker has not ended yet."""
     return not worker.done()
@@ -206,14 +234,25 @@ def future_maker() -> Callable[[], asyncio.Future[Any]]:
     return asyncio.get_running_loop().create_future
 
 
-def settle(future: asyncio.Future[Any], outcome: object) -> None:
-    """Gives a future its result or its error, unless it was cancelled."""
+def settle(future: asyncio.Future[Any], outcome: object) -> bool:
+    """Gives a future its result or its error. Returns whether that may be an unread error."""
     if future.done():
-        return
-    if isinstance(outcome, Exception):
-        future.set_exception(outcome)
-    else:
+        return False
+    if not isinstance(outcome, Exception):
         future.set_result(outcome)
+        return False
+    # A task that awaits the future has a callback too.
+    has_callback = bool(future._callbacks)
+    future.set_exception(outcome)
+    return not has_callback
+
+
+def is_unread(future: Any) -> bool:
+    """Tells whether nobody has asked a failed future for its error.
+
+    A subclass could note that, but tasks would await it more slowly.
+    """
+    return bool(future._log_traceback)
 
 
 async def use_file(method: Callable[..., Any], *arguments: object, patient: bool = False) -> Any:

@@ -16,8 +16,7 @@ class Scope:
 
     def __init__(self, parent: "Scope | None" = None) -> None:
         self.ended = False
-        # The scope was made before a fork, and this is the child.
-        self.inherited = False
+        self._inherited = False
         self._parent = parent
         self._changed = runtime.Condition()
         self._children: set[Scope] = set()
@@ -28,6 +27,16 @@ class Scope:
             parent._children.add(self)
             if parent.ended:
                 self.end()
+
+    @property
+    def inherited(self) -> bool:
+        """Whether the scope was made before a fork, and this is the child. It has then ended."""
+        _forks.notice()
+        return self._inherited
+
+    def is_own_worker(self) -> bool:
+        """Tells whether the caller is one of the scope's workers."""
+        return runtime.current_worker() in self._workers
 
     def at_end(self, action: Callable[[], None]) -> None:
         """Runs the action when the scope ends, or now if it has ended. It may run twice."""
@@ -93,7 +102,7 @@ class Scope:
 
     def disown(self) -> None:
         """Ends the scope in the child of a fork, without touching a lock or a stream [L-4]."""
-        self.ended = self.inherited = True
+        self.ended = self._inherited = True
         _forks.heirlooms.append(self)
         for child in self._children:
             child.disown()

@@ -17,6 +17,7 @@ from rasputin._collection_messages import (
 )
 from rasputin._credentials import CredentialFiles, Path
 from rasputin._failure import UPGRADE_ADVICE
+from rasputin._signatures import checked_with_init
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._draining import draining
@@ -27,7 +28,7 @@ from rasputin.aio.cache import Cache
 from rasputin.aio.cursor import Cursor, paged
 from rasputin.aio.lease import Lease, grant, timed_call
 from rasputin.aio.lock import Election, Lock, acquire
-from rasputin.aio.logs import Logs, PartitionCounts
+from rasputin.aio.logs import Logs
 from rasputin.aio.objects import Objects
 from rasputin.aio.timeseries import TimeSeries
 from rasputin.collection import CollectionInfo, CollectionList, CollectionOptions
@@ -35,6 +36,7 @@ from rasputin.errors import FailedPreconditionError, InvalidArgumentError
 from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
 
+@checked_with_init
 class Client(KeyCalls, TransactionCalls):
     """A client of one cluster. Make one, and share it among the tasks of one event loop.
 
@@ -85,21 +87,22 @@ class Client(KeyCalls, TransactionCalls):
             interceptors,
             routing,
         )
-        self._partition_counts: PartitionCounts = {}
         self._turns = itertools.count()
 
     async def close(self) -> None:
         """Ends all calls, iterators and pipelines, and stops renewing leases.
 
-        Before that, producers, pipelines and recorders get up to five seconds to finish.
+        Before that, it closes producers and pipelines, which waits for their results, and gives
+        recorders five seconds. At the end it raises the first failure of a producer or a pipeline
+        that no call has reported. A block that ends with an error of its own keeps that one.
         """
         await self._caller.close()
 
     async def __aenter__(self) -> Self:
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._caller.close(kind)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {', '.join(self._caller.endpoints)}>"
@@ -233,21 +236,28 @@ class Client(KeyCalls, TransactionCalls):
         request = protocol.COLLECTION_CREATE.request(
             name=name, type=protocol.COLLECTION_TYPES[type], options=option_fields(options)
         )
-        self._partition_counts.pop(name, None)
+        self._caller.partition_counts.pop(name, None)
         response = await self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
         warn_of_unmet_options(request, response.collection.options)
 
     @draining
     async def update_collection(
-        self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
+        self,
+        name: str,
+        *,
+        allow_deletion: bool = False,
+        timeout: Duration | None = None,
+        **options: Unpack[CollectionOptions],
     ) -> CollectionInfo:
         """Changes the given options, and keeps the others.
 
-        Raises `FailedPreconditionError` if another update changes one of them at the same time.
+        Raises `FailedPreconditionError` if another update changes one of them at the same time. So
+        does an update that shortens a retention or the levels, unless it has `allow_deletion`.
         """
         fields, method = changed_fields(options), protocol.COLLECTION_UPDATE
         found = await self._read_collection(name, timeout)
         request = method.request(name=name, options=found.collection.options, basis=found.basis)
+        request.allow_deletion = allow_deletion
         for field in fields.keys() - {"placement"}:
             request.options.ClearField(field)
         for field in options.keys() & {"required_labels", "leader_labels"}:
@@ -274,13 +284,13 @@ class Client(KeyCalls, TransactionCalls):
 
     async def drop_collection(self, name: str, *, timeout: Duration | None = None) -> None:
         """Drops a collection with all its data. Raises `NotFoundError` if there is none."""
-        self._partition_counts.pop(name, None)
+        self._caller.partition_counts.pop(name, None)
         request = protocol.COLLECTION_DROP.request(name=name)
         await self._caller.call(protocol.COLLECTION_DROP, request, timeout, write=True)
 
     def logs(self, collection: str) -> Logs:
         """Returns the calls on a collection of the type "log"."""
-        return Logs(self._caller, collection, self._partition_counts, self._turns)
+        return Logs(self._caller, collection, self._turns)
 
     def objects(self, collection: str) -> Objects:
         """Returns the calls on a collection of the type "object"."""

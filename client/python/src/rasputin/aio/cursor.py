@@ -1,7 +1,6 @@
 """The iterator over results that come in pages or in a stream."""
 
 import collections
-import contextlib
 import sys
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Generic, Self, TypeVar
@@ -10,6 +9,7 @@ from rasputin._failure import Closed
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._scope import Scope
+from rasputin.errors import FailedPreconditionError
 
 T = TypeVar("T")
 
@@ -18,10 +18,10 @@ class Cursor(Generic[T]):
     """An iterator that holds calls to the cluster. It serves one reader at a time.
 
     It begins with the first item that is asked for, or when it is entered as a context manager.
-    One that reads from now on begins when it is made. Leaving the block, closing the cursor or
-    dropping it ends its calls. If a task is cancelled while it waits for an item, the cursor goes
-    on from there when it is asked again. An error ends it, and each later read raises that error
-    again. After a `KeyboardInterrupt` during a wait, it raises `ClosedError`.
+    Leaving the block, closing the cursor or dropping it ends its calls. If a task is cancelled
+    while it waits for an item, the cursor goes on from there when it is asked again. An error ends
+    it, and each later read raises that error again. After a `KeyboardInterrupt` during a wait, it
+    raises `ClosedError`.
     """
 
     def __init__(self, scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> None:
@@ -52,8 +52,7 @@ class Cursor(Generic[T]):
 
     async def _fill(self) -> None:
         try:
-            if self._scope.ended:
-                raise Closed().error()
+            self._check_usable()
             items = await self._fetch()
         except Exception as error:
             closed_by_user = self._finished
@@ -68,6 +67,10 @@ class Cursor(Generic[T]):
             await self.close()
         else:
             self._items.extend(items)
+
+    def _check_usable(self) -> None:
+        if self._scope.inherited or self._scope.ended:
+            raise Closed().error()
 
     async def close(self) -> None:
         """Ends the iteration and its calls, also while somebody waits for an item."""
@@ -88,32 +91,38 @@ class Cursor(Generic[T]):
             self._scope.end()
 
 
-def begun(scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]]) -> Cursor[T]:
-    """Returns a cursor whose first fetch runs in the background at once [L-29]."""
-    worker: runtime.Worker | None = None
-    first: list[Iterable[T] | Exception | None] = []
+class LiveCursor(Cursor[T], runtime.Beginning):
+    """A subscription or a read of a log.
 
-    async def begin() -> None:
-        try:
-            first.append(await fetch())
-        except Exception as error:
-            first.append(error)
+    One that reads from now on has begun when its call returns. With asyncio, await that call, or
+    enter or read the cursor at once. A later first read raises `FailedPreconditionError`.
+    """
 
-    async def go_on() -> Iterable[T] | None:
-        nonlocal worker
-        if worker is None:
-            return await fetch()
-        await runtime.join(worker)
-        worker, outcome = None, first.pop() if first else Closed().error()
-        if isinstance(outcome, Exception):
-            raise outcome
-        return outcome
+    def __init__(
+        self, scope: Scope, fetch: Callable[[], Awaitable[Iterable[T] | None]], *, from_now: bool
+    ) -> None:
+        super().__init__(scope, fetch)
+        self._must_begin = from_now
+        if from_now:
+            self._ensure_beginning()
 
-    cursor = Cursor(scope, go_on)
-    # Without an event loop or a further thread, it begins with its first read.
-    with contextlib.suppress(RuntimeError):
-        worker = scope.start(begin, "beginning")
-    return cursor
+    async def _begin(self) -> None:
+        if self._must_begin:
+            self._must_begin = False
+            try:
+                await self._fill()
+            except BaseException:
+                self._scope.end()
+                raise
+
+    def _check_usable(self) -> None:
+        super()._check_usable()
+        if self._must_begin and self._is_late:
+            raise FailedPreconditionError(
+                "the cursor reads from now on, but was not begun at once and may have missed "
+                "changes; write `await` before the call that makes it"
+            )
+        self._must_begin = False
 
 
 def paged(

@@ -7,7 +7,9 @@ from typing import Self, overload
 from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
+from rasputin._failure import is_outage
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._caller import Caller
 from rasputin.aio._changes import Watch
@@ -15,14 +17,16 @@ from rasputin.aio._scope import Scope
 from rasputin.aio._tenure import PAUSE_SECONDS, Tenure
 from rasputin.aio.cursor import Cursor
 from rasputin.aio.lease import Lease
-from rasputin.errors import RasputinError, UnavailableError
+from rasputin.errors import RasputinError, Reason, UnavailableError
 from rasputin.operations import Compare
 from rasputin.results import Leader
 
 # The answer of a far node may miss a call that is shorter than this [L-13].
 _ASK_SECONDS_MIN = 1.0
+_PASSING_REASONS = (Reason.UNAUTHENTICATED, Reason.NOT_INITIALIZED)
 
 
+@checked
 class Lock:
     """A lock that was acquired. As a context manager, it is released at the end of the block.
 
@@ -74,7 +78,10 @@ class Lock:
             while not held.ended:
                 try:
                     states = await self._watch.next()
-                except RasputinError:
+                except RasputinError as error:
+                    # The renewals meet the passing troubles too, so the lease decides on those.
+                    if not is_outage(error) and error.reason not in _PASSING_REASONS:
+                        return
                     await held.pause(PAUSE_SECONDS)
                     continue
                 if any(state is None or state.version != self.token for state in states):
@@ -124,6 +131,7 @@ async def acquire(
             await tenure.revoke(caller.timeout)
 
 
+@checked
 class Election:
     """Chooses one leader at a time. The leader is whoever holds the lock of a key."""
 

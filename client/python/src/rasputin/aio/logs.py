@@ -1,6 +1,5 @@
 """The calls on a collection of logs."""
 
-import time as clock
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -10,12 +9,14 @@ from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId, Time
 from rasputin._log_messages import record_fields
 from rasputin._protocol import Message, Method
+from rasputin._signatures import checked
 from rasputin.aio._caller import Caller
 from rasputin.aio._draining import draining
 from rasputin.aio._feed import Feed
 from rasputin.aio._log_reader import LogReader
+from rasputin.aio._partitions import check_sole_partition, partition_count
 from rasputin.aio._scope import Scope
-from rasputin.aio.cursor import Cursor, begun, paged
+from rasputin.aio.cursor import Cursor, LiveCursor, paged
 from rasputin.aio.member import Member
 from rasputin.aio.producer import Producer
 from rasputin.errors import InvalidArgumentError, NotFoundError
@@ -34,25 +35,21 @@ from rasputin.logs import (
 )
 from rasputin.operations import SetPosition
 
-# Another client may create the collection again with another number of partitions.
-_TRUST_COUNT_SECONDS = 10.0
 # A commit has room for two keys for each of so many records, and for the position.
 _DELIVERY_RECORDS = 500
 
-# For each collection, this has the number of partitions and when it was learnt.
-PartitionCounts = dict[str, tuple[int, float]]
 
-
+@checked
 class Logs:
-    """The streams of records in one collection. A stream needs no creation."""
+    """The streams of records in one collection. A stream needs no creation.
 
-    def __init__(
-        self, caller: Caller, collection: str, counts: PartitionCounts, turns: Iterator[int]
-    ) -> None:
+    A trim, a position, a claim and a release need a `partition` if the stream has several.
+    """
+
+    def __init__(self, caller: Caller, collection: str, turns: Iterator[int]) -> None:
         self._turns = turns
         self._caller = caller
         self._collection = collection
-        self._counts = counts
 
     @draining
     async def append(
@@ -98,7 +95,7 @@ class Logs:
         try:
             response = await self._caller.write(protocol.LOG_APPEND, request, timeout)
         except (NotFoundError, InvalidArgumentError):
-            self._counts.pop(self._collection, None)
+            self._caller.partition_counts.pop(self._collection, None)
             raise
         offset = None if response.early else response.first_offset
         return AppendResult(response.success, partition, offset, response.version, response.early)
@@ -147,7 +144,7 @@ class Logs:
         self,
         stream: Data,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         from_offset: int | None = None,
         from_time: Time | None = None,
         from_end: bool = False,
@@ -159,20 +156,22 @@ class Logs:
         staleness: Duration | None = None,
         at_least_version: int | None = None,
         timeout: Duration | None = None,
-    ) -> Cursor[Record]:
-        """Returns the records of a partition in order, by default from the oldest one.
+    ) -> LiveCursor[Record]:
+        """Returns the records of one partition or of all, by default from the oldest one.
 
-        At most one of the `from_` arguments says where to begin. The read ends at the end that it
-        saw first, unless it is to `follow` new records. `limit` counts offsets. With `skip_trimmed`
-        it goes on at the oldest record instead of raising `OffsetOutOfRangeError`. The other
-        options are those of `Client.get`. The read fails when no node serves it for the timeout.
-        With `from_end` it asks for the end at once, without waiting.
+        The records of each partition come in order. At most one of the `from_` arguments says where
+        to begin, and `from_offset` needs a `partition` if there are several. The read ends at the
+        ends that it saw first, unless it is to `follow` new records. `limit` counts offsets. With
+        `skip_trimmed` it goes on at the oldest record instead of raising `OffsetOutOfRangeError`.
+        The other options are those of `Client.get`. The read fails when no node serves it for the
+        timeout. With `from_end` it has begun when this call returns; with asyncio, await the call.
         """
         if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
             raise InvalidArgumentError("give at most one of the arguments that say where to begin")
         request = self._request(
             protocol.LOG_READ, stream, partition, follow=follow, skip_trimmed=skip_trimmed
         )
+        request.all_partitions = partition is None
         request.limit = arguments.number("limit", limit or 0)
         if from_offset is not None:
             request.from_offset = arguments.number("from_offset", from_offset)
@@ -184,14 +183,14 @@ class Logs:
             request.from_end = True
         messages.set_read_options(request, at, staleness, False, at_least_version)
         feed = Feed(self._caller, protocol.LOG_READ, request, self._caller.seconds(timeout))
-        return (begun if from_end else Cursor)(feed.scope, LogReader(feed, limit).next)
+        return LiveCursor(feed.scope, LogReader(feed, limit).next, from_now=from_end)
 
     async def trim(
         self,
         stream: Data,
         before: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         beyond_end: bool = False,
         timeout: Duration | None = None,
     ) -> int:
@@ -201,6 +200,7 @@ class Logs:
         """
         request = self._request(protocol.LOG_TRIM, stream, partition, beyond_end=beyond_end)
         request.before = arguments.number("before", before)
+        await self._check_named(partition, timeout)
         response = await self._caller.call(protocol.LOG_TRIM, request, timeout, write=True)
         return int(response.oldest_offset)
 
@@ -255,7 +255,7 @@ class Logs:
         group: str,
         next_offset: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         claim: int | None = None,
         expected_offset: int | None = None,
         timeout: Duration | None = None,
@@ -271,6 +271,7 @@ class Logs:
             expected_offset=expected_offset,
         )
         request = protocol.LOG_SET_POSITION.request(**messages.position_fields(position))
+        await self._check_named(partition, timeout)
         response = await self._caller.write(protocol.LOG_SET_POSITION, request, timeout)
         return PositionResult(
             response.success, response.next_offset, response.claim or None, response.version
@@ -290,12 +291,13 @@ class Logs:
         group: str,
         lease: LeaseOrId,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         timeout: Duration | None = None,
     ) -> ClaimResult:
         """Takes a free partition for a member of a group, until `release` or its lease's end."""
         request = self._request(protocol.LOG_CLAIM, stream, partition, group=group)
         request.lease_id = arguments.lease_id(lease)
+        await self._check_named(partition, timeout)
         response = await self._caller.write(protocol.LOG_CLAIM, request, timeout)
         return ClaimResult(
             response.success, response.claim, response.lease_id, response.next_offset
@@ -307,16 +309,23 @@ class Logs:
         group: str,
         claim: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         timeout: Duration | None = None,
     ) -> None:
         """Gives a claim up. A claim that has ended is not an error."""
         request = self._request(protocol.LOG_RELEASE, stream, partition, group=group)
         request.claim = arguments.version("claim", claim)
+        await self._check_named(partition, timeout)
         await self._caller.write(protocol.LOG_RELEASE, request, timeout)
 
-    def _request(self, method: Method, stream: Data, partition: int = 0, **fields: Any) -> Message:
-        if partition != 0:
+    async def _check_named(self, partition: int | None, timeout: Duration | None) -> None:
+        if partition is None:
+            await check_sole_partition(self._caller, self._collection, timeout)
+
+    def _request(
+        self, method: Method, stream: Data, partition: int | None = None, **fields: Any
+    ) -> Message:
+        if partition:
             fields["partition"] = arguments.partition(partition)
         name = arguments.as_bytes(stream)
         return method.request(collection=self._collection, stream=name, **fields)
@@ -325,7 +334,7 @@ class Logs:
         keys = {record.key for record in append.records if record.key}
         if not keys and (not spread or append.HasField("expected_offset")):
             return 0
-        count = await self._partition_count(timeout)
+        count = await partition_count(self._caller, self._collection, timeout)
         if not keys and append.idempotency_key:
             return partition_of(append.idempotency_key, count)
         if not keys:
@@ -337,14 +346,3 @@ class Logs:
                 "is atomic in one; append them separately"
             )
         return partitions.pop()
-
-    async def _partition_count(self, timeout: Duration | None) -> int:
-        count, learnt = self._counts.get(self._collection, (0, 0.0))
-        if not count or clock.monotonic() - learnt > _TRUST_COUNT_SECONDS:
-            request = protocol.COLLECTION_GET.request(name=self._collection)
-            response = await self._caller.call(protocol.COLLECTION_GET, request, timeout)
-            count = response.collection.options.partitions
-            if not count:
-                raise InvalidArgumentError(f"collection {self._collection} is not of the type log")
-            self._counts[self._collection] = count, clock.monotonic()
-        return count

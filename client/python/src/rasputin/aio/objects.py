@@ -9,6 +9,7 @@ from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
 from rasputin._protocol import Message, Method
+from rasputin._signatures import checked
 from rasputin.aio import _runtime as runtime
 from rasputin.aio import _upload
 from rasputin.aio._bookmark import Bookmark
@@ -38,6 +39,7 @@ async def _write_all(sink: Sink, data: bytes, patient: bool) -> None:
         data = data[taken:] if type(taken) is int and taken > 0 else b""
 
 
+@checked
 class Objects:
     """The objects in one collection. The timeout of a transfer applies to each of its steps.
 
@@ -58,6 +60,7 @@ class Objects:
         expected_version: int | None = None,
         expected_absent: bool = False,
         expires_after: Duration | None = None,
+        allow_empty: bool = False,
         timeout: Duration | None = None,
     ) -> PutResult:
         """Writes an object, which appears as a whole or not at all.
@@ -65,8 +68,8 @@ class Objects:
         Args:
             name: The name, of up to 1 KiB.
             data: The bytes, a binary file, or an iterable of bytes. An error of the file or the
-                iterable comes out unchanged, and nothing is written. A file or generator that was
-                already read to its end is refused, and so is a file that changes meanwhile.
+                iterable comes out unchanged, and nothing is written. A source that gives no byte is
+                refused unless it is an empty file, and so is a file that changes meanwhile.
                 A file that only grows gives its initial length. Unless the put succeeds, a file
                 goes back to its position. What cannot do so is refused from then on.
             content_type: The kind of content, such as "image/png".
@@ -74,6 +77,7 @@ class Objects:
             expected_version: Writes only if the object has this version.
             expected_absent: Writes only if there is no such object.
             expires_after: The object expires after this time.
+            allow_empty: Stores an empty object if the source gives no byte.
             timeout: Replaces the client's timeout.
         """
         if expected_version is not None and expected_absent:
@@ -87,7 +91,9 @@ class Objects:
             options.expected_version = arguments.version("expected_version", expected_version)
         elif expected_absent:
             options.expected_absent = True
-        response = await _upload.put(self._caller, request, data, self._caller.seconds(timeout))
+        response = await _upload.put(
+            self._caller, request, data, self._caller.seconds(timeout), allow_empty
+        )
         return PutResult(response.success, response.version or None, response.size, response.crc32c)
 
     async def get(

@@ -6,23 +6,29 @@ from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
+from rasputin._signatures import checked
 from rasputin.aio._pump import Pump
 from rasputin.aio._runtime import Future
 from rasputin.results import CompareAndSetResult, DeleteResult, Entry, SetResult
 
 
+@checked
 class Pipeline:
     """Carries gets, sets, compare-and-sets and deletes at a fraction of the cost of single calls.
 
     Each method takes the arguments of the client's method, starts the operation, and returns a
     future with its result or its error. It waits only while 4,096 operations or 16 MiB have no
-    result. Operations that are under way together run in any order. A callback of a future must
-    not wait, because it holds up all results.
+    result. A callback of a future holds up all results for as long as it runs.
 
-    As a context manager, the pipeline waits for all results at the end of the block, unless the
-    block was cancelled or interrupted. If it is not closed, the end of the program or of its event
-    loop waits up to five seconds for it. So does a block that ends with `sys.exit`, or with the
-    generator that it is in.
+    The operations on one key take effect in the order of the program, unless the pipeline is
+    `unordered`. If a write fails, those that wait behind it fail with `FailedPreconditionError`.
+    After an `OutcomeUnknownError`, so do all later operations on that key.
+
+    `flush` and `close` raise an error that the program has not read from its future. As a context
+    manager, the pipeline is closed at the end of the block, but does not wait if the block was
+    cancelled or interrupted. If it is not closed, the end of the program or of its event loop waits
+    up to five seconds for it, and logs such an error. So does a block that ends with `sys.exit`, or
+    with the generator that it is in.
     """
 
     def __init__(self, pump: Pump) -> None:
@@ -63,7 +69,9 @@ class Pipeline:
         """Starts to write a key."""
         fields = messages.set_fields(key, value, expires_after, lease)
         request = messages.set_request(fields, collection, quorum)
-        return await self._pump.submit("set", request, timeout)
+        return self._pump.offer("set", request, timeout) or await self._pump.submit(
+            "set", request, timeout
+        )
 
     async def compare_and_set(
         self,
@@ -92,15 +100,20 @@ class Pipeline:
         return await self._pump.submit("delete", request, timeout)
 
     async def flush(self) -> None:
-        """Waits until each operation that has started has its result or its error."""
+        """Waits for the operations that have started, and raises an error that nobody has read.
+
+        That is the first such error, or the first `OutcomeUnknownError` if there is one. Its
+        message counts the others, and none of them is raised again.
+        """
         await self._pump.flush()
+        self._pump.raise_unread()
 
     async def close(self) -> None:
-        """Waits for all results, and ends the pipeline."""
-        await self._pump.close(None)
+        """Flushes, and ends the pipeline."""
+        await self._pump.close()
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        await self._pump.close(self._pump.scope.patience(kind))
+        await self._pump.close(kind)

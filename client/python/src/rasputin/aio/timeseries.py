@@ -9,6 +9,7 @@ from rasputin import _timeseries_messages as messages
 from rasputin._arguments import Duration, Time
 from rasputin._kv_messages import set_read_options
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.aio._caller import Caller, encode
 from rasputin.aio._draining import draining
 from rasputin.aio._nodes import Link
@@ -26,6 +27,7 @@ from rasputin.metrics import (
 )
 
 
+@checked
 class TimeSeries:
     """The metrics in one collection."""
 

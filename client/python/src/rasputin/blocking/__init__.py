@@ -3,7 +3,7 @@
 
 from rasputin.blocking.cache import Cache
 from rasputin.blocking.client import Client
-from rasputin.blocking.cursor import Cursor
+from rasputin.blocking.cursor import Cursor, LiveCursor
 from rasputin.blocking.lease import Lease
 from rasputin.blocking.lock import Election, Lock
 from rasputin.blocking.logs import Logs
@@ -22,6 +22,7 @@ __all__ = [
     "Cursor",
     "Election",
     "Lease",
+    "LiveCursor",
     "Lock",
     "Logs",
     "Member",

@@ -7,15 +7,16 @@ All parts of a client share its Caller. It knows nothing about the meaning of a 
 import math
 import time
 from collections.abc import Callable, Sequence
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 from rasputin import _arguments as arguments
-from rasputin import _failure, _forks
+from rasputin import _exit, _failure, _forks
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import Attempts
 from rasputin._credentials import CredentialFiles
 from rasputin._failure import Closed, Failure
+from rasputin._outages import logger
 from rasputin._protocol import Message, Method
 from rasputin._request_ids import RequestIds
 from rasputin.blocking import _runtime as runtime
@@ -28,12 +29,12 @@ from rasputin.blocking._scope import Scope
 from rasputin.blocking._turn_lines import TurnLines
 
 T = TypeVar("T")
+# It waits for the results of a producer, a pipeline or a recorder, at most for so many seconds.
+Finish = Callable[[float], None]
 
 _CALL_SECONDS = 10.0
 # A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 _DELIVERY_SECONDS = 300.0
-# Closing waits so long for the producers.
-_GRACE_SECONDS = 5.0
 _ROUTED = {one.path for one in (protocol.GET, protocol.SET, protocol.CAS, protocol.DELETE)}
 
 
@@ -43,6 +44,13 @@ def encode(request: Message) -> bytes:
     if len(encoded) > arguments.REQUEST_BYTES_MAX:
         raise arguments.too_large("request", len(encoded), arguments.REQUEST_BYTES_MAX)
     return encoded
+
+
+class Sender(Protocol):
+    """A producer or the pump of a pipeline."""
+
+    def _finish(self, seconds: float | None) -> None: ...
+    def close(self) -> None: ...
 
 
 class Caller:
@@ -61,59 +69,94 @@ class Caller:
         self.endpoints = endpoints
         self.timeout = timeout or _CALL_SECONDS
         self._delivery_timeout = timeout or _DELIVERY_SECONDS
-        # Each of these waits at most so many seconds for a producer, a pipeline or a recorder.
-        self.producers: set[Callable[[float], None]] = set()
         self.attempt_timeout = attempt_timeout
         self.silence_timeout = silence_timeout
         self._files = files
         self._interceptors = interceptors
         self._routing = routing
-        self.scope = Scope()
-        self.nodes = Nodes(endpoints, files, interceptors)
-        self.roll_call = RollCall(self.nodes, self.scope)
-        self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
-        self._nearest = Nearest(self.nodes, self.scope)
-        self.leaders = self._new_leaders()
-        self.ids = RequestIds()
-        self.turn_lines = TurnLines()
+        # For each collection, this has the number of partitions and when it was learnt.
+        self.partition_counts: dict[str, tuple[int, float]] = {}
+        _forks.notice()
+        self._begin()
         with _forks.lock:
             _forks.clients.add(self)
+
+    def _begin(self) -> None:
+        """Makes all that belongs to one process."""
+        self._scope = Scope()
+        self.nodes: Nodes = Nodes(self.endpoints, self._files, self._interceptors)
+        self.roll_call: RollCall = RollCall(self.nodes, self._scope)
+        self._lookout = Lookout(self.nodes, self._scope, self.attempt_timeout)
+        self.nearest = Nearest(self.nodes, self._scope)
+        self.leaders: Leaders | None = self._new_leaders()
+        self._ids = RequestIds()
+        self.turn_lines = TurnLines()
+        self.producers: set[Finish] = set()
+        # These producers and pipelines have begun, and are not closed or have a failure to report.
+        self.senders: dict[Sender, None] = {}
+
+    @property
+    def scope(self) -> Scope:
+        """The scope of the client in this process."""
+        _forks.notice()
+        return self._scope
+
+    @property
+    def ids(self) -> RequestIds:
+        """The request ids of the client in this process."""
+        _forks.notice()
+        return self._ids
 
     def _new_leaders(self) -> Leaders | None:
         if self._routing is False:
             return None
-        return Leaders(self.nodes, self.roll_call, self.scope, forced=bool(self._routing))
+        return Leaders(self.nodes, self.roll_call, self._scope, forced=bool(self._routing))
 
     def start_afresh(self) -> None:
         """Replaces all that the child of a fork must not share with its parent [L-4]."""
-        closed = self.scope.ended
-        self.scope.disown()
-        _forks.heirlooms += self.nodes, self.leaders, self._nearest
-        self.scope = Scope()
-        self.nodes = Nodes(self.endpoints, self._files, self._interceptors)
-        self.roll_call = RollCall(self.nodes, self.scope)
-        self._lookout = Lookout(self.nodes, self.scope, self.attempt_timeout)
-        self._nearest = Nearest(self.nodes, self.scope)
-        self.leaders = self._new_leaders()
-        self.ids = RequestIds()
-        self.turn_lines = TurnLines()
-        self.producers = set()
-        if closed:
-            self.scope.end()
+        closed = self._scope.ended
+        self._scope.disown()
+        _forks.heirlooms += self.nodes, self.leaders, self.nearest
+        self._begin()
+        self._scope.ended = closed
 
-    def close(self) -> None:
-        """Lets the `producers` finish, and ends all calls, workers and connections."""
-        deadline = time.monotonic() + _GRACE_SECONDS
+    def close(self, block_error: type[BaseException] | None = None) -> None:
+        """Closes the `senders`, ends everything else, and raises their first failure [L-16].
+
+        After an error of the program's block, their failures are only logged.
+        """
+        scope, failures = self.scope, []
+        deadline = None
         try:
+            if scope.patience(block_error) is None:
+                failures = self._close_senders()
+            deadline = time.monotonic() + _exit.SECONDS
             self._finish_by(deadline)
         except runtime.ENDINGS as error:
-            if self.scope.patience(type(error)):
-                self._finish_by(deadline)
+            if scope.patience(type(error)):
+                self._finish_by(deadline or time.monotonic() + _exit.SECONDS)
             raise
         finally:
-            self.scope.end()
+            scope.end()
             self.nodes.close()
-            self.scope.close()
+            scope.close()
+            self.senders.clear()
+        for failure in failures[block_error is None :]:
+            logger.warning("closing a Rasputin client has found a failure: %s", failure)
+        if failures and block_error is None:
+            raise failures[0]
+
+    def _close_senders(self) -> list[Exception]:
+        failures = []
+        # The wait comes first, so that an exit during it gives all of them one deadline [L-28].
+        for sender in list(self.senders):
+            sender._finish(None)
+        for sender in list(self.senders):
+            try:
+                sender.close()
+            except Exception as error:
+                failures.append(error)
+        return failures
 
     def _finish_by(self, deadline: float) -> None:
         # All begin to send before the first one is awaited.
@@ -135,6 +178,7 @@ class Caller:
 
     def attempts(self, timeout: Duration | None, *, write: bool = False) -> Attempts:
         """Begins the time of a call."""
+        _forks.notice()
         attempts = Attempts(self.nodes.rotation, self.seconds(timeout), write)
         if timeout is None:
             attempts.queue_seconds = self._delivery_timeout - self.timeout
@@ -146,15 +190,17 @@ class Caller:
         attempt: Callable[[Link, float], T],
         scope: Scope | None = None,
         attempt_timeout: float | None = None,
+        *,
+        waiting: bool = False,
     ) -> T:
         """Is like `run_at_once`, but in a burst the call first waits for its place [L-2]."""
-        gate = self.nodes.first_attempts
+        gate, scope = self.nodes.first_attempts, scope or self._scope
         try:
             if attempts.may_queue:
-                self.nodes.first_commits.enter(attempts, scope or self.scope, None)
-            gate.enter(attempts, scope or self.scope, None)
+                self.nodes.first_commits.enter(attempts, scope, None)
+            gate.enter(attempts, scope, None)
             attempts.failure_ahead = gate.outage
-            result = self.run_at_once(attempts, attempt, scope, attempt_timeout)
+            result = self.run_at_once(attempts, attempt, scope, attempt_timeout, waiting=waiting)
             gate.note_answer(attempts)
             return result
         finally:
@@ -178,7 +224,7 @@ class Caller:
 
         With `waiting`, it takes a link for the calls that stay open for long [L-12].
         """
-        scope = scope or self.scope
+        scope = scope or self._scope
         if not self.nodes.rotation.settled:
             self.nodes.await_names(scope, (attempts.deadline - time.monotonic()) / 2)
         while not scope.ended:
@@ -297,7 +343,7 @@ class Caller:
             pivot = request.operations[0]
             attempts.target = protocol.GET.request(collection=pivot.collection, key=pivot.get.key)
         if method is protocol.GET and request.staleness_max_ms:
-            self._nearest.seek()
+            self.nearest.seek()
         return method.response.FromString(self.run(attempts, attempt, scope, attempt_timeout))
 
     def write(
@@ -340,8 +386,6 @@ class Caller:
         breaks after a response with data, that counts as a success, unless it advises a wait.
         """
         encoded = encode(request)
-        if method is protocol.SCAN and request.staleness_max_ms:
-            self._nearest.seek()
 
         def attempt(link: Link, seconds: float) -> tuple[list[Message], bool]:
             turn = self.nodes.rotation.present[1]

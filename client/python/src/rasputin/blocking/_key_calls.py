@@ -11,6 +11,7 @@ from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._batch import BatchOutcomes
 from rasputin._failure import Failure
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller, encode
 from rasputin.blocking._draining import draining
 from rasputin.blocking._nodes import Link
@@ -22,6 +23,7 @@ from rasputin.operations import CompareAndSet, Delete, Get, Set
 from rasputin.results import CompareAndSetResult, DeleteResult, Entry, OperationResult, SetResult
 
 
+@checked
 class KeyCalls:
     """The part of `Client` that reads and writes keys."""
 
@@ -136,6 +138,7 @@ class KeyCalls:
         reverse: bool = False,
         keys_only: bool = False,
         snapshot: bool = False,
+        each_page: bool = False,
         page_size: int = PAGE_ROWS_MAX,
         collection: str = "",
         at: int | None = None,
@@ -146,23 +149,26 @@ class KeyCalls:
     ) -> Scan:
         """Returns the entries whose keys have the prefix, and lie from `start` to before `end`.
 
-        They come in the order of their keys, and at most `limit` of them. With `snapshot` or `at`
-        they are one state, and otherwise each page is read at its own instant. The timeout applies
-        to each page. With `reverse` they descend from the end. The other options are as for `get`.
+        They come in the order of their keys, and at most `limit` of them. With `reverse` they
+        descend from the end. They show one moment, whose old values the cluster keeps for as long
+        as the scan is open. With `each_page` or `staleness`, each page has a moment of its own
+        instead. `snapshot` keeps the scan's `version` readable for a minute after its end, for
+        `subscribe`. The timeout applies to each page. The other options are as for `get`.
         """
         if snapshot and (at is not None or staleness or at_least_version):
             raise InvalidArgumentError("snapshot excludes at, staleness and at_least_version")
+        if each_page and (at is not None or staleness or snapshot):
+            raise InvalidArgumentError("each_page excludes at, staleness and snapshot")
         first, last = arguments.interval(prefix, start, end)
         request = protocol.SCAN.request(
             collection=collection, start=first, end=last, keys_only=keys_only, reverse=reverse
         )
+        request.snapshot, request.each_page = snapshot, each_page
         messages.set_read_options(request, at, staleness, read_index, at_least_version)
         arguments.number("limit", limit or 0)
-        rows = min(arguments.number("page_size", page_size, least=1), PAGE_ROWS_MAX)
-        seconds = self._caller.seconds(timeout)
-        return Scan(
-            Pages(self._caller, request, seconds, limit=limit, page_size=rows, snapshot=snapshot)
-        )
+        if arguments.number("page_size", page_size, least=1) < PAGE_ROWS_MAX:
+            request.page_rows_max = page_size
+        return Scan(Pages(self._caller, request, self._caller.seconds(timeout), limit=limit))
 
     def count(
         self,
@@ -171,6 +177,7 @@ class KeyCalls:
         start: Data | None = None,
         end: Data | None = None,
         snapshot: bool = False,
+        each_page: bool = False,
         collection: str = "",
         at: int | None = None,
         timeout: Duration | None = None,
@@ -183,6 +190,7 @@ class KeyCalls:
             end=end,
             keys_only=True,
             snapshot=snapshot,
+            each_page=each_page,
             collection=collection,
             at=at,
             timeout=timeout,
@@ -209,7 +217,7 @@ class KeyCalls:
         if not (first or last):
             raise InvalidArgumentError(r'give a prefix, start or end; start=b"\0" deletes all keys')
         request = protocol.SCAN.request(
-            collection=collection, start=first, end=last, keys_only=True
+            collection=collection, start=first, end=last, keys_only=True, each_page=True
         )
         pages, count = Pages(self._caller, request, self._caller.seconds(timeout)), 0
         try:
@@ -258,9 +266,13 @@ class KeyCalls:
                 ids.end(ticket)
         return outcomes.results()
 
-    def pipeline(self, *, timeout: Duration | None = None) -> Pipeline:
-        """Returns a new pipeline, whose operations have this timeout. Close it after use."""
-        return Pipeline(Pump(self._caller, self._caller.delivery_seconds(timeout)))
+    def pipeline(self, *, unordered: bool = False, timeout: Duration | None = None) -> Pipeline:
+        """Returns a new pipeline, whose operations have this timeout. Close it after use.
+
+        With `unordered`, the operations on one key do not wait for each other, and may run in any
+        order. Otherwise each write of a busy key takes a round trip.
+        """
+        return Pipeline(Pump(self._caller, self._caller.delivery_seconds(timeout), unordered))
 
     def _send_batch(
         self, request: Message, outcomes: BatchOutcomes, timeout: Duration | None

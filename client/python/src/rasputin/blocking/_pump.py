@@ -14,19 +14,22 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from rasputin import _exit, _failure
+from rasputin import _exit, _failure, _forks
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._attempts import next_wait
 from rasputin._backlog import Backlog, Lane, Operation
 from rasputin._connect_limit import CONNECT_SECONDS_MAX
 from rasputin._failure import Closed, Failure, Interrupted
+from rasputin._outages import logger
 from rasputin._protocol import Message
+from rasputin._unread import UnreadErrors
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._leaders import Leaders
 from rasputin.blocking._nodes import Link
 from rasputin.blocking._scope import Scope
+from rasputin.errors import FailedPreconditionError
 
 
 @dataclasses.dataclass
@@ -44,11 +47,12 @@ class _Leg:
 class Pump:
     """The workers of a pipeline."""
 
-    def __init__(self, caller: Caller, timeout: float) -> None:
+    def __init__(self, caller: Caller, timeout: float, unordered: bool) -> None:
         self.scope = Scope(caller.scope)
         self._caller = caller
         self._timeout = timeout
-        self._backlog = Backlog(caller.attempt_timeout)
+        self._backlog = Backlog(caller.attempt_timeout, unordered)
+        self._unread = UnreadErrors(runtime.is_unread)
         self._lock = runtime.Lock()
         self._work = runtime.Condition(self._lock)
         self._timers = runtime.Condition(self._lock)
@@ -70,8 +74,8 @@ class Pump:
         """Starts an Operation and returns its future, or returns None if there is no room."""
         backlog = self._backlog
         seconds = self._timeout if timeout is None else self._caller.seconds(timeout)
-        if self.scope.ended:
-            raise Closed().error()
+        if self.scope.ended or not _forks.mark[0]:
+            self._adopt()
         with self._lock:
             if self._closing or self.scope.ended:
                 raise Closed().error()
@@ -101,6 +105,15 @@ class Pump:
                 self._timers.notify_all()
         return future
 
+    def _adopt(self) -> None:
+        """Fails, unless this is the child of a fork and its parent had not used the pipeline."""
+        _forks.notice()
+        with _forks.lock:
+            if self.scope.inherited and not (self._started or self._closing):
+                self.scope = Scope(self._caller.scope)
+        if self.scope.ended:
+            raise Closed().error()
+
     def submit(
         self, kind: str, request: Message | bytes, timeout: Duration | None
     ) -> runtime.Future[Any]:
@@ -114,17 +127,33 @@ class Pump:
         """Waits for the operations that have started so far."""
         if self.scope.inherited:
             return
+        if seconds is None and self.scope.is_own_worker():
+            raise FailedPreconditionError(
+                "the callback of a future cannot wait for its pipeline; flush or close it elsewhere"
+            )
         backlog = self._backlog
         with self._lock:
             last = backlog.last_id
             self._progress.wait_for(lambda: next(iter(backlog.open), math.inf) > last, seconds)
 
-    def close(self, seconds: float | None) -> None:
-        """Waits so long for the results, warns of those that are missing, and ends the pipeline."""
+    def raise_unread(self) -> None:
+        """Raises an error that the program has not read, if there is one [L-39]."""
+        if not self.scope.inherited and (error := self._take_unread()) is not None:
+            raise error
+
+    def _take_unread(self) -> Exception | None:
+        with self._lock:
+            return self._unread.take()
+
+    def close(self, block_error: type[BaseException] | None = None) -> None:
+        """Waits for the results, and ends the pipeline. It logs what it does not raise."""
         self._closing = True
+        seconds = self.scope.patience(block_error)
         try:
             if seconds != 0:
                 self.flush(seconds)
+            if block_error is None:
+                self.raise_unread()
         except runtime.ENDINGS as error:
             if seconds is None and (seconds := self.scope.patience(type(error))):
                 self.flush(seconds)
@@ -132,6 +161,7 @@ class Pump:
         finally:
             if not self.scope.ended:
                 self._report(True)
+            self._caller.senders.pop(self, None)
             self.scope.close()
 
     def _start(self) -> None:
@@ -142,15 +172,17 @@ class Pump:
             self.scope.start(self._run_streams, "pipeline")
             self.scope.start(self._run_clock, "pipeline-clock")
             self._caller.producers.add(self._finish)
+            self._caller.senders[self] = None
             runtime.at_exit(self._report, self._finish)
         except BaseException:
             # Without both workers, operations would wait for ever.
             self.scope.end()
             raise
 
-    def _finish(self, seconds: float) -> None:
+    def _finish(self, seconds: float | None) -> None:
         if not self.scope.inherited:
-            self._note_open()
+            if seconds is not None:
+                self._note_open()
             self.flush(seconds)
 
     def _note_open(self) -> None:
@@ -161,6 +193,8 @@ class Pump:
         """Counts errors too, since nobody is left to look at the futures [L-28]."""
         if self.scope.inherited:
             return
+        if (error := self._take_unread()) is not None:
+            logger.warning("a Rasputin pipeline ends with an error that nobody has read: %s", error)
         with self._lock:
             self._note_open()
             count = sum(
@@ -214,9 +248,11 @@ class Pump:
                 self._timers.notify_all()
         if not outcomes:
             return
-        for operation, outcome in outcomes:
-            runtime.settle(operation.future, outcome)
+        settle = runtime.settle
+        failed = [one.future for one, outcome in outcomes if settle(one.future, outcome)]
         with self._lock:
+            for future in failed:
+                self._unread.add(future)
             for operation, _ in outcomes:
                 del backlog.open[operation.id]
             self._progress.notify_all()

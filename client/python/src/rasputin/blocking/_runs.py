@@ -15,6 +15,7 @@ from rasputin._attempts import next_wait
 from rasputin._protocol import Message
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._commits import RunCommits, send_commit
+from rasputin.blocking._partitions import check_sole_partition
 from rasputin.blocking._run_reads import CheckedReads, SnapshotReads
 from rasputin.blocking.transaction import Transaction
 from rasputin.errors import (
@@ -102,6 +103,8 @@ class Runs:
         required, changes = transaction._required, transaction._changes()
         if not (required or any(changes.values())):
             return True
+        for name in transaction._without_partition:
+            check_sole_partition(self._caller, name, self._seconds)
         comparisons = [*required, *reads.comparisons]
         try:
             response = commits.commit(comparisons=comparisons, idempotency_key=self._key, **changes)

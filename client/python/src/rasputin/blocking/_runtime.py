@@ -86,6 +86,18 @@ def enterable(function: T) -> T:
     return function
 
 
+class Beginning:
+    """Lets a cursor begin within the call that makes it [L-40]."""
+
+    _is_late = False
+
+    def _begin(self) -> None:
+        raise NotImplementedError
+
+    def _ensure_beginning(self) -> None:
+        self._begin()
+
+
 def start(function: Callable[[], None], name: str) -> Worker:
     """Runs a function in the background."""
     worker = Worker(function, name)
@@ -139,6 +151,11 @@ def join(worker: Worker) -> None:
         worker.join()
 
 
+def current_worker() -> object:
+    """Returns the thread that is running."""
+    return threading.current_thread()
+
+
 def is_running(worker: Worker) -> bool:
     """Tells whether a worker has not ended yet."""
     return worker.is_alive()
@@ -149,26 +166,56 @@ def is_cancelled(worker: Worker) -> bool:
     return False
 
 
+class _Future(concurrent.futures.Future[Any]):
+    """Notes whether the program has asked for the outcome [L-39]."""
+
+    is_unread = True
+
+    def result(self, timeout: float | None = None) -> Any:
+        return self._ask(Future.result, timeout)
+
+    def exception(self, timeout: float | None = None) -> Any:
+        return self._ask(Future.exception, timeout)
+
+    def add_done_callback(self, fn: Callable[[Any], object]) -> None:
+        self.is_unread = False
+        super().add_done_callback(fn)
+
+    def _ask(self, method: Callable[[Any, float | None], Any], timeout: float | None) -> Any:
+        was_unread, self.is_unread = self.is_unread, False
+        try:
+            return method(self, timeout)
+        except (TimeoutError, KeyboardInterrupt, SystemExit):
+            self.is_unread = was_unread
+            raise
+
+
 def future_maker() -> Callable[[], concurrent.futures.Future[Any]]:
     """Returns a function that makes futures."""
     return _new_future
 
 
 def _new_future() -> concurrent.futures.Future[Any]:
-    future: concurrent.futures.Future[Any] = Future()
+    future = _Future()
     # A user's thread that kept the future's lock would stop the worker that settles it.
     future._condition = Condition()
     return future
 
 
-def settle(future: concurrent.futures.Future[Any], outcome: object) -> None:
-    """Gives a future its result or its error, unless it was cancelled."""
+def settle(future: concurrent.futures.Future[Any], outcome: object) -> bool:
+    """Gives a future its result or its error. Returns whether that may be an unread error."""
     if not future.set_running_or_notify_cancel():
-        return
-    if isinstance(outcome, Exception):
-        future.set_exception(outcome)
-    else:
+        return False
+    if not isinstance(outcome, Exception):
         future.set_result(outcome)
+        return False
+    future.set_exception(outcome)
+    return True
+
+
+def is_unread(future: Any) -> bool:
+    """Tells whether nobody has asked a failed future for its error, or given it a callback."""
+    return bool(future.is_unread)
 
 
 def use_file(method: Callable[..., Any], *arguments: object, patient: bool = False) -> Any:
@@ -190,25 +237,67 @@ def write(sink: Sink, data: bytes, patient: bool) -> object:
     return sink.write(data)
 
 
+class _Alarm:
+    """Cancels the streams of a connection whose reads take too long, which gRPC cannot do.
+
+    Its thread ends when it wakes and finds no read, so a series of short scans shares one.
+    """
+
+    def __init__(self, streams: set["Stream"]) -> None:
+        self._streams = streams
+        self._changed = Condition()
+        self._running = False
+        self._wakes = math.inf
+
+    def look_by(self, moment: float) -> None:
+        """Lets the thread look at the streams no later than this."""
+        with self._changed:
+            if not self._running:
+                start(self._run, "rasputin-silence")
+                self._running, self._wakes = True, moment
+            elif moment < self._wakes:
+                self._wakes = moment
+                self._changed.notify()
+
+    def stop(self) -> None:
+        """Ends the thread, once the streams have ended."""
+        with self._changed:
+            self._wakes = -math.inf
+            self._changed.notify()
+
+    def _run(self) -> None:
+        running = True
+        while running:
+            with self._changed:
+                while (left := self._wakes - time.monotonic()) > 0:
+                    self._changed.wait(left)
+                now, ends = time.monotonic(), {one: one.read_ends for one in list(self._streams)}
+                self._wakes = min((end for end in ends.values() if end > now), default=math.inf)
+                running = self._running = self._wakes < math.inf
+                if not running:
+                    self._wakes = -math.inf
+            for stream, end in ends.items():
+                if end <= now:
+                    stream.cancel(_failure.silence(stream.timeout))
+
+
 class Stream:
     """A call whose responses are read one by one. Whoever opens it must cancel it in the end."""
 
-    def __init__(self, call: Any, streams: set["Stream"]) -> None:
+    def __init__(self, call: Any, streams: set["Stream"], alarm: _Alarm) -> None:
         self._call = call
         self._streams = streams
+        self._alarm = alarm
         self._cause: Failure | None = None
-        # A read of gRPC has no timeout, so a thread cancels the call when one takes too long.
-        self._alarm: Worker | None = None
-        self._changed = Condition()
-        self._timeout = 0.0
-        self._read_ends = math.inf
-        self._alarm_wakes = math.inf
+        self.timeout = 0.0
+        self.read_ends = math.inf
         streams.add(self)
 
     def read(self, timeout: float | None = None) -> bytes | None:
         """Returns the next response, or None at the end. Silence for the timeout is a Failure."""
         if timeout is not None:
-            self._set_alarm(timeout)
+            self.timeout, self.read_ends = timeout, time.monotonic() + timeout
+            self._alarm.look_by(self.read_ends)
         try:
             response: bytes | None = next(self._call, None)
         except grpc.RpcError as error:
@@ -220,33 +309,12 @@ class Stream:
                 raise
             raise self._cause or Interrupted(sent=True) from None
         finally:
-            self._read_ends = math.inf
+            self.read_ends = math.inf
         return response
-
-    def _set_alarm(self, timeout: float) -> None:
-        with self._changed:
-            self._timeout = timeout
-            self._read_ends = time.monotonic() + timeout
-            if self._alarm is None:
-                self._alarm = start(self._watch_reads, "rasputin-silence")
-            elif self._read_ends < self._alarm_wakes:
-                self._changed.notify()
-
-    def _watch_reads(self) -> None:
-        with self._changed:
-            while self._cause is None:
-                self._alarm_wakes = self._read_ends
-                left = self._alarm_wakes - time.monotonic()
-                if left <= 0:
-                    break
-                self._changed.wait(None if left == math.inf else left)
-        self.cancel(_failure.silence(self._timeout))
 
     def cancel(self, cause: Failure | None = None) -> None:
         """Ends the call. A read then fails with this cause."""
-        with self._changed:
-            self._cause = self._cause or cause or Interrupted(sent=True)
-            self._changed.notify()
+        self._cause = self._cause or cause or Interrupted(sent=True)
         self._call.cancel()
         self._streams.discard(self)
 
@@ -272,6 +340,7 @@ class Connection:
         # This has one item for each thread in a call. Appending and popping need no lock.
         self._callers: list[None] = []
         self._streams: set[Stream] = set()
+        self._alarm = _Alarm(self._streams)
         with _forks.opening():
             self._channel = _channels.open_channel(grpc, address, credentials, sole)
             _forks.connections.add(self)
@@ -343,9 +412,11 @@ class Connection:
         with _forks.lock:
             if self.closed:
                 raise Interrupted(sent=False)
-            if not self._interceptors:
-                return Stream(begin(self._channel), self._streams)
-            return Stream(InterceptedCall(self._channel, self._interceptors, begin), self._streams)
+            if self._interceptors:
+                call = InterceptedCall(self._channel, self._interceptors, begin)
+            else:
+                call = begin(self._channel)
+            return Stream(call, self._streams, self._alarm)
 
     def close(self) -> None:
         """Ends all calls, and the connection."""
@@ -359,6 +430,7 @@ class Connection:
             with _channels.open_channel(grpc, self._address, Credentials()):
                 for stream in list(self._streams):
                     stream.cancel()
+                self._alarm.stop()
                 self._channel.close()
                 _forks.await_calls([self], _LEAVE_SECONDS)
             _forks.closed_at = time.monotonic()

@@ -11,13 +11,15 @@ from rasputin import _protocol as protocol
 from rasputin import _spent
 from rasputin._arguments import Data, Duration
 from rasputin._log_messages import append_fields
+from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Subscription, Wait, Watch
 from rasputin.blocking._commits import send_commit
 from rasputin.blocking._draining import draining
 from rasputin.blocking._feed import Feed
+from rasputin.blocking._partitions import check_sole_partition
 from rasputin.blocking._runs import Runs
-from rasputin.blocking.cursor import Cursor, begun
+from rasputin.blocking.cursor import Cursor, LiveCursor
 from rasputin.blocking.transaction import Transaction
 from rasputin.errors import InvalidArgumentError
 from rasputin.logs import Append
@@ -36,6 +38,7 @@ from rasputin.results import Appended, ChangeBatch, CommitResult, Entry, WaitRes
 T = TypeVar("T")
 
 
+@checked
 class TransactionCalls:
     """The part of `Client` that concerns several keys or several versions."""
 
@@ -117,14 +120,17 @@ class TransactionCalls:
         and the conditions of positions count as further comparisons. Only a commit that succeeds
         uses up its `idempotency_key`; see `set`. With one, `otherwise` must not write.
         """
+        positions = _spent.drain(positions)
         request = protocol.COMMIT.request(
             comparisons=[messages.comparison_fields(one) for one in _spent.drain(when)],
             operations=messages.branch_fields(_spent.drain(operations)),
             otherwise=messages.branch_fields(_spent.drain(otherwise)),
-            positions=[messages.position_fields(one) for one in _spent.drain(positions)],
+            positions=[messages.position_fields(one) for one in positions],
             appends=append_fields(_spent.drain(appends)),
             idempotency_key=arguments.idempotency_key(idempotency_key),
         )
+        for name in {one.collection for one in positions if one.partition is None}:
+            check_sole_partition(self._caller, name, timeout)
         response = send_commit(self._caller, request, timeout)
         branch = request.operations if response.success else request.otherwise
         results = []
@@ -175,14 +181,14 @@ class TransactionCalls:
         keys_only: bool = False,
         collection: str = "",
         timeout: Duration | None = None,
-    ) -> Cursor[ChangeBatch]:
+    ) -> LiveCursor[ChangeBatch]:
         """Returns every change of some keys once, in batches of whole transactions.
 
-        The changes begin above the version `after`. Without it, the cursor asks for the present
-        version at once, without waiting. The first batch is empty, and says that it has begun.
-        Later ones may be empty too. With `by_key` only the changes of each key are in order, and
-        those above `complete_to` may come again. The subscription fails when no node has served it
-        for the timeout, or with `HistoryGoneError`.
+        The changes begin above the version `after`. Without it, they include every write that
+        begins after this call has returned; with asyncio, the call. The first batch is empty,
+        and later ones may be empty too. With `by_key` only the changes of each key are in order,
+        and those above `complete_to` may come again. The subscription fails when no node has served
+        it for the timeout, or with `HistoryGoneError`.
         """
         first, last = arguments.interval(prefix, start, end)
         request = protocol.SUBSCRIBE.request(
@@ -194,7 +200,7 @@ class TransactionCalls:
             keys_only=keys_only,
         )
         feed = Feed(self._caller, protocol.SUBSCRIBE, request, self._caller.seconds(timeout))
-        return (Cursor if request.after else begun)(feed.scope, Subscription(feed).next)
+        return LiveCursor(feed.scope, Subscription(feed).next, from_now=not request.after)
 
     def watch(
         self, key: Data, *, collection: str = "", timeout: Duration | None = None

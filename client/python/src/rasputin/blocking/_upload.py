@@ -6,8 +6,7 @@ object.
 """
 
 import contextlib
-import io
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Set
 
 import google_crc32c
 
@@ -20,7 +19,7 @@ from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._bookmark import Bookmark
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._scope import Scope
-from rasputin.errors import InvalidArgumentError, RasputinError
+from rasputin.errors import FailedPreconditionError, RasputinError
 
 _SMALL_BYTES_MAX = 1 << 20
 _PIECES_UNDER_WAY = 4
@@ -52,36 +51,38 @@ class _Reader:
         return bytes(data)
 
 
-def _was_used(source: object) -> bool:
-    """Tells whether a file has left its beginning, or a generator has ended."""
-    if isinstance(source, io.IOBase):
-        with contextlib.suppress(OSError):
-            return source.tell() > 0
-    return any(getattr(source, frame, True) is None for frame in ("gi_frame", "ag_frame"))
-
-
-def put(caller: Caller, request: Message, source: object, timeout: float) -> Message:
+def put(
+    caller: Caller, request: Message, source: object, timeout: float, allow_empty: bool
+) -> Message:
     """Writes the object of a PutRequest without data, and returns the PutResponse."""
+    if isinstance(source, Mapping | Set):
+        raise TypeError(f"a {type(source).__name__} is no source; pass bytes, such as its JSON")
     if isinstance(source, str | bytes | bytearray | memoryview):
-        source = [source]
+        source, allow_empty = [source], True
     with Bookmark(source) as bookmark:
-        response = _put(caller, request, source, bookmark, timeout)
+        allow_empty |= bookmark.is_at_beginning()
+        response = _put(caller, request, source, bookmark, timeout, allow_empty)
         bookmark.moved &= not response.success
         return response
 
 
 def _put(
-    caller: Caller, request: Message, source: object, bookmark: Bookmark, timeout: float
+    caller: Caller,
+    request: Message,
+    source: object,
+    bookmark: Bookmark,
+    timeout: float,
+    allow_empty: bool,
 ) -> Message:
-    was_used = _was_used(source)
     file = SourceFile.of(source)
     reader = _Reader(runtime.chunks_of(file or source, _SMALL_BYTES_MAX, bookmark.seeks))
     bookmark.moved = True
     head = reader.read(_SMALL_BYTES_MAX + 1)
     bookmark.moved = bool(head)
-    if was_used and not head:
-        raise InvalidArgumentError(
-            'the source is already at its end; seek to its start, or pass b"" for an empty object'
+    if not head and not allow_empty:
+        raise FailedPreconditionError(
+            "the source is already at its end, and nothing was stored; seek to its start or make "
+            "it anew, or pass allow_empty for an empty object"
         )
     if len(head) > _SMALL_BYTES_MAX:
         return _Upload(caller, request, timeout).run(head, reader, file.size if file else 0)

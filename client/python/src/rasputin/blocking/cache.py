@@ -12,6 +12,7 @@ from rasputin._arguments import Data, Duration
 from rasputin._cached_rows import CachedRows
 from rasputin._failure import Closed, is_outage
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Subscription
@@ -30,6 +31,7 @@ from rasputin.results import ChangeBatch
 _PAUSE_SECONDS = 0.5
 
 
+@checked
 class Cache:
     """Shows whole transactions and never goes back, but may lag. Close it after use.
 
@@ -95,7 +97,7 @@ class Cache:
         self.close()
 
     def _check_open(self) -> None:
-        if self._scope.ended:
+        if self._scope.inherited or self._scope.ended:
             raise Closed().error()
 
     def _check_sound(self) -> None:
@@ -129,8 +131,8 @@ class Cache:
     def _load(self) -> Message:
         """Replaces the state by a snapshot, and returns the subscription that continues it."""
         rows, caller = CachedRows(self._rows.bytes_max), self._caller
-        request = protocol.SCAN.request(**self._interval)
-        pages = Pages(caller, request, caller.timeout, snapshot=True)
+        request = protocol.SCAN.request(snapshot=True, **self._interval)
+        pages = Pages(caller, request, caller.timeout)
         try:
             self._scope.at_end(pages.scope.end)
             for entry in Scan(pages):

@@ -18,6 +18,7 @@ from rasputin._collection_messages import (
 )
 from rasputin._credentials import CredentialFiles, Path
 from rasputin._failure import UPGRADE_ADVICE
+from rasputin._signatures import checked_with_init
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._draining import draining
@@ -28,7 +29,7 @@ from rasputin.blocking.cache import Cache
 from rasputin.blocking.cursor import Cursor, paged
 from rasputin.blocking.lease import Lease, grant, timed_call
 from rasputin.blocking.lock import Election, Lock, acquire
-from rasputin.blocking.logs import Logs, PartitionCounts
+from rasputin.blocking.logs import Logs
 from rasputin.blocking.objects import Objects
 from rasputin.blocking.timeseries import TimeSeries
 from rasputin.collection import CollectionInfo, CollectionList, CollectionOptions
@@ -36,6 +37,7 @@ from rasputin.errors import FailedPreconditionError, InvalidArgumentError
 from rasputin.results import LeasedKey, LeaseInfo, ListedLease
 
 
+@checked_with_init
 class Client(KeyCalls, TransactionCalls):
     """A client of one cluster. Make one, and share it among threads.
 
@@ -86,21 +88,22 @@ class Client(KeyCalls, TransactionCalls):
             interceptors,
             routing,
         )
-        self._partition_counts: PartitionCounts = {}
         self._turns = itertools.count()
 
     def close(self) -> None:
         """Ends all calls, iterators and pipelines, and stops renewing leases.
 
-        Before that, producers, pipelines and recorders get up to five seconds to finish.
+        Before that, it closes producers and pipelines, which waits for their results, and gives
+        recorders five seconds. At the end it raises the first failure of a producer or a pipeline
+        that no call has reported. A block that ends with an error of its own keeps that one.
         """
         self._caller.close()
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._caller.close(kind)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {', '.join(self._caller.endpoints)}>"
@@ -232,21 +235,28 @@ class Client(KeyCalls, TransactionCalls):
         request = protocol.COLLECTION_CREATE.request(
             name=name, type=protocol.COLLECTION_TYPES[type], options=option_fields(options)
         )
-        self._partition_counts.pop(name, None)
+        self._caller.partition_counts.pop(name, None)
         response = self._caller.call(protocol.COLLECTION_CREATE, request, timeout, write=True)
         warn_of_unmet_options(request, response.collection.options)
 
     @draining
     def update_collection(
-        self, name: str, *, timeout: Duration | None = None, **options: Unpack[CollectionOptions]
+        self,
+        name: str,
+        *,
+        allow_deletion: bool = False,
+        timeout: Duration | None = None,
+        **options: Unpack[CollectionOptions],
     ) -> CollectionInfo:
         """Changes the given options, and keeps the others.
 
-        Raises `FailedPreconditionError` if another update changes one of them at the same time.
+        Raises `FailedPreconditionError` if another update changes one of them at the same time. So
+        does an update that shortens a retention or the levels, unless it has `allow_deletion`.
         """
         fields, method = changed_fields(options), protocol.COLLECTION_UPDATE
         found = self._read_collection(name, timeout)
         request = method.request(name=name, options=found.collection.options, basis=found.basis)
+        request.allow_deletion = allow_deletion
         for field in fields.keys() - {"placement"}:
             request.options.ClearField(field)
         for field in options.keys() & {"required_labels", "leader_labels"}:
@@ -273,13 +283,13 @@ class Client(KeyCalls, TransactionCalls):
 
     def drop_collection(self, name: str, *, timeout: Duration | None = None) -> None:
         """Drops a collection with all its data. Raises `NotFoundError` if there is none."""
-        self._partition_counts.pop(name, None)
+        self._caller.partition_counts.pop(name, None)
         request = protocol.COLLECTION_DROP.request(name=name)
         self._caller.call(protocol.COLLECTION_DROP, request, timeout, write=True)
 
     def logs(self, collection: str) -> Logs:
         """Returns the calls on a collection of the type "log"."""
-        return Logs(self._caller, collection, self._partition_counts, self._turns)
+        return Logs(self._caller, collection, self._turns)
 
     def objects(self, collection: str) -> Objects:
         """Returns the calls on a collection of the type "object"."""

@@ -11,6 +11,7 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._protocol import Message, Method
+from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller, encode
 from rasputin.blocking._nodes import Link
 from rasputin.blocking._scope import Scope
@@ -60,6 +61,7 @@ def grant(caller: Caller, ttl_ms: int, timeout: Duration | None, parent: Scope) 
     return Lease(caller, parent, response.lease_id, ttl_ms, sent)
 
 
+@checked
 class Lease:
     """A lease that the client keeps alive. The keys that are set with it end with it.
 
@@ -127,6 +129,8 @@ class Lease:
         return f"<Lease id={self._id} ttl={self._ttl:g}s lost={self.lost}>"
 
     def _left(self) -> float:
+        if self._scope.inherited:
+            return 0.0
         left = self._renewed + self._ttl * _TRUSTED_PART - _now()
         if left <= 0:
             # A late answer must not bring back a lease that the owner has seen as lost.

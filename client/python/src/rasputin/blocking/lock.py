@@ -8,7 +8,9 @@ from typing import Self, overload
 from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration
+from rasputin._failure import is_outage
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._changes import Watch
@@ -16,14 +18,16 @@ from rasputin.blocking._scope import Scope
 from rasputin.blocking._tenure import PAUSE_SECONDS, Tenure
 from rasputin.blocking.cursor import Cursor
 from rasputin.blocking.lease import Lease
-from rasputin.errors import RasputinError, UnavailableError
+from rasputin.errors import RasputinError, Reason, UnavailableError
 from rasputin.operations import Compare
 from rasputin.results import Leader
 
 # The answer of a far node may miss a call that is shorter than this [L-13].
 _ASK_SECONDS_MIN = 1.0
+_PASSING_REASONS = (Reason.UNAUTHENTICATED, Reason.NOT_INITIALIZED)
 
 
+@checked
 class Lock:
     """A lock that was acquired. As a context manager, it is released at the end of the block.
 
@@ -75,7 +79,10 @@ class Lock:
             while not held.ended:
                 try:
                     states = self._watch.next()
-                except RasputinError:
+                except RasputinError as error:
+                    # The renewals meet the passing troubles too, so the lease decides on those.
+                    if not is_outage(error) and error.reason not in _PASSING_REASONS:
+                        return
                     held.pause(PAUSE_SECONDS)
                     continue
                 if any(state is None or state.version != self.token for state in states):
@@ -125,6 +132,7 @@ def acquire(
             tenure.revoke(caller.timeout)
 
 
+@checked
 class Election:
     """Chooses one leader at a time. The leader is whoever holds the lock of a key."""
 

@@ -1,7 +1,6 @@
 # Generated from aio/logs.py by client/python/generate.sh. Do not edit.
 """The calls on a collection of logs."""
 
-import time as clock
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -11,12 +10,14 @@ from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId, Time
 from rasputin._log_messages import record_fields
 from rasputin._protocol import Message, Method
+from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._draining import draining
 from rasputin.blocking._feed import Feed
 from rasputin.blocking._log_reader import LogReader
+from rasputin.blocking._partitions import check_sole_partition, partition_count
 from rasputin.blocking._scope import Scope
-from rasputin.blocking.cursor import Cursor, begun, paged
+from rasputin.blocking.cursor import Cursor, LiveCursor, paged
 from rasputin.blocking.member import Member
 from rasputin.blocking.producer import Producer
 from rasputin.errors import InvalidArgumentError, NotFoundError
@@ -35,25 +36,21 @@ from rasputin.logs import (
 )
 from rasputin.operations import SetPosition
 
-# Another client may create the collection again with another number of partitions.
-_TRUST_COUNT_SECONDS = 10.0
 # A commit has room for two keys for each of so many records, and for the position.
 _DELIVERY_RECORDS = 500
 
-# For each collection, this has the number of partitions and when it was learnt.
-PartitionCounts = dict[str, tuple[int, float]]
 
-
+@checked
 class Logs:
-    """The streams of records in one collection. A stream needs no creation."""
+    """The streams of records in one collection. A stream needs no creation.
 
-    def __init__(
-        self, caller: Caller, collection: str, counts: PartitionCounts, turns: Iterator[int]
-    ) -> None:
+    A trim, a position, a claim and a release need a `partition` if the stream has several.
+    """
+
+    def __init__(self, caller: Caller, collection: str, turns: Iterator[int]) -> None:
         self._turns = turns
         self._caller = caller
         self._collection = collection
-        self._counts = counts
 
     @draining
     def append(
@@ -99,7 +96,7 @@ class Logs:
         try:
             response = self._caller.write(protocol.LOG_APPEND, request, timeout)
         except (NotFoundError, InvalidArgumentError):
-            self._counts.pop(self._collection, None)
+            self._caller.partition_counts.pop(self._collection, None)
             raise
         offset = None if response.early else response.first_offset
         return AppendResult(response.success, partition, offset, response.version, response.early)
@@ -148,7 +145,7 @@ class Logs:
         self,
         stream: Data,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         from_offset: int | None = None,
         from_time: Time | None = None,
         from_end: bool = False,
@@ -160,20 +157,22 @@ class Logs:
         staleness: Duration | None = None,
         at_least_version: int | None = None,
         timeout: Duration | None = None,
-    ) -> Cursor[Record]:
-        """Returns the records of a partition in order, by default from the oldest one.
+    ) -> LiveCursor[Record]:
+        """Returns the records of one partition or of all, by default from the oldest one.
 
-        At most one of the `from_` arguments says where to begin. The read ends at the end that it
-        saw first, unless it is to `follow` new records. `limit` counts offsets. With `skip_trimmed`
-        it goes on at the oldest record instead of raising `OffsetOutOfRangeError`. The other
-        options are those of `Client.get`. The read fails when no node serves it for the timeout.
-        With `from_end` it asks for the end at once, without waiting.
+        The records of each partition come in order. At most one of the `from_` arguments says where
+        to begin, and `from_offset` needs a `partition` if there are several. The read ends at the
+        ends that it saw first, unless it is to `follow` new records. `limit` counts offsets. With
+        `skip_trimmed` it goes on at the oldest record instead of raising `OffsetOutOfRangeError`.
+        The other options are those of `Client.get`. The read fails when no node serves it for the
+        timeout. With `from_end` it has begun when this call returns; with asyncio, the call.
         """
         if (from_offset, from_time, from_end or None, from_group).count(None) < 3:
             raise InvalidArgumentError("give at most one of the arguments that say where to begin")
         request = self._request(
             protocol.LOG_READ, stream, partition, follow=follow, skip_trimmed=skip_trimmed
         )
+        request.all_partitions = partition is None
         request.limit = arguments.number("limit", limit or 0)
         if from_offset is not None:
             request.from_offset = arguments.number("from_offset", from_offset)
@@ -185,14 +184,14 @@ class Logs:
             request.from_end = True
         messages.set_read_options(request, at, staleness, False, at_least_version)
         feed = Feed(self._caller, protocol.LOG_READ, request, self._caller.seconds(timeout))
-        return (begun if from_end else Cursor)(feed.scope, LogReader(feed, limit).next)
+        return LiveCursor(feed.scope, LogReader(feed, limit).next, from_now=from_end)
 
     def trim(
         self,
         stream: Data,
         before: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         beyond_end: bool = False,
         timeout: Duration | None = None,
     ) -> int:
@@ -202,6 +201,7 @@ class Logs:
         """
         request = self._request(protocol.LOG_TRIM, stream, partition, beyond_end=beyond_end)
         request.before = arguments.number("before", before)
+        self._check_named(partition, timeout)
         response = self._caller.call(protocol.LOG_TRIM, request, timeout, write=True)
         return int(response.oldest_offset)
 
@@ -256,7 +256,7 @@ class Logs:
         group: str,
         next_offset: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         claim: int | None = None,
         expected_offset: int | None = None,
         timeout: Duration | None = None,
@@ -272,6 +272,7 @@ class Logs:
             expected_offset=expected_offset,
         )
         request = protocol.LOG_SET_POSITION.request(**messages.position_fields(position))
+        self._check_named(partition, timeout)
         response = self._caller.write(protocol.LOG_SET_POSITION, request, timeout)
         return PositionResult(
             response.success, response.next_offset, response.claim or None, response.version
@@ -291,12 +292,13 @@ class Logs:
         group: str,
         lease: LeaseOrId,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         timeout: Duration | None = None,
     ) -> ClaimResult:
         """Takes a free partition for a member of a group, until `release` or its lease's end."""
         request = self._request(protocol.LOG_CLAIM, stream, partition, group=group)
         request.lease_id = arguments.lease_id(lease)
+        self._check_named(partition, timeout)
         response = self._caller.write(protocol.LOG_CLAIM, request, timeout)
         return ClaimResult(
             response.success, response.claim, response.lease_id, response.next_offset
@@ -308,16 +310,23 @@ class Logs:
         group: str,
         claim: int,
         *,
-        partition: int = 0,
+        partition: int | None = None,
         timeout: Duration | None = None,
     ) -> None:
         """Gives a claim up. A claim that has ended is not an error."""
         request = self._request(protocol.LOG_RELEASE, stream, partition, group=group)
         request.claim = arguments.version("claim", claim)
+        self._check_named(partition, timeout)
         self._caller.write(protocol.LOG_RELEASE, request, timeout)
 
-    def _request(self, method: Method, stream: Data, partition: int = 0, **fields: Any) -> Message:
-        if partition != 0:
+    def _check_named(self, partition: int | None, timeout: Duration | None) -> None:
+        if partition is None:
+            check_sole_partition(self._caller, self._collection, timeout)
+
+    def _request(
+        self, method: Method, stream: Data, partition: int | None = None, **fields: Any
+    ) -> Message:
+        if partition:
             fields["partition"] = arguments.partition(partition)
         name = arguments.as_bytes(stream)
         return method.request(collection=self._collection, stream=name, **fields)
@@ -326,7 +335,7 @@ class Logs:
         keys = {record.key for record in append.records if record.key}
         if not keys and (not spread or append.HasField("expected_offset")):
             return 0
-        count = self._partition_count(timeout)
+        count = partition_count(self._caller, self._collection, timeout)
         if not keys and append.idempotency_key:
             return partition_of(append.idempotency_key, count)
         if not keys:
@@ -338,14 +347,3 @@ class Logs:
                 "is atomic in one; append them separately"
             )
         return partitions.pop()
-
-    def _partition_count(self, timeout: Duration | None) -> int:
-        count, learnt = self._counts.get(self._collection, (0, 0.0))
-        if not count or clock.monotonic() - learnt > _TRUST_COUNT_SECONDS:
-            request = protocol.COLLECTION_GET.request(name=self._collection)
-            response = self._caller.call(protocol.COLLECTION_GET, request, timeout)
-            count = response.collection.options.partitions
-            if not count:
-                raise InvalidArgumentError(f"collection {self._collection} is not of the type log")
-            self._counts[self._collection] = count, clock.monotonic()
-        return count

@@ -9,6 +9,7 @@ from typing import Self
 from rasputin import _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
+from rasputin._deliveries import InHand
 from rasputin._outages import logger
 from rasputin._protocol import Message
 from rasputin.blocking import _runtime as runtime
@@ -39,6 +40,7 @@ class _Polls:
         # These are the Progress of the user's delivery, and those that no poll has noted yet.
         self._in_hand: list[Message] = []
         self._processed: list[Message] = []
+        self._delivery: InHand | None = None
         self._processing_timeout = processing_timeout or math.inf
         self._needs_watchdog = processing_timeout is not None
         # The delivery in hand is given up at this time.
@@ -47,7 +49,8 @@ class _Polls:
     def next(self) -> list[Delivery]:
         """Returns the next delivery, or none after a poll without any."""
         with self._lock:
-            self._processed += self._in_hand
+            if self._delivery is not None and not self._delivery.given_to_commit:
+                self._processed += self._in_hand
             self._in_hand, self._due = [], math.inf
             if time.monotonic() - self._polled_at >= _POLL_AGAIN_SECONDS:
                 self._waiting.clear()
@@ -70,7 +73,9 @@ class _Polls:
         if self._needs_watchdog:
             self._needs_watchdog = False
             self.tenure.scope.start(self._watch_handler, "member")
-        return [self._convert(delivery)]
+        converted = self._convert(delivery)
+        self._delivery = InHand(converted.position)
+        return [converted]
 
     def leave(self) -> None:
         """Notes what was processed, and revokes the lease."""
@@ -124,17 +129,22 @@ class _Polls:
             claim=progress.claim,
             expected_offset=progress.expected_offset,
         )
-        records = [one for batch in delivery.batches for one in _log_messages.records(batch)]
+        records = [
+            one
+            for batch in delivery.batches
+            for one in _log_messages.records(batch, progress.partition)
+        ]
         return Delivery(progress.partition, tuple(records), position, delivery.failures)
 
 
 class Member(Cursor[Delivery]):
     """An endless iterator over the records of the member's share of the partitions.
 
-    Asking for a delivery marks the former one as processed. The one in hand comes again, here or at
-    another member, unless its position was committed. The member waits through outages, and joins
-    again if its lease is lost. Use it in a `with` block: one that is only dropped keeps its
-    partitions for its time to live.
+    Asking for a delivery marks the former one as processed, unless its position was given to a
+    commit or a transaction. Only that commit then moves the group, so the records come again if it
+    fails. The delivery in hand comes again, here or at another member, unless its position was
+    committed. The member waits through outages, and joins again if its lease is lost. Use it in a
+    `with` block: one that is only dropped keeps its partitions for its time to live.
     """
 
     def __init__(

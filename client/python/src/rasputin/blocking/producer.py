@@ -6,12 +6,13 @@ from collections.abc import Callable
 from typing import Self, TypeVar
 
 from rasputin import _arguments as arguments
-from rasputin import _exit, _log_messages
+from rasputin import _exit, _forks, _log_messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data
 from rasputin._failure import Closed
 from rasputin._outages import logger
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
 from rasputin.blocking._scope import Scope
@@ -33,6 +34,7 @@ def _size(record: Message) -> int:
     return len(record.key) + len(record.value) + headers
 
 
+@checked
 class Producer:
     """Appends each record once. Those with one key share a partition, and keep their order.
 
@@ -81,13 +83,13 @@ class Producer:
         if size > _CALL_BYTES_MAX:
             raise arguments.too_large("record", size, _CALL_BYTES_MAX)
         if self._scope.inherited:
-            raise Closed().error()
+            self._adopt()
         with self._changed:
             self._changed.wait_for(
                 lambda: self._bytes < _UNANSWERED_BYTES_MAX or self._error is not None
             )
             if self._error or self._closing or self._scope.ended:
-                raise self._error or Closed().error()
+                raise self._reported_error()
             if not self._started:
                 self._start()
             # The record enters last, so that no signal leaves it with a sleeping worker.
@@ -102,7 +104,7 @@ class Producer:
             return
         self._finish(None)
         if self._error:
-            raise self._error
+            raise self._reported_error()
 
     def close(self) -> None:
         """Flushes, and ends the producer."""
@@ -114,6 +116,7 @@ class Producer:
                 self._finish_at_exit(seconds)
             raise
         finally:
+            self._caller.senders.pop(self, None)
             self._scope.close()
 
     def __enter__(self) -> Self:
@@ -127,13 +130,30 @@ class Producer:
             elif seconds:
                 self._finish_at_exit(seconds)
         finally:
+            self._caller.senders.pop(self, None)
             self._scope.close()
+
+    def _adopt(self) -> None:
+        """Fails in the child of a fork, unless its parent had not used the producer."""
+        with _forks.lock:
+            if self._scope.inherited and not (self._started or self._closing):
+                self._scope = Scope(self._caller.scope)
+        if self._scope.inherited:
+            raise Closed().error()
+
+    def _reported_error(self) -> Exception:
+        """Returns the error of a call. Closing the client does not report it again."""
+        if self._error is None:
+            return Closed().error()
+        self._caller.senders.pop(self, None)
+        return self._error
 
     def _start(self) -> None:
         try:
             self._scope.at_end(self._wake)
             self._scope.start(self._run, "producer")
             self._caller.producers.add(self._finish)
+            self._caller.senders[self] = None
             runtime.at_exit(self._report, self._finish_at_exit)
             self._started = True
         except (KeyboardInterrupt, SystemExit):

@@ -12,6 +12,7 @@ from rasputin import _protocol as protocol
 from rasputin._arguments import Duration
 from rasputin._outages import logger
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin._tally import Series, Tally
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._caller import Caller
@@ -28,6 +29,7 @@ _REQUEST_SECONDS = 540.0
 _WARNING_SECONDS = 60.0
 
 
+@checked
 class Recorder:
     """Counts values in memory, and sends them in the background.
 
@@ -39,6 +41,7 @@ class Recorder:
     def __init__(
         self, caller: Caller, collection: str, interval_ms: int, bytes_max: int, series_max: int
     ) -> None:
+        _forks.notice()
         self._caller = caller
         self._collection = collection
         self._tally = Tally(interval_ms, bytes_max, series_max, self._start)
@@ -150,6 +153,7 @@ class Recorder:
         self._warn()
 
     def _send_all(self, seconds: float) -> bool:
+        _forks.notice()
         tally = self._tally
         tally.hand_over_all()
         with tally.lock:

@@ -10,6 +10,7 @@ from rasputin import _timeseries_messages as messages
 from rasputin._arguments import Duration, Time
 from rasputin._kv_messages import set_read_options
 from rasputin._protocol import Message
+from rasputin._signatures import checked
 from rasputin.blocking._caller import Caller, encode
 from rasputin.blocking._draining import draining
 from rasputin.blocking._nodes import Link
@@ -27,6 +28,7 @@ from rasputin.metrics import (
 )
 
 
+@checked
 class TimeSeries:
     """The metrics in one collection."""
 

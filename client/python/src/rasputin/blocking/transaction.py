@@ -11,6 +11,7 @@ from rasputin import _kv_messages as messages
 from rasputin._arguments import Data, Duration, LeaseOrId
 from rasputin._kv_messages import Fields
 from rasputin._log_messages import append_fields
+from rasputin._signatures import checked
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._run_reads import CheckedReads, SnapshotReads
 from rasputin.errors import FailedPreconditionError
@@ -33,6 +34,7 @@ def _sum(value: bytes | None, amount: int) -> bytes:
     return b"%d" % (number + amount)
 
 
+@checked
 class Transaction:
     """One run of the function that was given to `Client.transaction`.
 
@@ -47,6 +49,8 @@ class Transaction:
         self._ended = False
         self._required: list[Fields] = []
         self._positions: list[Fields] = []
+        # A position names no partition in these collections.
+        self._without_partition: list[str] = []
         self._appends: list[Fields] = []
         # These have the name of the collection and the key. A write of None is a deletion.
         self._writes: dict[tuple[str, bytes], Fields | None] = {}
@@ -176,6 +180,8 @@ class Transaction:
         """Sets the position of a group of readers. Its conditions count as required ones."""
         self._check_writable()
         self._positions.append(messages.position_fields(position))
+        if position.partition is None:
+            self._without_partition.append(position.collection)
 
     def _check_open(self) -> None:
         if self._ended:
