@@ -130,8 +130,7 @@ func (c *Cache) report(err error, stopped bool) {
 // setError needs the lock. It drops the rows for errors that, unlike an outage, do not pass by
 // themselves.
 func (c *Cache) setError(err error) {
-	lasting := []error{errCacheFull, ErrNotFound, ErrPermissionDenied, ErrUnauthenticated}
-	if slices.ContainsFunc(lasting, func(kind error) bool { return errors.Is(err, kind) }) {
+	if errors.Is(err, errCacheFull) || refusesForGood(err) {
 		c.state, c.dropped = &cacheState{}, true
 	}
 	c.err = err

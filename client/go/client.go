@@ -5,6 +5,7 @@ package rasputin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -20,7 +21,7 @@ const LibraryVersion = "0.5.0"
 const (
 	// A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 	deliveryTimeout = 5 * time.Minute
-	// Closing a client waits so long for its producers.
+	// Closing a client waits so long for its recorders.
 	closingGrace = 5 * time.Second
 )
 
@@ -80,7 +81,8 @@ type Client struct {
 	routes      routes
 	appendTurn  atomic.Uint64 // It counts the appends that have taken the partitions in turn.
 	partitions  sync.Map      // It maps the names of log collections to their partitionCount.
-	producing   sync.Map      // Its keys are the recorders, and the producers with unanswered records.
+	recorders   sync.Map      // Its keys are the recorders that run.
+	senders     sync.Map      // Its keys are the senders that Close must close.
 	ownAddress  ownAddress
 	outage      outage
 	delivery    time.Duration // It is the timeout in producers and pipelines.
@@ -89,6 +91,7 @@ type Client struct {
 	endLife    context.CancelFunc
 	closed     atomic.Bool
 	spawning   sync.Mutex
+	closing    bool // It needs the mutex above.
 	goroutines sync.WaitGroup
 }
 
@@ -125,17 +128,27 @@ func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 	return c, nil
 }
 
-// Close ends all calls, iterators and pipelines of the client, stops renewing its leases, and waits
-// for its goroutines. Writes that are under way get an unknown outcome, and later calls fail with
-// [ErrClosed]. Close may be called more than once, and always returns nil.
+// Close first closes the pipelines and producers of the client, which waits for their results, and
+// gives its recorders five seconds. It returns the first failure of a pipeline or a producer that no
+// call has returned, and prefers an unknown outcome.
 //
-// Before that, producers and recorders get up to five seconds to send what they have accepted.
-func (c *Client) Close() error {
+// It then ends all calls and iterators, stops renewing leases, and waits for its goroutines. Other
+// writes that are under way get an unknown outcome, and later calls fail with [ErrClosed]. Close may
+// be called more than once.
+func (c *Client) Close() (first error) {
+	c.spawning.Lock()
+	c.closing = true
+	c.spawning.Unlock()
+	for one := range c.senders.Range {
+		err := one.(sender).closeWithClient()
+		if first == nil || errors.Is(err, ErrOutcomeUnknown) && !errors.Is(first, ErrOutcomeUnknown) {
+			first = err
+		}
+	}
 	grace, cancel := context.WithTimeout(c.lifetime, closingGrace)
 	defer cancel()
-	for producer := range c.producing.Range {
-		// Each reports its own failure.
-		_ = producer.(interface{ Flush(context.Context) error }).Flush(grace)
+	for recorder := range c.recorders.Range {
+		_ = recorder.(*Recorder).Flush(grace) // It logs its losses.
 	}
 	c.spawning.Lock()
 	c.closed.Store(true)
@@ -143,6 +156,23 @@ func (c *Client) Close() error {
 	c.endLife()
 	c.endpoints.close()
 	c.goroutines.Wait()
+	return first
+}
+
+// A sender is an open pipeline, or a producer with unanswered records or an unreported failure.
+type sender interface {
+	// closeWithClient waits for all results, and returns a failure that no call has returned.
+	closeWithClient() error
+}
+
+// adopt makes Close wait for a sender, unless it has begun already.
+func (c *Client) adopt(s sender) error {
+	c.spawning.Lock()
+	defer c.spawning.Unlock()
+	if c.closing {
+		return closedError("client")
+	}
+	c.senders.Store(s, nil)
 	return nil
 }
 

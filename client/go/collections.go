@@ -169,26 +169,32 @@ func (c *Client) ListCollections(ctx context.Context, options ...Option) (Collec
 	}
 }
 
+// WithAllowDeletion confirms that [Client.UpdateCollection] may delete data.
+func WithAllowDeletion() Option {
+	return Option{name: "WithAllowDeletion", kind: allowDeletionOption}
+}
+
 // UpdateCollection reads the options of a collection, lets a function change them, and stores the
 // changes. Other updates stay. If one has changed the same option meanwhile, the error is
-// [ErrFailedPrecondition].
+// [ErrFailedPrecondition]. So it is for an update that shortens a retention or the levels of time
+// series, unless the call has [WithAllowDeletion].
 func (c *Client) UpdateCollection(ctx context.Context, name string, change func(*CollectionOptions),
 	options ...Option) (CollectionInfo, error) {
-	s, err := c.settings(options, "UpdateCollection", 0)
+	s, err := c.settings(options, "UpdateCollection", allowDeletionOption)
 	if err != nil {
 		return CollectionInfo{}, err
 	}
-	return c.updateCollection(ctx, s.plan, name, func(stored *typev1.CollectionOptions) error {
+	return c.updateCollection(ctx, &s, name, func(stored *typev1.CollectionOptions) error {
 		wanted := collectionOptionsOf(stored)
 		change(&wanted)
 		return wanted.writeTo(stored)
 	})
 }
 
-func (c *Client) updateCollection(ctx context.Context, p plan, name string,
+func (c *Client) updateCollection(ctx context.Context, s *settings, name string,
 	change func(*typev1.CollectionOptions) error) (CollectionInfo, error) {
 	var found adminv1.GetCollectionResponse
-	err := c.call(ctx, p, adminv1.CollectionService_GetCollection_FullMethodName,
+	err := c.call(ctx, s.plan, adminv1.CollectionService_GetCollection_FullMethodName,
 		&adminv1.GetCollectionRequest{Name: name}, &found)
 	if err != nil {
 		return CollectionInfo{}, err
@@ -198,8 +204,9 @@ func (c *Client) updateCollection(ctx context.Context, p plan, name string,
 		return CollectionInfo{}, err
 	}
 	var response adminv1.UpdateCollectionResponse
-	err = c.call(ctx, p.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
-		&adminv1.UpdateCollectionRequest{Name: name, Options: stored, Basis: found.Basis}, &response)
+	err = c.call(ctx, s.plan.writing(), adminv1.CollectionService_UpdateCollection_FullMethodName,
+		&adminv1.UpdateCollectionRequest{Name: name, Options: stored, Basis: found.Basis,
+			AllowDeletion: s.has(allowDeletionOption)}, &response)
 	return collectionInfoOf(response.Collection), err
 }
 
@@ -223,7 +230,7 @@ func (c *Client) SetRecordIsolation(ctx context.Context, name string, on bool,
 	if err != nil {
 		return err
 	}
-	_, err = c.updateCollection(ctx, s.plan, name, func(stored *typev1.CollectionOptions) error {
+	_, err = c.updateCollection(ctx, &s, name, func(stored *typev1.CollectionOptions) error {
 		stored.NoRecordIsolation = !on
 		return nil
 	})

@@ -52,6 +52,9 @@ type CommitResult struct {
 // from reads, use [Client.Transact].
 func (c *Client) Commit(ctx context.Context, commit Commit, options ...Option) (
 	CommitResult, error) {
+	for _, position := range commit.Positions {
+		position.noteGiven()
+	}
 	s, err := c.settings(options, "Commit",
 		collectionOption|appendedOption|idempotencyOption|repeatedOption)
 	if err != nil {

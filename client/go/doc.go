@@ -24,7 +24,8 @@
 // # Iterators
 //
 // An iterator does nothing until a loop ranges over it, and each loop begins anew. An error is its
-// last item. Leaving the loop ends its calls.
+// last item. Leaving the loop ends its calls. Only a subscription from now on and a read from the
+// end of a log have begun when their call returns, and keep their position between loops.
 //
 // Comments cite rules such as [L-5] from client/spec/README.md in Rasputin's repository.
 package rasputin

@@ -89,7 +89,7 @@ func nodeSilent(limit time.Duration) *failure {
 }
 
 // upgradeAdvice begins the error of a node that does not know a call or a field [L-36].
-const upgradeAdvice = "upgrade the cluster, because this client needs at least version 0.5.0"
+const upgradeAdvice = "upgrade the cluster, because this client needs at least version 0.6.0"
 
 func judge(code codes.Code, message string, detail *rasputinv1.ErrorDetail) *failure {
 	f := &failure{err: &Error{

@@ -99,7 +99,10 @@ func connect(t testing.TB, node fakeNode) *Client {
 	client, err := New(Config{Endpoints: []string{listener.Addr().String()},
 		Timeout: time.Minute, AttemptTimeout: time.Minute, SilenceTimeout: time.Minute})
 	check(t, err)
-	t.Cleanup(func() { client.Close() })
+	t.Cleanup(func() {
+		client.endLife() // Closing would wait for what the node keeps back.
+		client.Close()
+	})
 	return client
 }
 

@@ -1,14 +1,14 @@
-// This file keeps a long stream going over as many nodes as it takes. Subscriptions and readers of
-// logs use it.
+// This file keeps a long stream going over as many nodes as it takes. Scans, subscriptions and
+// readers of logs use it.
 
 package rasputin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
 	"iter"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -17,17 +17,18 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// A stream that has begun is closed if nobody reads it in this time.
-const unreadTimeMax = time.Second
-
-// A follower receives responses of the type R. Apart from begin, it reads only when it is asked, so
-// the user's time is never silence, and the window of gRPC bounds what is read ahead.
+// A follower receives responses of the type R. It reads only when it is asked, so the user's time
+// is never silence, and the window of gRPC bounds what is read ahead.
 type follower[R any] struct {
 	client *Client
 	plan   plan
 	method string
 	// request is called for each new stream, and says where that begins.
 	request func() proto.Message
+	// A stream that says nothing for so long is left.
+	silence time.Duration
+	// With owed, the node always has a response to give, so its silence counts for the timeout.
+	owed bool
 
 	link   link
 	stream grpc.ClientStream
@@ -35,59 +36,34 @@ type follower[R any] struct {
 	// Since the last call of served, so many streams broke, and next took so long after the first.
 	breaks  int
 	failing time.Duration
-	// awaitFirst is set from begin until the first call of next.
-	awaitFirst func() (*R, error)
+	// opening is the response that begin has received, until next returns it.
+	opening *R
 }
 
 func newFollower[R any](c *Client, p plan, method string,
 	request func() proto.Message) *follower[R] {
 	p.lane = waitingCalls
 	p.attemptTimeout = min(p.attemptTimeout, c.config.SilenceTimeout)
-	return &follower[R]{client: c, plan: p, method: method, request: request}
+	return &follower[R]{client: c, plan: p, method: method, request: request,
+		silence: c.config.SilenceTimeout}
 }
 
 // served says that the stream has got beyond its first response.
 func (f *follower[R]) served() { f.breaks, f.failing = 0, 0 }
 
-// begin asks for the first response in the background [L-29]. If next is not called soon, only that
-// response is kept, and a new stream goes on behind it.
-func (f *follower[R]) begin(ctx context.Context) {
-	var response *R
-	var err error
-	wanted, done := make(chan struct{}), make(chan struct{})
-	if f.client.spawn(func() {
-		defer close(done)
-		response, _, err = f.receive(ctx)
-		select {
-		case <-wanted:
-			return
-		case <-time.After(unreadTimeMax):
-		case <-f.client.lifetime.Done():
-		}
-		f.close()
-	}) != nil {
-		return
-	}
-	f.awaitFirst = func() (*R, error) {
-		close(wanted)
-		<-done
-		return response, cmp.Or(err, f.client.ended(ctx))
-	}
+// begin waits for the first response [L-40].
+func (f *follower[R]) begin(ctx context.Context) (err error) {
+	f.opening, _, err = f.next(ctx)
+	return err
 }
 
 // next returns the next response, and whether it is the first of its stream.
 func (f *follower[R]) next(ctx context.Context) (response *R, first bool, err error) {
-	if f.awaitFirst == nil {
-		return f.receive(ctx)
-	}
-	response, err = f.awaitFirst()
-	f.awaitFirst = nil
-	return response, true, err
-}
-
-func (f *follower[R]) receive(ctx context.Context) (response *R, first bool, err error) {
 	if err := f.client.ended(ctx); err != nil {
 		return nil, false, err
+	}
+	if response, f.opening = f.opening, nil; response != nil {
+		return response, true, nil
 	}
 	began := time.Now()
 	defer func() {
@@ -96,11 +72,11 @@ func (f *follower[R]) receive(ctx context.Context) (response *R, first bool, err
 		}
 	}()
 	if f.stream != nil {
-		response, broke := f.within(f.client.config.SilenceTimeout, f.read)
+		response, broke := f.within(f.silence, f.read)
 		if broke == nil {
 			return response, false, nil
 		}
-		if f.breaks == 0 {
+		if f.breaks == 0 && !f.owed {
 			began = time.Now()
 		}
 		if err := f.leave(ctx, broke, f.plan.timeout-f.failing-time.Since(began)); err != nil {
@@ -117,22 +93,45 @@ func (f *follower[R]) receive(ctx context.Context) (response *R, first bool, err
 	return response, true, err
 }
 
-// iterateFollower gives each loop a follower of its own, which prepare makes together with the
-// function that reads it. With fromNow, that of the first loop begins at once.
+// A reading is a follower together with the function that hands its responses to a loop. That
+// function keeps the position, so it goes on behind its last item when it is called again.
+type reading[R, T any] struct {
+	stream *follower[R]
+	run    func(yield func(T) bool) error
+	err    error // The beginning has failed.
+}
+
+// iterateFollower gives each loop a reading of its own, which prepare makes. With fromNow, one has
+// begun when it returns. That passes from loop to loop, so nothing is missed between them, until it
+// is complete or its position is gone.
 func iterateFollower[R, T any](ctx context.Context, refusal error, fromNow bool,
-	prepare func() (*follower[R], func(yield func(T) bool) error)) iter.Seq2[T, error] {
-	var begun atomic.Pointer[func(yield func(T) bool) error]
+	prepare func() *reading[R, T]) iter.Seq2[T, error] {
+	var idle atomic.Pointer[reading[R, T]]
 	if refusal == nil && fromNow {
-		stream, run := prepare()
-		stream.begin(ctx)
-		begun.Store(&run)
+		r := prepare()
+		r.err = r.stream.begin(ctx)
+		// No loop may ever come to end the call.
+		runtime.SetFinalizer(r, func(r *reading[R, T]) { go r.stream.close() })
+		idle.Store(r)
 	}
 	return iterate(refusal, func(yield func(T) bool) error {
-		if run := begun.Swap(nil); run != nil {
-			return (*run)(yield)
+		r := idle.Swap(nil)
+		if r == nil {
+			r = prepare()
+		} else if runtime.SetFinalizer(r, nil); r.err != nil {
+			return r.err
 		}
-		_, run := prepare()
-		return run(yield)
+		left := false
+		err := r.run(func(item T) bool {
+			left = !yield(item)
+			return !left
+		})
+		gone := errors.Is(err, ErrHistoryGone) || errors.Is(err, ErrOffsetOutOfRange)
+		if fromNow && (left || err != nil && !gone) {
+			r.stream.served()
+			idle.Store(r)
+		}
+		return err
 	})
 }
 
@@ -192,6 +191,12 @@ func (f *follower[R]) leave(ctx context.Context, broke *failure, left time.Durat
 	}
 	f.client.sleep(ctx, wait)
 	return nil
+}
+
+// finish lets the node end a call whose last response has come, which a cancellation would overtake.
+func (f *follower[R]) finish() {
+	f.within(f.silence, f.read)
+	f.close()
 }
 
 func (f *follower[R]) close() {

@@ -1,4 +1,4 @@
-// This file counts and deletes the keys of an interval, page by page [L-8].
+// This file counts and deletes the keys of an interval [L-8].
 
 package rasputin
 
@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// Count returns the number of keys in an interval. It reads them without their values, and takes
-// the options of [Client.Scan].
+// Count returns the number of keys in an interval at one moment. It reads them without their
+// values, and takes the options of [Client.Scan].
 func (c *Client) Count(ctx context.Context, interval Interval, options ...Option) (int, error) {
 	count := 0
 	for _, err := range c.Scan(ctx, interval, append(slices.Clip(options), WithKeysOnly())...) {
@@ -46,7 +46,7 @@ func (c *Client) DeleteInterval(ctx context.Context, interval Interval, options 
 		ops = ops[:0]
 		return err
 	}
-	for entry, err := range c.Scan(ctx, interval, where, timeout, WithKeysOnly()) {
+	for entry, err := range c.Scan(ctx, interval, where, timeout, WithKeysOnly(), WithEachPage()) {
 		if ops = append(ops, DeleteOp(entry.Key)); err == nil && len(ops) == pageRowsMax {
 			err = flush()
 		}

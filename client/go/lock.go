@@ -92,13 +92,24 @@ func (l *Lock) watch() {
 	c, ctx := l.lease.client, l.lease.held
 	for ; c.ended(ctx) == nil; c.sleep(ctx, outagePause) {
 		for entry, err := range c.Watch(ctx, l.guard.Key, InCollection(l.guard.Collection)) {
-			if errors.Is(err, ErrNotFound) || err == nil && entry.Version != l.Token() {
+			if refusesForGood(err) {
+				l.lease.giveUp(newError(codes.FailedPrecondition, ReasonFailedPrecondition,
+					"the cluster refuses to watch the lock; stop what the lock protects: %v", err))
+				return
+			}
+			if err == nil && entry.Version != l.Token() {
 				l.lease.giveUp(newError(codes.FailedPrecondition, ReasonFailedPrecondition,
 					"the key of the lock was deleted or written; stop what the lock protects"))
 				return
 			}
 		}
 	}
+}
+
+// refusesForGood tells the errors that, unlike an outage, do not pass by themselves.
+func refusesForGood(err error) bool {
+	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrPermissionDenied) ||
+		errors.Is(err, ErrUnauthenticated) || errors.Is(err, ErrInvalidArgument)
 }
 
 // Token returns the fencing token, which is higher for each later holder.

@@ -5,6 +5,7 @@ package rasputin
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
@@ -16,7 +17,7 @@ type LogPosition struct {
 	Collection string
 	// Stream is the name of the stream.
 	Stream string
-	// Partition counts from 0.
+	// Partition counts from 0. [StoredRecord.Partition] has that of a record.
 	Partition int
 	// Group is the name of the group.
 	Group string
@@ -26,6 +27,15 @@ type LogPosition struct {
 	Claim uint64
 	// ExpectedOffset may point to what the position must be so far. With 0 there must be none.
 	ExpectedOffset *uint64
+
+	given *atomic.Bool // It belongs to the member that has delivered the position.
+}
+
+// noteGiven leaves it to the program's own call to move the group [L-16].
+func (p LogPosition) noteGiven() {
+	if p.given != nil {
+		p.given.Store(true)
+	}
 }
 
 func (p LogPosition) inCommit() (*txnv1.LogPosition, error) {
@@ -64,6 +74,7 @@ type ClaimResult struct {
 // SetPosition notes how far a group has read. [Tx.SetPosition] does that together with writes.
 func (l *Log) SetPosition(ctx context.Context, position LogPosition, options ...Option) (
 	SetPositionResult, error) {
+	position.noteGiven()
 	s, err := l.client.settings(options, "SetPosition", 0)
 	if position.Collection != "" && position.Collection != l.collection {
 		err = invalid("the position is for the collection %q, not for %q", position.Collection,

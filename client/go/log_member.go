@@ -8,6 +8,7 @@ import (
 	"iter"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,7 @@ type Member struct {
 	waiting  []*logv1.Delivery
 	polled   time.Time
 	inHand   *logv1.Progress
+	given    *atomic.Bool // The program has passed the position of inHand to a call.
 	failures int
 	err      error
 
@@ -70,15 +72,18 @@ func (l *Log) Member(stream, group string, options ...Option) *Member {
 		processing: s.processing}
 }
 
-// Next marks the former delivery as processed, and waits for the next one.
+// Next marks the former delivery as processed, and waits for the next one. If the program has passed
+// that delivery's position to a transaction, a commit or [Log.SetPosition], only that call moves the
+// group, so the records come again if it has failed.
 func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	if err := cmp.Or(m.err, m.tenant.client.ended(ctx)); err != nil {
 		return Delivery{}, err
 	}
 	m.stopAlarm()
-	if m.inHand != nil {
-		m.request.Processed, m.inHand = append(m.request.Processed, m.inHand), nil
+	if m.inHand != nil && !m.given.Load() {
+		m.request.Processed = append(m.request.Processed, m.inHand)
 	}
+	m.inHand = nil
 	if time.Since(m.polled) >= pollAgainAfter {
 		m.waiting = nil
 	}
@@ -88,15 +93,15 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 		}
 	}
 	next, progress := m.waiting[0], m.waiting[0].GetProgress()
-	m.waiting, m.inHand = m.waiting[1:], progress
+	m.waiting, m.inHand, m.given = m.waiting[1:], progress, new(atomic.Bool)
 	partition, expected := int(progress.GetPartition()), progress.GetExpectedOffset()
 	m.setAlarm(partition)
 	m.failures = int(next.Failures)
 	return Delivery{Partition: partition,
-		Records: slices.Collect(recordsOf(next.Batches, math.MaxUint64)),
+		Records: slices.Collect(recordsOf(next.Batches, partition, math.MaxUint64)),
 		Position: LogPosition{Collection: m.request.Collection, Stream: string(m.request.Stream),
 			Partition: partition, Group: m.request.Group, NextOffset: progress.GetNextOffset(),
-			Claim: progress.GetClaim(), ExpectedOffset: &expected}}, nil
+			Claim: progress.GetClaim(), ExpectedOffset: &expected, given: m.given}}, nil
 }
 
 // Failures says how many members have ended with only the record of the last delivery in hand.

@@ -37,6 +37,7 @@ type Producer struct {
 	appended int
 	closed   bool
 	err      error
+	reported bool // A call has returned err.
 	progress signal
 }
 
@@ -68,18 +69,20 @@ func (p *Producer) Send(ctx context.Context, record Record) error {
 	for p.err == nil && !p.closed && p.bytes >= openBytesMax && ctx.Err() == nil {
 		p.progress.wait(ctx, &p.mu)
 	}
-	if err := cmp.Or(p.err, p.log.client.ended(ctx)); err != nil {
+	if err := cmp.Or(p.report(), p.log.client.ended(ctx)); err != nil {
 		return err
 	}
 	if p.closed {
 		return closedError("producer")
 	}
 	if !p.sending {
+		if err := p.log.client.adopt(p); err != nil {
+			return err
+		}
 		if err := p.log.client.spawn(p.run); err != nil {
 			return err
 		}
 		p.sending = true
-		p.log.client.producing.Store(p, nil)
 	}
 	if n := len(p.batches); n == 0 || len(p.batches[n-1].records) == produceRecordsMax ||
 		p.batches[n-1].bytes+size > produceBytesMax {
@@ -113,8 +116,30 @@ func (p *Producer) run() {
 		p.bytes -= batch.bytes + len(batch.records)*recordOverheadBytes
 		p.progress.wake()
 	}
-	p.sending = false
-	p.log.client.producing.Delete(p)
+	if p.sending = false; p.err == nil {
+		p.log.client.senders.Delete(p)
+	}
+}
+
+// report returns the failure for the program, so closing the client need not. It needs the lock.
+func (p *Producer) report() error {
+	if p.err != nil && !p.reported {
+		p.reported = true
+		p.log.client.senders.Delete(p)
+	}
+	return p.err
+}
+
+func (p *Producer) closeWithClient() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.closed = true; p.sending; {
+		p.progress.wait(context.Background(), &p.mu)
+	}
+	if p.reported {
+		return nil
+	}
+	return p.report()
 }
 
 func (p *Producer) unanswered() int {
@@ -142,7 +167,7 @@ func (p *Producer) Flush(ctx context.Context) error {
 			return contextError(ctx).afterUnknown()
 		}
 	}
-	return p.err
+	return p.report()
 }
 
 // Appended returns how many records are known to be appended. They are the first that were sent.

@@ -1,4 +1,4 @@
-// This file reads a partition of a log.
+// This file reads one partition of a stream, or all.
 
 package rasputin
 
@@ -14,6 +14,9 @@ import (
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
 )
 
+const readLogOptions = logReadOption | skipTrimmedOption | limitOption | atOption | atLeastOption |
+	stalenessOption
+
 // StoredRecord is a record with its place in the partition.
 type StoredRecord struct {
 	Record
@@ -23,6 +26,8 @@ type StoredRecord struct {
 	Version Version
 	// Time never falls within a partition.
 	Time time.Time
+	// Partition counts from 0.
+	Partition int
 }
 
 // logSettings are the changes that options make to the first request of a read.
@@ -53,8 +58,9 @@ func FromTime(t time.Time) Option {
 	})
 }
 
-// FromEnd begins a read of a log behind its newest record. [Log.Read] asks for that offset at once,
-// but does not wait for the answer. [OnStart] tells when it has come.
+// FromEnd begins a read of a log behind its newest record. The call waits for that offset, so each
+// record that is appended after its return is read. If that fails, the error is the iterator's first
+// item. A further loop over the iterator goes on where the former one was left.
 func FromEnd() Option {
 	return readLogOption("FromEnd", nil, func(r *logv1.ReadRequest) {
 		r.Start = &logv1.ReadRequest_FromEnd{FromEnd: true}
@@ -77,10 +83,10 @@ func WithFollow() Option {
 // next one is trimmed.
 func WithSkipTrimmed() Option { return Option{name: "WithSkipTrimmed", kind: skipTrimmedOption} }
 
-// OnStart makes a read of a log call a function once, before its first record. The function learns
+// OnStart makes [Log.Read] call a function once, before its first record. The function learns
 // the offset at which the read begins, and the end of the partition at that time.
 func OnStart(function func(next, end uint64)) Option {
-	return Option{"OnStart", logReadOption, nil, func(s *settings) {
+	return Option{"OnStart", onStartOption, nil, func(s *settings) {
 		s.log = cmp.Or(s.log, &logSettings{})
 		s.log.onStart = function
 	}}
@@ -95,80 +101,46 @@ func OnStart(function func(next, end uint64)) Option {
 // [WithStaleness].
 func (l *Log) Read(ctx context.Context, stream string, partition int,
 	options ...Option) iter.Seq2[StoredRecord, error] {
-	s, err := l.client.settings(options, "Log.Read",
-		logReadOption|skipTrimmedOption|limitOption|atOption|atLeastOption|stalenessOption)
-	s.log = cmp.Or(s.log, &logSettings{})
-	err = cmp.Or(err, checkPartition(partition))
-	initial := &logv1.ReadRequest{Collection: l.collection, Stream: []byte(stream),
-		Partition: uint32(partition), Limit: s.limit, At: s.at, AtLeastVersion: s.atLeast,
-		StalenessMaxMs: s.stalenessMs, SkipTrimmed: s.has(skipTrimmedOption)}
-	for _, change := range s.log.changes {
-		change(initial)
-	}
-	return iterateFollower(ctx, err, initial.GetFromEnd(),
-		func() (*follower[logv1.ReadResponse], func(func(StoredRecord) bool) error) {
-			request := proto.Clone(initial).(*logv1.ReadRequest)
-			stream := newFollower[logv1.ReadResponse](l.client, s.plan,
-				logv1.LogService_Read_FullMethodName, func() proto.Message { return request })
-			return stream, func(yield func(StoredRecord) bool) error {
-				return l.read(ctx, &s, request, stream, yield)
-			}
-		})
+	s, err := l.client.settings(options, "Log.Read", readLogOptions|onStartOption)
+	return l.read(ctx, &s, cmp.Or(err, checkPartition(partition)),
+		&logv1.ReadRequest{Stream: []byte(stream), Partition: uint32(partition)})
 }
 
-func (l *Log) read(ctx context.Context, s *settings, request *logv1.ReadRequest,
-	stream *follower[logv1.ReadResponse], yield func(StoredRecord) bool) error {
-	defer stream.close()
-	response, first, err := stream.next(ctx)
-	if err != nil {
-		return err
-	}
-	if s.log.onStart != nil {
-		s.log.onStart(response.NextOffset, response.EndOffset)
-	}
-	until := endOfRead(request, response)
-	for ; err == nil; response, first, err = stream.next(ctx) {
-		if !first {
-			stream.served()
-		}
-		for record := range recordsOf(response.Batches, until) {
-			if err := l.client.ended(ctx); err != nil || !yield(record) {
-				return err
-			}
-		}
-		if response.NextOffset >= until {
-			return nil
-		}
-		// "From the end" must not begin again at another node, which would skip records.
-		request.Start = &logv1.ReadRequest_FromOffset{FromOffset: response.NextOffset}
-		if response.History != "" {
-			request.History = response.History
-		}
-		if until != math.MaxUint64 {
-			request.Limit = until - response.NextOffset
-		}
-	}
-	return err
+// ReadAll is [Log.Read] for all partitions of a stream, each in its order. Without [WithFollow] they
+// come one after another. [WithLimit] counts them together. It refuses [OnStart], and also
+// [FromOffset] if the stream has several partitions.
+func (l *Log) ReadAll(ctx context.Context, stream string,
+	options ...Option) iter.Seq2[StoredRecord, error] {
+	s, err := l.client.settings(options, "Log.ReadAll", readLogOptions)
+	return l.read(ctx, &s, err, &logv1.ReadRequest{Stream: []byte(stream), AllPartitions: true})
 }
 
-// endOfRead returns the offset at which a read with this first response stops.
-func endOfRead(request *logv1.ReadRequest, first *logv1.ReadResponse) uint64 {
-	until := max(first.EndOffset, first.NextOffset)
-	if request.Follow {
-		until = math.MaxUint64
+type logReading = reading[logv1.ReadResponse, StoredRecord]
+
+func (l *Log) read(ctx context.Context, s *settings, refusal error,
+	r *logv1.ReadRequest) iter.Seq2[StoredRecord, error] {
+	r.Collection, r.Limit, r.SkipTrimmed = l.collection, s.limit, s.has(skipTrimmedOption)
+	r.At, r.AtLeastVersion, r.StalenessMaxMs = s.at, s.atLeast, s.stalenessMs
+	how := cmp.Or(s.log, &logSettings{})
+	for _, change := range how.changes {
+		change(r)
 	}
-	if request.Limit != 0 && request.Limit < until-first.NextOffset {
-		return first.NextOffset + request.Limit
-	}
-	return until
+	return iterateFollower(ctx, refusal, r.GetFromEnd(), func() *logReading {
+		cursor := &logCursor{request: proto.Clone(r).(*logv1.ReadRequest), onStart: how.onStart,
+			left: cmp.Or(r.Limit, math.MaxUint64)}
+		stream := newFollower[logv1.ReadResponse](l.client, s.plan,
+			logv1.LogService_Read_FullMethodName, cursor.rest)
+		return &logReading{stream: stream,
+			run: func(yield func(StoredRecord) bool) error { return cursor.read(ctx, stream, yield) }}
+	})
 }
 
 // recordsOf stops at until, beyond which a stream goes if it has resumed behind trimmed records.
-func recordsOf(batches []*logv1.Batch, until uint64) iter.Seq[StoredRecord] {
+func recordsOf(batches []*logv1.Batch, partition int, until uint64) iter.Seq[StoredRecord] {
 	return func(yield func(StoredRecord) bool) {
 		for _, batch := range batches {
 			for i, r := range batch.Records {
-				record := StoredRecord{Record: decodeRecord(r),
+				record := StoredRecord{Record: decodeRecord(r), Partition: partition,
 					Offset: batch.FirstOffset + uint64(i), Version: Version(batch.Version),
 					Time: timeOf(batch.TimeMs)}
 				if record.Offset >= until || !yield(record) {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,7 +20,6 @@ import (
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
 	objectv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/object/v1"
-	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
 	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
@@ -60,50 +60,66 @@ func lasting[Request, Response any](ended *atomic.Int64,
 	}
 }
 
-func TestIteratorsThatAreReadLateHoldNoCallAndGoOnWhereTheyBegan(t *testing.T) {
+func TestIteratorsFromNowKeepTheirPositionBetweenLoopsAndEndWhenDropped(t *testing.T) {
 	var ended atomic.Int64
 	c := connect(t, fakeNode{
 		changev1.ChangeService_Subscribe_FullMethodName: lasting(&ended,
 			func(r *changev1.SubscribeRequest) *changev1.SubscribeResponse {
 				return &changev1.SubscribeResponse{CompleteTo: r.After + 7}
 			}),
-		logv1.LogService_Read_FullMethodName: lasting(&ended,
-			func(r *logv1.ReadRequest) *logv1.ReadResponse {
+		logv1.LogService_Read_FullMethodName: unary(
+			func(_ context.Context, r *logv1.ReadRequest) (*logv1.ReadResponse, error) {
 				if r.GetFromEnd() {
-					return &logv1.ReadResponse{NextOffset: 5}
+					return &logv1.ReadResponse{NextOffset: 5}, nil
 				}
-				return &logv1.ReadResponse{NextOffset: 6, Batches: []*logv1.Batch{
-					{FirstOffset: r.GetFromOffset(), Records: []*logv1.Record{{}}}}}
+				return &logv1.ReadResponse{NextOffset: r.GetFromOffset() + 2, Batches: []*logv1.Batch{
+					{FirstOffset: r.GetFromOffset(), Records: []*logv1.Record{{}, {}}}}}, nil
 			}),
 	})
 	batches := c.Subscribe(background, Interval{})
-	records := c.Log("l").Read(background, "s", 0, FromEnd(), WithFollow(), WithLimit(1))
-	eventually(t, "the end of the calls", func() bool { return ended.Load() == 2 })
-	for batch, err := range batches {
-		if check(t, err); batch.CompleteTo == 14 {
+	records := c.Log("l").Read(background, "s", 0, FromEnd(), WithFollow())
+	for loop := range uint64(2) {
+		for batch, err := range batches {
+			if check(t, err); batch.CompleteTo != Version(7+7*loop) {
+				t.Errorf("the subscription has gone on at %d", batch.CompleteTo)
+			}
+			break
+		}
+		for record, err := range records {
+			if check(t, err); record.Offset != 5+loop {
+				t.Errorf("the read has gone on at %d", record.Offset)
+			}
 			break
 		}
 	}
-	for record, err := range records {
-		if check(t, err); record.Offset != 5 {
-			t.Errorf("the read has gone on at %d", record.Offset)
-		}
+	c.Subscribe(background, Interval{})
+	eventually(t, "the end of the calls", func() bool { runtime.GC(); return ended.Load() == 3 })
+}
+
+func TestAUsedSourceStoresNoEmptyObject(t *testing.T) {
+	stored := always[objectv1.PutRequest](&objectv1.PutResponse{Success: true})
+	objects := connect(t, fakeNode{objectv1.ObjectService_Put_FullMethodName: stored}).Objects("o")
+	for _, source := range []io.Reader{strings.NewReader("data"), bytes.NewBufferString("data"),
+		bufio.NewReader(strings.NewReader("data"))} {
+		check(t, errorOf(objects.Put(background, "a", source)))
+		checkIs(t, errorOf(objects.Put(background, "b", source)), ErrFailedPrecondition)
+		check(t, errorOf(objects.Put(background, "b", source, WithAllowEmpty())))
 	}
+	check(t, errorOf(objects.PutBytes(background, "c", nil)))
 }
 
 func TestACacheIsEmptyWhileItIsRefusedAndThenRecovers(t *testing.T) {
 	var refused, mended atomic.Bool
 	gone := refusal(codes.NotFound, rasputinv1.ErrorReason_ERROR_REASON_NOT_FOUND)
 	cache, err := connect(t, fakeNode{
-		txnv1.TxnService_Snapshot_FullMethodName: unary(
-			func(context.Context, *txnv1.SnapshotRequest) (*txnv1.SnapshotResponse, error) {
+		kvv1.KvService_Scan_FullMethodName: unary(
+			func(context.Context, *kvv1.ScanRequest) (*kvv1.ScanResponse, error) {
 				if refused.Load() && !mended.Load() {
 					return nil, gone
 				}
-				return &txnv1.SnapshotResponse{Version: 3}, nil
+				return &kvv1.ScanResponse{Rows: []*kvv1.KeyValue{{Key: []byte("k"), Version: 2}},
+					ReadVersion: 3}, nil
 			}),
-		kvv1.KvService_Scan_FullMethodName: always[kvv1.ScanRequest](
-			&kvv1.ScanResponse{Rows: []*kvv1.KeyValue{{Key: []byte("k"), Version: 2}}}),
 		changev1.ChangeService_Subscribe_FullMethodName: func(stream grpc.ServerStream) error {
 			if refused.Swap(true) {
 				return hang(stream)
@@ -124,16 +140,20 @@ func TestACacheIsEmptyWhileItIsRefusedAndThenRecovers(t *testing.T) {
 
 func TestClosingAClientSaysWhatItsPipelinesAndProducersGiveUp(t *testing.T) {
 	var said bytes.Buffer
-	c := connect(t, fakeNode{})
+	var sent atomic.Bool
+	c := connect(t, fakeNode{kvv1.KvService_Pipeline_FullMethodName: pipelined(
+		func(*kvv1.SetRequest) bool { sent.Store(true); return false })})
 	c.config.Logger = slog.New(slog.NewTextHandler(&said, nil))
 	pipeline, producer := c.Pipeline(), c.Log("l").Producer("s")
 	for range 3 {
 		pipeline.Set(background, "k", nil)
 		check(t, producer.Send(background, Record{}))
 	}
-	c.endLife() // Closing would wait for the records.
+	eventually(t, "the first set", sent.Load)
+	c.endLife() // Closing would wait for the results.
+	checkIs(t, c.Close(), ErrOutcomeUnknown)
 	check(t, c.Close())
-	if text := said.String(); !strings.Contains(text, "operations=3") ||
+	if text := said.String(); !strings.Contains(text, "2 more failed") ||
 		!strings.Contains(text, "records=3") {
 		t.Errorf("the client has said %q", text)
 	}

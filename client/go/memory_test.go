@@ -75,8 +75,8 @@ func TestACancelledOperationLetsThePipelineGoOn(t *testing.T) {
 		last = p.Set(background, "k", nil)
 	}
 	check(t, errorOf(last.Result()))
-	checkIs(t, errorOf(stuck.Result()), context.Canceled, ErrOutcomeUnknown)
 	checkIs(t, p.Flush(background), ErrOutcomeUnknown)
+	checkIs(t, errorOf(stuck.Result()), context.Canceled, ErrOutcomeUnknown)
 	check(t, p.Close())
 }
 
@@ -105,7 +105,7 @@ func TestASubscriptionReadsLittleAhead(t *testing.T) {
 	}
 }
 
-func TestAScanCutsItsPagesAndEndsWithItsLoop(t *testing.T) {
+func TestAScanReadsLittleAheadAndEndsWithItsLoop(t *testing.T) {
 	var sent atomic.Int64
 	c := connect(t, fakeNode{kvv1.KvService_Scan_FullMethodName: flood(&kvv1.ScanResponse{
 		More: true, Rows: []*kvv1.KeyValue{{Key: []byte("k"), Value: make([]byte, mib)}}}, &sent)})
@@ -114,11 +114,11 @@ func TestAScanCutsItsPagesAndEndsWithItsLoop(t *testing.T) {
 		time.Sleep(300 * time.Millisecond) // Only time can show that nothing more is read.
 		break
 	}
-	if sent.Load() > 24 {
+	if sent.Load() > 8 {
 		t.Errorf("%d MiB were read", sent.Load())
 	}
 	eventually(t, "the end of the calls",
-		func() bool { return goroutinesIn("pageReader", "flood") == 0 })
+		func() bool { return goroutinesIn("flood") == 0 })
 }
 
 func heapBytes() int64 {

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	objectv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/object/v1"
 )
 
@@ -39,6 +41,9 @@ func putResultOf(r *objectv1.PutResponse) PutResult {
 		Size: int64(r.GetSize()), CRC32C: r.GetCrc32C()}
 }
 
+// WithAllowEmpty lets [Objects.Put] store an empty object if its source gives no byte.
+func WithAllowEmpty() Option { return Option{name: "WithAllowEmpty", kind: allowEmptyOption} }
+
 // PutBytes is like [Objects.Put], for an object that is in memory.
 func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, options ...Option) (
 	PutResult, error) {
@@ -46,8 +51,11 @@ func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, option
 }
 
 // Put writes all bytes of the source as an object, which appears as a whole or not at all. Its
-// memory does not grow with the object. It takes [WithCondition], [WithContentType], [WithMetadata]
-// and [WithTTL].
+// memory does not grow with the object. It takes [WithCondition], [WithContentType],
+// [WithMetadata], [WithTTL] and [WithAllowEmpty].
+//
+// A source that gives no byte, such as a file that was written but not rewound, is refused with
+// [ErrFailedPrecondition], unless it is an [io.Seeker] of the size 0.
 //
 // An *os.File above the limit is refused at once, and one that grows gives its initial length. Any
 // other change meanwhile gives [ErrFailedPrecondition].
@@ -60,7 +68,8 @@ func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, option
 // context cannot interrupt a Read that blocks. Close the source for that.
 func (o *Objects) Put(ctx context.Context, name string, source io.Reader, options ...Option) (
 	result PutResult, err error) {
-	s, err := o.client.settings(options, "Put", conditionOption|attributesOption|expiryOption)
+	s, err := o.client.settings(options, "Put",
+		conditionOption|attributesOption|expiryOption|allowEmptyOption)
 	if err := cmp.Or(err, o.client.ended(ctx)); err != nil {
 		return PutResult{}, err
 	}
@@ -68,15 +77,20 @@ func (o *Objects) Put(ctx context.Context, name string, source io.Reader, option
 	if err := cmp.Or(err, checkUnspent(source)); err != nil {
 		return PutResult{}, err
 	}
-	source, size, giveBack := borrowSource(source)
+	reader, size, giveBack := borrowSource(source)
 	defer func() { giveBack(err == nil && result.Success) }()
 	var head bytes.Buffer
-	if _, err := head.ReadFrom(io.LimitReader(source, smallObjectBytesMax+1)); err != nil {
+	if _, err := head.ReadFrom(io.LimitReader(reader, smallObjectBytesMax+1)); err != nil {
 		return PutResult{}, err
 	}
 	if head.Len() > smallObjectBytesMax {
 		u := upload{client: o.client, plan: s.plan, collection: o.collection, name: []byte(name)}
-		return u.run(ctx, how, size, io.MultiReader(&head, source))
+		return u.run(ctx, how, size, io.MultiReader(&head, reader))
+	}
+	if head.Len() == 0 && !s.has(allowEmptyOption) && !isEmptySeeker(source) {
+		return PutResult{}, newError(codes.FailedPrecondition, ReasonFailedPrecondition,
+			"the source gives no byte, so nothing was stored; rewind it, open it anew, or pass "+
+				"WithAllowEmpty to store an empty object")
 	}
 	request := &objectv1.PutRequest{Collection: o.collection, Name: []byte(name), Options: how,
 		Data: head.Bytes(), Size: uint64(head.Len()),
@@ -85,6 +99,16 @@ func (o *Objects) Put(ctx context.Context, name string, source io.Reader, option
 	err = o.client.write(ctx, s.plan.patient(), objectv1.ObjectService_Put_FullMethodName,
 		&request.RequestId, request, &response)
 	return putResultOf(&response), err
+}
+
+// isEmptySeeker tells a source without content from one that is at its end [L-27].
+func isEmptySeeker(source io.Reader) bool {
+	seeker, seeks := source.(io.Seeker)
+	if !seeks {
+		return false
+	}
+	position, err := seeker.Seek(0, io.SeekCurrent)
+	return err == nil && position == 0
 }
 
 func (s *settings) putOptions() (*objectv1.PutOptions, error) {

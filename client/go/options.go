@@ -62,6 +62,11 @@ const (
 	idempotencyOption
 	repeatedOption
 	readOnlyOption
+	unorderedOption
+	eachPageOption
+	allowEmptyOption
+	allowDeletionOption
+	onStartOption
 
 	readOptions = collectionOption | atOption | stalenessOption | readIndexOption | atLeastOption
 )
@@ -229,8 +234,13 @@ func WithPageSize(count int) Option {
 		func(s *settings) { s.pageSize = count }}
 }
 
-// WithSnapshot makes a scan read all keys at one new version. Unless version is nil, the scan
-// stores that version there before its first entry, also if it finds none.
+// WithEachPage reads each page of a scan at a moment of its own, so the cluster keeps no old values
+// for it. Such a scan can show a part of a transaction.
+func WithEachPage() Option { return Option{name: "WithEachPage", kind: eachPageOption} }
+
+// WithSnapshot keeps the version of a scan readable for a minute after its end, for [At] and
+// [After]. Unless version is nil, the scan stores it there before its first entry, also if it finds
+// none.
 func WithSnapshot(version *Version) Option {
 	return Option{"WithSnapshot", snapshotOption, nil,
 		func(s *settings) { s.snapshotVersion = version }}

@@ -1,5 +1,5 @@
 // This file has what users see of a pipeline [L-11]. Its operations are kept by pipeline_queue.go,
-// and sent by pipeline_stream.go.
+// ordered by pipeline_order.go, and sent by pipeline_stream.go.
 
 package rasputin
 
@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -23,24 +22,30 @@ const (
 // Pipeline runs many operations on a stream to each leader, far faster than single calls. Each has
 // the options, the repeats and the errors of its single call, and its context applies until it has
 // a result. Its timeout is five minutes, unless [Config.Timeout] or [WithTimeout] names one.
-// Operations that are under way together run in any order.
+//
+// Operations on one key run in the order of the program, one at a time, and those on different keys
+// in any order. If a write fails, what waits behind it fails with [ErrFailedPrecondition]. After a
+// write with an unknown outcome, so do all later operations on its key.
 //
 // Its methods copy their arguments and return at once, unless 4,096 operations or 16 MiB have no
 // result. Then they wait. It is safe for concurrent use, and must be closed.
 type Pipeline struct {
-	client   *Client
-	lifetime context.Context
-	endLife  context.CancelFunc
-	workers  sync.WaitGroup
+	client    *Client
+	unordered bool
+	mistake   error // The options of the pipeline were refused.
+	lifetime  context.Context
+	endLife   context.CancelFunc
+	workers   sync.WaitGroup
 	// These channels wake the goroutines that send and that watch the time.
 	sendable, busy chan struct{}
 
 	mu         sync.Mutex
 	queue      opQueue
+	order      keyOrder
 	room       signal
 	connecting bool
 	closed     *Error
-	failed     error // The next Flush returns it.
+	unread     unreadErrors
 }
 
 // Future is the result of an operation of a [Pipeline]. It is safe for concurrent use.
@@ -53,8 +58,19 @@ type Future[T any] struct {
 func (f *Future[T]) Done() <-chan struct{} { return f.op.done }
 
 // Result waits for the operation, which ends at its timeout or with its context at the latest.
+// [Pipeline.Flush] and [Pipeline.Close] leave out the errors that it returns.
 func (f *Future[T]) Result() (T, error) {
-	<-f.op.done
+	select {
+	case <-f.op.done:
+	default:
+		f.op.awaited.Store(true)
+		<-f.op.done
+	}
+	if f.op.err != nil {
+		f.op.pipeline.mu.Lock()
+		defer f.op.pipeline.mu.Unlock()
+		f.op.markRead()
+	}
 	return f.value, f.op.err
 }
 
@@ -91,12 +107,20 @@ func newFuture[T any](key string, valueBytes int) *Future[T] {
 	return f
 }
 
-// Pipeline makes a pipeline. It opens its stream with the first operation.
-func (c *Client) Pipeline() *Pipeline {
-	p := &Pipeline{client: c, sendable: make(chan struct{}, 1), busy: make(chan struct{}, 1),
+// WithUnordered lets the operations on one key of a pipeline run in any order. Each write of a busy
+// key otherwise takes a round trip.
+func WithUnordered() Option { return Option{name: "WithUnordered", kind: unorderedOption} }
+
+// Pipeline makes a pipeline. It opens its stream with the first operation, and takes
+// [WithUnordered].
+func (c *Client) Pipeline(options ...Option) *Pipeline {
+	s, err := settings{}.with(options, "Pipeline", unorderedOption)
+	p := &Pipeline{client: c, unordered: s.has(unorderedOption), mistake: err,
+		sendable: make(chan struct{}, 1), busy: make(chan struct{}, 1),
 		queue: opQueue{byID: map[uint64]*pipelineOp{}}}
 	p.lifetime, p.endLife = context.WithCancel(c.lifetime)
-	if p.spawn(p.send) != nil || p.spawn(p.watchTime) != nil {
+	if p.spawn(p.send) != nil || p.spawn(p.watchTime) != nil || c.adopt(p) != nil {
+		p.endLife()
 		p.abandon()
 	}
 	return p
@@ -166,12 +190,15 @@ func (p *Pipeline) start(ctx context.Context, op *pipelineOp, s *settings, refus
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if refusal == nil {
+	if op.pipeline = p; refusal == nil {
 		refusal = p.awaitRoom(ctx, op.bytes)
 	}
+	if refusal == nil && !p.unordered {
+		refusal = p.order.join(op, s.collection)
+	}
 	if refusal != nil {
-		p.noteError(refusal)
 		op.request, op.err = nil, refusal
+		p.unread.add(op)
 		close(op.done)
 		return
 	}
@@ -186,6 +213,9 @@ func (p *Pipeline) start(ctx context.Context, op *pipelineOp, s *settings, refus
 
 // awaitRoom releases the lock while it waits.
 func (p *Pipeline) awaitRoom(ctx context.Context, size int) error {
+	if p.mistake != nil {
+		return p.mistake
+	}
 	for {
 		if p.closed != nil {
 			return p.closed
@@ -207,18 +237,10 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// noteError keeps the first error, but lets no refusal hide an unknown outcome.
-func (p *Pipeline) noteError(err error) {
-	if p.failed == nil ||
-		errors.Is(err, ErrOutcomeUnknown) && !errors.Is(p.failed, ErrOutcomeUnknown) {
-		p.failed = err
-	}
-}
-
 // Flush waits until all operations that were started before it have their results. Of the errors
-// since the last Flush, it returns the first unknown outcome, or else the first one. Only the
-// futures tell what became of the other operations. If the context ends first, the operations go
-// on, so the error also matches [ErrOutcomeUnknown] if there was a write to wait for.
+// that neither [Future.Result] nor an earlier Flush has returned, it returns the first unknown
+// outcome, or else the first one, with the number of the others. If the context ends first, the
+// operations go on, so the error also matches [ErrOutcomeUnknown] if there was a write to wait for.
 func (p *Pipeline) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	open, writes := make([]chan struct{}, 0, p.queue.open), false
@@ -227,7 +249,7 @@ func (p *Pipeline) Flush(ctx context.Context) error {
 			open, writes = append(open, op.done), writes || op.requestID != nil
 		}
 	}
-	writes = writes || errors.Is(p.failed, ErrOutcomeUnknown)
+	writes = writes || p.unread.unknown.size() > 0
 	p.mu.Unlock()
 	for _, done := range open {
 		select {
@@ -241,13 +263,11 @@ func (p *Pipeline) Flush(ctx context.Context) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := p.failed
-	p.failed = nil
-	return err
+	return p.unread.report()
 }
 
 // Close waits for all results and returns what [Pipeline.Flush] would. It then ends the stream.
-// Later operations fail with [ErrClosed].
+// Later operations fail with [ErrClosed]. It also logs its error, which a deferred call would drop.
 func (p *Pipeline) Close() error {
 	p.mu.Lock()
 	p.closed = cmp.Or(p.closed, closedError("pipeline"))
@@ -255,5 +275,12 @@ func (p *Pipeline) Close() error {
 	err := p.Flush(context.Background())
 	p.endLife()
 	p.workers.Wait()
+	p.client.senders.Delete(p)
+	if err != nil {
+		p.client.logger().Warn("a Rasputin pipeline ends with an error that the program has not "+
+			"read; check the result of Close", "error", err)
+	}
 	return err
 }
+
+func (p *Pipeline) closeWithClient() error { return p.Close() }

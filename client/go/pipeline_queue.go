@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -22,9 +23,10 @@ const (
 	sweepInterval = 10 * time.Millisecond
 )
 
-// A pipelineOp is in one of three states until it ends: it is queued, it is owed by a stream, or it
-// rests before a repeat.
+// A pipelineOp is in one of four states until it ends: it waits behind another one on its key, it
+// is queued, it is owed by a stream, or it rests before a repeat.
 type pipelineOp struct {
+	pipeline  *Pipeline
 	id        uint64
 	ctx       context.Context
 	key       string
@@ -38,6 +40,13 @@ type pipelineOp struct {
 	stream    *pipelineStream
 	sentAt    time.Time
 	restUntil time.Time
+
+	table           *keyTable // It is set while the operation stands in the line of its key.
+	ahead, behind   *pipelineOp
+	lastIDAtSending uint64
+
+	awaited atomic.Bool // The program has asked for the result before it was there.
+	tally   *errorTally // It counts the error until the program reads that.
 
 	future interface {
 		accept(key string, result *kvv1.PipelineResult) bool
@@ -64,8 +73,9 @@ func (q *opQueue) add(op *pipelineOp) {
 	op.id, op.request.Id = q.lastID, q.lastID
 	q.byID[op.id] = op
 	q.open++
-	q.bytes += op.bytes
-	q.enqueue(op)
+	if q.bytes += op.bytes; op.ahead == nil {
+		q.enqueue(op)
+	}
 }
 
 func (q *opQueue) enqueue(op *pipelineOp) {
@@ -120,7 +130,7 @@ func (p *Pipeline) fillMessages(streams *streamSet) {
 		if list == &p.queue.unnumbered {
 			*op.requestID = p.queue.ids.begin(1, now)
 		}
-		op.stream, op.sentAt, op.target = s, now, target{}
+		op.stream, op.sentAt, op.target, op.lastIDAtSending = s, now, target{}, p.queue.lastID
 		s.owed++
 		m.operations, m.bytes = append(m.operations, op.request), m.bytes+op.bytes
 		m.longest = max(m.longest, op.attempts.deadline.Sub(now))
@@ -143,9 +153,12 @@ func (op *pipelineOp) obstacle(now time.Time, credentials *credentialSet) *Error
 
 // finish gives the operation its result, which is a success if err is nil.
 func (p *Pipeline) finish(op *pipelineOp, err *Error) {
+	var failedWrite *Error
 	if err != nil {
 		op.err = err
-		p.noteError(err)
+		if p.unread.add(op); op.requestID != nil {
+			failedWrite = err
+		}
 	}
 	if op.requestID != nil && *op.requestID != nil {
 		p.queue.ids.end(*op.requestID)
@@ -156,6 +169,9 @@ func (p *Pipeline) finish(op *pipelineOp, err *Error) {
 	op.request, op.requestID, op.ctx = nil, nil, nil
 	p.queue.open--
 	p.queue.bytes -= op.bytes
+	if op.table != nil {
+		p.leaveLine(op, failedWrite)
+	}
 	close(op.done)
 	p.room.wake()
 }
@@ -172,6 +188,9 @@ func (p *Pipeline) fail(op *pipelineOp, f *failure, used *credentialSet) {
 	p.client.noteFailure(f, &op.attempts.failingSince)
 	wait, err := op.attempts.next(f, p.client.endpoints.count())
 	if err != nil {
+		if f.repeat == repeatNever {
+			p.share(op, nil, err)
+		}
 		p.finish(op, err)
 		return
 	}
@@ -256,6 +275,9 @@ func (p *Pipeline) lateness(op *pipelineOp) *Error {
 		return op.attempts.last
 	case p.connecting:
 		return p.client.endpoints.unreachable("no connection was made in time")
+	case op.ahead != nil:
+		return newError(codes.DeadlineExceeded, ReasonDeadlineExceeded, "the operation ran out of "+
+			"time behind earlier ones on its key; give it a longer timeout, or use WithUnordered")
 	}
 	return timeoutError()
 }
@@ -263,16 +285,11 @@ func (p *Pipeline) lateness(op *pipelineOp) *Error {
 // abandon ends all operations, because the client is closed. It takes the lock.
 func (p *Pipeline) abandon() {
 	p.mu.Lock()
-	open := p.queue.open
+	defer p.mu.Unlock()
 	p.closed = cmp.Or(p.closed, closedError("client"))
 	for _, op := range p.queue.byID {
 		if !op.ended() {
 			p.interrupt(op, p.closed)
 		}
-	}
-	p.mu.Unlock()
-	if open > 0 {
-		p.client.logger().Warn("a Rasputin pipeline ends with unconfirmed operations; close it "+
-			"before its client", "operations", open)
 	}
 }

@@ -222,6 +222,7 @@ func (p *Pipeline) deliver(s *pipelineStream, results []*kvv1.PipelineResult) {
 		}
 		if op.future.accept(op.key, result) {
 			p.client.noteAnswer()
+			p.share(op, result, nil)
 			p.finish(op, nil)
 			continue
 		}

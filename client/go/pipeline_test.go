@@ -1,9 +1,11 @@
-// These tests show that a pipeline never passes an unknown outcome off as a refusal.
+// These tests show that a pipeline keeps the order of a key, and hides no error or unknown outcome.
 
 package rasputin
 
 import (
 	"context"
+	"strconv"
+	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -40,4 +42,64 @@ func TestAStreamThatEndsAsInvalidLeavesItsWritesUnknown(t *testing.T) {
 				rasputinv1.ErrorReason_ERROR_REASON_INVALID_ARGUMENT)
 		}}).Pipeline()
 	checkIs(t, errorOf(p.Set(background, "k", nil).Result()), ErrOutcomeUnknown)
+}
+
+func TestAWriteThatIsCancelledAfterItWasSentBarsItsKey(t *testing.T) {
+	ctx, cancel := context.WithCancel(background)
+	defer cancel()
+	p := connect(t, fakeNode{kvv1.KvService_Pipeline_FullMethodName: pipelined(
+		func(r *kvv1.SetRequest) bool { cancel(); return r.Value != nil })}).Pipeline()
+	checkIs(t, errorOf(p.Set(ctx, "k", nil).Result()), ErrOutcomeUnknown)
+	checkIs(t, errorOf(p.Set(background, "k", []byte("v")).Result()), ErrFailedPrecondition)
+	check(t, errorOf(p.Set(background, "other", []byte("v")).Result()))
+	p.order.barredBytes = openBytesMax + 1
+	checkIs(t, errorOf(p.Set(background, "other", []byte("v")).Result()), ErrFailedPrecondition)
+	check(t, p.Close())
+}
+
+func TestACancelledGetLeavesItsLineButACancelledWriteEndsIt(t *testing.T) {
+	released := make(chan struct{})
+	p := connect(t, fakeNode{kvv1.KvService_Pipeline_FullMethodName: pipelined(
+		func(*kvv1.SetRequest) bool { <-released; return true })}).Pipeline()
+	ctx, cancel := context.WithCancel(background)
+	first, get := p.Set(background, "k", nil), p.Get(ctx, "k")
+	second, cancelled, behind := p.Set(background, "k", nil), p.Set(ctx, "k", nil),
+		p.Set(background, "k", nil)
+	cancel()
+	checkIs(t, errorOf(get.Result()), context.Canceled)
+	checkIs(t, errorOf(cancelled.Result()), context.Canceled)
+	checkIs(t, errorOf(behind.Result()), ErrFailedPrecondition)
+	later := p.Set(background, "k", nil)
+	close(released)
+	for _, future := range []*Future[SetResult]{first, second, later} {
+		check(t, errorOf(future.Result()))
+	}
+	if check(t, p.Close()); len(p.order.recent.latest) > 0 {
+		t.Error("the pipeline has kept a key without operations")
+	}
+}
+
+func TestFlushCountsOnlyUnreadErrorsAndReportsThemOnce(t *testing.T) {
+	p := connect(t, fakeNode{}).Pipeline()
+	for _, unread := range []int{0, 1, 2 * unreadKeptMax} {
+		var futures []*Future[Entry]
+		for range 3 * unreadKeptMax {
+			futures = append(futures, p.Get(background, ""))
+		}
+		for _, future := range futures[:len(futures)-unread] {
+			checkIs(t, errorOf(future.Result()), ErrInvalidArgument)
+		}
+		err := p.Flush(background)
+		if (err != nil) != (unread > 0) ||
+			unread > 1 && !strings.Contains(err.Error(), strconv.Itoa(unread-1)) {
+			t.Errorf("%d unread errors have given %v", unread, err)
+		}
+	}
+	check(t, p.Close())
+}
+
+func TestAPipelineRefusesTheOptionsOfCalls(t *testing.T) {
+	p := connect(t, fakeNode{}).Pipeline(InCollection("other"))
+	p.Set(background, "k", nil)
+	checkIs(t, p.Close(), ErrInvalidArgument)
 }

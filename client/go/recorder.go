@@ -91,9 +91,9 @@ func (t *TimeSeries) Recorder(options RecorderOptions) (*Recorder, error) {
 		seriesMax:  cmp.Or(options.MaxSeries, 100_000),
 		listed:     map[string]*Series{}, ended: make(chan struct{})}
 	r.lifetime, r.endLife = context.WithCancel(t.client.lifetime)
-	t.client.producing.Store(r, nil)
+	t.client.recorders.Store(r, nil)
 	if err := t.client.spawn(r.run); err != nil {
-		t.client.producing.Delete(r)
+		t.client.recorders.Delete(r)
 		return nil, err
 	}
 	return r, nil
@@ -222,7 +222,7 @@ func (r *Recorder) handOver(unfinishedToo bool) {
 // intervals, so that programs do not all send at once.
 func (r *Recorder) run() {
 	defer close(r.ended)
-	defer r.client.producing.Delete(r)
+	defer r.client.recorders.Delete(r)
 	var warnedOf uint64
 	var warnedAt time.Time
 	for last := false; !last; {

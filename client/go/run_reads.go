@@ -24,6 +24,9 @@ type runReads struct {
 	lost error
 	// All reads hold at version, unless that is 0. They include all changes up to readVersion.
 	version, readVersion Version
+	// eager finds a version with each read, because a former run has ended too late for one. A slow
+	// function would otherwise never get a version for a busy key.
+	eager bool
 }
 
 func (r *runReads) get(ctx context.Context, s *settings, key string) (entry Entry, err error) {
@@ -39,7 +42,9 @@ func (r *runReads) get(ctx context.Context, s *settings, key string) (entry Entr
 	if entry.Found {
 		condition = IfVersion(entry.Version)
 	}
-	r.all = append(r.all, Comparison{s.collection, key, condition})
+	if err := r.add(ctx, s, Comparison{s.collection, key, condition}); err != nil {
+		return Entry{}, err
+	}
 	return entry, nil
 }
 
@@ -72,7 +77,13 @@ func (r *runReads) addScan(ctx context.Context, s *settings, parts []Comparison,
 		}
 		r.note(response, len(r.all)+len(parts))
 	}
-	r.all = append(r.all, parts...)
+	return r.add(ctx, s, parts...)
+}
+
+func (r *runReads) add(ctx context.Context, s *settings, reads ...Comparison) error {
+	if r.all = append(r.all, reads...); r.eager {
+		return r.findVersion(ctx, s)
+	}
 	return nil
 }
 
@@ -108,26 +119,35 @@ func (r *runReads) check(ctx context.Context, s *settings, p plan, step Commit) 
 			return response, nil
 		case int(response.FailedComparison) >= len(r.summary):
 			r.turn.noteAnswer(request, response)
-			r.lost = newError(codes.Aborted, ReasonConflict, "others have changed what this run "+
-				"has read; return from the transaction's function, which then runs again")
-			return nil, r.lost
+			return nil, r.lose()
 		}
 		r.summary, r.summarised = nil, 0
 	}
 }
 
-// finalVersion returns the version of a run that has only read. No failure matters any more.
-func (r *runReads) finalVersion(ctx context.Context, s *settings) Version {
+func (r *runReads) lose() error {
+	r.lost = newError(codes.Aborted, ReasonConflict, "others have changed what this run has read; "+
+		"return from the transaction's function, which then runs again")
+	return r.lost
+}
+
+// findVersion asks for a version at which all reads hold, unless one is known. The run is lost if
+// they no longer do.
+func (r *runReads) findVersion(ctx context.Context, s *settings) error {
 	if r.version != 0 || len(r.all) == 0 {
-		return r.version
+		return nil
 	}
-	p := s.plan
-	p.timeout = min(p.timeout, p.attemptTimeout)
 	request, err := Commit{If: r.all}.request(s.collection)
-	var response txnv1.CommitResponse
-	if err != nil || r.client.call(ctx, p, commitMethod, request, &response) != nil ||
-		!response.Success {
-		return r.readVersion
+	if err != nil {
+		return err
 	}
-	return Version(response.Version)
+	var response txnv1.CommitResponse
+	if err := r.client.call(ctx, s.plan, commitMethod, request, &response); err != nil {
+		return err
+	} else if !response.Success {
+		r.eager = true
+		return r.lose()
+	}
+	r.version = Version(response.Version)
+	return nil
 }

@@ -1,35 +1,36 @@
-// This file reads intervals of keys page by page [L-8].
+// This file reads intervals of keys as one stream, which goes on at another node after a break [L-8].
 
 package rasputin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"iter"
-	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 )
 
 const (
-	pageRowsMax     = 1000
-	pageBytesMax    = 4 << 20
-	scanHold        = 10 * time.Minute
-	scanProlongTime = time.Minute
+	pageRowsMax = 1000
 
 	scanOptions = readOptions | limitOption | keysOnlyOption | pageSizeOption | snapshotOption |
-		reverseOption
+		reverseOption | eachPageOption
 )
 
-// Scan reads the keys of an interval in ascending order. The entries are of one state only with
-// [WithSnapshot] or [At]. The timeout applies to each page, so the loop may take its time. It takes
-// the options of [Client.Get], and [WithLimit], [WithKeysOnly], [WithPageSize], [WithReverse] and
-// [WithSnapshot].
+// Scan reads the keys of an interval in ascending order, as they were at one moment. That is the
+// [Entry.ReadVersion] of all entries. The timeout applies to each page, so the loop may take its
+// time, but after a very long pause the error is [ErrHistoryGone]. It takes the options of
+// [Client.Get], and [WithLimit], [WithKeysOnly], [WithPageSize], [WithReverse], [WithSnapshot] and
+// [WithEachPage]. With the last one or [WithStaleness], each page has a moment of its own.
 func (c *Client) Scan(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[Entry, error] {
 	s, err := c.settings(options, "Scan", scanOptions)
-	if s.has(snapshotOption) && s.has(atOption|atLeastOption|stalenessOption) {
-		err = invalid("WithSnapshot excludes At, AtLeast and WithStaleness")
+	if s.has(snapshotOption) && s.has(atOption|atLeastOption|stalenessOption|eachPageOption) {
+		err = invalid("WithSnapshot excludes At, AtLeast, WithStaleness and WithEachPage")
 	}
 	return iterate(cmp.Or(err, interval.check()), func(yield func(Entry) bool) error {
 		return c.scan(ctx, s, interval, yield)
@@ -53,143 +54,110 @@ func iterate[T any](refusal error, run func(yield func(T) bool) error) iter.Seq2
 
 func (c *Client) scan(ctx context.Context, s settings, interval Interval,
 	yield func(Entry) bool) error {
-	return c.newPageReader(s, interval).each(ctx, yield)
+	return newScanner(&s, interval).each(ctx, c, s.plan, yield)
 }
 
-func (c *Client) newPageReader(s settings, interval Interval) *pageReader {
-	interval.Collection = cmp.Or(interval.Collection, s.collection)
-	return &pageReader{client: c, settings: s, whole: interval, rest: interval}
-}
-
-// each reads the next page while yield takes the entries of the present one.
-func (r *pageReader) each(ctx context.Context, yield func(Entry) bool) error {
-	c, s := r.client, &r.settings
-	if s.has(snapshotOption) {
-		if err := r.holdSnapshot(ctx); err != nil {
-			return err
-		}
-		if s.snapshotVersion != nil {
-			*s.snapshotVersion = Version(s.at)
-		}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	next := make(chan page, 1)
-	for current := r.read(ctx); ; current = <-next {
-		more := current.err == nil && !r.done
-		if more {
-			if err := c.spawn(func() { next <- r.read(ctx) }); err != nil {
-				return err
-			}
-		}
-		for _, entry := range current.entries {
-			if err := c.ended(ctx); err != nil || !yield(entry) {
-				return err
-			}
-		}
-		if !more {
-			return current.err
-		}
-	}
-}
-
-// A page may have both entries and an error, which comes behind them.
-type page struct {
-	entries []Entry
-	bytes   int
-	err     error
-}
-
-// A pageReader is used by one goroutine at a time.
-type pageReader struct {
-	client   *Client
-	settings settings
-	whole    Interval
-	rest     Interval
-	count    uint64
-	heldAt   time.Time
-	done     bool
+// A scanner is used by one goroutine.
+type scanner struct {
+	// request asks for what is left of the scan.
+	request  *kvv1.ScanRequest
+	tell     *Version
+	version  uint64 // It is that of the first response.
 	answered bool
 	// instant is the version of an ascending scan that one response has covered, and otherwise 0.
 	instant Version
 }
 
-// holdSnapshot takes the snapshot, or prolongs it.
-func (r *pageReader) holdSnapshot(ctx context.Context) error {
-	s := r.settings
-	s.holdMs = milliseconds(scanHold)
-	now := time.Now()
-	version, err := r.client.snapshot(ctx, &s, []Interval{r.whole})
-	if err == nil {
-		r.settings.at, r.heldAt = uint64(version), now
-		r.settings.consistency = 0 // A read at a version relies on no clock anyway.
-	}
-	return err
+func newScanner(s *settings, interval Interval) *scanner {
+	return &scanner{tell: s.snapshotVersion, request: &kvv1.ScanRequest{
+		Collection: cmp.Or(interval.Collection, s.collection),
+		Start:      []byte(interval.Start), End: []byte(interval.End), Limit: s.limit,
+		KeysOnly: s.has(keysOnlyOption), Reverse: s.has(reverseOption),
+		PageRowsMax: uint32(min(s.pageSize, pageRowsMax)), Consistency: s.consistency, At: s.at,
+		StalenessMaxMs: s.stalenessMs, AtLeastVersion: s.atLeast,
+		Snapshot: s.has(snapshotOption), EachPage: s.has(eachPageOption)}}
 }
 
-func (r *pageReader) read(ctx context.Context) page {
-	var p page
-	if r.settings.has(snapshotOption) && time.Since(r.heldAt) >= scanProlongTime {
-		if p.err = r.holdSnapshot(ctx); p.err != nil {
-			return p
+func (s *scanner) each(ctx context.Context, c *Client, p plan, yield func(Entry) bool) error {
+	stream := newFollower[kvv1.ScanResponse](c, p, kvv1.KvService_Scan_FullMethodName,
+		func() proto.Message { return s.request })
+	stream.plan.attemptTimeout = p.attemptTimeout
+	stream.silence, stream.owed = min(p.attemptTimeout, p.timeout), true
+	defer stream.close()
+	for done := false; !done; {
+		response, _, err := stream.next(ctx)
+		if err == nil {
+			err = s.noteMoment(response)
+		}
+		if err != nil {
+			return err
+		}
+		var moved bool
+		if moved, done = s.advance(response); done {
+			stream.finish()
+		} else if moved {
+			stream.served()
+		}
+		for _, row := range response.Rows {
+			entry := Entry{Key: string(row.Key), Found: true, Value: row.Value,
+				ValueOmitted: s.request.KeysOnly, Version: Version(row.Version),
+				Expires: Version(row.Expires), Lease: LeaseID(row.LeaseId),
+				ReadVersion: Version(response.ReadVersion)}
+			if err := c.ended(ctx); err != nil || !yield(entry) {
+				return err
+			}
 		}
 	}
-	p.err = r.client.run(ctx, r.settings.plan, func(ctx context.Context, l link) *failure {
-		if r.done {
-			return nil
-		}
-		before := r.rest
-		f := readStream(ctx, l, kvv1.KvService_Scan_FullMethodName, r.request(),
-			func(response *kvv1.ScanResponse) bool { return r.take(response, &p) })
-		if f != nil {
-			f.progress = len(p.entries) > 0 || r.rest != before
-		}
-		return f
-	})
-	return p
+	return nil
 }
 
-func (r *pageReader) request() *kvv1.ScanRequest {
-	s := &r.settings
-	limit := uint64(min(cmp.Or(s.pageSize, pageRowsMax), pageRowsMax))
-	if s.limit != 0 {
-		limit = min(limit, s.limit-r.count)
+// noteMoment makes the rest of the scan show the state of its first response, unless each page may
+// have its own.
+func (s *scanner) noteMoment(response *kvv1.ScanResponse) error {
+	r := s.request
+	oneMoment := !r.EachPage && r.StalenessMaxMs == 0
+	if s.instant = 0; s.answered {
+		if oneMoment && response.ReadVersion != s.version {
+			return newError(codes.FailedPrecondition, ReasonFailedPrecondition,
+				upgradeAdvice+": the pages of a scan show different moments")
+		}
+		return nil
 	}
-	return &kvv1.ScanRequest{Collection: r.whole.Collection, Start: []byte(r.rest.Start),
-		End: []byte(r.rest.End), Limit: limit, KeysOnly: s.has(keysOnlyOption),
-		Consistency: s.consistency, At: s.at, StalenessMaxMs: s.stalenessMs,
-		AtLeastVersion: s.atLeast, Reverse: s.has(reverseOption)}
-}
-
-// take adds a response to the page, and reports whether the page has room for more.
-func (r *pageReader) take(response *kvv1.ScanResponse, p *page) bool {
-	if p.entries == nil {
-		p.entries = make([]Entry, 0, len(response.Rows))
-	}
-	for _, row := range response.Rows {
-		p.entries = append(p.entries, Entry{Key: string(row.Key), Found: true, Value: row.Value,
-			ValueOmitted: r.settings.has(keysOnlyOption), Version: Version(row.Version),
-			Expires: Version(row.Expires), Lease: LeaseID(row.LeaseId),
-			ReadVersion: Version(response.ReadVersion)})
-		p.bytes += len(row.Key) + len(row.Value)
-	}
+	s.answered, s.version = true, response.ReadVersion
 	// A node sends no response for an empty range, so even the only one may cover just a part.
-	if r.instant = 0; !r.answered && string(response.Covered.GetStart()) == r.whole.Start {
-		r.instant = Version(response.ReadVersion)
+	if bytes.Equal(response.Covered.GetStart(), r.Start) {
+		s.instant = Version(s.version)
 	}
-	r.answered = true
-	r.count += uint64(len(response.Rows))
-	r.done = !response.More || r.settings.limit != 0 && r.count >= r.settings.limit
-	switch reverse, resume := r.settings.has(reverseOption), string(response.ResumeKey); {
-	case len(response.Rows) > 0 && reverse:
-		r.rest.End = p.entries[len(p.entries)-1].Key
-	case len(response.Rows) > 0:
-		r.rest.Start = keyAfter(p.entries[len(p.entries)-1].Key)
-		r.done = r.done || r.rest.Start == ""
-	case !reverse:
-		r.rest.Start = max(r.rest.Start, resume)
-	case resume != "":
-		r.rest.End = min(cmp.Or(r.rest.End, resume), resume)
+	if s.tell != nil {
+		*s.tell = Version(s.version)
 	}
-	return p.bytes < pageBytesMax
+	if oneMoment {
+		r.At, r.Snapshot, r.AtLeastVersion, r.Consistency = s.version, false, 0, 0
+	}
+	return nil
+}
+
+// advance takes what a response covers out of the request.
+func (s *scanner) advance(response *kvv1.ScanResponse) (moved, done bool) {
+	r, count, resume := s.request, uint64(len(response.Rows)), response.ResumeKey
+	if !response.More || r.Limit != 0 && count >= r.Limit {
+		return true, true
+	}
+	if r.Limit != 0 {
+		r.Limit -= count
+	}
+	switch {
+	case count > 0 && r.Reverse:
+		r.End = response.Rows[count-1].Key
+	case count > 0:
+		r.Start = []byte(keyAfter(string(response.Rows[count-1].Key)))
+		return true, len(r.Start) == 0
+	case !r.Reverse && bytes.Compare(resume, r.Start) > 0:
+		r.Start = resume
+	case r.Reverse && len(resume) > 0 && (len(r.End) == 0 || bytes.Compare(resume, r.End) < 0):
+		r.End = resume
+	default:
+		return false, false
+	}
+	return true, false
 }

@@ -46,19 +46,21 @@ type ChangeBatch struct {
 // It fails when no node has served it for the timeout, or with [ErrHistoryGone]. It takes
 // [InCollection], [After], [WithKeysOnly] and [WithOrderByKey].
 //
-// Without [After], it asks for its beginning at once, but does not wait for the answer. Only the
-// first batch shows that it has begun. A second loop over the iterator begins anew.
+// Without [After], it waits for the first batch, so each write after its return is delivered. If that
+// fails, the error is the iterator's first item. A further loop over such an iterator goes on where
+// the former one was left, and begins anew only after [ErrHistoryGone].
 func (c *Client) Subscribe(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[ChangeBatch, error] {
 	s, err := c.settings(options, "Subscribe",
 		collectionOption|afterOption|keysOnlyOption|byKeyOption)
 	return iterateFollower(ctx, cmp.Or(err, interval.check()), s.after == 0,
-		func() (*changeFollower, func(func(ChangeBatch) bool) error) {
+		func() *reading[changev1.SubscribeResponse, ChangeBatch] {
 			cursor := &changeCursor{mark: Version(s.after), keysOnly: s.has(keysOnlyOption)}
 			stream := c.followChanges(&s, interval, cursor)
-			return stream, func(yield func(ChangeBatch) bool) error {
-				return cursor.read(ctx, stream, yield)
-			}
+			return &reading[changev1.SubscribeResponse, ChangeBatch]{stream: stream,
+				run: func(yield func(ChangeBatch) bool) error {
+					return cursor.read(ctx, stream, yield)
+				}}
 		})
 }
 

@@ -59,8 +59,8 @@ func (c *Client) newTx(s settings, t turn) *Tx {
 }
 
 // Transact runs a function as a strictly serializable transaction, and returns the version of its
-// commit, or else of the state that it has read. That is 0 if it has neither read nor written. It
-// takes [InCollection], [WithReadOnly] and [WithIdempotencyKey].
+// commit, or else one at which the store holds what it has read. That is 0 if it has neither read
+// nor written. It takes [InCollection], [WithReadOnly] and [WithIdempotencyKey].
 //
 // If something that the function has read changes before its last read, or before the commit of its
 // writes, it runs again, so it should have no other effects. When the timeout has passed, the error
@@ -84,10 +84,11 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 		return 0, err
 	}
 	var granted []byte
-	for waits := 0; ; waits++ {
+	for waits, eager := 0, false; ; waits++ {
 		tx := c.newTx(s, turn{granted: granted, deadline: queued.deadline})
+		tx.reads.eager = eager
 		version, outdated, err := tx.finish(ctx, function(tx))
-		if !outdated {
+		if eager = tx.reads.eager; !outdated {
 			return version, err
 		} else if tx.turn.tooSlow != "" && time.Since(began) >= s.plan.timeout {
 			return 0, tx.turn.lastConflict(waits + 1)
@@ -139,7 +140,10 @@ func (tx *Tx) finish(ctx context.Context, failed error) (_ Version, outdated boo
 	case failed != nil:
 		return 0, false, tx.unlessCommitted(ctx, failed)
 	}
-	return tx.reads.finalVersion(ctx, &tx.settings), false, nil
+	if err := tx.reads.findVersion(ctx, &tx.settings); err != nil {
+		return 0, tx.reads.lost != nil, err
+	}
+	return tx.reads.version, false, nil
 }
 
 func (tx *Tx) commit(ctx context.Context) (_ Version, outdated bool, _ error) {
@@ -296,8 +300,9 @@ func (tx *Tx) writtenIn(interval Interval) (entries []Entry, deletions int) {
 func (tx *Tx) readStored(ctx context.Context, s settings, interval Interval) (
 	stored []Entry, instant Version, _ error) {
 	keyBytes := 0
-	reader := tx.client.newPageReader(s, interval)
-	err := reader.each(ctx, func(entry Entry) bool {
+	s.given |= eachPageOption // The run compares the rows anyway.
+	reader := newScanner(&s, interval)
+	err := reader.each(ctx, tx.client, s.plan, func(entry Entry) bool {
 		stored = append(stored, entry)
 		keyBytes += len(entry.Key)
 		return keyBytes <= commitKeyBytesMax
@@ -376,5 +381,6 @@ func (tx *Tx) SetPosition(position LogPosition) {
 		copied := *expected
 		position.ExpectedOffset = &copied
 	}
+	position.noteGiven()
 	tx.positions = append(tx.positions, position)
 }

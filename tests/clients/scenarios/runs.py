@@ -243,6 +243,9 @@ def a_reader_runs_again_if_no_version_shows_what_it_has_read(s):
 def steady_writes_starve_neither_a_reader_nor_a_writer(s):
     with steady_writes(lambda number: s.put(s.key, b"%d" % number)):
         same(s.call("transaction", steps=[get(s.key), sleep(200)]).runs, 1)
+        # The idle range is behind the busy one, so no version is known for both reads.
+        s.call("transaction", steps=[get(s.key, collection="other"), get(s.key), sleep(200)],
+               timeout_ms=10000)
         for write in (add(s.key), put(s.prefix + b"copy")):
             s.call("transaction", steps=[get(s.key), sleep(200), write])
 

@@ -24,7 +24,8 @@ func (d *driver) catalog(ctx context.Context, c *command) (any, error) {
 			on := !decoded[bool](off)
 			return nil, d.client.SetRecordIsolation(ctx, c.Collection, on, c.timeout()...)
 		}
-		info, err := d.client.UpdateCollection(ctx, c.Collection, c.changeOptions, c.timeout()...)
+		info, err := d.client.UpdateCollection(ctx, c.Collection, c.changeOptions,
+			flagged(c.timeout(), c.AllowDeletion, rasputin.WithAllowDeletion)...)
 		return collectionOf(info), err
 	case "get_collection":
 		info, err := d.client.GetCollection(ctx, c.Collection, c.timeout()...)

@@ -27,6 +27,9 @@ func (d *driver) logs(ctx context.Context, c *command) (any, error) {
 			"first_offset": r.FirstOffset}, err
 	case "log_read":
 		return open(d, func(ctx context.Context) iter.Seq2[rasputin.StoredRecord, error] {
+			if c.Partition == nil {
+				return log.ReadAll(ctx, stream, c.logReadOptions()...)
+			}
 			return log.Read(ctx, stream, partition, c.logReadOptions()...)
 		}, recordOf)
 	case "log_trim":
@@ -64,7 +67,8 @@ func (r record) forLibrary() rasputin.Record {
 
 func recordOf(r rasputin.StoredRecord) object {
 	return object{"offset": r.Offset, "key": []byte(r.Key), "value": available(r.Value, true),
-		"time_ms": r.Time.UnixMilli(), "headers": each(r.Headers, func(h rasputin.Header) []any {
+		"partition": r.Partition,
+		"time_ms":   r.Time.UnixMilli(), "headers": each(r.Headers, func(h rasputin.Header) []any {
 			return []any{[]byte(h.Name), available(h.Value, true)}
 		})}
 }
@@ -119,6 +123,7 @@ func folderEntryOf(entry rasputin.FolderEntry) any {
 
 func (c *command) objectOptions() options {
 	all := optional(c.guarantees(), c.ContentType, rasputin.WithContentType)
+	all = flagged(all, c.AllowEmpty, rasputin.WithAllowEmpty)
 	if c.Metadata != nil {
 		all = append(all, rasputin.WithMetadata(c.Metadata))
 	}

@@ -45,7 +45,8 @@ type command struct {
 	Absent, Present, Routing, Campaign  bool
 	Keys                                []binary
 	Collections                         []string
-	Swallow                             bool
+	Swallow, Unordered, Unread          bool
+	Stray                               string
 	Reverse, Observed                   bool
 	Options                             json.RawMessage
 	Metadata                            map[string]string
@@ -106,6 +107,9 @@ type command struct {
 	BeyondEnd      bool     `json:"beyond_end"`
 	WithBuckets    bool     `json:"with_buckets"`
 	KeepExpiry     bool     `json:"keep_expiry"`
+	EachPage       bool     `json:"each_page"`
+	AllowEmpty     bool     `json:"allow_empty"`
+	AllowDeletion  bool     `json:"allow_deletion"`
 	ReadOnly       bool     `json:"read_only"`
 	IdempotencyKey *string  `json:"idempotency_key"`
 }
@@ -179,6 +183,7 @@ func (c *command) keyOptions() options {
 	all = flagged(all, c.KeepExpiry, rasputin.WithKeepExpiry)
 	all = flagged(all, c.ReadOnly,
 		func() rasputin.Option { return rasputin.WithReadOnly(c.Collections...) })
+	all = flagged(all, c.EachPage, rasputin.WithEachPage)
 	all = flagged(all, c.Reverse, rasputin.WithReverse)
 	all = flagged(all, c.KeysOnly, rasputin.WithKeysOnly)
 	all = flagged(all, c.ByKey, rasputin.WithOrderByKey)

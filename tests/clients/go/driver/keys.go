@@ -111,8 +111,7 @@ func later[T any](future *rasputin.Future[T], convert func(T) any) func() object
 }
 
 func (d *driver) pipeline(ctx context.Context, whole *command) (any, error) {
-	p := d.client.Pipeline()
-	defer p.Close()
+	p := d.client.Pipeline(flagged(nil, whole.Unordered, rasputin.WithUnordered)...)
 	futures := each(whole.Operations, func(c command) func() object {
 		key, all := string(c.Key), append(whole.keyOptions(), c.keyOptions()...)
 		switch c.Op {
@@ -125,7 +124,14 @@ func (d *driver) pipeline(ctx context.Context, whole *command) (any, error) {
 		}
 		return later(p.Delete(ctx, key, all...), deleteOf)
 	})
-	return each(futures, func(wait func() object) object { return wait() }), ctx.Err()
+	switch {
+	case whole.Unread && whole.CloseClient:
+		return nil, d.client.Close()
+	case whole.Unread:
+		return nil, p.Close()
+	}
+	answers := each(futures, func(wait func() object) object { return wait() })
+	return answers, cmp.Or(p.Close(), ctx.Err())
 }
 
 var errPlanned = errors.New("the command has asked for this failure")

@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,6 +86,11 @@ func errorOf(err error) object {
 var errUnknownCommand = errors.New("unknown command")
 
 func (d *driver) run(ctx context.Context, c *command) (any, error) {
+	// The compiler refuses stray arguments, and a call that lacks its partition.
+	if c.Stray != "" || c.Partition == nil &&
+		slices.Contains([]string{"log_trim", "log_set_position", "log_claim", "log_release"}, c.Op) {
+		return object{"not_applicable": true}, nil
+	}
 	for _, topic := range []func(context.Context, *command) (any, error){
 		d.session, d.keys, d.transactions, d.changes, d.leases, d.logs, d.groups, d.objects,
 		d.timeSeries, d.locks, d.caches, d.workers, d.catalog,

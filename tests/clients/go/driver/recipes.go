@@ -90,7 +90,9 @@ func (d *driver) workers(ctx context.Context, c *command) (_ any, err error) {
 			err = producer.Send(ctx, c.Records[i].forLibrary())
 		}
 		if c.CloseClient {
-			d.client.Close()
+			if err := d.client.Close(); err != nil && !c.HandBack {
+				return nil, err
+			}
 		}
 		err = cmp.Or(err, producer.Close())
 		if err != nil && c.HandBack {
