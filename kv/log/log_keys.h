@@ -24,19 +24,20 @@ inline constexpr size_t kLogPartitionBytes = 2;
 // No record has this offset. The partition's other rows, its *tail*, lie behind it.
 inline constexpr uint64_t kLogTailOffset = ~uint64_t{0};
 
-// The first four numbers stand in keys.
+// The first five numbers stand in keys.
 enum class LogRow : uint8_t {
   kPosition = 0,
   kClaim = 1,
   kMember = 2,
   kSuspicion = 3,
+  kBaseline = 4,
   kBatches,
   kHead,
   kTrimNotice,
   kNone,  // The key lies in the partition, but names no row.
 };
 
-// Offsets are encoded like this in keys, positions and notices.
+// Offsets are encoded like this in keys, positions, baselines and notices.
 inline std::string EncodeLogOffset(uint64_t offset) {
   std::string bytes;
   AppendFixed64(offset, &bytes);
@@ -96,7 +97,7 @@ inline LogKeyParts ParseLogPosition(absl::string_view position) {
     const size_t end = rest.find('\0');
     if (end >= rest.size() - 1) return parts;
     const auto row = static_cast<LogRow>(rest[end + 1]);
-    if (row <= LogRow::kSuspicion) parts.row = row;
+    if (row <= LogRow::kBaseline) parts.row = row;
     parts.group = rest.substr(1, end - 1);
   }
   return parts;

@@ -52,6 +52,7 @@ absl::Status AddStanding(const LogKeyParts& key, const RowView& row,
   if (key.row == LogRow::kSuspicion) return DecodeSuspicion(row, group.mutable_suspicion());
   if (key.row == LogRow::kPosition) group.set_position(DecodeLogOffset(row.payload));
   if (key.row == LogRow::kClaim) group.set_claimed(true);
+  if (key.row == LogRow::kBaseline) group.set_has_baseline(true);
   return absl::OkStatus();
 }
 
@@ -78,11 +79,15 @@ class Reader {
     result_.set_held_records(head->oldest().offset() - *removable);
     *result_.mutable_head() = *std::move(head);
     if (read_.group().empty()) return ToOutcome(result_);
-    row = ReadRowAt(scope_, LogGroupKey(read_.key(), read_.group(), LogRow::kPosition), read_.at(),
-                    engine_);
-    if (!row.ok()) return row.status();
-    if (row->refusal.has_value()) return *row->refusal;
-    if (row->row.has_value()) result_.set_next_offset(DecodeLogOffset(row->row->payload()));
+    for (const LogRow kind : {LogRow::kPosition, LogRow::kBaseline}) {
+      row = ReadRowAt(scope_, LogGroupKey(read_.key(), read_.group(), kind), read_.at(), engine_);
+      if (!row.ok()) return row.status();
+      if (row->refusal.has_value()) return *row->refusal;
+      if (!row->row.has_value()) continue;
+      const uint64_t offset = DecodeLogOffset(row->row->payload());
+      if (kind == LogRow::kPosition) result_.set_next_offset(offset);
+      if (kind == LogRow::kBaseline) result_.set_baseline_successor(offset + 1);
+    }
     return ToOutcome(result_);
   }
 
@@ -144,6 +149,8 @@ class Reader {
       absl::Status status;
       if (!InLogRange(scope_, head) || i - first->partition >= read_.steps_max()) {
         result_.set_resume_key(head);
+      } else if (read_.only_heads()) {
+        status = DescribeRows(head, head + '\0');
       } else if (read_.group().empty()) {
         status = DescribeRows(head, LogTrimNoticeKey(partition));
       } else {
@@ -348,6 +355,11 @@ class Reader {
       position->set_partition(key.partition);
       position->set_group(std::string(key.group));
       position->set_next_offset(DecodeLogOffset(row.payload));
+    } else if (key.row == LogRow::kBaseline) {
+      log::v1::Baseline* baseline = description_.add_baselines();
+      baseline->set_partition(key.partition);
+      baseline->set_group(std::string(key.group));
+      baseline->set_offset(DecodeLogOffset(row.payload));
     } else if (key.row == LogRow::kClaim) {
       log::v1::Claim* claim = description_.add_claims();
       claim->set_partition(key.partition);
@@ -435,8 +447,12 @@ class Reader {
       RowView row;
       if (absl::Status status = DecodeRow(rows->value(), &row); !status.ok()) return status;
       if (absl::Status status = AddStanding(key, row, &standings); !status.ok()) return status;
-      if (key.row != LogRow::kPosition) continue;
-      const uint64_t position = DecodeLogOffset(row.payload);
+      const bool begins =
+          key.row == LogRow::kBaseline && standings.groups().rbegin()->position() == 0;
+      if (key.row != LogRow::kPosition && !begins) continue;
+      uint64_t position = DecodeLogOffset(row.payload);
+      // A baseline beyond the end, which a recovery can leave, stops no member.
+      if (begins) position = std::min(position, head.end().offset());
       const absl::StatusOr<bool> lags = MayLag(partition, head, position);
       if (!lags.ok()) return lags.status();
       if (!*lags) continue;

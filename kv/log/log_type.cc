@@ -117,8 +117,9 @@ class Log final : public CollectionType {
   RowRole RoleOf(absl::string_view position) const override {
     const LogRow row = ParseLogPosition(position).row;
     if (row == LogRow::kBatches) return RowRole::kWrittenOnce;
-    return row == LogRow::kPosition || row == LogRow::kTrimNotice ? RowRole::kChanging
-                                                                  : RowRole::kHidden;
+    const bool is_reported =
+        row == LogRow::kPosition || row == LogRow::kBaseline || row == LogRow::kTrimNotice;
+    return is_reported ? RowRole::kChanging : RowRole::kHidden;
   }
 
   absl::Status ListChanges(absl::string_view user_key, const RowView& row,
@@ -129,6 +130,10 @@ class Log final : public CollectionType {
     event.set_partition(key.partition);
     if (key.row == LogRow::kTrimNotice) {
       event.set_oldest_offset(DecodeLogOffset(row.payload));
+    } else if (key.row == LogRow::kBaseline) {
+      event.mutable_baseline()->set_partition(key.partition);
+      event.mutable_baseline()->set_group(std::string(key.group));
+      event.mutable_baseline()->set_offset(DecodeLogOffset(row.payload));
     } else {
       event.mutable_position()->set_partition(key.partition);
       event.mutable_position()->set_group(std::string(key.group));

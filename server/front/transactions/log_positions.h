@@ -24,7 +24,8 @@ absl::Status CheckPartition(uint32_t partition, uint32_t partition_count);
 
 // Adds the condition that the claim with this full key has `number`, or is absent if that is 0.
 void CompareClaim(std::string key, uint64_t number, storage::v1::Transaction* transaction);
-// Adds one or two comparisons and a hidden write. `collection` is the id that begins their keys.
+// Adds one or two comparisons, and one or two hidden writes, of which the position's is the last.
+// `collection` is the id that begins their keys.
 void AddLogPosition(uint64_t collection, const txn::v1::LogPosition& position,
                     storage::v1::Transaction* transaction);
 

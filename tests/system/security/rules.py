@@ -61,7 +61,7 @@ NEUTRAL_FIELDS = {
     "PollRequest": "processed cursor skip_trimmed limit leaving",
     "AcquireRequest": "holder no_wait",
     "ReadRequest": "partition from_offset from_time_ms from_end from_group follow limit "
-                   "staleness_max_ms at skip_trimmed at_least_version history "
+                   "staleness_max_ms at skip_trimmed at_least_version all_partitions places history "
                    "queries accepted_response_types options",  # These three are of Prometheus.
     "TrimRequest": "partition before beyond_end",
     "DescribeRequest": "group at page_token at_version",
@@ -71,7 +71,7 @@ NEUTRAL_FIELDS = {
     "LoadRequest": "begin leases keys end_revision users clear_users ended_leases loader sequence",
     "DeletePrefixRequest": "resume_key",
     "ListRequest": "limit consistency at delimiter",
-    "SetPositionRequest": "request_id partition next_offset claim expected_offset",
+    "SetPositionRequest": "request_id partition next_offset claim expected_offset baseline",
     "JoinRequest": "request_id join_token known_version",
     "ClaimRequest": "request_id partition",
     "ReleaseRequest": "request_id partition",

@@ -43,11 +43,11 @@ LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner,
       appends_(context, items, inner),
       saved_batches_(context, items, &ranges_),
       readers_(context, items, &ranges_, holds),
-      groups_(context, items, coordinator, leases),
+      groups_(context, items, &ranges_, coordinator, leases),
       polls_(context, {items, inner, &ranges_, &groups_, leases}),
       monitor_(context, &ranges_),
       lopsided_(context, &ranges_),
-      retention_(context, upkeep, &ranges_, &monitor_, &lopsided_) {}
+      retention_(context, upkeep, &ranges_, &groups_, &monitor_, &lopsided_) {}
 
 Task<CallResult> LogCalls::Trim(OpenCall open) {
   log::v1::TrimRequest request;
@@ -108,10 +108,14 @@ Task<CallResult> LogCalls::Describe(OpenCall open) {
 Task<> LogCalls::MarkExpiring(uint64_t collection, std::string stream, RetentionLimits limits,
                               log::v1::DescribeResponse* page) {
   if (limits.time_ms == 0 && limits.size_bytes == 0) co_return;
+  std::map<std::pair<uint32_t, absl::string_view>, uint64_t> owed;
+  for (const auto& one : page->baselines()) owed[{one.partition(), one.group()}] = one.offset();
+  for (const auto& one : page->positions())
+    owed[{one.partition(), one.group()}] = one.next_offset();
   std::map<uint32_t, uint64_t> slowest;
-  for (const log::v1::Position& one : page->positions()) {
-    uint64_t& position = slowest.try_emplace(one.partition(), one.next_offset()).first->second;
-    position = std::min(position, one.next_offset());
+  for (const auto& [place, offset] : owed) {
+    uint64_t& position = slowest.try_emplace(place.first, offset).first->second;
+    position = std::min(position, offset);
   }
   // The groups of the last partition may go on in the next page.
   if (!page->next_page_token().empty() && !page->partitions().empty())

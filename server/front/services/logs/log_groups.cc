@@ -2,6 +2,8 @@
 
 #include "server/front/services/logs/log_groups.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <memory>
 #include <string>
 #include <utility>
@@ -9,8 +11,10 @@
 #include "client/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
+#include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/client_leases/lease_attachment.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/services/leases/client_lease_calls.h"
 #include "server/front/transactions/coordinator.h"
 #include "server/front/transactions/log_positions.h"
@@ -26,6 +30,8 @@ using txn::v1::CommitResponse;
 // The gets of a branch have these places among its results.
 constexpr int kPositionResult = 0;
 constexpr int kClaimResult = 1;
+// Only very long names make the baselines of a group need several transactions.
+constexpr size_t kBaselineKeyBytesMax = 1 << 20;
 
 template <typename Request>
 std::string KeyOf(const LogCall& call, const Request& request, LogRow row) {
@@ -55,12 +61,97 @@ const kv::v1::GetResponse& RowIn(const CommitResponse& response, int result) {
                                           : kv::v1::GetResponse::default_instance();
 }
 
+// Returns the transaction that stores missing baselines, unless one of them has appeared.
+Transaction MissingBaselines(const LogCall& call, const std::string& stream,
+                             const std::string& group, const LogGroupRows& rows) {
+  // The group has begun at an unknown time, so it may be owed all records that are left.
+  const bool has_begun =
+      std::ranges::any_of(rows.partitions,
+                          [](const auto& one) { return one.second.position != 0; }) &&
+      std::ranges::none_of(rows.partitions,
+                           [](const auto& one) { return one.second.baseline.has_value(); });
+  const LogGroupRows::Partition unused;
+  Transaction transaction;
+  size_t bytes = 0;
+  for (uint32_t i = 0; i < call.options.partitions(); ++i) {
+    const auto found = rows.partitions.find(i);
+    const LogGroupRows::Partition& one = found == rows.partitions.end() ? unused : found->second;
+    if (one.baseline.has_value()) continue;
+    const std::string key = client::FullKey(
+        call.collection, kv::LogGroupKey(kv::LogPartitionKey(stream, i), group, LogRow::kBaseline));
+    if ((bytes += key.size()) > kBaselineKeyBytesMax) break;
+    storage::v1::TxnComparison* absent = transaction.add_comparisons();
+    absent->set_key(key);
+    absent->set_exists(false);
+    TxnOperation& set = *transaction.add_operations();
+    set = GroupOperation(TxnOperation::KIND_SET, key);
+    const uint64_t offset = has_begun ? one.bounds.oldest_offset() : one.bounds.end_offset();
+    set.set_value(kv::EncodeLogOffset(offset));
+  }
+  return transaction;
+}
+
 }  // namespace
+
+bool LogGroups::StoresBaselines() const {
+  return version_->in_force() >= range::kLogBaselinesVersion;
+}
+
+Task<CallResult> LogGroups::Begin(LogCall call, std::string stream, std::string group) {
+  call.request_id.reset();
+  call.fingerprint = 0;
+  const LogPartition first{call.collection, kv::LogPartitionKey(stream, 0)};
+  while (true) {
+    const AnswerOr<LogGroupRows> rows =
+        co_await ranges_->ReadGroup(first, call.options.partitions(), group, call.deadline);
+    if (!rows.ok()) co_return ToCallResult(rows, *router_);
+    Transaction transaction = MissingBaselines(call, stream, group, *rows);
+    if (transaction.operations().empty()) co_return CallResult();
+    const RefusalOr<CommitResponse> commit = co_await Commit(call, std::move(transaction));
+    if (!commit.ok()) co_return commit.refusal;
+  }
+}
+
+template <typename Request>
+Task<CallResult> LogGroups::BeginIfNew(const LogCall* call, const Request* request) {
+  if (!StoresBaselines()) co_return CallResult();
+  const LogPartition partition{call->collection,
+                               kv::LogPartitionKey(request->stream(), request->partition())};
+  storage::v1::LogRead read = LogRanges::NewRead(storage::v1::LogRead::KIND_HEAD, partition);
+  read.set_group(request->group());
+  const LogAnswer rows = co_await ranges_->Read(call->collection, std::move(read), call->deadline);
+  if (!rows.ok()) co_return ToCallResult(rows.range, *router_);
+  if (rows.result.baseline_successor() != 0) co_return CallResult();
+  co_return co_await Begin(*call, request->stream(), request->group());
+}
+
+Task<CallResult> LogGroups::SetBaseline(const LogCall* call,
+                                        const log::v1::SetPositionRequest* request) {
+  const RangeAnswer allowed =
+      co_await version_->Require(range::kLogBaselinesVersion, call->deadline);
+  if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
+  Transaction transaction;
+  TxnOperation& set = *transaction.add_operations();
+  set = GroupOperation(TxnOperation::KIND_SET, KeyOf(*call, *request, LogRow::kBaseline));
+  set.set_value(kv::EncodeLogOffset(request->baseline()));
+  const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));
+  if (!commit.ok()) co_return commit.refusal;
+  log::v1::SetPositionResponse response;
+  response.set_success(true);
+  response.set_version(commit->version());
+  co_return OkResult(response);
+}
 
 Task<CallResult> LogGroups::SetPosition(OpenCall open) {
   log::v1::SetPositionRequest request;
   const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
   if (!call.ok()) co_return call.refusal;
+  if (request.has_baseline()) co_return co_await SetBaseline(&*call, &request);
+  // A claim, or an earlier position, has begun the group.
+  if (request.next_offset() != 0 && request.claim() == 0 && request.expected_offset() == 0) {
+    const CallResult begun = co_await BeginIfNew(&*call, &request);
+    if (begun.code != absl::StatusCode::kOk) co_return begun;
+  }
   txn::v1::LogPosition position;
   position.set_stream(request.stream());
   position.set_partition(request.partition());
@@ -105,6 +196,8 @@ Task<CallResult> LogGroups::Claim(OpenCall open) {
   log::v1::ClaimRequest request;
   const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
   if (!call.ok()) co_return call.refusal;
+  const CallResult begun = co_await BeginIfNew(&*call, &request);
+  if (begun.code != absl::StatusCode::kOk) co_return begun;
   const std::string key = KeyOf(*call, request, LogRow::kClaim);
   const uint64_t lease_id = request.lease_id();
   Transaction transaction;

@@ -1,4 +1,5 @@
-// Serves the calls that change groups of readers. Each is one transaction [T-8].
+// Serves the calls that change groups of readers. Each is one transaction [T-8], and a group's
+// first one follows that of its baselines [C-59].
 //
 // A claim and a membership are rows with a client lease [T-25], so they end with it. The number of
 // a claim is the version of its row. The class is not thread-safe.
@@ -16,6 +17,7 @@
 #include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/services/logs/log_ranges.h"
 #include "server/front/services/logs/log_requests.h"
 
 namespace rasputin::server {
@@ -34,9 +36,13 @@ class LogGroups : public FrontPart {
   };
   using Changes = std::map<uint32_t, Change>;
 
-  LogGroups(const FrontContext& context, Items* items, Coordinator* coordinator,
+  LogGroups(const FrontContext& context, Items* items, LogRanges* ranges, Coordinator* coordinator,
             LeaseRanges* leases)
-      : FrontPart(context), items_(items), coordinator_(coordinator), leases_(leases) {}
+      : FrontPart(context),
+        items_(items),
+        ranges_(ranges),
+        coordinator_(coordinator),
+        leases_(leases) {}
 
   Task<CallResult> SetPosition(OpenCall open);
   Task<CallResult> Join(OpenCall open);
@@ -48,13 +54,24 @@ class LogGroups : public FrontPart {
       const LogCall& call, const log::v1::PollRequest& member, const Changes& changes,
       const std::map<uint32_t, std::string>& suspicions);
 
+  // Returns whether the cluster version allows baselines.
+  bool StoresBaselines() const;
+  // [C-59] Gives the group a baseline in each partition that lacks one. It needs that version, and
+  // uses only the collection, options and deadline of `call`.
+  Task<CallResult> Begin(LogCall call, std::string stream, std::string group);
+
  private:
+  // Begins the group unless it has a baseline in the partition of the request.
+  template <typename Request>
+  Task<CallResult> BeginIfNew(const LogCall* call, const Request* request);
+  Task<CallResult> SetBaseline(const LogCall* call, const log::v1::SetPositionRequest* request);
   Task<RefusalOr<txn::v1::CommitResponse>> Commit(LogCall call,
                                                   storage::v1::Transaction transaction);
   // The result has no body.
   Task<CallResult> CommitSilently(LogCall call, storage::v1::Transaction transaction);
 
   Items* const items_;
+  LogRanges* const ranges_;
   Coordinator* const coordinator_;
   LeaseRanges* const leases_;
 };

@@ -196,6 +196,10 @@ class MemberPoll : FrontContext {
       const std::optional<uint32_t> share = ShareIn(group);
       is_member = share.has_value();
       if (!is_member) continue;
+      if (!group.HasBaselines(partitions_) && uses_.groups->StoresBaselines()) {
+        co_await Require(uses_.groups->Begin(call_, request_.stream(), request_.group()));
+        continue;
+      }
       const std::vector<uint32_t> own = OwnPartitions(group);
       const LogGroups::Changes changes = ChangesFor(group, own, *share);
       if (changes.empty() || ++rounds > kClaimRoundsMax) {
@@ -462,7 +466,7 @@ class MemberPoll : FrontContext {
     const log::v1::Partition& bounds = rows.bounds;
     const uint64_t end = bounds.end_offset();
     const bool skips = SkipsTrimmed(rows);
-    const uint64_t from = skips ? rows.next() : rows.position;
+    const uint64_t from = skips ? rows.next() : rows.owed().value_or(0);
     Backlog backlog;
     backlog.progress.set_partition(partition);
     backlog.progress.set_claim(rows.claim);
@@ -483,9 +487,11 @@ class MemberPoll : FrontContext {
     return rows.next() < rows.bounds.end_offset() &&
            (rows.position == rows.next() || SkipsTrimmed(rows));
   }
+  // [C-60]
   bool SkipsTrimmed(const Group::Partition& rows) const {
-    return rows.position <= rows.bounds.end_offset() &&
-           (rows.position == 0 || request_.skip_trimmed());
+    if (rows.position > rows.bounds.end_offset()) return false;
+    if (request_.skip_trimmed()) return true;
+    return rows.position == 0 && rows.next() <= rows.baseline.value_or(kv::kLogTailOffset);
   }
   bool Isolates() const { return !call_.options.no_record_isolation(); }
   // Without isolation a stored row counts as settled, so the next balance removes it.

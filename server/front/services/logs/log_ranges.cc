@@ -51,40 +51,50 @@ LogAnswer Decode(RangeAnswer range) {
   return answer;
 }
 
-void AddGroupPage(const log::v1::DescribeResponse& page, const storage::v1::LogResult& result,
-                  LogGroupRows* rows) {
-  for (const auto& one : page.partitions()) rows->partitions[one.partition()].bounds = one;
-  for (const auto& one : page.positions())
-    rows->partitions[one.partition()].position = one.next_offset();
-  for (const auto& one : page.claims()) {
-    rows->partitions[one.partition()].claim = one.number();
-    rows->partitions[one.partition()].lease_id = one.lease_id();
-  }
-  for (const auto& one : page.members()) rows->members.push_back(one.lease_id());
-  for (const auto& one : result.suspicions())
-    rows->partitions[one.partition()].suspicion = one.suspicion();
-  for (const std::string& name : result.names()) {
-    const std::optional<kv::LogKeyParts> key = kv::ParseLogKey(name);
-    if (key.has_value() && key->row != kv::LogRow::kHead && key->row != kv::LogRow::kMember)
-      ++rows->partitions[key->partition].resting_rows;
-  }
-  rows->floor = std::min(rows->floor, result.floor());
-}
-
 }  // namespace
 
-CallResult RefuseOffset(uint64_t offset, const LogHead& head) {
+void LogGroupRows::Add(const log::v1::DescribeResponse& page,
+                       const storage::v1::LogResult& result) {
+  for (const auto& one : page.partitions()) partitions[one.partition()].bounds = one;
+  for (const auto& one : page.positions()) partitions[one.partition()].position = one.next_offset();
+  for (const auto& one : page.baselines()) partitions[one.partition()].baseline = one.offset();
+  for (const auto& one : page.claims()) {
+    partitions[one.partition()].claim = one.number();
+    partitions[one.partition()].lease_id = one.lease_id();
+  }
+  for (const auto& one : page.members()) members.push_back(one.lease_id());
+  for (const auto& one : result.suspicions())
+    partitions[one.partition()].suspicion = one.suspicion();
+  for (const std::string& name : result.names()) {
+    const kv::LogKeyParts key = kv::ParseLogKey(name).value_or(kv::LogKeyParts());
+    if (key.row == kv::LogRow::kPosition || key.row == kv::LogRow::kClaim ||
+        key.row == kv::LogRow::kSuspicion) {
+      ++partitions[key.partition].resting_rows;
+    }
+  }
+  floor = std::min(floor, result.floor());
+}
+
+bool LogGroupRows::HasBaselines(uint32_t count) const {
+  return partitions.size() == count &&
+         std::all_of(partitions.begin(), partitions.end(),
+                     [](const auto& one) { return one.second.baseline.has_value(); });
+}
+
+CallResult RefuseOffset(uint64_t offset, const LogHead& head, std::optional<uint32_t> partition) {
   rasputin::v1::ErrorDetail detail;
   detail.set_reason(rasputin::v1::ERROR_REASON_OFFSET_OUT_OF_RANGE);
   detail.set_oldest_offset(head.oldest().offset());
   detail.set_end_offset(head.end().offset());
   google::rpc::Status status;
   status.set_code(static_cast<int>(absl::StatusCode::kOutOfRange));
+  std::string place = absl::StrCat("offset ", offset);
+  if (partition.has_value()) absl::StrAppend(&place, " of partition ", *partition);
   status.set_message(
       offset < detail.oldest_offset()
-          ? absl::StrCat("offset ", offset, " is trimmed; the oldest is ", detail.oldest_offset(),
+          ? absl::StrCat(place, " is trimmed; the oldest is ", detail.oldest_offset(),
                          ": read from there, or let the read skip trimmed records")
-          : absl::StrCat("offset ", offset, " lies beyond the end, which is ", detail.end_offset(),
+          : absl::StrCat(place, " lies beyond the end, which is ", detail.end_offset(),
                          ": check the stream and the partition"));
   CHECK(status.add_details()->PackFrom(detail));
   return {absl::StatusCode::kOutOfRange, status.message(), {}, status.SerializeAsString()};
@@ -147,7 +157,7 @@ Task<AnswerOr<LogGroupRows>> LogRanges::ReadGroup(LogPartition first, uint32_t e
     answer.range.response.body = std::move(answer.response);
     const auto page = DecodeAnswer<log::v1::DescribeResponse>(std::move(answer.range));
     if (!page.ok()) co_return page;
-    AddGroupPage(*page, answer.result, &rows);
+    rows.Add(*page, answer.result);
     read.set_key(answer.result.resume_key());
   } while (!read.key().empty());
   co_return std::move(rows);

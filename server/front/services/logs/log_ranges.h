@@ -39,6 +39,8 @@ struct LogGroupRows {
   struct Partition {
     // Returns the offset of the oldest record that the group has not read, or at least the end.
     uint64_t next() const { return std::max(position, bounds.oldest_offset()); }
+    // [C-60] Returns the first offset that the group must not skip, or nullopt if it is owed none.
+    std::optional<uint64_t> owed() const { return position != 0 ? position : baseline; }
     // Returns whether position, claim and suspicion are all older than `resting_before_ms`.
     bool rests() const {
       return resting_rows >= (position != 0 ? 1 : 0) + (claim != 0 ? 1 : 0) + (suspicion ? 1 : 0);
@@ -46,19 +48,27 @@ struct LogGroupRows {
 
     log::v1::Partition bounds;
     uint64_t position = 0;
+    std::optional<uint64_t> baseline;
     uint64_t claim = 0;  // Both are 0 if the partition is free.
     uint64_t lease_id = 0;
     std::optional<storage::v1::LogSuspicion> suspicion;
     int resting_rows = 0;
   };
 
+  // Takes in one page of a description.
+  void Add(const log::v1::DescribeResponse& page, const storage::v1::LogResult& result);
+  // Returns whether each of so many partitions has a baseline.
+  bool HasBaselines(uint32_t count) const;
+
   std::map<uint32_t, Partition> partitions;  // Those without rows are left out.
   std::vector<uint64_t> members;             // These leases ascend. They come with partition 0.
   uint64_t floor = ~uint64_t{0};             // The rows include every change up to this version.
 };
 
-// Returns OUT_OF_RANGE for an offset that lies outside the bounds of `head`.
-CallResult RefuseOffset(uint64_t offset, const storage::v1::LogHead& head);
+// Returns OUT_OF_RANGE for an offset that lies outside the bounds of `head`. The message names
+// `partition`, if that is given.
+CallResult RefuseOffset(uint64_t offset, const storage::v1::LogHead& head,
+                        std::optional<uint32_t> partition = std::nullopt);
 
 class LogRanges : public FrontPart {
  public:

@@ -5,216 +5,271 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <list>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "kv/format/wire.h"
-#include "kv/history/history_start.h"
 #include "kv/log/log_keys.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/history/holds.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/wait_tally.h"
+#include "server/front/services/logs/log_lanes.h"
 #include "server/front/services/logs/log_requests.h"
 
 namespace rasputin::server {
+namespace {
 
 using log::v1::ReadResponse;
-using storage::v1::LogHead;
-using storage::v1::LogRead;
+
+// A call has at most so many pages under way. All but the first ask for this part of the size.
+constexpr uint32_t kLogPagesAtOnce = 8;
+// So many partitions count as one more read against the node's limit.
+constexpr size_t kLanesPerRead = 16;
+// The idle partitions of a call are read about so often in each idle period, all together.
+constexpr size_t kIdleReadsPerPeriod = 8;
+
+}  // namespace
 
 // Serves one call, and stands in the list of readers for as long as it lives.
 class LogReaders::Reader : FrontContext {
  public:
-  // Responses carry `history`. Its version is that of the client's offset, or 0.
+  // Responses carry `history`. Its version is that of the client's offsets, or 0.
   Reader(LogReaders* all, const LogCall& call, log::v1::ReadRequest request, HistoryName history)
       : FrontContext(*all),
         all_(all),
         id_(call.id),
-        deadline_(call.deadline),
-        partition_{call.collection, kv::LogPartitionKey(request.stream(), request.partition())},
+        collection_(call.collection),
         request_(std::move(request)),
-        history_(std::move(history)) {
+        history_(std::move(history)),
+        lanes_(*all, all->ranges_, call, &request_, history_.version),
+        left_(request_.limit() == 0 ? kv::kLogTailOffset : request_.limit()) {
     all_->readers_[id_] = this;
+    all_->load_ += Load();
     counters_->logs.reads_open = all_->readers_.size();
   }
   ~Reader() {
     all_->readers_.erase(id_);
+    all_->load_ -= Load();
     counters_->logs.reads_open = all_->readers_.size();
   }
 
   Task<CallResult> Run() {
-    const RefusalOr<uint64_t> start = co_await FindStart();
-    if (!start.ok()) co_return start.refusal;
-    // The first response names the end at which the call stops, even if a search has seen a later
-    // one.
-    end_ = std::min(end_, until_);
-    next_ = *start;
-    if (request_.limit() != 0) until_ = next_ + std::min(request_.limit(), until_ - next_);
-    Send(absl::Cord());
-    while (next_ < until_) {
-      if (held_) co_await calls_->AwaitResume(id_);
-      held_ = false;
-      // The wait stands here, because the frames of the steps below are large, and readers many.
-      if (next_ >= end_) {
-        const RangeAnswer change = co_await AwaitAppend();
-        if (!change.ok() && !IsNotExecuted(change.outcome()))
-          co_return ToCallResult(change, *router_);
+    failure_ = co_await lanes_.FindStarts();
+    if (HasFailed()) co_return failure_;
+    SendFirst();
+    Schedule(0, lanes_.size());
+    while (left_ > 0 && !HasFailed()) {
+      if (!request_.follow() && due_.empty() && fetches_.empty()) break;
+      if (held_) {
+        co_await calls_->AwaitResume(id_);
+        held_ = false;
+        continue;
       }
-      const CallResult sent = co_await SendNext();
-      if (sent.code != absl::StatusCode::kOk) co_return sent;
+      BeginFetches();
+      if (const auto fetch = NextFetched(); fetch != fetches_.end()) {
+        Deliver(fetch);
+        continue;
+      }
+      // Several partitions are read too rarely to give an idle client its responses.
+      const Instant idle_at = lanes_.size() > 1 && fetches_.empty()
+                                  ? sent_at_ + options_->logs.idle_period
+                                  : Instant::max();
+      const bool has_news = co_await news_.Wait(idle_at);
+      if (!has_news) Send(lanes_[0], absl::Cord());
     }
-    co_return CallResult();
+    co_return failure_;
   }
 
   WaitTally::Entry DescribeWait(Instant now) const {
-    WaitTally::Entry wait{admin::v1::WAITER_LOG_READER, "new records", partition_.collection};
+    WaitTally::Entry wait{admin::v1::WAITER_LOG_READER, "new records", collection_};
     if (held_ && now - sent_at_ > std::chrono::seconds(1)) {
       wait.waits_for = "its client to read what was sent";
       wait.waited = now - sent_at_;
     } else {
-      if (next_ < end_) wait.waits_for = "the next page of records";
+      if (!fetches_.empty() && fetches_.front().lane->has_records())
+        wait.waits_for = "the next page of records";
       wait.idle = true;
     }
     return wait;
   }
 
  private:
-  // Returns the offset of the first record, and sets `until_`.
-  Task<RefusalOr<uint64_t>> FindStart() {
-    LogRead read = LogRanges::NewRead(LogRead::KIND_HEAD, partition_);
-    read.set_group(request_.from_group());
-    read.set_at(request_.at());
-    read.set_staleness_max_ms(request_.staleness_max_ms());
-    read.set_at_least_version(request_.at_least_version());
-    while (true) {
-      const RefusalOr<LogAnswer> answer = co_await Ask(read);
-      if (!answer.ok()) co_return answer.refusal;
-      const LogHead& head = answer->result.head();
-      const uint64_t oldest = head.oldest().offset();
-      const uint64_t end = head.end().offset();
-      const bool is_stale = read.staleness_max_ms() != 0;
-      until_ = request_.follow() ? kv::kLogTailOffset : end;
-      if (request_.has_from_time_ms()) {
-        LogRead find = LogRanges::NewRead(LogRead::KIND_FIND, partition_, oldest, end);
-        find.set_time_ms(request_.from_time_ms());
-        // A replica that lags behind this head would take its missing records for trimmed ones.
-        if (is_stale) find.set_at(floor_);
-        const RefusalOr<LogAnswer> first = co_await Ask(std::move(find));
-        if (!first.ok()) co_return first.refusal;
-        co_return first->result.found().offset();
+  using Lane = LogLanes::Lane;
+  struct Fetch {
+    explicit Fetch(Lane* of) : lane(of) {}
+
+    Lane* const lane;
+    bool has_begun = false;
+    std::optional<RefusalOr<LogAnswer>> page;
+  };
+  using Fetches = std::list<Fetch>;
+
+  size_t Load() const { return 1 + lanes_.size() / kLanesPerRead; }
+  bool HasFailed() const { return failure_.code != absl::StatusCode::kOk; }
+  void Fail(CallResult failure) {
+    if (!HasFailed()) failure_ = std::move(failure);
+    news_.NotifyAll();
+  }
+
+  // Queues or watches the lanes [first, end). Neighbours that were never used share one watch.
+  void Schedule(size_t first, size_t end) {
+    while (first < end) {
+      Lane& lane = lanes_[first];
+      size_t behind = first + 1;
+      if (lane.has_records()) {
+        due_.push_back(&lane);
+      } else if (request_.follow()) {
+        while (lane.end == 0 && behind < end && lanes_[behind].end == 0) ++behind;
+        tasks_.Spawn(behind == first + 1 ? Watch(&lane) : WatchUnused(first, behind));
       }
-      uint64_t offset = request_.from_end() ? end : oldest;
-      if (request_.has_from_offset()) offset = request_.from_offset();
-      if (const uint64_t position = answer->result.next_offset(); position != 0) offset = position;
-      if (offset > end && is_stale) {  // The client may come from a replica that was further.
-        read.clear_staleness_max_ms();
-        continue;
-      }
-      if (offset > end || (offset < oldest && !request_.skip_trimmed()))
-        co_return RefuseOffset(offset, head);
-      co_return std::max(offset, oldest);
+      first = behind;
     }
   }
 
-  Task<RangeAnswer> AwaitAppend() {
-    return all_->items_->AwaitChange(id_, partition_.collection, kv::LogHeadKey(partition_.key),
-                                     std::max<uint64_t>(floor_, 1),
-                                     now().boot + options_->logs.idle_period);
+  // The frames of the other steps are large, and idle readers many.
+  Task<> Watch(Lane* lane) {
+    const RangeAnswer change =
+        co_await all_->items_->AwaitChange(id_, collection_, lanes_.HeadKey(*lane),
+                                           std::max<uint64_t>(lane->floor, 1), NextIdleRead());
+    if (!change.ok() && !IsNotExecuted(change.outcome()))
+      co_return Fail(ToCallResult(change, *router_));
+    due_.push_back(lane);
+    news_.NotifyAll();
   }
 
-  // Sends the batches at `next_`, and moves that behind them. Without any, it sends a response only
-  // if it has skipped trimmed records, or if an idle client is due one.
-  Task<CallResult> SendNext() {
-    RefusalOr<LogAnswer> page = co_await NextPage();
-    if (!page.ok()) co_return page.refusal;
-    if (!page->response.empty()) {
-      counters_->logs.records_read += page->result.next_offset() - next_;
+  Task<> WatchUnused(size_t first, size_t end) {
+    const RefusalOr<size_t> middle = co_await lanes_.AwaitUse(first, end, NextIdleRead());
+    if (!middle.ok()) co_return Fail(middle.refusal);
+    Schedule(first, *middle);
+    Schedule(*middle, end);
+    news_.NotifyAll();
+  }
+
+  Instant NextIdleRead() const {
+    const auto periods = static_cast<int64_t>(1 + lanes_.size() / kIdleReadsPerPeriod);
+    return now().boot + periods * options_->logs.idle_period;
+  }
+
+  void BeginFetches() {
+    for (; !due_.empty() && fetches_.size() < kLogPagesAtOnce; due_.pop_front())
+      fetches_.emplace_back(due_.front());
+    uint64_t size_bytes = options_->logs.page_bytes;
+    for (Fetch& fetch : fetches_) {
+      if (!std::exchange(fetch.has_begun, true)) tasks_.Spawn(Fill(&fetch, size_bytes));
+      size_bytes = options_->logs.page_bytes / kLogPagesAtOnce;
+    }
+  }
+
+  Task<> Fill(Fetch* fetch, uint64_t size_bytes) {
+    RefusalOr<LogAnswer> page = co_await lanes_.NextPage(fetch->lane, left_, size_bytes);
+    fetch->page.emplace(std::move(page));
+    news_.NotifyAll();
+  }
+
+  // Without `follow`, the partitions come one after another.
+  Fetches::iterator NextFetched() {
+    for (auto fetch = fetches_.begin(); fetch != fetches_.end(); ++fetch) {
+      if (fetch->page.has_value()) return fetch;
+      if (!request_.follow()) break;
+    }
+    return fetches_.end();
+  }
+
+  // With `follow`, the partition then waits behind the others.
+  void Deliver(Fetches::iterator fetch) {
+    Lane& lane = *fetch->lane;
+    RefusalOr<LogAnswer>& page = *fetch->page;
+    if (!page.ok()) return Fail(std::move(page.refusal));
+    if (page->response.empty()) {
+      PassEmptyPage(&lane, page->result.head());
+    } else if (const uint64_t count = page->result.next_offset() - lane.next; count <= left_) {
+      counters_->logs.records_read += count;
       counters_->logs.bytes_read += page->response.size();
-      next_ = page->result.next_offset();
-      end_ = std::max(end_, next_);
-      Send(std::move(page->response));
-      co_return CallResult();
+      lane.skips_before = 0;
+      Advance(&lane, count, std::move(page->response));
+    }  // Otherwise other partitions have used up a part of the limit, and the page is read again.
+    if (left_ == 0 || HasFailed()) return;
+    fetches_.erase(fetch);
+    if (request_.follow()) {
+      Schedule(lanes_.IndexOf(lane), lanes_.IndexOf(lane) + 1);
+    } else if (lane.has_records()) {
+      fetches_.emplace_front(&lane);
     }
-    // The leader has no record at the next offset, and the newest head says why.
-    if (!page->result.has_head()) {
-      page = co_await Ask(LogRanges::NewRead(LogRead::KIND_HEAD, partition_));
-      if (!page.ok()) co_return page.refusal;
+  }
+
+  // The leader has no record at the next offset, and the newest head says why. A response is sent
+  // only if trimmed records are skipped, or if an idle client is due one.
+  void PassEmptyPage(Lane* lane, const storage::v1::LogHead& head) {
+    if (const uint64_t kept = std::min(head.oldest().offset(), lane->until); lane->next < kept) {
+      if (!request_.skip_trimmed() && kept > lane->skips_before)
+        return Fail(lanes_.Refuse(*lane, std::max(lane->next, lane->skips_before), head));
+      return Advance(lane, std::min(kept - lane->next, left_), absl::Cord());
     }
-    const LogHead& head = page->result.head();
-    const bool skips = next_ < head.oldest().offset();
-    if (skips) {
-      if (!request_.skip_trimmed()) co_return RefuseOffset(next_, head);
-      next_ = std::min(head.oldest().offset(), until_);
-    } else if (next_ < end_) {
-      co_return RefuseCall(
+    if (lane->next < lane->end) {
+      return Fail(RefuseCall(
           absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
-          absl::StrCat("the record at offset ", next_,
+          absl::StrCat("the record at offset ", lane->next, " of partition ", lane->partition,
                        " is missing although it was not trimmed, as may happen after a forced "
-                       "recovery: read from a later offset, or restore a backup"));
+                       "recovery: read from a later offset, or restore a backup")));
     }
-    if (skips || now().boot - sent_at_ >= options_->logs.idle_period / 2) Send(absl::Cord());
-    co_return CallResult();
+    if (now().boot - sent_at_ >= options_->logs.idle_period / 2) Send(*lane, absl::Cord());
   }
 
-  // Any replica may supply records that are known to exist. Only the leader's page may be empty.
-  Task<RefusalOr<LogAnswer>> NextPage() {
-    LogRead read = LogRanges::NewRead(LogRead::KIND_PAGE, partition_, next_, until_);
-    read.set_size_bytes(options_->logs.page_bytes);
-    read.set_with_trimmed(request_.at() != 0 && !request_.follow());
-    if (next_ < end_) {
-      read.set_any_state(true);
-      RefusalOr<LogAnswer> page = co_await Ask(read);
-      if (!page.ok() || !page->response.empty()) co_return std::move(page);
-      read.set_any_state(false);
-    }
-    co_return co_await Ask(std::move(read));
+  void Advance(Lane* lane, uint64_t count, absl::Cord batches) {
+    left_ -= count;
+    lane->next += count;
+    lane->end = std::max(lane->end, lane->next);
+    Send(*lane, std::move(batches));
   }
 
-  // Learns from the head that an answer may have. It refuses the answer if the head's range has
-  // begun a new history meanwhile [T-40].
-  Task<RefusalOr<LogAnswer>> Ask(LogRead read) {
-    LogAnswer answer =
-        co_await all_->ranges_->Read(partition_.collection, std::move(read), deadline_);
-    if (!answer.ok()) co_return ToCallResult(answer.range, *router_);
-    if (const storage::v1::LogResult& result = answer.result; result.has_head()) {
-      const auto start = kv::HistoryStart::Of(result.start_cause(), result.start_version());
-      if (history_.version != 0 && start.Disowns(history_.version))
-        co_return RefuseOtherHistory(start.Refuse(history_.version, 0).message);
-      // Not the highest time counts, which a fast clock could put beyond a later recovery.
-      history_.version = std::max(result.read_at(), result.floor());
-      end_ = std::max(end_, result.head().end().offset());
-      floor_ = std::max(floor_, result.floor());
+  void SendFirst() {
+    if (!request_.all_partitions()) return Send(lanes_[0], absl::Cord());
+    ReadResponse first;
+    for (size_t i = 0; i < lanes_.size(); ++i) {
+      log::v1::Place* place = first.add_places();
+      place->set_partition(lanes_[i].partition);
+      place->set_next_offset(lanes_[i].next);
+      place->set_end_offset(lanes_[i].end);
     }
-    co_return std::move(answer);
+    // The other fields describe a partition, as in every response.
+    Send(lanes_[0], absl::Cord(first.SerializeAsString()));
   }
 
-  void Send(absl::Cord batches) {
-    std::string offsets;
-    kv::AppendNumberField(ReadResponse::kNextOffsetFieldNumber, next_, &offsets);
-    kv::AppendNumberField(ReadResponse::kEndOffsetFieldNumber, end_, &offsets);
+  void Send(const Lane& lane, absl::Cord response) {
+    std::string fields;
+    kv::AppendNumberField(ReadResponse::kNextOffsetFieldNumber, lane.next, &fields);
+    kv::AppendNumberField(ReadResponse::kEndOffsetFieldNumber, lane.end, &fields);
+    if (request_.all_partitions())
+      kv::AppendNumberField(ReadResponse::kPartitionFieldNumber, lane.partition, &fields);
+    history_.version = lanes_.OldestVersion();
     if (const std::string history = history_.ToString(); !history.empty()) {
-      kv::AppendBytesField(ReadResponse::kHistoryFieldNumber, history, &offsets);
+      kv::AppendBytesField(ReadResponse::kHistoryFieldNumber, history, &fields);
     }
-    batches.Append(offsets);
+    response.Append(fields);
     sent_at_ = now().boot;
-    held_ = !calls_->Page(id_, std::move(batches));
+    held_ = !calls_->Page(id_, std::move(response));
   }
 
   LogReaders* const all_;
   const CallId id_;
-  const Instant deadline_;
-  const LogPartition partition_;
+  const uint64_t collection_;
   const log::v1::ReadRequest request_;
-  HistoryName history_;  // The offsets were valid at its version.
-  uint64_t next_ = 0;
-  uint64_t until_ = 0;  // The call ends at this offset.
-  uint64_t end_ = 0;    // The partition has reached this offset.
-  uint64_t floor_ = 0;  // It had got no further at this version.
+  HistoryName history_;
+  LogLanes lanes_;
+  uint64_t left_;  // The call ends after so many more offsets.
+  // A lane that is not finished is in one of these lists, or is watched.
+  std::list<Lane*> due_;
+  Fetches fetches_;
+  CallResult failure_;
   Instant sent_at_;
   bool held_ = false;  // The client has not yet taken what was sent.
+  Condition news_{scheduler_};
+  TaskGroup tasks_{scheduler_};
 };
 
 Task<CallResult> LogReaders::Read(OpenCall open) {
@@ -225,10 +280,12 @@ Task<CallResult> LogReaders::Read(OpenCall open) {
   if (!origin.ok()) co_return RefuseInvalid(origin.status());
   HistoryName history = holds_->NameOf(call->collection);
   if (const auto why = origin->WhyForeignTo(history)) co_return RefuseOtherHistory(*why);
+  if (const absl::Status places = CheckLogPlaces(request, call->options.partitions()); !places.ok())
+    co_return RefuseInvalid(places);
   const absl::Status in_past =
       holds_->CheckNotAhead(now(), std::max(request.at(), request.at_least_version()));
   if (!in_past.ok()) co_return RefuseChecked(in_past);
-  if (readers_.size() >= options_->logs.reads_max) {
+  if (load_ >= options_->logs.reads_max) {
     co_return RefuseCall(absl::StatusCode::kResourceExhausted,
                          rasputin::v1::ERROR_REASON_OVERLOADED,
                          absl::StrCat("this node serves ", readers_.size(),

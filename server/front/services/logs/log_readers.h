@@ -1,12 +1,12 @@
-// Serves LogService.Read: finds where a read begins, and then sends page after page.
+// Serves LogService.Read: decides which partition's page comes next, and sends it [C-62].
 //
-// The head says which offsets exist, and so makes the read linearizable. Records never change, so
-// any replica that has them may supply them. A call has one request under way, and none while its
-// client takes nothing. The class is not thread-safe.
+// log_lanes.h finds the starts and the pages. A call has one page under way for each partition, a
+// few in all, and asks for none while its client takes nothing. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_READERS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_LOGS_LOG_READERS_H_
 
+#include <cstddef>
 #include <map>
 
 #include "server/front/calls/items.h"
@@ -33,6 +33,7 @@ class LogReaders : public FrontPart {
   LogRanges* const ranges_;
   const Holds* const holds_;
   std::map<CallId, const Reader*> readers_;
+  size_t load_ = 0;  // A read of many partitions counts as several.
 };
 
 }  // namespace rasputin::server

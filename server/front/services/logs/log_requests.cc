@@ -32,6 +32,20 @@ absl::Status CheckLease(uint64_t lease_id) {
   return Require(lease_id != 0, "lease_id is 0: get a client lease from LeaseService.Grant");
 }
 
+absl::Status CheckAllPartitions(const log::v1::ReadRequest& read, uint32_t partitions) {
+  if (!read.all_partitions())
+    return Require(read.places().empty(), "places resume a read of all: set all_partitions");
+  if (read.has_from_offset() && partitions > 1) {
+    return absl::InvalidArgumentError(absl::StrCat("an offset belongs to one partition, and the ",
+                                                   "stream has ", partitions, ": name one"));
+  }
+  return FirstError({
+      Require(read.partition() == 0, "give either partition or all_partitions"),
+      Require(read.places().empty() || read.start_case() == log::v1::ReadRequest::START_NOT_SET,
+              "places say where the read goes on: give no other start"),
+  });
+}
+
 }  // namespace
 
 absl::Status CheckLogRequest(const log::v1::ReadRequest& read, uint32_t partitions) {
@@ -39,11 +53,20 @@ absl::Status CheckLogRequest(const log::v1::ReadRequest& read, uint32_t partitio
       (read.at() != 0) + (read.staleness_max_ms() != 0) + (read.at_least_version() != 0);
   return FirstError({
       CheckPlace(read, partitions),
+      CheckAllPartitions(read, partitions),
       read.has_from_group() ? CheckGroupName(read.from_group()) : absl::OkStatus(),
       Require(read.has_from_end() == read.from_end(), "from_end is false: leave it out instead"),
       Require(states <= 1, "give only one of at, staleness_max_ms and at_least_version"),
       Require(read.at() == 0 || !read.follow(), "give either at or follow"),
   });
+}
+
+absl::Status CheckLogPlaces(const log::v1::ReadRequest& read, uint32_t partitions) {
+  bool is_complete = static_cast<uint32_t>(read.places_size()) == partitions;
+  for (int i = 0; i < read.places_size(); ++i)
+    is_complete &= read.places(i).partition() == static_cast<uint32_t>(i);
+  return Require(read.places().empty() || is_complete,
+                 "places must name each partition in order: pass those of the first response");
 }
 
 absl::Status CheckLogRequest(const log::v1::TrimRequest& trim, uint32_t partitions) {
@@ -71,7 +94,15 @@ absl::Status CheckLogRequest(const log::v1::ListRequest& list, uint32_t /*partit
 }
 
 absl::Status CheckLogRequest(const log::v1::SetPositionRequest& set, uint32_t partitions) {
-  return FirstError({CheckPlace(set, partitions), CheckGroupName(set.group())});
+  const bool has_position = set.next_offset() != 0 || set.claim() != 0 || set.has_expected_offset();
+  return FirstError({
+      CheckPlace(set, partitions),
+      CheckGroupName(set.group()),
+      Require(!set.has_baseline() || !has_position,
+              "a baseline comes alone: leave out next_offset, claim and expected_offset"),
+      Require(set.baseline() <= kLogOffsetMax,
+              absl::StrCat("baseline is ", set.baseline(), "; the limit is ", kLogOffsetMax)),
+  });
 }
 
 absl::Status CheckLogRequest(const log::v1::JoinRequest& join, uint32_t /*partitions*/) {

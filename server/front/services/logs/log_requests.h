@@ -42,12 +42,17 @@ absl::Status CheckLogRequest(const log::v1::JoinRequest& join, uint32_t partitio
 absl::Status CheckLogRequest(const log::v1::ClaimRequest& claim, uint32_t partitions);
 absl::Status CheckLogRequest(const log::v1::ReleaseRequest& release, uint32_t partitions);
 absl::Status CheckLogRequest(const log::v1::PollRequest& poll, uint32_t partitions);
+// This follows the check of the history, since a collection that is made anew may have other
+// partitions.
+absl::Status CheckLogPlaces(const log::v1::ReadRequest& read, uint32_t partitions);
 
 // Fills `request`. The quota does not apply, so that readers can work a full collection off.
 template <typename Request>
 Task<RefusalOr<LogCall>> AcceptLogCall(Items* items, OpenCall open, Request* request) {
   // This exceeds every valid request.
-  constexpr uint64_t kBytesMax = std::is_same_v<Request, log::v1::PollRequest> ? 64 << 10 : 8 << 10;
+  constexpr bool kListsPartitions = std::is_same_v<Request, log::v1::PollRequest> ||
+                                    std::is_same_v<Request, log::v1::ReadRequest>;
+  constexpr uint64_t kBytesMax = kListsPartitions ? 64 << 10 : 8 << 10;
   if (open.request.size() > kBytesMax) {
     co_return RefuseInvalid(absl::InvalidArgumentError(
         absl::StrCat("the request has ", open.request.size(), " bytes; the limit is ", kBytesMax)));

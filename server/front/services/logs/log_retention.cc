@@ -6,6 +6,7 @@
 #include <chrono>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -30,15 +31,21 @@ constexpr int64_t kSearchesPerWork = 4;
 constexpr Duration kLagSearchTimeMax = std::chrono::seconds(1);
 // Unread records are looked at so often within their retention, even if nothing is written.
 constexpr uint64_t kLooksPerRetention = 20;
+// One visit gives baselines to at most so many groups, and waits this long for each.
+constexpr size_t kBeginsOfVisitMax = 16;
+constexpr Duration kBeginTimeMax = std::chrono::seconds(2);
+// While the cluster version allows no baselines, a range that needs some rests for so many periods.
+constexpr int kPeriodsPerVersionCheck = 10;
 
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.
 class Visit : FrontContext {
  public:
-  Visit(const FrontContext& context, const UpkeepRange* range, LogRanges* ranges,
+  Visit(const FrontContext& context, const UpkeepRange* range, LogRanges* ranges, LogGroups* groups,
         GroupMonitor* monitor, LopsidedStreams* lopsided)
       : FrontContext(context),
         range_(range),
         ranges_(ranges),
+        groups_(groups),
         monitor_(monitor),
         lopsided_(lopsided),
         findings_(range->collection) {
@@ -67,7 +74,10 @@ class Visit : FrontContext {
       TaskGroup partitions(scheduler_);
       for (const std::string& key : page.names()) partitions.Spawn(Trim({collection, key}));
       for (const storage::v1::LogLag& lag : page.lags()) partitions.Spawn(Judge(&lag));
-      for (const storage::v1::LogStandings& one : page.standings()) findings_.Add(one);
+      for (const storage::v1::LogStandings& one : page.standings()) {
+        findings_.Add(one);
+        BeginGroups(one, &partitions);
+      }
       co_await partitions.Join();
       due.set_key(page.resume_key());
     } while (!due.key().empty() && (range_->end.empty() || due.key() < range_->end));
@@ -91,6 +101,26 @@ class Visit : FrontContext {
     if (page.unread() && retention_ms != 0) {
       const uint64_t rest_ms = std::min(retention_ms / kLooksPerRetention + 1, kRestMaxMs);
       rest_ = std::min<Duration>(rest_, std::chrono::milliseconds(rest_ms));
+    }
+  }
+
+  // [C-59] A group lacks baselines if it is older than they are, or if only commits have moved it.
+  void BeginGroups(const storage::v1::LogStandings& standings, TaskGroup* tasks) {
+    for (const storage::v1::LogStandings::Group& group : standings.groups()) {
+      if (group.has_baseline() || (group.position() == 0 && !group.claimed())) continue;
+      if (!groups_->StoresBaselines()) {
+        rest_ = std::min(rest_, kPeriodsPerVersionCheck * options_->upkeep_period);
+        return;
+      }
+      rest_ = kOnePeriod;
+      const std::string stream =
+          kv::ParseLogKey(standings.partition_key()).value_or(kv::LogKeyParts()).stream;
+      if (begun_.size() >= kBeginsOfVisitMax || !begun_.emplace(stream, group.name()).second)
+        continue;
+      ++work_;
+      const LogCall call{0, now().boot + kBeginTimeMax, range_->collection.id(),
+                         range_->collection.options(), std::nullopt};
+      tasks->Spawn(groups_->Begin(call, stream, group.name()));
     }
   }
 
@@ -127,11 +157,13 @@ class Visit : FrontContext {
 
   const UpkeepRange* const range_;
   LogRanges* const ranges_;
+  LogGroups* const groups_;
   GroupMonitor* const monitor_;
   LopsidedStreams* const lopsided_;
   GroupMonitor::Findings findings_;
   RetentionLimits trims_;
   RetentionLimits warnings_;
+  std::set<std::pair<std::string, std::string>> begun_;  // It has streams with groups.
   int64_t work_ = 0;
   int64_t searches_ = 0;
   Duration rest_ = Duration::max();
@@ -140,15 +172,15 @@ class Visit : FrontContext {
 }  // namespace
 
 LogRetention::LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
-                           GroupMonitor* monitor, LopsidedStreams* lopsided)
-    : FrontPart(context), ranges_(ranges), monitor_(monitor), lopsided_(lopsided) {
+                           LogGroups* groups, GroupMonitor* monitor, LopsidedStreams* lopsided)
+    : FrontPart(context), ranges_(ranges), groups_(groups), monitor_(monitor), lopsided_(lopsided) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_LOG, std::bind_front(&LogRetention::VisitRange, this));
 }
 
 Task<Duration> LogRetention::VisitRange(UpkeepRange range) {
   const uint64_t id = range.descriptor.range_id();
   if (pausing_.contains(id)) co_return kOnePeriod;
-  Visit visit(*this, &range, ranges_, monitor_, lopsided_);
+  Visit visit(*this, &range, ranges_, groups_, monitor_, lopsided_);
   const Duration rest = co_await visit.Run();
   if (visit.work() > kWorkPerPeriod) {
     pausing_.insert(id);

@@ -362,10 +362,12 @@ class Parser {
       const uint64_t collection = LogNamed(position.collection(), position.partition());
       if (!status_.ok()) return;
       const int claim = transaction->comparisons_size();
+      const int first_write = transaction->operations_size();
       AddLogPosition(collection, position, transaction);
       numbers.resize(transaction->comparisons_size(), number++);
       keys_.emplace_back(transaction->comparisons(claim).key(), "");
-      keys_.emplace_back(transaction->operations().rbegin()->key(), "");
+      for (int i = first_write; i < transaction->operations_size(); ++i)
+        keys_.emplace_back(transaction->operations(i).key(), "");
       Require(written.insert(keys_.back().first).second,
               "two positions name the same group and partition: give only the later one");
     }
