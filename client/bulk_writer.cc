@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/exit_flush.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/status.h"
@@ -45,7 +46,10 @@ bool BreaksARule(const absl::Status& status) {
 }  // namespace
 
 BulkWriter::BulkWriter(Client* client, const BulkOptions& options)
-    : client_(client), options_(options), last_done_(Clock::now()) {
+    : guard_(std::make_unique<ThreadGuard>()),
+      client_(client),
+      options_(options),
+      last_done_(Clock::now()) {
   CHECK_GT(options_.operations_max, 0u);
   CHECK_GT(options_.under_way_max, 0u);
   for (size_t i = 0; i < options_.under_way_max; ++i) {
@@ -57,6 +61,10 @@ BulkWriter::BulkWriter(Client* client, const BulkOptions& options)
 }
 
 BulkWriter::~BulkWriter() {
+  if (guard_->IsInherited()) {
+    Abandon(&changed_, &queue_, &keys_under_way_, &broken_, &refusals_, &threads_);
+    return;
+  }
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     ending_ = true;
@@ -71,6 +79,7 @@ BulkWriter::~BulkWriter() {
 
 absl::Status BulkWriter::Add(kv::v1::BatchOperation operation, uint64_t tag) {
   CHECK(operation.has_set() || operation.has_delete_());
+  if (guard_->IsInherited()) return guard_->Check();
   const size_t bytes = operation.ByteSizeLong();
   const auto known = places_.find(KeyOfWrite(operation));
   if (known != places_.end()) {
@@ -116,6 +125,7 @@ absl::Status BulkWriter::Send() {
 }
 
 absl::Status BulkWriter::Finish() {
+  if (guard_->IsInherited()) return guard_->Check();
   if (!filling_.operations.empty()) {
     const absl::Status sent = Send();
     if (!sent.ok()) return sent;

@@ -27,6 +27,7 @@
 namespace rasputin::client {
 
 class ExitFlush;
+class ThreadGuard;
 
 struct BulkOptions {
   std::string collection;
@@ -91,6 +92,7 @@ class BulkWriter {
   bool WaitAfter(const absl::Status& status, std::chrono::steady_clock::time_point begun,
                  uint32_t failures);
 
+  const std::unique_ptr<const ThreadGuard> guard_;
   Client* const client_;
   const BulkOptions options_;
   Batch filling_;

@@ -17,6 +17,7 @@
 #include "client/internal/caller.h"
 #include "client/internal/change_calls.h"
 #include "client/internal/lasting_stream.h"
+#include "client/internal/position_watch.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/scan_stream.h"
@@ -357,6 +358,7 @@ absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest re
 
 absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest request,
                                                        type::v1::RequestId* id) {
+  for (const auto& position : request.positions()) PositionWatch::NoteGiven(position);
   if (const absl::Status within = impl_->Check(request); !within.ok()) return within;
   request.clear_request_id();
   auto& appends = *request.mutable_appends();
@@ -368,6 +370,9 @@ absl::StatusOr<txn::v1::CommitResponse> Client::Commit(txn::v1::CommitRequest re
   if (!repeats) *id = impl_->session().Begin(1, NowMs());
   *request.mutable_request_id() = *id;
   absl::StatusOr<txn::v1::CommitResponse> response = impl_->Call(plan, &TxnStub::Commit, request);
+  if (response.ok() && response->success() && !response->repeated()) {
+    for (const auto& position : request.positions()) PositionWatch::NoteCommitted(position);
+  }
   if (repeats && !response.ok()) response = StatusOfRepeat(response.status());
   if (!MayStillBeExecuted(response.status())) {
     impl_->session().Done(*id);

@@ -2,10 +2,12 @@
 // clients start gRPC. Each test runs in a child, so that it begins without gRPC.
 
 #include <gtest/gtest.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <functional>
@@ -15,6 +17,7 @@
 #include "client/admin.h"
 #include "client/bulk_writer.h"
 #include "client/client.h"
+#include "client/log_producer.h"
 #include "client/pipeline.h"
 #include "client/status.h"
 #include "client/testing/fake_server.h"
@@ -25,9 +28,11 @@ namespace {
 
 constexpr unsigned kHangSeconds = 40;
 
-void InChild(const std::function<void()>& body) {
+pid_t ForkWithoutHooks() { return static_cast<pid_t>(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)); }
+
+void InChild(const std::function<void()>& body, pid_t (*make_child)() = fork) {
   ASSERT_EQ(std::fflush(nullptr), 0);
-  const pid_t child = fork();
+  const pid_t child = make_child();
   if (child == 0) {
     alarm(kHangSeconds);
     body();
@@ -129,6 +134,38 @@ TEST_F(Fork, UsedClientsFailAtOnceInTheChildAndGoOnInTheParent) {
     EXPECT_EQ(page.rows(0).key(), "b");
     EXPECT_TRUE(SetThrough(pipeline.get(), "parent").ok());
     EXPECT_FALSE(Exists(client.get(), "child"));
+  });
+}
+
+TEST_F(Fork, AUsedClientFailsAtOnceAfterAForkWithoutHooks) {
+  InChild([&] {
+    Client client(options_);
+    ASSERT_TRUE(client.Set(SetOf("parent")).ok());
+    InChild([&] { EXPECT_TRUE(absl::IsFailedPrecondition(client.Set(SetOf("child")).status())); },
+            ForkWithoutHooks);
+  });
+}
+
+// None of them has used gRPC yet, but all have threads.
+TEST_F(Fork, InheritedSendersFailAtOnceAndCanBeDestroyed) {
+  InChild([&] {
+    Client client(options_);
+    Log log(options_);
+    Timeseries timeseries(options_);
+    LogProducerOptions options{"jobs", "work"};
+    options.divide_at_node = true;
+    auto producer = LogProducer::Open(&log, options).value();
+    auto writer = std::make_unique<BulkWriter>(&client, BulkOptions());
+    auto recorder = std::make_unique<TimeseriesRecorder>(&timeseries, RecorderOptions{"metrics"});
+    InChild([&] {
+      for (const absl::Status& status :
+           {producer->Send({}), producer->Flush(), writer->Finish(), recorder->Flush()}) {
+        EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
+      }
+      producer.reset();
+      writer.reset();
+      recorder.reset();
+    });
   });
 }
 

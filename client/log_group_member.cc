@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/position_watch.h"
 #include "client/internal/processing_timer.h"
 #include "client/lease_keeper.h"
 #include "client/status.h"
@@ -167,10 +168,17 @@ class GroupMember {
   bool HasReached(const DescribeResponse& group, std::map<uint32_t, uint64_t>* ends) const {
     std::map<uint32_t, uint64_t> next;
     for (const auto& one : group.positions()) next[one.partition()] = one.next_offset();
+    // The group is owed the records from here on, unless it has a position.
+    std::map<uint32_t, uint64_t> owed = next;
+    for (const auto& one : group.baselines()) owed.emplace(one.partition(), one.offset());
     std::set<uint32_t> unread;
     for (const log::v1::Partition& one : group.partitions()) {
       const uint64_t end = ends->emplace(one.partition(), one.end_offset()).first->second;
-      if (std::max(next[one.partition()], one.oldest_offset()) < end)
+      const auto from = owed.find(one.partition());
+      // The next poll reports such a loss.
+      const bool has_lost =
+          !options_.skip_trimmed && from != owed.end() && from->second < one.oldest_offset();
+      if (has_lost || std::max(next[one.partition()], one.oldest_offset()) < end)
         unread.insert(one.partition());
     }
     return std::none_of(group.claims().begin(), group.claims().end(), [&](const auto& claim) {
@@ -295,9 +303,15 @@ class GroupMember {
   }
 
   absl::Status Deliver(LogDelivery* delivery) {
+    const PositionWatch watch(delivery->position);
     absl::Status status = lease_.status();
     if (status.ok()) status = RunHandler(delivery);
     if (!status.ok() || delivery->committed) return status;
+    if (watch.FallsShortOf(delivery->position.next_offset())) {
+      return UnmetConditionError(
+          "a handler has gone on after the commit of its position has failed, so its records will "
+          "be delivered again: join the group anew");
+    }
     auto request = NewRequest<log::v1::SetPositionRequest>();
     request.set_partition(delivery->position.partition());
     request.set_claim(delivery->position.claim());

@@ -53,7 +53,8 @@ struct LogDelivery {
   txn::v1::LogPosition position;
   // The handler sets this if it has committed `position` itself (Transaction::SetPosition). Its
   // writes then happen exactly once. Otherwise the member sets the position after the handler, and
-  // a crash in between has the records delivered again.
+  // a crash in between has the records delivered again. If a commit with the position has failed,
+  // the member fails instead [L-16].
   bool committed = false;
   // With `isolate_failures`, so many members have ended with this one record in hand.
   uint32_t failures = 0;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/internal/either_cancellation.h"
+#include "client/internal/position_watch.h"
 #include "client/internal/processing_timer.h"
 #include "client/internal/repeat_status.h"
 #include "client/status.h"
@@ -38,7 +39,14 @@ LogMember::~LogMember() { Close().IgnoreError(); }
 absl::StatusOr<bool> LogMember::Next(Delivery* delivery, const WaitOptions& wait) {
   if (closed_) return UnmetConditionError("the member has left its group; make a new one");
   timer_.reset();
-  if (in_hand_.has_value()) *request_.add_processed() = *std::exchange(in_hand_, std::nullopt);
+  if (const auto former = std::exchange(in_hand_, std::nullopt)) {
+    if (std::exchange(position_watch_, nullptr)->FallsShortOf(former->next_offset())) {
+      // The remaining deliveries may lie behind records that must come again.
+      response_.Clear();
+    } else {
+      *request_.add_processed() = *former;
+    }
+  }
   if (std::chrono::steady_clock::now() >= polled_at_ + kPollAgainAfter) response_.Clear();
   const EitherCancellation stop(client_.cancellation(), wait.cancellation);
   const WaitOptions limit{stop.get(), std::min(wait.until, client_.options().ends_at)};
@@ -93,6 +101,7 @@ void LogMember::HandOut(Delivery* delivery) {
   position.set_claim(progress.claim());
   position.set_expected_offset(progress.expected_offset());
   position.set_next_offset(progress.next_offset());
+  position_watch_ = std::make_unique<PositionWatch>(position);
   delivery->failures = next->failures();
   timer_ = std::make_unique<ProcessingTimer>(processing_timeout_, client_.options().logger,
                                              progress.partition(), [this] { lease_->Discard(); });

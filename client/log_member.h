@@ -27,6 +27,7 @@
 
 namespace rasputin::client {
 
+class PositionWatch;
 class ProcessingTimer;
 
 struct LogMemberOptions {
@@ -63,8 +64,10 @@ class LogMember {
   LogMember(const LogMember&) = delete;
   LogMember& operator=(const LogMember&) = delete;
 
-  // Marks the former delivery as processed, and waits for the next. Returns false if `wait.until`
-  // came first, and may be called again then. OUT_OF_RANGE means that a position is trimmed.
+  // Marks the former delivery as processed, and waits for the next. If a commit or a transaction
+  // has got the former one's position, only that moves the group, so the records come again if it
+  // has failed [L-16]. Returns false if `wait.until` came first, and may be called again then.
+  // OUT_OF_RANGE means that a position is trimmed.
   absl::StatusOr<bool> Next(Delivery* delivery, const WaitOptions& wait = {});
   // Reports what was marked, and leaves the group. The last delivery is not marked, so it comes
   // again unless its position was committed. After an error, marked ones may come again too.
@@ -87,7 +90,8 @@ class LogMember {
   int next_ = 0;
   std::chrono::steady_clock::time_point polled_at_;
   std::optional<log::v1::Progress> in_hand_;
-  std::unique_ptr<ProcessingTimer> timer_;  // `lease_` must not change while it exists.
+  std::unique_ptr<PositionWatch> position_watch_;  // It belongs to `in_hand_`.
+  std::unique_ptr<ProcessingTimer> timer_;         // `lease_` must not change while it exists.
   bool closed_ = false;
 };
 

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/internal/delivery_time.h"
 #include "client/internal/exit_flush.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/status.h"
 #include "google/protobuf/io/coded_stream.h"
@@ -42,7 +43,8 @@ absl::StatusOr<std::unique_ptr<LogProducer>> LogProducer::Open(Log* log,
 }
 
 LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count)
-    : log_(log->With({options.deadline.value_or(DeliveryTimeOf(log->options()))})),
+    : guard_(std::make_unique<ThreadGuard>()),
+      log_(log->With({options.deadline.value_or(DeliveryTimeOf(log->options()))})),
       options_(std::move(options)),
       partitions_(partition_count) {
   while (senders_.size() < std::min(partition_count, kSendersMax))
@@ -54,6 +56,10 @@ LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partitio
 }
 
 LogProducer::~LogProducer() {
+  if (guard_->IsInherited()) {
+    Abandon(&has_work_, &answered_, &partitions_, &ready_, &failure_, &senders_);
+    return;
+  }
   Await();
   {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -69,6 +75,7 @@ LogProducer::~LogProducer() {
 }
 
 absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> partition) {
+  if (guard_->IsInherited()) return guard_->Check();
   const auto count = static_cast<uint32_t>(partitions_.size());
   if (partition.has_value() && options_.divide_at_node) {
     return InvalidRequestError("with divide_at_node, give the record a key and no partition");
@@ -153,6 +160,7 @@ absl::Status LogProducer::SendBatch(log::v1::AppendRequest* request) {
 }
 
 absl::Status LogProducer::Flush() {
+  if (guard_->IsInherited()) return guard_->Check();
   Await();
   const std::lock_guard<std::mutex> lock(mutex_);
   reported_ = !failure_.ok();
@@ -160,6 +168,7 @@ absl::Status LogProducer::Flush() {
 }
 
 bool LogProducer::Await(std::chrono::steady_clock::time_point until) {
+  if (guard_->IsInherited()) return true;
   std::unique_lock<std::mutex> lock(mutex_);
   std::vector<uint64_t> wanted;
   for (const Partition& partition : partitions_) wanted.push_back(partition.queued);
@@ -173,6 +182,7 @@ bool LogProducer::Await(std::chrono::steady_clock::time_point until) {
 }
 
 std::vector<log::v1::Record> LogProducer::Unconfirmed() {
+  if (guard_->IsInherited()) return {};
   std::unique_lock<std::mutex> lock(mutex_);
   std::vector<log::v1::Record> records;
   if (failure_.ok()) return records;
@@ -184,7 +194,10 @@ std::vector<log::v1::Record> LogProducer::Unconfirmed() {
   return records;
 }
 
+bool LogProducer::has_reported() const { return reported_ || guard_->IsInherited(); }
+
 uint64_t LogProducer::appended() const {
+  if (guard_->IsInherited()) return 0;
   const std::lock_guard<std::mutex> lock(mutex_);
   uint64_t sum = 0;
   for (const Partition& partition : partitions_) sum += partition.answered;

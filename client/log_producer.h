@@ -4,7 +4,8 @@
 // waits for company. A request is repeated through outages and overload until its deadline. After a
 // failure nothing more is sent, so each partition has a beginning of its records, each of them
 // once, and Unconfirmed has the rest. It owns up to eight threads. If it is still open at the end
-// of the program, it gets five seconds [L-28]. Thread-safe.
+// of the program, it gets five seconds [L-28]. In the child of a fork, it fails at once [L-4].
+// Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_LOG_PRODUCER_H_
 #define RASPUTIN_CLIENT_LOG_PRODUCER_H_
@@ -31,6 +32,7 @@
 namespace rasputin::client {
 
 class ExitFlush;
+class ThreadGuard;
 
 struct LogProducerOptions {
   std::string collection;
@@ -67,6 +69,8 @@ class LogProducer {
   // Waits as Flush does, but returns false if `until` comes first.
   bool Await(
       std::chrono::steady_clock::time_point until = std::chrono::steady_clock::time_point::max());
+  // Returns whether Send or Flush has returned a failure.
+  bool has_reported() const;
   // Returns how many records were answered.
   uint64_t appended() const;
   // After a failure, returns the queued records that are not known to be appended, in their order
@@ -88,6 +92,7 @@ class LogProducer {
   void SendBatches();
   absl::Status SendBatch(log::v1::AppendRequest* request);
 
+  const std::unique_ptr<const ThreadGuard> guard_;
   Log log_;
   const LogProducerOptions options_;
   mutable std::mutex mutex_;

@@ -46,7 +46,7 @@ class PipelineThread {
   PipelineThread(const ClientOptions& options, const PipelineOptions& window)
       : limits_(options.limits),
         window_(window.operations_max, window.bytes_max, [this] { Wake(); }),
-        dispatcher_(options, &queue_, &window_, window.cancellation),
+        dispatcher_(options, &queue_, &window_, window.cancellation, window.unordered),
         thread_(StartQuietThread("pipeline", [this] { Run(); })),
         exit_flush_(
             options.logger, "operations of a pipeline",
@@ -161,6 +161,7 @@ class Pipeline::Impl {
  private:
   void StartThread() {
     const std::lock_guard<std::mutex> lock(mutex_);
+    NoteUseOfGrpc();
     const BlockedSignals blocked;  // The completion queue may start the threads of gRPC.
     if (thread_ == nullptr) thread_.reset(new PipelineThread(options_, window_));
     started_ = true;

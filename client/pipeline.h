@@ -2,8 +2,10 @@
 //
 // Operations travel in batches, on one stream to each leader's node. Each has the guarantees and
 // the errors of the same call of Client, and a write is executed at most once.
-// Operations that are under way together are executed in any order, even on the same key. To order
-// two, start the second in the callback of the first, or call Flush between them.
+//
+// Operations on one key are executed in the order in which they were started [L-38]. If a write
+// fails, those that wait behind it fail with FAILED_PRECONDITION. After an unknown outcome, so do
+// all later ones on that key. Operations on different keys have no order.
 //
 // Thread-safe. The first operation starts a thread. In a process that was forked after that, each
 // operation fails at once with FAILED_PRECONDITION, and calls back on the caller's thread [L-4].
@@ -35,6 +37,9 @@ struct PipelineOptions {
   // Each operation is tried for this long. The default is five minutes, or ClientOptions::deadline
   // if the program has changed that.
   std::optional<std::chrono::milliseconds> deadline{};
+  // Operations on one key do not wait for each other. Otherwise each write of it takes a round
+  // trip.
+  bool unordered = false;
 };
 
 class Pipeline {
@@ -50,7 +55,8 @@ class Pipeline {
   Pipeline(const Pipeline&) = delete;
   Pipeline& operator=(const Pipeline&) = delete;
 
-  // Each of these waits while the window is full, and then starts the operation and its deadline.
+  // Each of these waits while the window is full, and then starts the operation. Its deadline
+  // begins when the earlier ones on its key have ended.
   // In a callback they never wait, and may exceed the window. `done` must not be empty (CHECK).
   // The pipeline sets the request id of a write, and replaces any that the caller has set.
   void Get(kv::v1::GetRequest request, Callback<kv::v1::GetResponse> done);

@@ -156,14 +156,54 @@ TEST_F(PipelineOnOneNode, AWriteWithoutAnAnswerIsUnknownAtItsDeadline) {
   options_.deadline = kShort;
   Pipeline pipeline(options_);
   bool unknown = false;
-  while (server_.Calls("Set") == 0) unknown |= OutcomeIsUnknown(SetAndWait(&pipeline));
+  for (int i = 0; server_.Calls("Set") == 0; ++i) {
+    unknown |= OutcomeIsUnknown(SetAndWait(&pipeline, std::to_string(i)));
+  }
   EXPECT_TRUE(unknown);
+}
+
+TEST_F(PipelineOnOneNode, OperationsOnAKeyKeepTheirOrderThroughRepeatsAndGetsShareARequest) {
+  Pipeline pipeline(options_);
+  std::string seen;
+  const auto note = [&](const GetResult& got) { seen += got.value().value(); };
+  // Nothing is sent while a callback runs.
+  pipeline.Set(SetOf("other", ""), [&](const SetResult&) {
+    server_.Fail("Set", Refusal(absl::StatusCode::kUnavailable, v1::ERROR_REASON_NOT_LEADER), 2);
+    for (const char* value : {"1", "2"}) {
+      pipeline.Set(SetOf("k", value), ExpectOk);
+      for (int i = 0; i < 3; ++i) pipeline.Get(On<kv::v1::GetRequest>("k"), note);
+    }
+  });
+  pipeline.Flush();
+  EXPECT_EQ(seen, "111222");
+  EXPECT_EQ(server_.Calls("Get"), 2);
+}
+
+TEST_F(PipelineOnOneNode, AFailedWriteFailsWhatWaitsAndAnUnknownOutcomeBarsItsKey) {
+  Pipeline pipeline(options_);
+  for (const auto reason : {v1::ERROR_REASON_QUOTA_EXCEEDED, v1::ERROR_REASON_SESSION_EXPIRED}) {
+    int refused = 0;
+    pipeline.Set(SetOf("other", ""), [&](const SetResult&) {
+      server_.Fail("Set", Refusal(absl::StatusCode::kUnknown, reason));
+      for (int i = 0; i < 4; ++i) {
+        pipeline.Set(SetOf("k", "lost"), [&](const SetResult& result) {
+          refused += absl::IsFailedPrecondition(result.status());
+        });
+      }
+    });
+    pipeline.Flush();
+    EXPECT_EQ(refused, 3);
+    EXPECT_NE(server_.Value("k"), "lost");
+    EXPECT_EQ(SetAndWait(&pipeline).ok(), reason == v1::ERROR_REASON_QUOTA_EXCEEDED);
+  }
 }
 
 TEST(Pipeline, FillsMessagesUpToTheirBounds) {
   for (const auto& sizes : {std::pair(3 * 256, 1), {6, 100 << 10}, {3, 300 << 10}}) {
     FakeServer server;
-    Pipeline pipeline(Options({server.address()}));
+    PipelineOptions window;
+    window.unordered = true;
+    Pipeline pipeline(Options({server.address()}), window);
     // Nothing is sent while a callback runs.
     pipeline.Set(SetOf("k", "v"), [&](const SetResult&) {
       const std::string value(static_cast<size_t>(sizes.second), 'v');

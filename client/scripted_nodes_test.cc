@@ -623,6 +623,24 @@ TEST_F(Scripted, AHungHandlerLosesItsLeaseWhileItHangs) {
               HasSubstr("processing timeout"));
 }
 
+TEST_F(Scripted, AHandlerThatIgnoresItsFailedCommitDoesNotMoveTheGroup) {
+  node_.On("Grant", {Say("lease_id: 1")});
+  node_.On("Describe", {Say("partitions {end_offset: 1}")});
+  node_.On("Claim", {Say("success: true")});
+  node_.On("Read", {Reply{{"end_offset: 1", "batches {records {}} next_offset: 1"}}});
+  node_.On("Commit", {Fail(Refusal(grpc::RESOURCE_EXHAUSTED, "QUOTA_EXCEEDED"))});
+  Log log(options_);
+  const auto careless = [&](LogDelivery* delivery) {
+    Transaction transaction(&client_);
+    transaction.SetPosition(delivery->position);
+    delivery->committed = transaction.Commit().ok();
+    return absl::OkStatus();
+  };
+  const LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  EXPECT_TRUE(absl::IsFailedPrecondition(RunLogGroupMember(&client_, &log, options, careless)));
+  EXPECT_THAT(node_.Requests("SetPosition"), ElementsAre());
+}
+
 TEST_F(Scripted, ASilentNodeIsNotTakenForTheHolderOfALock) {
   node_.On("Grant", {Fail(Silence())});
   Client client = client_.With({milliseconds(200)});

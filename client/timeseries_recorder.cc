@@ -25,6 +25,7 @@
 #include "api/timeseries/value_counter.h"
 #include "client/cancellation.h"
 #include "client/internal/exit_flush.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
@@ -99,12 +100,30 @@ class Backlog {
   absl::Status cause_;
 };
 
+// Stands between a recorder and the child of a fork, which lacks its thread.
+class RecorderGuard : public ThreadGuard {
+ public:
+  explicit RecorderGuard(const ClientLogger& logger) : logger_(logger) {}
+
+  // Adding cannot fail, so the first lost value gives a warning.
+  void WarnOnce() {
+    if (warned_.exchange(true)) return;
+    logger_.Write(ClientLogger::Severity::kWarning,
+                  absl::StrCat("a recorder loses its values: ", Check().message()));
+  }
+
+ private:
+  const ClientLogger logger_;
+  std::atomic<bool> warned_{false};
+};
+
 class CountingSeries final : public TimeseriesRecorder::Series {
  public:
-  CountingSeries(Cell named, uint64_t interval_ms, Backlog* backlog)
-      : named_(std::move(named)), interval_ms_(interval_ms), backlog_(backlog) {}
+  CountingSeries(Cell named, uint64_t interval_ms, Backlog* backlog, RecorderGuard* guard)
+      : named_(std::move(named)), interval_ms_(interval_ms), backlog_(backlog), guard_(guard) {}
 
   void Add(double value) override {
+    if (guard_->IsInherited()) return guard_->WarnOnce();
     if (!api::IsRecordable(value)) {
       return backlog_->Lose(
           1, InvalidRequestError(
@@ -143,6 +162,7 @@ class CountingSeries final : public TimeseriesRecorder::Series {
   const Cell named_;
   const uint64_t interval_ms_;
   Backlog* const backlog_;
+  RecorderGuard* const guard_;
   std::mutex mutex_;
   uint64_t start_ms_ = 0;
   api::ValueCounter values_;
@@ -191,11 +211,13 @@ class TimeseriesRecorder::Impl {
   }
 
   absl::Status Flush() {
+    if (guard_.IsInherited()) return guard_.Check();
     const absl::Status waiting = Send(/*unfinished_too=*/true);
     return waiting.ok() ? backlog_.TakeCause() : waiting;
   }
 
   absl::StatusOr<Series*> GetSeries(Cell named) {
+    if (guard_.IsInherited()) return guard_.Check();
     const absl::StatusOr<std::string> key = api::SeriesKey(named);
     if (!key.ok()) return InvalidRequestError(std::string(key.status().message()));
     const std::lock_guard<std::mutex> lock(series_mutex_);
@@ -204,7 +226,8 @@ class TimeseriesRecorder::Impl {
           absl::StrCat("the recorder has ", series_max_,
                        " series: use labels with fewer values, or raise series_max"));
     }
-    return &series_.try_emplace(*key, std::move(named), interval_.count(), &backlog_).first->second;
+    return &series_.try_emplace(*key, std::move(named), interval_.count(), &backlog_, &guard_)
+                .first->second;
   }
 
   // Returns why cells still wait.
@@ -225,6 +248,7 @@ class TimeseriesRecorder::Impl {
   }
 
   Backlog& backlog() { return backlog_; }
+  const ThreadGuard& guard() const { return guard_; }
 
  private:
   uint64_t Unconfirmed() {
@@ -266,6 +290,7 @@ class TimeseriesRecorder::Impl {
   }
 
   Timeseries client_;
+  RecorderGuard guard_{client_.options().logger};
   const std::chrono::milliseconds interval_;
   const uint64_t series_max_;
   Backlog backlog_;
@@ -283,7 +308,10 @@ class TimeseriesRecorder::Impl {
 
 TimeseriesRecorder::TimeseriesRecorder(Timeseries* client, const RecorderOptions& options)
     : impl_(std::make_unique<Impl>(client, options)) {}
-TimeseriesRecorder::~TimeseriesRecorder() = default;
+
+TimeseriesRecorder::~TimeseriesRecorder() {
+  if (impl_->guard().IsInherited()) Abandon(&impl_);
+}
 
 absl::StatusOr<TimeseriesRecorder::Series*> TimeseriesRecorder::GetSeries(
     const std::string& metric, const std::map<std::string, std::string>& labels) {

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/internal/attempts.h"
 #include "client/internal/delivery_time.h"
+#include "client/internal/position_watch.h"
 #include "client/internal/queued_deadline.h"
 #include "client/internal/request_stamp.h"
 #include "client/internal/run_checks.h"
@@ -331,6 +332,7 @@ void Transaction::Require(txn::v1::Comparison condition) {
 
 void Transaction::SetPosition(txn::v1::LogPosition position) {
   CHECK(!outcome_.has_value()) << kEnded;
+  PositionWatch::NoteGiven(position);
   positions_.push_back(std::move(position));
 }
 

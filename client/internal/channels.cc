@@ -13,6 +13,7 @@
 
 #include "absl/strings/strip.h"
 #include "client/internal/address_book.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/route/hosts/shared_aliases.h"
 #include "client/tls/grpc_channel.h"
@@ -72,6 +73,7 @@ std::shared_ptr<grpc::Channel> NewGuardedChannel(const Credentials& credentials,
                                                  const std::string& address,
                                                  grpc_call_credentials* each_call,
                                                  const ClientInterceptors& interceptors) {
+  NoteUseOfGrpc();
   const BlockedSignals blocked;  // The first channel starts the threads of gRPC.
   std::vector<std::unique_ptr<InterceptorFactory>> factories;
   for (const auto& shared : interceptors)

@@ -4,7 +4,6 @@
 
 #include <glog/logging.h>
 #include <openssl/crypto.h>
-#include <pthread.h>
 
 #include <chrono>
 #include <cstdlib>
@@ -14,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "client/internal/fork_count.h"
 
 namespace rasputin::client {
 namespace {
@@ -29,11 +29,13 @@ struct ExitFlush::Registry {
 };
 
 ExitFlush::ExitFlush(const ClientLogger& logger, const char* items,
-                     std::function<bool()> is_sending, std::function<uint64_t()> unconfirmed)
+                     std::function<bool()> is_sending, std::function<uint64_t()> unconfirmed,
+                     std::function<void()> at_last)
     : logger_(logger),
       items_(items),
       is_sending_(std::move(is_sending)),
-      unconfirmed_(std::move(unconfirmed)) {
+      unconfirmed_(std::move(unconfirmed)),
+      at_last_(std::move(at_last)) {
   const std::lock_guard<std::recursive_mutex> lock(OfProcess()->mutex);
   OfProcess()->open.insert(this);
 }
@@ -43,17 +45,14 @@ ExitFlush::~ExitFlush() {
   OfProcess()->open.erase(this);
 }
 
-ExitFlush::Registry*& ExitFlush::OfProcess() {
-  static Registry* registry = [] {
+ExitFlush::Registry* ExitFlush::OfProcess() {
+  [[maybe_unused]] static const bool kHooked = [] {
     // OpenSSL's first use registers its own end. Hooks run in reverse order, and ours needs TLS.
     OPENSSL_init_crypto(OPENSSL_INIT_ADD_ALL_CIPHERS, nullptr);
     CHECK_EQ(std::atexit(AwaitAll), 0);
-    return new Registry;
+    return true;
   }();
-  // The parent's lock may be held by a thread that the child lacks.
-  [[maybe_unused]] static const int kWatched =
-      pthread_atfork(nullptr, nullptr, [] { registry = new Registry; });
-  return registry;
+  return &OfThisProcess<Registry>();
 }
 
 void ExitFlush::AwaitAll() {
@@ -69,6 +68,7 @@ void ExitFlush::AwaitAll() {
     lock.lock();
   }
   for (const ExitFlush* one : registry.open) {
+    if (one->at_last_ != nullptr) one->at_last_();
     const uint64_t count = one->unconfirmed_();
     if (count == 0) continue;
     one->logger_.Write(ClientLogger::Severity::kWarning,

@@ -17,11 +17,11 @@ namespace rasputin::client {
 // It must be destroyed before anything that its functions use.
 class ExitFlush {
  public:
-  // Both functions run only at the end of the program, and must not wait for any lock of a call.
+  // The functions run only at the end of the program, and must not wait for any lock of a call.
   // `is_sending` is asked until it is false, or for five seconds. `items` names what `unconfirmed`
-  // counts in the warning, such as "records of a producer".
+  // counts in the warning, such as "records of a producer". `at_last` may be null.
   ExitFlush(const ClientLogger& logger, const char* items, std::function<bool()> is_sending,
-            std::function<uint64_t()> unconfirmed);
+            std::function<uint64_t()> unconfirmed, std::function<void()> at_last = nullptr);
   ~ExitFlush();
   ExitFlush(const ExitFlush&) = delete;
   ExitFlush& operator=(const ExitFlush&) = delete;
@@ -29,13 +29,14 @@ class ExitFlush {
  private:
   struct Registry;
 
-  static Registry*& OfProcess();
+  static Registry* OfProcess();
   static void AwaitAll();
 
   const ClientLogger logger_;
   const char* const items_;
   const std::function<bool()> is_sending_;
   const std::function<uint64_t()> unconfirmed_;
+  const std::function<void()> at_last_;
 };
 
 }  // namespace rasputin::client

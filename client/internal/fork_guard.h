@@ -10,10 +10,15 @@
 
 #include <cstdint>
 #include <memory>
+#include <new>
 
 #include "absl/status/status.h"
+#include "client/internal/fork_count.h"
 
 namespace rasputin::client {
+
+// It must be called before the library starts gRPC, because some forks run no hook that could ask.
+void NoteUseOfGrpc();
 
 // It must be made before the gRPC objects that it guards.
 class ForkGuard {
@@ -34,6 +39,23 @@ class ForkGuard {
 
 template <typename T>
 using ForkGuarded = std::unique_ptr<T, ForkGuard>;
+
+// Guards an object that has threads from its beginning, even if it has not used gRPC yet.
+class ThreadGuard {
+ public:
+  bool IsInherited() const { return forks_ != ForkCount(); }
+  // Returns FAILED_PRECONDITION in the child of a fork.
+  absl::Status Check() const;
+
+ private:
+  const uint64_t forks_ = ForkCount();
+};
+
+// Replaces inherited objects by new ones. Their destructors would wait for the parent's threads.
+template <typename... T>
+void Abandon(T*... objects) {
+  (new (objects) T(), ...);
+}
 
 }  // namespace rasputin::client
 

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/cancellation.h"
 #include "client/client_logger.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 
 namespace rasputin::client {
@@ -38,6 +39,7 @@ class ProcessingTimer {
 
   // Waits for a revocation that has begun.
   ~ProcessingTimer() {
+    if (guard_.IsInherited()) Abandon(&processed_, &thread_);
     processed_.Cancel();
     if (thread_.joinable()) thread_.join();
   }
@@ -46,6 +48,7 @@ class ProcessingTimer {
   // Much longer times would overflow the clock.
   static constexpr std::chrono::hours kNever{24 * 365 * 100};
 
+  const ThreadGuard guard_;
   Cancellation processed_;
   std::thread thread_;
 };

@@ -7,16 +7,11 @@
 
 #include <chrono>
 #include <cstdint>
-#include <random>
 
 namespace rasputin::client {
 
-// Returns a random number other than 0.
-inline uint64_t RandomId() {
-  std::random_device device;
-  const uint64_t id = (uint64_t{device()} << 32) | device();
-  return id == 0 ? 1 : id;
-}
+// Returns a random number other than 0. It comes from the kernel, so clones of a process differ.
+uint64_t RandomId();
 
 // Returns the milliseconds since 1970.
 inline uint64_t NowMs() {

@@ -32,15 +32,13 @@ struct IdWindow {
 }  // namespace
 
 struct Session::State {
-  explicit State(uint64_t id) : windows{IdWindow{id}} {}
-
   const uint64_t forks = ForkCount();
   std::mutex mutex;
   std::vector<IdWindow> windows;
 };
 
 Session::Session(NewClientId new_client_id)
-    : new_client_id_(std::move(new_client_id)), state_(new State(new_client_id_())) {}
+    : new_client_id_(std::move(new_client_id)), state_(new State) {}
 
 Session::~Session() {
   if (state_.load()->forks == ForkCount()) delete state_.load();
@@ -50,7 +48,7 @@ Session::~Session() {
 Session::State& Session::StateOfThisProcess() {
   State* state = state_.load();
   if (state->forks == ForkCount()) return *state;
-  auto own = std::make_unique<State>(new_client_id_());
+  auto own = std::make_unique<State>();
   return state_.compare_exchange_strong(state, own.get()) ? *own.release() : *state;
 }
 

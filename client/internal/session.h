@@ -2,8 +2,8 @@
 //
 // Servers remember only a window of sequence numbers for each client id, and keep it for minutes.
 // So the session keeps all its ids. A request takes the first one whose unanswered requests stay in
-// the window, and a new one only if there is none [L-3]. The child of a fork starts afresh with a
-// new id [L-4]. Thread-safe.
+// the window, and a new one only if there is none [L-3]. So the first request draws the first id.
+// The child of a fork starts afresh [L-4]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 #define RASPUTIN_CLIENT_INTERNAL_SESSION_H_

@@ -19,6 +19,14 @@ TEST(Session, NumbersAreNeverUsedTwiceAndABatchTakesOneForEachOperation) {
   EXPECT_EQ(c.issued_at_ms(), 100u);
 }
 
+// Clones of a memory snapshot would otherwise share it.
+TEST(Session, DrawsItsIdAtTheFirstWrite) {
+  uint64_t last_id = 0;
+  Session session([&] { return ++last_id; });
+  EXPECT_EQ(last_id, 0u);
+  EXPECT_EQ(session.Begin(1, 1).client_id(), 1u);
+}
+
 TEST(Session, AcknowledgesOnlyBelowTheOldestRequestStillOpen) {
   Session session([] { return uint64_t{7}; });
   const auto a = session.Begin(1, 1);

@@ -4,6 +4,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/internal/request_stamp.h"
@@ -53,7 +54,14 @@ absl::StatusOr<std::unique_ptr<Cache>> Cache::Open(Client* client, const CacheOp
   return cache;
 }
 
+Cache::Cache(Client* client, const CacheOptions& options)
+    : guard_(std::make_unique<ThreadGuard>()), client_(client), options_(options) {}
+
 Cache::~Cache() {
+  if (guard_->IsInherited()) {
+    Abandon(&closing_, &history_, &advanced_, &state_, &status_, &dropped_, &thread_);
+    return;
+  }
   closing_.Cancel();
   if (thread_.joinable()) thread_.join();
 }
@@ -67,6 +75,7 @@ std::map<std::string, std::string> Cache::Rows(const std::string& prefix) const 
 }
 
 absl::StatusOr<std::optional<std::string>> Cache::TryGet(const std::string& key) const {
+  if (guard_->IsInherited()) return guard_->Check();
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!dropped_.ok()) return dropped_;
   const auto found = state_.entries.find(key);
@@ -77,6 +86,7 @@ absl::StatusOr<std::optional<std::string>> Cache::TryGet(const std::string& key)
 }
 
 absl::StatusOr<std::map<std::string, std::string>> Cache::TryRows(const std::string& prefix) const {
+  if (guard_->IsInherited()) return guard_->Check();
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!dropped_.ok()) return dropped_;
   const uint64_t now = VersionAtMs(NowMs());
@@ -89,11 +99,13 @@ absl::StatusOr<std::map<std::string, std::string>> Cache::TryRows(const std::str
 }
 
 uint64_t Cache::version() const {
+  if (guard_->IsInherited()) return 0;
   const std::lock_guard<std::mutex> lock(mutex_);
   return state_.version;
 }
 
 bool Cache::Await(uint64_t version, std::chrono::milliseconds patience) const {
+  if (guard_->IsInherited()) return false;
   std::unique_lock<std::mutex> lock(mutex_);
   const auto has_it = [&] { return dropped_.ok() && state_.version >= version; };
   advanced_.wait_for(lock, patience, [&] { return has_it() || stopped_; });
@@ -101,11 +113,13 @@ bool Cache::Await(uint64_t version, std::chrono::milliseconds patience) const {
 }
 
 bool Cache::stopped() const {
+  if (guard_->IsInherited()) return true;
   const std::lock_guard<std::mutex> lock(mutex_);
   return stopped_;
 }
 
 absl::Status Cache::status() const {
+  if (guard_->IsInherited()) return guard_->Check();
   const std::lock_guard<std::mutex> lock(mutex_);
   return status_;
 }

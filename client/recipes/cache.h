@@ -3,7 +3,8 @@
 // It always shows whole transactions and never goes back, but it may lag. During an outage it keeps
 // its last state. If the history is gone by then, it loads a new snapshot. A value that expires is
 // hidden from then on by this machine's clock. When it is too large, refused by the cluster, or
-// cancelled through its client, it drops its rows [L-30]. It owns one thread, and is thread-safe.
+// cancelled through its client, it drops its rows [L-30]. It has none in the child of a fork
+// either. It owns one thread, and is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_RECIPES_CACHE_H_
 #define RASPUTIN_CLIENT_RECIPES_CACHE_H_
@@ -28,6 +29,8 @@
 #include "rasputin/change/v1/change.pb.h"
 
 namespace rasputin::client {
+
+class ThreadGuard;
 
 struct CacheOptions {
   std::string prefix;
@@ -80,7 +83,7 @@ class Cache {
     uint64_t version = 0;
   };
 
-  Cache(Client* client, const CacheOptions& options) : client_(client), options_(options) {}
+  Cache(Client* client, const CacheOptions& options);
   absl::Status Load();
   absl::Status Follow();
   void Apply(const change::v1::SubscribeResponse& response);
@@ -88,6 +91,7 @@ class Cache {
   // The caller holds `mutex_`.
   void DropRows(const absl::Status& cause);
 
+  const std::unique_ptr<const ThreadGuard> guard_;
   Client* const client_;
   const CacheOptions options_;
   Cancellation closing_;

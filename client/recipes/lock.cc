@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/internal/either_cancellation.h"
+#include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/repeat_status.h"
 #include "client/recipes/follow_key.h"
@@ -180,7 +181,7 @@ absl::StatusOr<std::unique_ptr<Lock>> Lock::Acquire(Client* client, const LockOp
 
 Lock::Lock(Client* client, const LockOptions& options, std::unique_ptr<LeaseKeeper> lease,
            uint64_t token)
-    : lease_(std::move(lease)) {
+    : thread_guard_(std::make_unique<ThreadGuard>()), lease_(std::move(lease)) {
   guard_.set_collection(options.collection);
   guard_.set_key(options.key);
   guard_.set_version(token);
@@ -188,6 +189,10 @@ Lock::Lock(Client* client, const LockOptions& options, std::unique_ptr<LeaseKeep
 }
 
 Lock::~Lock() {
+  if (thread_guard_->IsInherited()) {
+    Abandon(&watcher_);
+    return;
+  }
   if (!released_) Release().IgnoreError();
   watcher_.join();
 }

@@ -24,6 +24,8 @@
 
 namespace rasputin::client {
 
+class ThreadGuard;
+
 struct LockOptions {
   std::string key;
   // The key holds this, so that others can see who has the lock.
@@ -66,6 +68,7 @@ class Lock {
        uint64_t token);
   void WatchKey(Client* client);
 
+  const std::unique_ptr<const ThreadGuard> thread_guard_;
   const std::unique_ptr<LeaseKeeper> lease_;
   txn::v1::Comparison guard_;
   std::atomic<bool> released_{false};

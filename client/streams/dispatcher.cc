@@ -35,12 +35,13 @@ std::atomic<int> busy_pipelines{0};
 }  // namespace
 
 Dispatcher::Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
-                       const Cancellation* cancellation)
+                       const Cancellation* cancellation, bool unordered)
     : options_(options),
       endpoints_text_(absl::StrJoin(options.endpoints, ",")),
       queue_(queue),
       window_(window),
       cancellation_(cancellation),
+      unordered_(unordered),
       seed_(RandomId()),
       leaders_(options),
       source_(options.certs_dir, options.token_file, options.secret_file),
@@ -70,11 +71,18 @@ std::optional<std::chrono::nanoseconds> Dispatcher::Step(std::vector<OperationPt
   while (!waiting_.empty() && waiting_.begin()->first <= now_) {
     Route(std::move(waiting_.extract(waiting_.begin()).mapped()));
   }
-  for (OperationPtr& operation : *added) Start(std::move(operation));
+  for (OperationPtr& operation : *added) {
+    if (!unordered_ && !cancelled_) operation = order_.Admit(std::move(operation));
+    if (operation != nullptr) Start(std::move(operation));
+  }
   added->clear();
+  while (!ready_.empty()) {
+    for (OperationPtr& operation : std::exchange(ready_, {})) Start(std::move(operation));
+  }
   for (auto& [address, link] : links_) link.Send(now_);
   for (auto& [address, link] : retired_) link.Send(now_);
 
+  if (!ready_.empty()) return std::chrono::nanoseconds(0);
   if (open_ == 0) return std::nullopt;
   Clock::time_point next = unconnected_.empty() ? next_sweep_ : now_ + kConnectPollInterval;
   next = std::max(next, now_ + busy_pipelines.load() * kProcessPollInterval);
@@ -350,6 +358,8 @@ void Dispatcher::Finish(OperationPtr operation,
   if (operation->session.has_value()) {
     sessions_.Done(*operation->session, operation->MutableRequestId()->sequence());
   }
+  // What waits gets the same cancellation, instead of a failure behind it.
+  order_.Release(operation.get(), cancelled_ ? absl::OkStatus() : result.status(), &ready_);
   window_->Finish(std::move(operation), result);
 }
 

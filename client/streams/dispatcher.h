@@ -30,6 +30,7 @@
 #include "client/internal/learned_channel.h"
 #include "client/internal/roll_call.h"
 #include "client/status.h"
+#include "client/streams/key_order.h"
 #include "client/streams/node_link.h"
 #include "client/streams/pending_operation.h"
 #include "client/streams/session_pool.h"
@@ -46,7 +47,7 @@ class Dispatcher : private NodeLink::Listener {
   // `queue` gets the events of all calls, and `window` the operations that have ended.
   // `cancellation` may be null.
   Dispatcher(const ClientOptions& options, grpc::CompletionQueue* queue, Window* window,
-             const Cancellation* cancellation);
+             const Cancellation* cancellation, bool unordered);
 
   // Takes all operations out of `added`, and does what is due. Returns how long the next step can
   // wait unless an event comes. There is no limit if no operation is open.
@@ -96,6 +97,9 @@ class Dispatcher : private NodeLink::Listener {
   Window* const window_;
   const Cancellation* const cancellation_;
   bool cancelled_ = false;
+  const bool unordered_;
+  KeyOrder order_;
+  std::vector<OperationPtr> ready_;  // These have waited for their keys, and begin in a step.
   uint64_t seed_;
   SessionPool sessions_;
   LeaderCache leaders_;
@@ -118,8 +122,8 @@ class Dispatcher : private NodeLink::Listener {
 
   Clock::time_point now_;  // The time at which the current step or event began.
   Clock::time_point next_sweep_;
-  size_t open_ = 0;
-  std::vector<OperationPtr> unconnected_;                   // These wait for a connection.
+  size_t open_ = 0;                        // It counts the operations between Start and Finish.
+  std::vector<OperationPtr> unconnected_;  // These wait for a connection.
   std::multimap<Clock::time_point, OperationPtr> waiting_;  // These wait for their next attempt.
 };
 

@@ -1,7 +1,7 @@
 // One operation of a pipeline, from its start to its callback.
 //
-// It has one owner at any time: the window, the dispatcher or the link to a node. So it cannot be
-// answered twice. Not thread-safe.
+// It has one owner at any time: the window, the dispatcher, the link to a node or an earlier
+// operation on its key. So it cannot be answered twice. Not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_STREAMS_PENDING_OPERATION_H_
 #define RASPUTIN_CLIENT_STREAMS_PENDING_OPERATION_H_
@@ -10,10 +10,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -55,6 +57,12 @@ struct PendingOperation {
   bool travels_alone = false;  // The operation is sent as a single call.
   absl::Status error;          // Says why the request is invalid, or why its last attempt failed.
   std::unique_ptr<AttemptJudge> judge;  // This is null until an attempt fails.
+
+  // KeyOrder keeps these.
+  size_t key_hash = 0;
+  bool has_turn = false;
+  std::list<std::unique_ptr<PendingOperation>> waiting;
+  std::vector<std::unique_ptr<PendingOperation>> sharers;  // These gets take the same result.
 };
 
 using OperationPtr = std::unique_ptr<PendingOperation>;

@@ -4,6 +4,7 @@
 
 #include <glog/logging.h>
 
+#include <optional>
 #include <utility>
 
 namespace rasputin::client {
@@ -68,6 +69,18 @@ bool Window::Exchange(std::vector<OperationPtr>* added) {
 }
 
 void Window::Finish(OperationPtr operation, const absl::StatusOr<kv::v1::PipelineResult*>& result) {
+  // A callback takes the response away.
+  std::optional<kv::v1::PipelineResult> shared;
+  if (!operation->sharers.empty() && result.ok()) shared = **result;
+  CallBack(operation.get(), result);
+  for (const OperationPtr& sharer : operation->sharers) {
+    kv::v1::PipelineResult copy = shared.value_or(kv::v1::PipelineResult());
+    CallBack(sharer.get(), result.ok() ? &copy : result);
+  }
+}
+
+void Window::CallBack(PendingOperation* operation,
+                      const absl::StatusOr<kv::v1::PipelineResult*>& result) {
   callback_epoch_ = operation->epoch;
   operation->CallBack(result);
   ++finished_by_epoch_[operation->epoch];

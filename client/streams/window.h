@@ -39,7 +39,7 @@ class Window {
   // Frees the room of finished operations, and moves the new ones into `added`, which must be
   // empty. Returns false after Close.
   bool Exchange(std::vector<OperationPtr>* added);
-  // Calls the operation's callback.
+  // Calls the callbacks of the operation and of those that share its result.
   void Finish(OperationPtr operation, const absl::StatusOr<kv::v1::PipelineResult*>& result);
   // Returns false if the thread must not sleep, because Exchange has work.
   bool BeginSleep();
@@ -48,6 +48,7 @@ class Window {
 
  private:
   void WakeIfAsleep();  // The caller holds `mutex_`.
+  void CallBack(PendingOperation* operation, const absl::StatusOr<kv::v1::PipelineResult*>& result);
 
   const size_t operations_max_;
   const size_t bytes_max_;

@@ -6,16 +6,18 @@
 #ifndef RASPUTIN_CLIENT_C_SRC_CALL_H_
 #define RASPUTIN_CLIENT_C_SRC_CALL_H_
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "client/admin.h"
 #include "client/c/include/rasputin.h"
 #include "client/c/src/arguments.h"
 #include "client/c/src/errors.h"
-#include "client/c/src/open_producers.h"
+#include "client/c/src/open_senders.h"
 #include "client/c/src/partition_counts.h"
 #include "client/call_options.h"
 #include "client/cancellation.h"
@@ -37,6 +39,12 @@ struct Clients {
         timeseries(options),
         admin(options) {}
 
+  // Logs a failure that no call can return. `error` may be null.
+  void Warn(const std::string& what, const OwnedError& error) const {
+    if (error == nullptr) return;
+    keys.options().logger.Write(ClientLogger::Severity::kWarning, what + ": " + error->message);
+  }
+
   const ForkGuard forks;
   Cancellation closed;
   Client keys;  // Leases renew through it, and so end with `closed`.
@@ -45,7 +53,8 @@ struct Clients {
   Timeseries timeseries;
   Admin admin;
   PartitionCounts partition_counts;
-  OpenProducers producers;
+  OpenSenders senders;
+  std::atomic<bool> closing{false};                  // Pipelines take no further operations.
   std::optional<std::chrono::milliseconds> timeout;  // It is set if the program has named one.
 };
 

@@ -97,6 +97,9 @@ rasputin_error* rasputin_subscription_open(rasputin_client* client, rasputin_int
                [&](const change::v1::Change& change) { return ChangeOf(change, keys_only); });
   };
   cursor->Start(call.keys().OpenSubscription(std::move(request)), unpack);
+  if (given.after == 0) {
+    if (rasputin_error* error = cursor->Turn()) return error;
+  }
   *subscription = cursor.release();
   return nullptr;
 }

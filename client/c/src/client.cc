@@ -8,6 +8,8 @@
 #include <cstdio>
 #include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -23,6 +25,9 @@
 
 namespace rasputin::client::c {
 namespace {
+
+constexpr char kFailureAtClosing[] =
+    "a producer or a pipeline of a closed client has failed; flush it to handle that";
 
 ClientLogger LoggerOf(rasputin_logger logger, void* context) {
   using Severity = ClientLogger::Severity;
@@ -105,10 +110,21 @@ rasputin_error* rasputin_client_new(const char* endpoints, const rasputin_client
   return nullptr;
 }
 
+rasputin_error* rasputin_client_finish(rasputin_client* client) noexcept {
+  if (client == nullptr || !client->clients->forks.Check().ok()) return nullptr;
+  Clients& clients = *client->clients;
+  clients.closing = true;
+  std::vector<OwnedError> failures = clients.senders.Finish();
+  clients.closed.Cancel();
+  if (failures.empty()) return nullptr;
+  OwnedError first = std::move(failures.front());
+  for (const OwnedError& other : failures) clients.Warn(kFailureAtClosing, other);
+  return first.release();
+}
+
 void rasputin_client_close(rasputin_client* client) noexcept {
-  if (client == nullptr || !client->clients->forks.Check().ok()) return;
-  client->clients->producers.Await();
-  client->clients->closed.Cancel();
+  const OwnedError failure(rasputin_client_finish(client));
+  if (failure != nullptr) client->clients->Warn(kFailureAtClosing, failure);
 }
 
 void rasputin_client_free(rasputin_client* client) noexcept {

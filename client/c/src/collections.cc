@@ -204,9 +204,18 @@ void rasputin_collection_list_free(rasputin_collection_list* list) noexcept {
 rasputin_error* rasputin_collection_update(rasputin_client* client, const char* name,
                                            rasputin_settings_editor edit, void* context,
                                            const rasputin_call_options* options) noexcept {
+  rasputin_update_options all{};
+  if (options != nullptr) all.call = *options;
+  return rasputin_collection_update_with(client, name, edit, context, &all);
+}
+
+rasputin_error* rasputin_collection_update_with(rasputin_client* client, const char* name,
+                                                rasputin_settings_editor edit, void* context,
+                                                const rasputin_update_options* options) noexcept {
   Call call(client, options);
   call.Require(edit != nullptr, "the function must not be null");
   admin::v1::UpdateCollectionRequest request;
+  request.set_allow_deletion(call.Options(options).allow_deletion);
   request.set_name(call.Collection(name));
   if (rasputin_error* error = call.Begin()) return error;
   Admin admin = call.clients().admin.With(call.options());

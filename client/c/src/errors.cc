@@ -64,6 +64,14 @@ rasputin_error* NewError(const absl::Status& status, Effect effect) {
   return error;
 }
 
+OwnedError CopyOfError(const rasputin_error& error, const std::string& suffix) {
+  auto* const copy =
+      new ErrorWithText(error.code, (error.message == nullptr ? "" : error.message) + suffix);
+  static_cast<rasputin_error&>(*copy) = error;
+  copy->message = copy->text.c_str();
+  return OwnedError(copy);
+}
+
 absl::Status CallbackError::Keep(rasputin_error* error) {
   error_.reset(error);
   if (error == nullptr) return absl::OkStatus();

@@ -6,6 +6,7 @@
 #define RASPUTIN_CLIENT_C_SRC_ERRORS_H_
 
 #include <memory>
+#include <string>
 
 #include "absl/status/status.h"
 #include "client/c/include/rasputin.h"
@@ -22,6 +23,9 @@ using OwnedError = std::unique_ptr<rasputin_error, ErrorDeleter>;
 
 // Returns null for OK.
 rasputin_error* NewError(const absl::Status& status, Effect effect = Effect::kReads);
+
+// Adds `suffix` to the message.
+OwnedError CopyOfError(const rasputin_error& error, const std::string& suffix = "");
 
 // Carries the error of a program's callback past the C++ client, which knows only statuses.
 class CallbackError {

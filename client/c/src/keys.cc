@@ -57,6 +57,7 @@ kv::v1::ScanRequest ScanRequestOf(const rasputin_interval& keys,
   request.set_staleness_max_ms(arguments->NotNegative(options.staleness_ms, "the staleness"));
   request.set_at_least_version(options.at_least_version);
   request.set_reverse(options.reverse != 0);
+  request.set_each_page(options.each_page != 0);
   return request;
 }
 

@@ -41,11 +41,12 @@ inline rasputin_record ViewOfRecord(const log::v1::Record& record, Lists* lists)
 }
 
 inline void UnpackRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches,
-                          Lists* lists, std::vector<rasputin_record>* records) {
+                          uint32_t partition, Lists* lists, std::vector<rasputin_record>* records) {
   for (const log::v1::Batch& batch : batches) {
     uint64_t offset = batch.first_offset();
     for (const log::v1::Record& record : batch.records()) {
       rasputin_record& view = records->emplace_back(ViewOfRecord(record, lists));
+      view.partition = partition;
       view.offset = offset++;
       view.version = batch.version();
       view.time_ms = static_cast<int64_t>(batch.time_ms());

@@ -33,6 +33,10 @@ log::v1::ReadRequest ReadRequestOf(const rasputin_stream& stream,
                                    const rasputin_read_options& options, Arguments* arguments) {
   auto request = RequestTo<log::v1::ReadRequest>(stream, arguments);
   request.set_partition(options.partition);
+  request.set_all_partitions(options.all_partitions != 0);
+  arguments->Require(
+      options.all_partitions == 0 || (options.partition == 0 && options.one_partition == 0),
+      "a read takes either one partition or all");
   const auto begins = [&](bool chosen) {
     arguments->Require(!chosen || request.start_case() == log::v1::ReadRequest::START_NOT_SET,
                        "a read can begin in only one way");
@@ -149,12 +153,15 @@ rasputin_error* rasputin_log_reader_open(rasputin_client* client, rasputin_strea
   Call& call = cursor->call;
   call.Out(reader, "the place for the reader");
   log::v1::ReadRequest request = ReadRequestOf(stream, call.Options(options), &call);
+  if (options == nullptr) request.set_all_partitions(true);
   if (rasputin_error* error = call.Begin()) return error;
-  cursor->Start(call.log().OpenRead(std::move(request)),
-                [](const log::v1::ReadResponse& response, Lists* lists,
-                   std::vector<rasputin_record>* records) {
-                  UnpackRecords(response.batches(), lists, records);
-                });
+  const bool named = call.Options(options).one_partition != 0;
+  cursor->Start(
+      (call.log().*(named ? &Log::OpenPartition : &Log::OpenRead))(std::move(request), {}),
+      [](const log::v1::ReadResponse& response, Lists* lists,
+         std::vector<rasputin_record>* records) {
+        UnpackRecords(response.batches(), response.partition(), lists, records);
+      });
   // A read from the end must not miss what the program appends before it asks for a record.
   if (rasputin_error* error = cursor->Turn()) return error;
   *reader = cursor.release();

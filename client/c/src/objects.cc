@@ -155,7 +155,9 @@ rasputin_error* rasputin_object_put(rasputin_client* client, const char* collect
     bytes->remove_prefix(*size);
     return nullptr;
   };
-  return rasputin_object_put_from(client, collection, name, read, &rest, options, result);
+  rasputin_put_options wanted = options == nullptr ? rasputin_put_options{} : *options;
+  wanted.allow_empty = 1;
+  return rasputin_object_put_from(client, collection, name, read, &rest, &wanted, result);
 }
 
 rasputin_error* rasputin_object_put_from(rasputin_client* client, const char* collection,
@@ -176,7 +178,8 @@ rasputin_error* rasputin_object_put_from(rasputin_client* client, const char* co
       return InvalidRequestError("the source gave more bytes than there is room");
     return size;
   };
-  const absl::StatusOr<object::v1::PutResponse> done = call.objects().Put(std::move(request), read);
+  const absl::StatusOr<object::v1::PutResponse> done =
+      call.objects().Put(std::move(request), read, {call.Options(options).allow_empty != 0});
   if (rasputin_error* error = failure.ReleaseFor(done.status())) return error;
   return EndPut(done, result, &call);
 }
@@ -190,7 +193,8 @@ rasputin_error* rasputin_object_put_file(rasputin_client* client, const char* co
   call.Require(fd >= 0, "the file is not open");
   object::v1::PutRequest request = PutRequestOf(collection, name, options, result, &call);
   if (rasputin_error* error = call.Begin()) return error;
-  return EndPut(call.objects().PutFile(std::move(request), fd), result, &call);
+  const SourceOptions source{call.Options(options).allow_empty != 0};
+  return EndPut(call.objects().PutFile(std::move(request), fd, nullptr, source), result, &call);
 }
 
 rasputin_error* rasputin_object_get(rasputin_client* client, const char* collection,

@@ -12,14 +12,24 @@
 #include "client/c/include/rasputin.h"
 #include "client/c/src/call.h"
 #include "client/c/src/key_messages.h"
+#include "client/c/src/unread_errors.h"
+#include "client/internal/exit_flush.h"
 #include "client/status.h"
 
-struct rasputin_pipeline {
+struct rasputin_pipeline : rasputin::client::c::Sender {
   rasputin_pipeline(const rasputin_client* client, const rasputin_pipeline_options* options)
       : call(client, options) {}
 
+  rasputin::client::c::OwnedError Finish() override;
+  void WarnOfUnreadError() {
+    call.clients().Warn("nobody has read an error of a pipeline; flush it to handle that",
+                        unread.Take());
+  }
+
   rasputin::client::c::Call call;
+  rasputin::client::c::UnreadErrors unread;
   std::optional<rasputin::client::Pipeline> operations;
+  std::optional<rasputin::client::ExitFlush> at_exit;
 };
 
 namespace rasputin::client::c {
@@ -39,12 +49,21 @@ rasputin_error* StartOperation(rasputin_pipeline* pipeline, Arguments* arguments
                        "a pipeline takes no idempotency key; use a single call");
   }
   arguments->NotNull(pipeline, "the pipeline");
-  arguments->Require(done != nullptr, "the callback must not be null");
   if (!arguments->status().ok()) return NewError(arguments->status());
   if (rasputin_error* error = pipeline->call.Interruption()) return error;
+  if (pipeline->call.clients().closing) {
+    rasputin_error* const error =
+        NewError(absl::CancelledError("the client is being closed; make a new one"));
+    error->cancelled = true;
+    return error;
+  }
   (*pipeline->operations.*start)(
       std::move(request), [pipeline, done, context](const absl::StatusOr<Response>& response) {
         const OwnedError error(pipeline->call.End(response.status(), kEffect));
+        if (done == nullptr) {
+          if (error != nullptr) pipeline->unread.Keep(*error);
+          return;
+        }
         rasputin_result result = response.ok() ? ResultOf(*response) : rasputin_result{};
         result.error = error.get();
         const rasputin_pipeline* const outer = std::exchange(calling_back, pipeline);
@@ -77,8 +96,13 @@ rasputin_error* rasputin_pipeline_new(rasputin_client* client,
   if (given.bytes_max != 0) window.bytes_max = given.bytes_max;
   window.cancellation = call.options().cancellation;
   window.deadline = call.named_timeout();
+  window.unordered = given.unordered != 0;
   made->operations.emplace(call.keys().options(), window);
+  made->at_exit.emplace(
+      call.keys().options().logger, "", [] { return false; }, [] { return 0; },
+      [self = made.get()] { self->WarnOfUnreadError(); });
   *pipeline = made.release();
+  call.clients().senders.Add(*pipeline);
   return nullptr;
 }
 
@@ -125,12 +149,32 @@ rasputin_error* rasputin_pipeline_flush(rasputin_pipeline* pipeline) noexcept {
         "a callback cannot flush its pipeline, because it would wait for itself"));
   }
   pipeline->operations->Flush();
-  return nullptr;
+  return pipeline->unread.Take().release();
+}
+
+uint64_t rasputin_pipeline_keep_error(rasputin_pipeline* pipeline,
+                                      const rasputin_error* error) noexcept {
+  if (pipeline == nullptr || error == nullptr || pipeline->call.IsInherited()) return 0;
+  return pipeline->unread.Keep(*error);
+}
+
+void rasputin_pipeline_forget_error(rasputin_pipeline* pipeline, uint64_t number) noexcept {
+  if (pipeline != nullptr && !pipeline->call.IsInherited()) pipeline->unread.Forget(number);
 }
 
 void rasputin_pipeline_free(rasputin_pipeline* pipeline) noexcept {
-  if (OwnedError(rasputin_pipeline_flush(pipeline)) == nullptr) delete pipeline;
+  if (pipeline == nullptr || pipeline->call.IsInherited() || calling_back == pipeline) return;
+  pipeline->operations->Flush();
+  pipeline->WarnOfUnreadError();
+  pipeline->call.clients().senders.Free(pipeline);
 }
 
 }  // extern "C"
 }  // namespace rasputin::client::c
+
+rasputin::client::c::OwnedError rasputin_pipeline::Finish() {
+  // A callback that closes the client must not block, and might wait for itself.
+  if (rasputin::client::c::calling_back != nullptr) return nullptr;
+  operations->Flush();
+  return unread.Take();
+}

@@ -14,6 +14,7 @@
 #include "client/c/src/log_positions.h"
 #include "client/c/src/log_records.h"
 #include "client/c/src/views.h"
+#include "client/internal/position_watch.h"
 #include "client/transaction.h"
 
 // One run of a transaction's function.
@@ -121,6 +122,14 @@ txn::v1::CommitRequest CommitRequestOf(const rasputin_commit_request& given, Arg
   return request;
 }
 
+// A commit that is refused for any reason has got its positions all the same [L-16].
+void NotePositionsAsGiven(const rasputin_log_position* positions, size_t count) {
+  Arguments arguments;
+  for (const rasputin_log_position& one : arguments.Items(positions, count, "")) {
+    PositionWatch::NoteGiven(PositionOf<txn::v1::LogPosition>(&one, &arguments));
+  }
+}
+
 const rasputin_write_options& OptionsOfWrite(const rasputin_write_options* options,
                                              Arguments* arguments) {
   const rasputin_write_options& given = arguments->Options(options);
@@ -141,6 +150,7 @@ rasputin_error* rasputin_commit(rasputin_client* client, const rasputin_commit_r
   call.Out(result, "the place for the result");
   call.NotNull(request, "the request");
   Effect effect = Effect::kReads;
+  if (request != nullptr) NotePositionsAsGiven(request->positions, request->position_count);
   txn::v1::CommitRequest commit = CommitRequestOf(call.Options(request), &call, &effect);
   if (rasputin_error* error = call.Begin()) return error;
   absl::StatusOr<txn::v1::CommitResponse> response = call.keys().Commit(std::move(commit));
@@ -295,6 +305,7 @@ void rasputin_transaction_set_position(rasputin_transaction* transaction,
                                        const rasputin_log_position* position) noexcept {
   Arguments arguments;
   auto wanted = PositionOf<txn::v1::LogPosition>(position, &arguments);
+  PositionWatch::NoteGiven(wanted);
   if (transaction == nullptr || !transaction->Accepts(arguments)) return;
   transaction->run.SetPosition(std::move(wanted));
   transaction->effect = Effect::kWrites;

@@ -17,13 +17,13 @@
 #include "client/log_member.h"
 #include "client/log_producer.h"
 
-struct rasputin_producer {
+struct rasputin_producer : rasputin::client::c::Sender {
   rasputin_producer(const rasputin_client* client, const rasputin_producer_options* options)
       : call(client, options) {}
-  ~rasputin_producer() {
-    if (sender == nullptr) return;
-    sender->Await();
-    call.clients().producers.Remove(sender.get());
+
+  rasputin::client::c::OwnedError Finish() override {
+    if (sender->has_reported()) return nullptr;
+    return rasputin::client::c::OwnedError(rasputin_producer_flush(this));
   }
 
   rasputin::client::c::Call call;
@@ -56,7 +56,7 @@ rasputin_error* WorkerRefusal(const Handle* handle, const char* name, Arguments*
 void UnpackDelivery(const LogMember::Delivery& delivery, Lists* lists,
                     std::vector<rasputin_delivery>* views) {
   std::vector<rasputin_record> records;
-  UnpackRecords(delivery.batches, lists, &records);
+  UnpackRecords(delivery.batches, delivery.position.partition(), lists, &records);
   const txn::v1::LogPosition& position = delivery.position;
   rasputin_delivery& view = views->emplace_back();
   view.partition = position.partition();
@@ -91,8 +91,8 @@ rasputin_error* rasputin_producer_new(rasputin_client* client, rasputin_stream s
   auto opened = LogProducer::Open(&log, std::move(wanted));
   if (!opened.ok()) return call.End(opened.status());
   made->sender = *std::move(opened);
-  call.clients().producers.Add(made->sender.get());
   *producer = made.release();
+  call.clients().senders.Add(*producer);
   return nullptr;
 }
 
@@ -131,7 +131,11 @@ size_t rasputin_producer_unconfirmed(rasputin_producer* producer,
   return producer->views.size();
 }
 
-void rasputin_producer_free(rasputin_producer* producer) noexcept { FreeHandle(producer); }
+void rasputin_producer_free(rasputin_producer* producer) noexcept {
+  if (producer == nullptr || producer->call.IsInherited()) return;
+  producer->sender->Await();
+  producer->call.clients().senders.Free(producer);
+}
 
 rasputin_error* rasputin_member_open(rasputin_client* client, rasputin_stream stream,
                                      rasputin_bytes group, const rasputin_member_options* options,

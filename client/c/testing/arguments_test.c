@@ -185,7 +185,6 @@ static void a_read_begins_in_one_way(void) {
 static void a_pipeline_refuses_without_calling_back(void) {
   rasputin_pipeline* pipeline;
   CHECK_OK(rasputin_pipeline_new(client, NULL, &pipeline));
-  CHECK_REFUSED(rasputin_pipeline_get(pipeline, key, NULL, NULL, NULL));
   const rasputin_get_options options = {.call.timeout_ms = 5};
   CHECK_REFUSED(rasputin_pipeline_get(pipeline, key, &options, never_called, NULL));
   rasputin_pipeline_free(pipeline);

@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <fstream>
+#include <future>
 #include <optional>
 #include <rasputin.hpp>
 #include <sstream>
@@ -70,6 +71,31 @@ void EachOperationOfAPipelineGetsItsResult() {
   CHECK(results == 1);
 }
 
+void APipelineReportsEachErrorThatNobodyHasReadOnce() {
+  std::string lines;
+  {
+    Pipeline pipeline = NewClient(&lines).OpenPipeline().value();
+    std::vector<Future<Outcome>> futures;
+    futures.reserve(2000);
+    for (int i = 0; i < 2000; ++i) futures.push_back(pipeline.Set("", "v"));
+    for (std::size_t i = 0; i < 1997; ++i) CHECK(!futures[i].get());
+    std::future<Result<Outcome>> plain = pipeline.Set("", "v");
+    CHECK(pipeline.Flush().error().message.find("2 further") != std::string::npos);
+    CHECK(!futures.back().get() && !plain.get() && pipeline.Flush());
+    pipeline.Set("k", "v");
+  }
+  CHECK(lines.find("nobody has read") != std::string::npos);
+}
+
+void AStreamAtItsEndIsNoEmptyObject() {
+  const Objects files = NewClient().objects("files");
+  std::istringstream used("bytes"), empty;
+  used.seekg(5);
+  CHECK(files.PutFrom("name", used).error().code == Code::kFailedPrecondition);
+  CHECK(files.PutFrom("name", empty).error().code == Code::kUnavailable);
+  CHECK(files.Put("name", "").error().code == Code::kUnavailable);
+}
+
 void AFunctionsErrorComesOutAsItIs() {
   const auto done = NewClient().Transact([](Transaction& transaction) -> Status {
     transaction.Set("k", "v");
@@ -102,7 +128,9 @@ void APipeThatWasReadIsRefusedUntilItIsOpenedAnew() {
   close(ends[1]);
   CHECK(files.PutFile("name", ends[0]).error().code == Code::kUnavailable);
   CHECK(files.PutFile("name", dup(ends[0])).error().code == Code::kFailedPrecondition);
-  CHECK(files.PutFile("name", anew).error().code == Code::kUnavailable);
+  PutOptions perhaps_empty;
+  perhaps_empty.allow_empty = true;
+  CHECK(files.PutFile("name", anew, perhaps_empty).error().code == Code::kUnavailable);
 }
 
 void AnOutputWithAPartIsRefusedUntilItIsMoved() {
@@ -146,6 +174,8 @@ int main() {
   rasputin::DurationsAreRoundedUpAndDoNotOverflow();
   rasputin::ARangeOutlivesItsClientAndEndsWithItsError();
   rasputin::EachOperationOfAPipelineGetsItsResult();
+  rasputin::APipelineReportsEachErrorThatNobodyHasReadOnce();
+  rasputin::AStreamAtItsEndIsNoEmptyObject();
   rasputin::AFunctionsErrorComesOutAsItIs();
   rasputin::AFileThatIsNotOpenIsNoEmptyObject();
   rasputin::AFailedPutLeavesItsStreamWhereItWas();

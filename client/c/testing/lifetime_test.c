@@ -59,19 +59,23 @@ static rasputin_error* join(pthread_t thread) {
   return error;
 }
 
-static void closing_ends_calls_iterators_and_pipelines(void) {
+static void closing_waits_for_pipelines_and_ends_calls_and_iterators(void) {
   rasputin_client* client = new_client(RASPUTIN_FOREVER);
+  const rasputin_subscription_options resumed = {.after = 1};
   rasputin_subscription* subscription;
-  CHECK_OK(rasputin_subscription_open(client, all, NULL, &subscription));
+  CHECK_OK(rasputin_subscription_open(client, all, &resumed, &subscription));
+  const rasputin_pipeline_options brief = {.call.timeout_ms = 300};
   rasputin_pipeline* pipeline;
   int results = 0;
-  CHECK_OK(rasputin_pipeline_new(client, NULL, &pipeline));
+  CHECK_OK(rasputin_pipeline_new(client, &brief, &pipeline));
+  CHECK_OK(rasputin_pipeline_get(pipeline, key, NULL, NULL, NULL));
   CHECK_OK(rasputin_pipeline_set(pipeline, key, key, NULL, count_result, &results));
   const pthread_t getter = start(get_for_ever, client);
   const pthread_t subscriber = start(wait_for_batch, subscription);
   CHECK(pipeline_threads() == 1);
 
-  rasputin_client_close(client);
+  CHECK_CODE(RASPUTIN_CODE_UNAVAILABLE, rasputin_client_finish(client));
+  CHECK(results == 1);
   check_cancelled(join(getter));
   check_cancelled(join(subscriber));
   CHECK_CODE(RASPUTIN_CODE_CANCELLED, rasputin_set(client, key, key, NULL, NULL));
@@ -80,7 +84,6 @@ static void closing_ends_calls_iterators_and_pipelines(void) {
   check_cancelled(rasputin_pipeline_get(pipeline, key, NULL, count_result, &results));
   rasputin_subscription_free(subscription);
   rasputin_pipeline_free(pipeline);
-  CHECK(results == 1);
   while (pipeline_threads() != 0) usleep(1000);  // The list of threads lags behind a join.
 }
 
@@ -119,7 +122,7 @@ static void waiters_and_members_outlast_an_outage_but_not_their_client(void) {
 static void a_cancellation_ends_only_its_own_calls(void) {
   rasputin_client* client = new_client(RASPUTIN_FOREVER);
   rasputin_cancellation* cancellation = rasputin_cancellation_new();
-  const rasputin_subscription_options options = {.call.cancellation = cancellation};
+  const rasputin_subscription_options options = {.call.cancellation = cancellation, .after = 1};
   rasputin_subscription* subscription;
   CHECK_OK(rasputin_subscription_open(client, all, &options, &subscription));
   const pthread_t subscriber = start(wait_for_batch, subscription);
@@ -151,9 +154,11 @@ static void a_callback_cannot_wait_for_itself(void) {
 
 static void the_child_of_a_fork_fails_at_once_and_can_free(void) {
   rasputin_client* client = new_client(RASPUTIN_FOREVER);
+  rasputin_cancellation* cancellation = rasputin_cancellation_new();
+  const rasputin_pipeline_options options = {.call.cancellation = cancellation};
   rasputin_pipeline* pipeline;
   int results = 0;
-  CHECK_OK(rasputin_pipeline_new(client, NULL, &pipeline));
+  CHECK_OK(rasputin_pipeline_new(client, &options, &pipeline));
   CHECK_OK(rasputin_pipeline_get(pipeline, key, NULL, count_result, &results));
   const pthread_t getter = start(get_for_ever, client);
   while (pipeline_threads() == 0) usleep(1000);
@@ -167,6 +172,8 @@ static void the_child_of_a_fork_fails_at_once_and_can_free(void) {
   }
   int status;
   CHECK(waitpid(child, &status, 0) == child && status == 0);
+  rasputin_cancel(cancellation);
+  rasputin_cancellation_free(cancellation);
   rasputin_client_close(client);
   check_cancelled(join(getter));
   rasputin_client_free(client);
@@ -200,7 +207,7 @@ static void handles_and_errors_leave_no_memory(void) {
 
 int main(void) {
   handles_and_errors_leave_no_memory();
-  closing_ends_calls_iterators_and_pipelines();
+  closing_waits_for_pipelines_and_ends_calls_and_iterators();
   waiters_and_members_outlast_an_outage_but_not_their_client();
   a_cancellation_ends_only_its_own_calls();
   a_callback_cannot_wait_for_itself();

@@ -101,7 +101,8 @@ Json RunAppend(const Fields& in, const Stream& stream) {
 }
 
 ReadOptions ReadOptionsOf(const Fields& in) {
-  ReadOptions options{in.call(), in.partition(), in.IfGiven("from_offset")};
+  ReadOptions options{in.call(), std::nullopt, in.IfGiven("from_offset")};
+  if (in.Has("partition")) options.partition = in.partition();
   if (in.Has("from_time_ms")) options.from_time = in.Instant("from_time_ms");
   options.from_group = in.Text("from_group");
   options.from_end = in.Flag("from_end");
@@ -167,8 +168,12 @@ auto WithAttempts(const Fields& in, const Transfer& transfer) {
 
 Json RunPut(const Fields& in, const Objects& objects) {
   const std::string name = in.Bytes("name");
-  const PutOptions options{in.call(), in.Text("content_type"), FieldAs<Labels>(in, "metadata"),
-                           in.expected(), in.Milliseconds("expires_after_ms")};
+  const PutOptions options{in.call(),
+                           in.Text("content_type"),
+                           FieldAs<Labels>(in, "metadata"),
+                           in.expected(),
+                           in.Milliseconds("expires_after_ms"),
+                           in.Flag("allow_empty")};
   if (!in.Has("path"))
     return Answer(objects.Put(name, in.Bytes("data"), options), ShowObjectResult);
   if (!in.Has("fail_after") && std::filesystem::is_regular_file(in.Text("path"))) {
@@ -283,11 +288,9 @@ Json ShowRecord(const Record& record) {
   const Json headers = ListOf(record.headers, [](const auto& header) {
     return Json::array({Encode(header.first), Encode(header.second)});
   });
-  return {{"offset", record.offset},
-          {"key", Encode(record.key)},
-          {"value", Encode(record.value)},
-          {"headers", headers},
-          {"time_ms", MsOf(record.time)}};
+  return {
+      {"partition", record.partition}, {"offset", record.offset}, {"key", Encode(record.key)},
+      {"value", Encode(record.value)}, {"headers", headers},      {"time_ms", MsOf(record.time)}};
 }
 
 Json RunCollectionCommand(const Fields& in, Session* session) {
@@ -297,8 +300,10 @@ Json RunCollectionCommand(const Fields& in, Session* session) {
     EditSettings(Fields(in.Get("options")), out);
   };
   if (op == "drop_collection") return Answer(client.DropCollection(in.collection(), in.call()));
-  if (op == "update_collection")
-    return Answer(client.UpdateCollection(in.collection(), edit, in.call()));
+  if (op == "update_collection") {
+    return Answer(
+        client.UpdateCollection(in.collection(), {in.call(), in.Flag("allow_deletion")}, edit));
+  }
   if (op == "get_collection")
     return Answer(client.GetCollection(in.collection(), in.call()), ShowCollection);
   if (op == "list_collections") {

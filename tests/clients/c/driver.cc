@@ -1,9 +1,11 @@
 // The driver of librasputin. It uses the C++ header, and through it the C interface.
 
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <future>
 #include <iostream>
@@ -74,7 +76,8 @@ Json RunInParallel(const Fields& in, Session* session) {
 
 Json RunInChild(const Fields& in, Session* session) {
   std::FILE* const file = std::tmpfile();
-  const pid_t child = fork();
+  const pid_t child =
+      in.Flag("raw") ? static_cast<pid_t>(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)) : fork();
   if (child == 0) {
     const Json answers =
         ListOf(in.Get("commands"), [&](const Json& command) { return Run(command, session); });
@@ -102,9 +105,11 @@ Json Dispatch(const Fields& in, Session* session) {
     return Ok(nullptr);
   }
   if (!session->client) return Failure({Code::kInternal, "the driver has no client"});
-  if (op == "close") {
-    session->client->Close();
-    return Ok(nullptr);
+  if (op == "close") return Answer(session->client->Finish());
+  const bool needs_partition =
+      op == "log_trim" || op == "log_set_position" || op == "log_claim" || op == "log_release";
+  if (in.Has("stray") || (needs_partition && !in.Has("partition"))) {
+    return Ok({{"not_applicable", true}});
   }
   for (const auto group :
        {RunKeyCommand, RunTransactionCommand, RunChangeCommand, RunLeaseCommand,

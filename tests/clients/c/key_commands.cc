@@ -1,7 +1,6 @@
 // Carries out the driver's commands for keys, transactions, changes and leases.
 
 #include <chrono>
-#include <future>
 #include <string>
 #include <thread>
 #include <vector>
@@ -101,11 +100,12 @@ Json AnswersTo(const std::vector<Fields>& operations, const Results& results) {
 }
 
 Json RunPipeline(const Fields& command, const Client& client) {
-  Result<Pipeline> pipeline = client.OpenPipeline({command.call()});
+  Result<Pipeline> pipeline =
+      client.OpenPipeline({command.call(), 0, 0, command.Flag("unordered")});
   if (!pipeline) return Failure(pipeline.error());
   const std::vector<Fields> operations = command.List("operations");
-  std::vector<std::future<Result<std::optional<Entry>>>> gets(operations.size());
-  std::vector<std::future<Result<Outcome>>> writes(operations.size());
+  std::vector<Future<std::optional<Entry>>> gets(operations.size());
+  std::vector<Future<Outcome>> writes(operations.size());
   for (size_t i = 0; i < operations.size(); ++i) {
     const Fields& in = operations[i];
     const std::string collection = (in.Has("collection") ? in : command).collection();
@@ -119,11 +119,15 @@ Json RunPipeline(const Fields& command, const Client& client) {
       writes[i] = Write(in, options, &*pipeline);
     }
   }
+  if (command.Flag("unread")) {
+    return Answer(command.Flag("close_client") ? client.Finish() : pipeline->Flush());
+  }
   Json answers = Json::array();
   for (size_t i = 0; i < operations.size(); ++i) {
     answers.push_back(gets[i].valid() ? Answer(gets[i].get(), ShowState)
                                       : AnswerTo(operations[i], writes[i].get()));
   }
+  if (const Status flushed = pipeline->Flush(); !flushed) return Failure(flushed.error());
   return Ok(std::move(answers));
 }
 
@@ -292,6 +296,7 @@ Json RunKeyCommand(const Fields& in, Session* session) {
   options.at_least_version = in.Number("at_least_version");
   options.read_index = in.Flag("read_index");
   options.reverse = in.Flag("reverse");
+  options.each_page = in.Flag("each_page");
   if (op == "count") return Answer(client.Count(in.interval(), options), ShowCount);
   return session->Open<Entry>(in, client.Scan(in.interval(), options), ShowState);
 }

@@ -41,7 +41,8 @@ Json RunProducer(const Fields& in, const Client& client) {
   for (const Record& record : RecordsOf(in)) {
     if (const Status sent = producer->Send(record); !sent) return Failure(sent.error());
   }
-  if (in.Flag("close_client")) client.Close();
+  const Status closed = in.Flag("close_client") ? client.Finish() : Status();
+  if (!closed && !in.Flag("hand_back")) return Failure(closed.error());
   const Status flushed = producer->Flush();
   if (!flushed && in.Flag("hand_back")) {
     return Ok({{"appended", producer->appended()},

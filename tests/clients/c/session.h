@@ -39,6 +39,9 @@ class LoggedLines {
 struct Session {
   template <typename T, typename Show>
   Json Open(const Fields& command, Range<T> range, Show show) {
+    next_item = nullptr;
+    const bool has_begun = command.op() == "subscribe" || command.op() == "log_read";
+    if (has_begun && !range.opened()) return Failure(range.opened().error());
     items_cancellation = *command.call().cancellation;
     next_item = [items = std::make_shared<Range<T>>(std::move(range)), show]() -> Json {
       const std::optional<Result<T>> item = items->Next();

@@ -17,11 +17,13 @@ using std::chrono::milliseconds;
 Result Subscribe(const Invocation& call) {
   change::v1::SubscribeRequest request;
   FillInterval(call.command, &request);
-  return call.Open(
-      call.clients->keys.OpenSubscription(request), [](const auto& batch, auto* items) {
-        const Json changes = PickEach(batch.changes(), {"key", "value", "version", "deleted"});
-        items->push_back({{"complete_to", batch.complete_to()}, {"changes", changes}});
-      });
+  call.state.iterator.reset();
+  auto batches = call.clients->keys.OpenSubscription(request);
+  if (request.after() == 0 && !batches->Begin().ok()) return batches->Begin();
+  return call.Open(std::move(batches), [](const auto& batch, auto* items) {
+    const Json changes = PickEach(batch.changes(), {"key", "value", "version", "deleted"});
+    items->push_back({{"complete_to", batch.complete_to()}, {"changes", changes}});
+  });
 }
 
 Result Watch(const Invocation& call) {

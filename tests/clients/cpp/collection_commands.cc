@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <fstream>
 #include <string>
+#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/strip.h"
@@ -63,6 +64,7 @@ Result UpdateCollection(const Invocation& call) {
   request.set_name(call.command.value("collection", ""));
   const auto found = call.clients->admin.GetCollection(request.name());
   if (!found.ok()) return found.status();
+  request.set_allow_deletion(Has(call.command, "allow_deletion"));
   request.set_basis(found->basis());
   *request.mutable_options() = found->collection().options();
   Fill(call.command["options"], request.mutable_options());
@@ -95,9 +97,15 @@ Result Append(const Invocation& call) {
 }
 
 Result Read(const Invocation& call) {
-  return call.Open(
-      call.clients->log.OpenRead(call.As<log::v1::ReadRequest>()),
-      [](const auto& response, Items* items) { AddRecords(response.batches(), items); });
+  auto request = call.As<log::v1::ReadRequest>();
+  request.set_all_partitions(!Has(call.command, "partition"));
+  call.state.iterator.reset();
+  auto responses = request.all_partitions() ? call.clients->log.OpenRead(request)
+                                            : call.clients->log.OpenPartition(request);
+  if (request.from_end() && !responses->Begin().ok()) return responses->Begin();
+  return call.Open(std::move(responses), [](const auto& response, Items* items) {
+    AddRecords(response.batches(), response.partition(), items);
+  });
 }
 
 Result Trim(const Invocation& call) {
@@ -155,13 +163,14 @@ Result PutObject(const Invocation& call) {
   auto request = call.As<object::v1::PutRequest>();
   Fill(call.command, request.mutable_options());
   Fill(call.command, request.mutable_options()->mutable_attributes());
+  const client::SourceOptions options{Has(call.command, "allow_empty")};
   if (Has(call.command, "path") && !Has(call.command, "fail_after")) {
     const int fd = open(call.command["path"].get<std::string>().c_str(), O_RDONLY | O_CLOEXEC);
     if (Has(call.command, "skip"))
       lseek(fd, static_cast<off_t>(NumberIn(call.command, "skip")), SEEK_SET);
-    auto put = call.clients->objects.PutFile(request, fd);
+    auto put = call.clients->objects.PutFile(request, fd, nullptr, options);
     for (uint64_t made = 1; !put.ok() && made < NumberIn(call.command, "attempts"); ++made)
-      put = call.clients->objects.PutFile(request, fd);
+      put = call.clients->objects.PutFile(request, fd, nullptr, options);
     close(fd);
     return Pick(put, {"success", "version", "size"});
   }
@@ -177,7 +186,7 @@ Result PutObject(const Invocation& call) {
       return static_cast<size_t>(file.gcount());
     };
   }
-  const auto response = call.clients->objects.Put(request, source);
+  const auto response = call.clients->objects.Put(request, source, options);
   if (response.status().message() == kSourceError) return Json{{"failed", true}};
   return Pick(response, {"success", "version", "size"});
 }
@@ -298,11 +307,13 @@ Result ListMetrics(const Invocation& call) {
 
 }  // namespace
 
-void AddRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches, Items* items) {
+void AddRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches,
+                uint32_t partition, Items* items) {
   for (const log::v1::Batch& batch : batches) {
     uint64_t offset = batch.first_offset();
     for (const log::v1::Record& record : batch.records()) {
       Json& item = items->emplace_back(Pick(record, {"key", "value"}));
+      item["partition"] = partition;
       item["offset"] = offset++;
       item["time_ms"] = batch.time_ms();
       item["headers"] = Json::array();

@@ -135,7 +135,7 @@ DriverCommands RecipeCommands();
 std::chrono::steady_clock::time_point EndOfWait(const Json& command);
 // Adds the records of a log, as `log_read` shows them.
 void AddRecords(const google::protobuf::RepeatedPtrField<log::v1::Batch>& batches,
-                OpenIterator::Items* items);
+                uint32_t partition, OpenIterator::Items* items);
 
 // Carries out the `steps` of a command, and adds what they have read.
 absl::Status RunSteps(const Json& command, client::Transaction* transaction, Json* reads);

@@ -4,10 +4,12 @@
 #include <google/protobuf/stubs/common.h>
 #include <grpc/grpc.h>
 #include <grpcpp/support/client_interceptor.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
+#include <csignal>
 #include <cstdio>
 #include <future>
 #include <iostream>
@@ -100,10 +102,10 @@ Json Parallel(const Json& commands, DriverState& state) {
   return answers;
 }
 
-Json InChild(const Json& commands, DriverState& state) {
+Json InChild(const Json& commands, bool raw, DriverState& state) {
   const std::unique_ptr<FILE, int (*)(FILE*)> file(std::tmpfile(), std::fclose);
   PCHECK(file != nullptr);
-  const pid_t child = fork();
+  const pid_t child = raw ? static_cast<pid_t>(syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)) : fork();
   PCHECK(child >= 0);
   if (child == 0) {
     Json answers = Json::array();
@@ -174,6 +176,11 @@ Json Invoke(const std::string& name, const Json& command, DriverState& state) {
   return AnswerOf(result, known.kind == DriverCommand::kWrites);
 }
 
+bool NeedsPartition(const std::string& name) {
+  return name == "log_trim" || name == "log_set_position" || name == "log_claim" ||
+         name == "log_release";
+}
+
 Json Answer(const Json& command, DriverState& state) {
   const std::string name = command["op"];
   Json result;
@@ -182,6 +189,8 @@ Json Answer(const Json& command, DriverState& state) {
     const std::string protobuf = google::protobuf::internal::VersionString(GOOGLE_PROTOBUF_VERSION);
     result["runtime"] = absl::StrCat("gRPC core ", grpc_version_string(), ", protobuf ", protobuf);
     result["fork"] = "unused";
+  } else if (Has(command, "stray") || (NeedsPartition(name) && !Has(command, "partition"))) {
+    result["not_applicable"] = true;
   } else if (name == "close") {
     Close(state);
   } else if (name == "logged") {
@@ -191,7 +200,7 @@ Json Answer(const Json& command, DriverState& state) {
   } else if (name == "parallel") {
     result = Parallel(command["commands"], state);
   } else if (name == "fork") {
-    result = InChild(command["commands"], state);
+    result = InChild(command["commands"], Has(command, "raw"), state);
   } else {
     return Invoke(name, command, state);
   }

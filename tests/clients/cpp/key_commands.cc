@@ -131,6 +131,7 @@ Result Pipeline(const Invocation& call) {
   std::vector<Json> answers(operations.size());
   client::PipelineOptions options;
   options.cancellation = call.cancellation.get();
+  options.unordered = Has(call.command, "unordered");
   client::Pipeline pipeline(call.clients->keys.options(), options);
   for (size_t i = 0; i < operations.size(); ++i) {
     Json command = operations[i];
@@ -144,7 +145,7 @@ Result Pipeline(const Invocation& call) {
     if (command["op"] == "delete") pipeline.Delete(MessageOf<kv::v1::DeleteRequest>(command), done);
   }
   pipeline.Flush();
-  return Json(answers);
+  return Has(call.command, "unread") ? Json() : Json(answers);
 }
 
 Result Scan(const Invocation& call) {

@@ -158,7 +158,7 @@ Result OpenMember(const Invocation& call) {
     absl::StatusOr<bool> found = member->Next(&delivery, {stop.get()});
     if (!found.value_or(false)) return found;
     OpenIterator::Items records;
-    AddRecords(delivery.batches, &records);
+    AddRecords(delivery.batches, delivery.position.partition(), &records);
     items->push_back({{"partition", delivery.position.partition()},
                       {"records", records},
                       {"failures", delivery.failures}});

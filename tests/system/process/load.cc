@@ -59,6 +59,7 @@ Load::Load(const LoadOptions& options)
   if (options.pipeline) {
     client::PipelineOptions window;
     window.deadline = client_.options().deadline;
+    window.unordered = true;  // The workers race for their keys, also after unknown outcomes.
     pipeline_ = std::make_unique<client::Pipeline>(ClientOptionsOf(options), window);
   }
 }

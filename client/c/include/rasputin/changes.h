@@ -46,8 +46,7 @@ typedef struct rasputin_subscription_options {
   uint64_t reserved[4];
 } rasputin_subscription_options;
 
-// Begins a subscription, and asks for its position without waiting. To know that it has begun, take
-// the first batch.
+// Begins a subscription. Without `after`, it waits until a node has said where that starts [L-40].
 RASPUTIN_NODISCARD rasputin_error* rasputin_subscription_open(
     rasputin_client* client, rasputin_interval keys, const rasputin_subscription_options* options,
     rasputin_subscription** subscription) RASPUTIN_NOEXCEPT;

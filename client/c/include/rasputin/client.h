@@ -79,9 +79,13 @@ typedef struct rasputin_client_options {
 RASPUTIN_NODISCARD rasputin_error* rasputin_client_new(const char* endpoints,
                                                        const rasputin_client_options* options,
                                                        rasputin_client** client) RASPUTIN_NOEXCEPT;
-// Ends the client's calls, iterators, pipelines and renewals, and makes later calls fail at once.
-// Before that, its producers get up to five seconds to append what they have accepted.
+// Waits for what the client's producers and pipelines have accepted, which takes at most their
+// timeouts. Then it ends the client's calls, iterators and renewals, and makes later calls fail at
+// once. It returns the first failure of a producer or a pipeline that no call has reported [L-16].
 // Other threads may be using the client. Their handles must still be freed.
+RASPUTIN_NODISCARD rasputin_error* rasputin_client_finish(rasputin_client* client)
+    RASPUTIN_NOEXCEPT;
+// Does the same, but logs that failure.
 void rasputin_client_close(rasputin_client* client) RASPUTIN_NOEXCEPT;
 // Closes and frees a client.
 void rasputin_client_free(rasputin_client* client) RASPUTIN_NOEXCEPT;

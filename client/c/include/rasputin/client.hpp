@@ -42,7 +42,10 @@ class Client {
     return Client(*handle);
   }
 
-  // Ends all calls, ranges, pipelines and renewals of the client. Later calls fail at once.
+  // Waits for the client's producers and pipelines, and then ends all its calls. Returns their
+  // first failure that no call has reported. See rasputin_client_finish.
+  Status Finish() const { return detail::Check(rasputin_client_finish(native_handle())); }
+  // Does the same, but logs that failure.
   void Close() const { rasputin_client_close(native_handle()); }
   // Lends the handle of the C interface.
   rasputin_client* native_handle() const { return handle_.get(); }
@@ -117,7 +120,7 @@ class Client {
         rasputin_batch_result_free, detail::From);
   }
 
-  // Reads keys in order, and fetches a page ahead [L-8].
+  // Reads keys in order, as they were at one moment [L-8].
   ScanRange Scan(const Interval& keys = {}, const ScanOptions& options = {}) const {
     const rasputin_scan_options plain = detail::ToC(options);
     rasputin_scan* scan = nullptr;
@@ -136,8 +139,11 @@ class Client {
 
   // Makes a pipeline.
   Result<Pipeline> OpenPipeline(const PipelineOptions& options = {}) const {
-    const rasputin_pipeline_options plain = {
-        detail::ToC(options.call), options.operations_max, options.bytes_max, {}};
+    const rasputin_pipeline_options plain = {detail::ToC(options.call),
+                                             options.operations_max,
+                                             options.bytes_max,
+                                             options.unordered,
+                                             {}};
     rasputin_pipeline* pipeline = nullptr;
     const Status status = detail::Check(rasputin_pipeline_new(native_handle(), &plain, &pipeline));
     if (!status) return status.error();
@@ -203,6 +209,7 @@ class Client {
   }
 
   // Delivers every change of an interval once. The first batch is empty, and others may be.
+  // Without `after`, it has begun when the call returns, or has failed as `opened` tells [L-40].
   Range<ChangeBatch> Subscribe(const Interval& keys,
                                const SubscriptionOptions& options = {}) const {
     const rasputin_subscription_options plain = detail::ToC(options);
@@ -351,9 +358,14 @@ class Client {
   Status UpdateCollection(const std::string& name,
                           const std::function<void(CollectionSettings&)>& edit,
                           const CallOptions& call = {}) const {
-    const rasputin_call_options plain = detail::ToC(call);
+    return UpdateCollection(name, UpdateOptions{call}, edit);
+  }
+  // Does the same with options. Only they can allow an update that deletes data.
+  Status UpdateCollection(const std::string& name, const UpdateOptions& options,
+                          const std::function<void(CollectionSettings&)>& edit) const {
+    const rasputin_update_options plain = {detail::ToC(options.call), options.allow_deletion, {}};
     detail::SettingsEditor editor{edit};
-    return editor.relay.Finish(rasputin_collection_update(
+    return editor.relay.Finish(rasputin_collection_update_with(
         native_handle(), detail::Text(name), detail::SettingsEditor::Run, &editor, &plain));
   }
   // Drops a collection with all its data.

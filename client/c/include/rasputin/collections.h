@@ -118,10 +118,24 @@ void rasputin_collection_list_free(rasputin_collection_list* list) RASPUTIN_NOEX
 typedef rasputin_error* (*rasputin_settings_editor)(void* context,
                                                     rasputin_collection_settings* settings);
 
-// Reads the settings, runs `edit` once, and stores its changes. Other updates stay.
+// Reads the settings, runs `edit` once, and stores its changes. Other updates stay. An update
+// that shortens a retention or the levels fails with FAILED_PRECONDITION.
 RASPUTIN_NODISCARD rasputin_error* rasputin_collection_update(
     rasputin_client* client, const char* name, rasputin_settings_editor edit, void* context,
     const rasputin_call_options* call) RASPUTIN_NOEXCEPT;
+
+// The options of an update.
+typedef struct rasputin_update_options {
+  rasputin_call_options call;
+  // The update may shorten a retention or the levels, which deletes data.
+  bool allow_deletion;
+  uint64_t reserved[4];
+} rasputin_update_options;
+
+// Works like rasputin_collection_update, with options.
+RASPUTIN_NODISCARD rasputin_error* rasputin_collection_update_with(
+    rasputin_client* client, const char* name, rasputin_settings_editor edit, void* context,
+    const rasputin_update_options* options) RASPUTIN_NOEXCEPT;
 
 #ifdef __cplusplus
 }

@@ -85,6 +85,12 @@ struct CollectionList {
   bool more = false;
 };
 
+// The options of an update. See rasputin_update_options.
+struct UpdateOptions {
+  CallOptions call{};
+  bool allow_deletion = false;
+};
+
 namespace detail {
 
 inline rasputin_level ToC(const TimeseriesLevel& in) {

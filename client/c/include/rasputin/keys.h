@@ -175,7 +175,8 @@ typedef struct rasputin_entry {
   uint64_t reserved[2];
 } rasputin_entry;
 
-// Reads keys in order, and fetches a page ahead [L-8].
+// Reads keys in order, as they were at one moment [L-8]. The cluster keeps that moment until the
+// scan has ended or is freed.
 typedef struct rasputin_scan rasputin_scan;
 
 // The options of a scan.
@@ -188,7 +189,7 @@ typedef struct rasputin_scan_options {
   uint32_t page_size;
   // Leaves the values out.
   bool keys_only;
-  // Reads all pages at one version, which the scan keeps readable.
+  // Keeps the scan's version readable for a minute after its end, for a subscription.
   bool snapshot;
   // These work as for a get.
   bool read_index;
@@ -197,7 +198,9 @@ typedef struct rasputin_scan_options {
   uint64_t at_least_version;
   // Unless this is 0, the keys descend from the end of the interval.
   uint64_t reverse;
-  uint64_t reserved[3];
+  // Unless this is 0, each page has a moment of its own, and may show a part of a transaction.
+  uint64_t each_page;
+  uint64_t reserved[2];
 } rasputin_scan_options;
 
 // Begins a scan.
@@ -209,8 +212,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_scan_open(rasputin_client* client,
 // later calls repeat it. All other iterators work in the same way.
 RASPUTIN_NODISCARD rasputin_error* rasputin_scan_next(
     rasputin_scan* scan, const rasputin_entry** entry) RASPUTIN_NOEXCEPT;
-// Returns the version that a scan with `snapshot` or `at` reads, once rasputin_scan_next has been
-// called. A subscription after it continues the scan without a gap.
+// Returns the version that a scan reads, once rasputin_scan_next has been called. With `snapshot`
+// or `at`, a subscription after it continues the scan without a gap.
 uint64_t rasputin_scan_version(const rasputin_scan* scan) RASPUTIN_NOEXCEPT;
 // Ends and frees a scan.
 void rasputin_scan_free(rasputin_scan* scan) RASPUTIN_NOEXCEPT;

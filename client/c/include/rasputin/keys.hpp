@@ -120,12 +120,13 @@ struct ScanOptions {
   Duration staleness{};
   std::uint64_t at_least_version = 0;
   bool reverse = false;
+  bool each_page = false;
 };
 
 // The entries of a scan.
 class ScanRange : public Range<Entry> {
  public:
-  // Returns the version that a scan with `snapshot` or `at` reads, once reading has begun.
+  // Returns the version that the scan reads, once reading has begun.
   std::uint64_t version() const { return rasputin_scan_version(handle_.get()); }
 
  private:
@@ -211,9 +212,9 @@ inline rasputin_batch_options ToC(const BatchOptions& in) {
 }
 
 inline rasputin_scan_options ToC(const ScanOptions& in) {
-  return {ToC(in.call),      Text(in.collection), in.limit,      in.page_size,
-          in.keys_only,      in.snapshot,         in.read_index, in.at,
-          in.staleness.ms(), in.at_least_version, in.reverse,    {}};
+  return {ToC(in.call), Text(in.collection), in.limit, in.page_size,      in.keys_only,
+          in.snapshot,  in.read_index,       in.at,    in.staleness.ms(), in.at_least_version,
+          in.reverse,   in.each_page,        {}};
 }
 
 inline rasputin_subscription_options ToC(const SubscriptionOptions& in) {

@@ -25,11 +25,12 @@ typedef struct rasputin_record {
   rasputin_bytes value;
   const rasputin_pair* headers;
   size_t header_count;
-  // A read sets these three, and an append ignores them. The time counts from 1970.
+  // A read sets these four, and an append ignores them. The time counts from 1970.
   uint64_t offset;
   uint64_t version;
   int64_t time_ms;
-  uint64_t reserved[2];
+  uint64_t partition;
+  uint64_t reserved[1];
 } rasputin_record;
 
 // The options of an append.
@@ -69,13 +70,15 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_log_append(
     rasputin_client* client, rasputin_stream stream, const rasputin_record* records, size_t count,
     const rasputin_append_options* options, rasputin_append_result* result) RASPUTIN_NOEXCEPT;
 
-// Reads the records of a partition in order, and goes on at another node when its own fails.
+// Reads the records of each partition in order, and goes on at another node when its own fails.
 typedef struct rasputin_log_reader rasputin_log_reader;
 
 // The options of a read. It begins at the oldest record, unless one `from_` field is set.
 typedef struct rasputin_read_options {
   rasputin_call_options call;
+  // 0 looks like no partition, so a stream with several also needs `one_partition` for it.
   uint32_t partition;
+  // An offset belongs to one partition.
   rasputin_optional from_offset;
   // Begins at the first record of this time or a later one.
   rasputin_optional from_time_ms;
@@ -93,10 +96,15 @@ typedef struct rasputin_read_options {
   uint64_t at;
   int64_t staleness_ms;
   uint64_t at_least_version;
-  uint64_t reserved[4];
+  // Unless this is 0, the read covers all partitions, and `limit` counts them together.
+  uint64_t all_partitions;
+  // Unless this is 0, the read covers only `partition`, also if that is 0.
+  uint64_t one_partition;
+  uint64_t reserved[2];
 } rasputin_read_options;
 
-// Begins a read, and waits until a node has said where it starts.
+// Begins a read, and waits until a node has said where it starts. Without options it reads all
+// partitions. Options that name neither one nor all are refused if the stream has several.
 RASPUTIN_NODISCARD rasputin_error* rasputin_log_reader_open(
     rasputin_client* client, rasputin_stream stream, const rasputin_read_options* options,
     rasputin_log_reader** reader) RASPUTIN_NOEXCEPT;

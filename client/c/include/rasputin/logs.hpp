@@ -22,10 +22,11 @@ struct Record {
   std::string key{};
   std::string value{};
   std::vector<std::pair<std::string, std::string>> headers{};
-  // A read sets these three, and an append ignores them.
+  // A read sets these four, and an append ignores them.
   std::uint64_t offset = 0;
   std::uint64_t version = 0;
   Time time{};
+  std::uint32_t partition = 0;
 };
 
 // The options of an append. See rasputin_append_options.
@@ -51,7 +52,8 @@ struct AppendResult {
 // The options of a read. See rasputin_read_options.
 struct ReadOptions {
   CallOptions call{};
-  std::uint32_t partition = 0;
+  // Without it, the read covers all partitions.
+  std::optional<std::uint32_t> partition{};
   std::optional<std::uint64_t> from_offset{};
   std::optional<Time> from_time{};
   std::string from_group{};
@@ -126,7 +128,7 @@ inline rasputin_log_position ToC(const LogPosition& in) {
 }
 
 inline rasputin_record ToC(const Record& in, const std::vector<rasputin_pair>& headers) {
-  return {Bytes(in.key), Bytes(in.value), headers.data(), headers.size(), 0, 0, 0, {}};
+  return {Bytes(in.key), Bytes(in.value), headers.data(), headers.size(), 0, 0, 0, 0, {}};
 }
 
 // Owns the lists that the C forms of records point to.
@@ -160,7 +162,7 @@ inline rasputin_read_options ToC(const ReadOptions& in) {
   const rasputin_optional from_time = {
       static_cast<std::uint64_t>(ToC(in.from_time.value_or(Time()))), in.from_time.has_value()};
   return {ToC(in.call),
-          in.partition,
+          in.partition.value_or(0),
           ToC(in.from_offset),
           from_time,
           Bytes(in.from_group),
@@ -171,6 +173,8 @@ inline rasputin_read_options ToC(const ReadOptions& in) {
           in.at,
           in.staleness.ms(),
           in.at_least_version,
+          !in.partition.has_value(),
+          in.partition.has_value(),
           {}};
 }
 
@@ -180,7 +184,8 @@ inline Record From(const rasputin_record& in) {
           PairsFrom<decltype(Record::headers)>(in.headers, in.header_count),
           in.offset,
           in.version,
-          TimeOf(in.time_ms)};
+          TimeOf(in.time_ms),
+          static_cast<std::uint32_t>(in.partition)};
 }
 
 inline PartitionInfo From(const rasputin_partition_info& in) {
@@ -220,7 +225,7 @@ class Stream {
     return AppendResult{out.success, out.early, out.partition, out.first_offset, out.version};
   }
 
-  // Reads the records of a partition in order.
+  // Reads the records of each partition in order. The read has begun when the call returns.
   Range<Record> Read(const ReadOptions& options = {}) const {
     const rasputin_read_options plain = detail::ToC(options);
     rasputin_log_reader* reader = nullptr;

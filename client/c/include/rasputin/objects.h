@@ -41,7 +41,10 @@ typedef struct rasputin_put_options {
   // The present object must have a version, or be absent.
   rasputin_condition condition;
   int64_t expires_after_ms;
-  uint64_t reserved[4];
+  // While this is 0, a source or a file that gives no byte is refused with FAILED_PRECONDITION,
+  // because it has mostly not been rewound [L-27]. A regular file of the size 0 does not need it.
+  uint64_t allow_empty;
+  uint64_t reserved[3];
 } rasputin_put_options;
 
 // What a put or a delete did.

@@ -47,6 +47,7 @@ struct PutOptions {
   std::map<std::string, std::string> metadata{};
   Condition condition{};
   Duration expires_after{};
+  bool allow_empty = false;
 };
 
 // The options of the calls that read objects. See rasputin_object_options.
@@ -69,13 +70,8 @@ struct ObjectResult {
 namespace detail {
 
 inline rasputin_put_options ToC(const PutOptions& in, const std::vector<rasputin_pair>& metadata) {
-  return {ToC(in.call),
-          Bytes(in.content_type),
-          metadata.data(),
-          metadata.size(),
-          ToC(in.condition),
-          in.expires_after.ms(),
-          {}};
+  return {ToC(in.call),      Bytes(in.content_type), metadata.data(), metadata.size(),
+          ToC(in.condition), in.expires_after.ms(),  in.allow_empty,  {}};
 }
 
 inline rasputin_object_options ToC(const ObjectOptions& in) {
@@ -173,7 +169,9 @@ class Objects {
       if (input.fail()) return Error{Code::kAborted, "the stream cannot be read"};
       return static_cast<std::size_t>(input.gcount());
     };
-    Result<ObjectResult> result = PutFrom(name, read, options);
+    PutOptions wanted = options;
+    wanted.allow_empty |= use.is_at_beginning();  // If it gives no byte, it has the size 0.
+    Result<ObjectResult> result = PutFrom(name, read, wanted);
     if (result && result->success) use.NoteCompletion();
     return result;
   }

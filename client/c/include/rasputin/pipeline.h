@@ -1,7 +1,9 @@
 // Declares the pipeline, which sends many gets and writes without waiting for each [L-11].
 //
-// Each operation has the guarantees, the timeout and the errors of its single call. Operations that
-// are under way together are executed in any order, even on one key. A pipeline is thread-safe.
+// Each operation has the guarantees, the timeout and the errors of its single call. Operations on
+// one key are executed in the order in which they were started [L-38]. If a write fails, those that
+// wait behind it fail with FAILED_PRECONDITION. After an unknown outcome, so do all later ones on
+// that key. A pipeline is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_PIPELINE_H_
 #define RASPUTIN_CLIENT_C_INCLUDE_RASPUTIN_PIPELINE_H_
@@ -28,7 +30,10 @@ typedef struct rasputin_pipeline_options {
   size_t operations_max;
   // It also waits while those have so many bytes. The default is 16 MiB.
   size_t bytes_max;
-  uint64_t reserved[4];
+  // Unless this is 0, operations on one key do not wait for each other. Otherwise each write of it
+  // takes a round trip.
+  uint64_t unordered;
+  uint64_t reserved[3];
 } rasputin_pipeline_options;
 
 // Makes a pipeline.
@@ -37,8 +42,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_pipeline_new(
     rasputin_pipeline** pipeline) RASPUTIN_NOEXCEPT;
 
 // Each of these four starts an operation. If it returns an error, nothing is sent and `done` is not
-// called. Otherwise `done` is called exactly once. The field `call` of the options must be zero,
-// because the pipeline's applies.
+// called. Otherwise `done` is called exactly once. If it is null, an error of the operation counts
+// as unread. The field `call` of the options must be zero, because the pipeline's applies.
 RASPUTIN_NODISCARD rasputin_error* rasputin_pipeline_get(rasputin_pipeline* pipeline,
                                                          rasputin_bytes key,
                                                          const rasputin_get_options* options,
@@ -60,11 +65,17 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_pipeline_delete(rasputin_pipeline* p
                                                             void* context) RASPUTIN_NOEXCEPT;
 
 // Waits for the callbacks of all operations that were started before, and of all that those start
-// in turn. Operations are sent without it. In a callback of the same pipeline it fails.
+// in turn. Operations are sent without it. It returns the first unread error with the number of
+// further ones, and forgets them [L-39]. In a callback of the same pipeline it fails.
 RASPUTIN_NODISCARD rasputin_error* rasputin_pipeline_flush(rasputin_pipeline* pipeline)
     RASPUTIN_NOEXCEPT;
-// Flushes and frees a pipeline. Its own callbacks must not call this, and if one does, the pipeline
-// is never freed.
+// These two serve futures that are built on callbacks. The first copies an error, which then counts
+// as unread, and returns a number for it. Pass that to the second once the program has read it.
+uint64_t rasputin_pipeline_keep_error(rasputin_pipeline* pipeline,
+                                      const rasputin_error* error) RASPUTIN_NOEXCEPT;
+void rasputin_pipeline_forget_error(rasputin_pipeline* pipeline, uint64_t number) RASPUTIN_NOEXCEPT;
+// Flushes and frees a pipeline, and logs an unread error. Its own callbacks must not call this, and
+// if one does, the pipeline is never freed.
 void rasputin_pipeline_free(rasputin_pipeline* pipeline) RASPUTIN_NOEXCEPT;
 
 #ifdef __cplusplus

@@ -48,9 +48,13 @@ class Range {
   using Source = std::function<std::optional<Result<T>>()>;
 
   // Makes a range of the items of `source`. A test may use it to stand in for a client.
-  explicit Range(Source source) : source_(std::move(source)) {}
+  explicit Range(Source source, Status opened = {})
+      : source_(std::move(source)), opened_(std::move(opened)) {}
   Range(Range&&) = default;
   Range& operator=(Range&&) = default;
+
+  // Says whether the call that made the range has succeeded. If not, its error is the only item.
+  Status opened() const { return opened_; }
 
   // Waits for the next item. It gives nothing at the end, and after an error.
   std::optional<Result<T>> Next() {
@@ -70,6 +74,7 @@ class Range {
 
  private:
   Source source_;
+  Status opened_;
   std::optional<Result<T>> current_;
 };
 
@@ -85,14 +90,15 @@ std::shared_ptr<Handle> Share(ClientHandle client, Handle* handle, void (*releas
 template <typename T, typename Handle, typename Item>
 Range<T> RangeOf(rasputin_error* opened, std::shared_ptr<Handle> handle,
                  rasputin_error* (*next)(Handle*, const Item**), T (*convert)(const Item&)) {
-  return Range<T>([status = Check(opened), handle = std::move(handle), next,
-                   convert]() -> std::optional<Result<T>> {
+  const Status status = Check(opened);
+  auto source = [status, handle = std::move(handle), next, convert]() -> std::optional<Result<T>> {
     if (!status) return Result<T>(status.error());
     const Item* item = nullptr;
     if (const Status read = Check(next(handle.get(), &item)); !read) return Result<T>(read.error());
     if (item == nullptr) return std::nullopt;
     return Result<T>(convert(*item));
-  });
+  };
+  return Range<T>(std::move(source), status);
 }
 
 }  // namespace detail

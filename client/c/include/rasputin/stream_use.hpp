@@ -38,6 +38,7 @@ class StreamUse {
                  "a failed transfer has used a part of this stream; open a new one",
                  Reason::kFailedPrecondition};
   }
+  bool is_at_beginning() const { return start_ == 0; }
   void NoteUse() { used_ = true; }
   void NoteCompletion() { completed_ = true; }
 

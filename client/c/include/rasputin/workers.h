@@ -43,7 +43,7 @@ uint64_t rasputin_producer_appended(const rasputin_producer* producer) RASPUTIN_
 // the first may be appended all the same. Without a failure it returns 0. `records` may be null.
 size_t rasputin_producer_unconfirmed(rasputin_producer* producer,
                                      const rasputin_record** records) RASPUTIN_NOEXCEPT;
-// Sends what is left, and frees the producer. Only a flush tells whether that succeeds.
+// Sends what is left, and frees the producer. It logs a failure that no call has reported.
 void rasputin_producer_free(rasputin_producer* producer) RASPUTIN_NOEXCEPT;
 
 // Reads its share of the partitions of a stream. It waits through outages, and joins its group
@@ -83,7 +83,9 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_member_open(rasputin_client* client,
                                                         rasputin_bytes group,
                                                         const rasputin_member_options* options,
                                                         rasputin_member** member) RASPUTIN_NOEXCEPT;
-// Marks the former delivery as processed, waits for the next, and lends it until the next call.
+// Marks the former delivery as processed, waits for the next, and lends it until the next call. If
+// a commit or a transaction has got the former one's position, only that moves the group, so the
+// records come again if it has failed [L-16].
 RASPUTIN_NODISCARD rasputin_error* rasputin_member_next(
     rasputin_member* member, const rasputin_delivery** delivery) RASPUTIN_NOEXCEPT;
 // Reports what was marked, and leaves the group. The last delivery is not marked, so it comes again

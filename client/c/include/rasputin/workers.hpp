@@ -22,8 +22,8 @@ struct ProducerOptions {
   bool quorum = false;
 };
 
-// Appends single records in batches. Destroying it sends what is left, but only Flush tells whether
-// that succeeds. Client::OpenProducer makes it.
+// Appends single records in batches. Destroying it sends what is left, and logs a failure that
+// no call has reported. Client::OpenProducer makes it.
 class Producer {
  public:
   Producer(Producer&&) = default;
@@ -70,8 +70,8 @@ struct Delivery {
   std::uint32_t failures = 0;
 };
 
-// The deliveries to one member of a group. Asking for one marks the former one as processed.
-// Destroying the member closes it. Client::JoinGroup makes it.
+// The deliveries to one member of a group. Asking for one marks the former one as processed, unless
+// a commit has got its position. Destroying the member closes it. Client::JoinGroup makes it.
 class Member : public Range<Delivery> {
  public:
   // Reports what was marked, and leaves the group. The last delivery is not marked.
