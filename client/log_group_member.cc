@@ -114,7 +114,10 @@ class GroupMember {
   absl::Status Drain() {
     const auto group = log_->Describe(NewRequest<log::v1::DescribeRequest>());
     if (!group.ok()) return group.status();
-    for (const log::v1::Partition& used : group->partitions()) {
+    // The group begins with its first claim, also in a stream without records.
+    auto partitions = group->partitions();
+    if (partitions.empty()) partitions.Add();
+    for (const log::v1::Partition& used : partitions) {
       if (wait_.IsOver()) break;
       const absl::StatusOr<ClaimResponse> claim = Claim(used.partition());
       if (!claim.ok()) return claim.status();

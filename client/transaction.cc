@@ -32,6 +32,9 @@ struct TransactionRun {
   const TransactionOptions options;
   RunChecks checks;
   std::optional<RunSnapshot> snapshot;  // Only a read-only transaction has one.
+  // A run has lost because it asked for a version only at its end. Later ones ask after each read,
+  // since a slow reader of a busy key would otherwise never end.
+  bool asks_for_versions = false;
 };
 
 namespace {
@@ -136,7 +139,18 @@ absl::StatusOr<std::optional<std::string>> Transaction::Read(const Place& place)
   } else {
     read.set_absent(true);
   }
-  return values_[place] = std::move(value);
+  values_[place] = value;
+  if (absl::Status found = AskForVersion(); !found.ok()) return found;
+  return value;
+}
+
+absl::Status Transaction::AskForVersion() {
+  if (run_ == nullptr || !run_->asks_for_versions || run_->checks.version() != 0 || !OnlyReads()) {
+    return absl::OkStatus();
+  }
+  const absl::StatusOr<uint64_t> version = Send(/*with_writes=*/false, /*ends_run=*/false);
+  if (version.ok()) run_->checks.HoldAt(*version);
+  return version.status();
 }
 
 absl::StatusOr<kv::v1::GetResponse> Transaction::Fetch(const Place& place) {
@@ -152,7 +166,7 @@ absl::StatusOr<kv::v1::GetResponse> Transaction::Fetch(const Place& place) {
     request.set_at(*at);
   }
   absl::StatusOr<kv::v1::GetResponse> response = client_->Get(request);
-  if (response.ok() && run_ != nullptr) run_->checks.OnFirstRead(response->read_version());
+  if (response.ok() && run_ != nullptr) run_->checks.HoldAt(response->read_version());
   return response;
 }
 
@@ -225,6 +239,7 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     Protect({name, start}, seen_end, std::move(seen));
   } else if (!read_only) {
     absl::Status checked = ProtectInRun({name, start}, seen_end, std::move(seen), *first);
+    if (checked.ok()) checked = AskForVersion();
     if (!checked.ok()) return checked;
   }
   for (auto& [key, value] : rows) {
@@ -239,7 +254,7 @@ absl::Status Transaction::ProtectInRun(const Place& start, const std::string& en
   const size_t earlier = reads_.size();
   Protect(start, end, std::move(seen));
   if (earlier == 0 && CoversAtOneInstant(first, start.second, end)) {
-    run_->checks.OnFirstRead(first.read_version());
+    run_->checks.HoldAt(first.read_version());
     return absl::OkStatus();
   }
   absl::Status checked = run_->checks.Check(reads_);
@@ -375,6 +390,7 @@ std::optional<absl::StatusOr<uint64_t>> Transaction::OutcomeWithoutCommit() {
   }
   // No version is known at which all reads hold, so only a commit can find one [L-31].
   const Outcome version = Send(/*with_writes=*/false, /*ends_run=*/true);
+  run_->asks_for_versions = true;
   return version.ok() ? version : AsNotExecuted(version.status());
 }
 
@@ -443,10 +459,12 @@ class TransactionRunner {
 
   absl::StatusOr<uint64_t> RunUntilDone() {
     if (absl::Status unused = AskAboutKey(); !unused.ok()) return unused;
-    while (true) {
+    for (bool asks_for_versions = false;;) {
       const auto run =
           std::make_shared<TransactionRun>(client_, options_, std::exchange(turn_, ""));
+      run->asks_for_versions = asks_for_versions;
       absl::StatusOr<uint64_t> version = RunOnce(run);
+      asks_for_versions = run->asks_for_versions;
       if (!IsConflict(version.status())) return version;
       absl::Status waited = WaitAfter(version.status(), run->checks);
       if (!waited.ok()) return waited;

@@ -95,6 +95,8 @@ class Transaction {
                             std::vector<txn::v1::KeyVersion> seen,
                             const kv::v1::ScanResponse& first);
   bool OnlyReads() const;
+  // Finds a version at which the reads hold, if the run needs that before its end.
+  absl::Status AskForVersion();
   // Returns the outcome of a run that needs no commit, or must not have one.
   std::optional<absl::StatusOr<uint64_t>> OutcomeWithoutCommit();
   absl::StatusOr<uint64_t> Send(bool with_writes, bool ends_run);

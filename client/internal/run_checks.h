@@ -29,8 +29,8 @@ class RunChecks {
   // `turn` may be empty.
   RunChecks(Send send, std::string turn) : send_(std::move(send)), turn_(std::move(turn)) {}
 
-  // Notes a first read that was made at one instant, and so needs no check.
-  void OnFirstRead(uint64_t read_version) { version_ = read_version; }
+  // Notes that all reads hold at this version, as a first read does that was made at one instant.
+  void HoldAt(uint64_t version) { version_ = version; }
   // Fails unless all reads hold at one moment. A conflict ends the run.
   absl::Status Check(const Reads& reads);
   // Also gets a key at that moment. After a success, the caller must add that read to `reads`.

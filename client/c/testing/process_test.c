@@ -135,12 +135,13 @@ static void start_threads(rasputin_client* client) {
 }
 
 static void subscribe(rasputin_client* client) {
-  CHECK_OK(rasputin_subscription_open(client, all, NULL, &(rasputin_subscription*){NULL}));
+  CHECK_CODE(RASPUTIN_CODE_UNAVAILABLE,
+             rasputin_subscription_open(client, all, NULL, &(rasputin_subscription*){NULL}));
 }
 
 static void take_a_signal_after_a_call(void) { take_a_signal_after(call); }
 static void take_a_signal_beside_workers(void) { take_a_signal_after(start_threads); }
-static void take_a_signal_beside_a_subscription(void) { take_a_signal_after(subscribe); }
+static void take_a_signal_after_a_subscription(void) { take_a_signal_after(subscribe); }
 
 static void leave_a_producer_open(void) { send_record(new_telling_client(50)); }
 
@@ -148,7 +149,11 @@ static void handle_the_failure(void) {
   rasputin_error_free(rasputin_producer_flush(send_record(new_telling_client(50))));
 }
 
-static void leave_a_subscription_unread(void) { subscribe(new_telling_client(RASPUTIN_FOREVER)); }
+static void leave_an_error_unread(void) {
+  rasputin_pipeline* pipeline;
+  CHECK_OK(rasputin_pipeline_new(new_telling_client(50), NULL, &pipeline));
+  CHECK_OK(rasputin_pipeline_set(pipeline, key, key, NULL, NULL, NULL));
+}
 
 static void end_a_child_beside_a_producer(void) {
   send_record(new_telling_client(RASPUTIN_FOREVER));
@@ -175,10 +180,10 @@ static void exit_in_a_callback(void) {
 int main(void) {
   CHECK(succeeds_in_five_tries(take_a_signal_after_a_call));
   CHECK(succeeds_in_five_tries(take_a_signal_beside_workers));
-  CHECK(succeeds_in_five_tries(take_a_signal_beside_a_subscription));
+  CHECK(succeeds_in_five_tries(take_a_signal_after_a_subscription));
   CHECK(strstr(run(leave_a_producer_open), " 1 records ") != NULL);
   CHECK(strstr(run(exit_in_a_callback), " 2 operations ") != NULL);
   CHECK(*run(handle_the_failure) == 0);
-  CHECK(*run(leave_a_subscription_unread) == 0);
+  CHECK(strstr(run(leave_an_error_unread), "nobody has read") != NULL);
   CHECK(*run(end_a_child_beside_a_producer) == 0);
 }

@@ -119,7 +119,8 @@ def the_end_of_a_program_sends_the_values_of_a_recorder(s):
     same(sum(point["count"] for point in s.call("timeseries_query", **series).points), 2)
 
 
-@scenario(without=("go",))
+# Each operation of a pipeline of C++ has a callback, so no error is unread.
+@scenario(without=("go", "cpp"))
 def the_end_of_a_program_names_an_error_that_nobody_has_read(s):
     s.always("Kv/Pipeline", lambda call: [call.response_type(results=[
         dict(id=one.id, error=faults.operation_error("QUOTA_EXCEEDED", "the shelf is full"))

@@ -229,7 +229,8 @@ def an_unordered_pipeline_lets_no_operation_wait_for_another(s):
     same(result_of(second).version, s.call("get", key=s.key).version)
 
 
-@scenario
+# Each operation of a pipeline of C++ has a callback, so no error is unread.
+@scenario(without=("cpp",))
 def closing_a_pipeline_reports_an_error_that_nobody_has_read(s):
     s.always("Kv/Pipeline", refuse_all("QUOTA_EXCEEDED"))
     for answer in s.call("pipeline", operations=creations(s, 3)):

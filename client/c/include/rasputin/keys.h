@@ -73,7 +73,8 @@ typedef struct rasputin_write_options {
   // [L-33]. It is UTF-8 of 1 to 256 bytes, or null. Only single calls take it.
   const char* idempotency_key;
   // Unless this is 0, a set or a compare-and-set leaves an existing key its expiry and its lease.
-  // `expires_after_ms` then applies only to a new key [L-34].
+  // `expires_after_ms` then applies only to a new key, and without it a single set of one fails
+  // with FAILED_PRECONDITION [L-34].
   uint64_t keep_expiry;
   uint64_t reserved[2];
 } rasputin_write_options;
@@ -189,7 +190,7 @@ typedef struct rasputin_scan_options {
   uint32_t page_size;
   // Leaves the values out.
   bool keys_only;
-  // Keeps the scan's version readable for a minute after its end, for a subscription.
+  // Keeps the scan's version readable for ten minutes after its end, for a subscription.
   bool snapshot;
   // These work as for a get.
   bool read_index;
