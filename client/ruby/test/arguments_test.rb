@@ -30,7 +30,7 @@ module Rasputin
       assert_raises(InvalidArgumentError) { @client.scan(start: "a", stop: "") }
       assert_raises(InvalidArgumentError) { @client.time_series("t").query("m", to: Time.at(0)) }
       assert_raises(InvalidArgumentError) { @client.log("l").append("s", "v", time: Time.at(0)) }
-      assert_raises(TypeError) { @client.log("l").trim("s", before: 1, partition: nil) }
+      assert_raises(TypeError) { @client.time_series("t").delete_series("m", where: { a: nil }) }
       assert_raises(TypeError) { @client.log("l").trim("s", before: nil) }
       error = assert_raises(InvalidArgumentError) { Client.new("a", certs_dir: "") }
       assert_includes error.message, "empty"
@@ -38,10 +38,19 @@ module Rasputin
 
     def test_a_source_at_its_end_is_refused_unless_it_is_empty
       files = @client.objects("o")
-      assert_raises(InvalidArgumentError) { files.put("a", StringIO.new.tap { _1 << "written" }) }
-      ["", StringIO.new, IO.pipe.tap { _1.last.close }.first].each do |empty|
-        assert_raises(ClosedError) { files.put("a", empty) }
+      [StringIO.new.tap { _1 << "written" }, IO.pipe.tap { _1.last.close }.first,
+       File.open(File::NULL)].each do |spent|
+        assert_raises(FailedPreconditionError) { files.put("a", spent) }
+        assert_raises(ClosedError) { files.put("a", spent, allow_empty: true) }
       end
+      ["", StringIO.new].each { |empty| assert_raises(ClosedError) { files.put("a", empty) } }
+      assert_raises(TypeError) { files.put("a", { "key" => "value" }) }
+    end
+
+    def test_a_block_that_would_be_ignored_is_refused
+      assert_raises(ArgumentError) { @client.delete_interval(prefix: "a") { false } }
+      assert_raises(ArgumentError) { @client.count { false } }
+      assert_raises(ArgumentError) { @client.time_series("t").delete_series("m") { false } }
     end
 
     def test_results_need_no_defaults_in_the_hash_of_a_response

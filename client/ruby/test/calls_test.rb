@@ -41,17 +41,17 @@ module Rasputin
       cursor = @client.scan(prefix: "a", limit: 3)
       assert_equal %w[a0000 a0001 a0002], [cursor.next, *cursor.next_values, cursor.next].map(&:key)
       keys = @client.scan(prefix: "a", page_size: 1).lazy.map(&:key)
-      assert_equal ["a0000", "a0000\x000000"], [keys.next, keys.next]
+      assert_equal %w[a0000 a0001], [keys.next, keys.next]
     end
 
-    def test_a_snapshot_is_prolonged_after_a_minute
-      cursor = @client.scan(prefix: "a", snapshot: true, page_size: 1, limit: 4)
-      cursor.next
-      assert_equal 77, cursor.version
-      now = Internal::Clock.method(:now)
-      assert_grows("snapshots") { Internal::Clock.stub(:now, -> { now.call + 61 }) { cursor.to_a } }
-    ensure
-      cursor.close
+    def test_a_scan_tells_its_version_unless_each_page_has_its_own
+      versions = [false, true].map { @client.scan(each_page: _1).tap(&:first).version }
+      assert_equal [77, nil], versions
+    end
+
+    def test_another_each_goes_on_with_a_subscription_from_now_on
+      cursor = @client.subscribe
+      assert_equal [1, 2, 3], Array.new(3) { cursor.first.complete_to }
     end
 
     def test_the_block_of_a_pipeline_waits_for_its_results

@@ -101,7 +101,8 @@ module Rasputin
       future = assert_grows("hung") { pipeline.get("hang") }
       write = hanging { @client.set("hang", "v") }
       reads = [hanging { @client.get("hang") }, hanging { @client.subscribe(prefix: "hang").to_a }]
-      [@client, @observer].each(&:close)
+      assert_raises(IOError) { @client.use { raise IOError } }
+      @observer.close
       assert_raises(OutcomeUnknownError) { write.join }
       reads.each { |thread| assert_raises(ClosedError) { thread.join } }
       assert_raises(ClosedError) { future.value }

@@ -5,6 +5,8 @@
 #   fake_node.rb [KEY CERTIFICATE]
 #
 # A call on a key that begins with "hang" gets no answer. A get of "count/NAME" reads a counter.
+# In a pipeline, a set of the value "refused" and a get of that key are refused, and a set of
+# "lost" has an unknown outcome.
 # A lookup names a leader only for a key that is an address, and that is the leader.
 
 require "rasputin"
@@ -14,6 +16,8 @@ module Rasputin
   class FakeNode
     include GRPC::Core::CallOps
     MIB = 1 << 20
+    ERRORS = { "refused" => { code: 8, detail: { reason: :ERROR_REASON_QUOTA_EXCEEDED } },
+               "lost" => { code: 2, detail: { reason: :ERROR_REASON_SESSION_EXPIRED } } }.freeze
 
     def initialize(key = nil, certificate = nil)
       @server = GRPC::Core::Server.new({})
@@ -82,17 +86,21 @@ module Rasputin
     def kv_scan(request, _call)
       @counts["scans"] += 1
       value = "v" * (request.start.start_with?("large") ? MIB : 1)
-      request.limit.times do |row|
-        yield({ rows: [{ key: request.start + format("%04d", row), value:, version: 1 }] })
+      (request.limit.zero? ? 0.. : 0...request.limit).each do |row|
+        yield({ rows: [{ key: request.start + format("%04d", row), value:, version: 1 }],
+                more: row + 1 != request.limit, read_version: 77 })
+        @counts["rows"] += 1
       end
     end
 
     def kv_pipeline(request, call)
-      request.operations.each do |one|
+      results = request.operations.map do |one|
         hang_if_told(one[one.operation.name].key, call)
         @counts["pipelined"] += 1
+        error = ERRORS[one.set&.value || one.get&.key]
+        error ? { id: one.id, error: } : { id: one.id, one.operation => {} }
       end
-      yield({ results: request.operations.map { |one| { id: one.id, one.operation => {} } } })
+      yield({ results: })
     end
 
     def admin_lookuprange(request, call)

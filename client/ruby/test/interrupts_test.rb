@@ -29,12 +29,12 @@ module Rasputin
     end
 
     def test_a_pipeline_waits_for_its_results_after_a_timeout_that_was_rescued
-      future = @client.pipeline do |pipeline|
-        pipeline.get("hang", timeout: 3).tap do |slow|
+      assert_raises(DeadlineExceededError) do
+        @client.pipeline do |pipeline|
+          slow = pipeline.get("hang", timeout: 3)
           assert_raises(Timeout::Error) { Timeout.timeout(0.01) { slow.wait } }
         end
       end
-      assert_kind_of DeadlineExceededError, future.error
     end
 
     def test_a_kill_outside_of_a_wait_cancels_a_pipeline

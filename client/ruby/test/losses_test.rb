@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# Checks that no argument, buffer or thread loses data silently [L-27] [L-28] [L-29] [L-30].
+# Checks that no argument, buffer or thread loses data silently [L-27] [L-28] [L-30] [L-40].
 
 require "minitest/mock"
 require "tempfile"
@@ -116,9 +116,26 @@ module Rasputin
       assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, printed)
     end
 
-    def test_closing_a_client_counts_what_its_pipeline_loses
-      printed = run_program('client.pipeline.set("hang", "v"); client.close')
+    def test_an_exit_within_the_block_of_a_client_counts_what_its_pipeline_loses
+      printed = run_program('client.use { client.pipeline.set("hang", "v").then { exit } }')
       assert_match(/\A.* pipeline ends with 1 operations .*\n\z/, printed)
+    end
+
+    def test_closing_a_client_reports_a_producer_that_was_dropped
+      printed = run_program(<<~RUBY)
+        client.log("l").producer("hang", timeout: 0.2).add("record").drain
+        GC.start
+        client.close rescue puts "raised"
+        client.close
+      RUBY
+      assert_match(/given up 1 records.*\nraised\n\z/, printed)
+    end
+
+    def test_a_transaction_that_is_left_early_says_that_it_wrote_nothing
+      assert_output("", /\A.* has written nothing.*\n\z/) do
+        @client.transaction { break }
+        @client.transaction { |txn| break txn.set("k", "v") }
+      end
     end
 
     def test_an_unread_subscription_does_not_disturb_the_exit

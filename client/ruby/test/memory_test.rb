@@ -26,9 +26,13 @@ module Rasputin
       end
     end
 
-    def test_a_scan_cuts_pages_of_large_rows_off
-      keys = @client.scan(prefix: "large").lazy.map(&:key).first(5)
-      assert_equal ["large0003", "large0003\x000000"], keys.last(2)
+    def test_a_scan_does_not_run_ahead_of_its_reader
+      before = count("rows")
+      cursor = @client.scan(prefix: "large").tap(&:next)
+      sent = nil
+      eventually { sent == (sent = count("rows").tap { sleep 0.1 }) }
+      assert_operator sent - before, :<, 64
+      assert_grows("ended") { cursor.close }
     end
 
     def test_a_subscription_does_not_run_ahead_of_its_reader
@@ -50,6 +54,7 @@ module Rasputin
     def test_finished_calls_and_dropped_cursors_are_collected
       200.times { @client.get("k") }
       50.times { @client.subscribe(prefix: "hang").next }
+      50.times { @client.scan(prefix: "large", limit: 3).next }
       eventually { GC.start.then { ObjectSpace.each_object(Internal::Call).count < 25 } }
     end
   end

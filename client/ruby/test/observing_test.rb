@@ -31,13 +31,13 @@ module Rasputin
     def test_an_interceptor_can_refuse_calls_and_pipelines
       intercept { raise GRPC::PermissionDenied }
       assert_raises(PermissionDeniedError) { @client.set("k", "v") }
-      assert_kind_of PermissionDeniedError, @client.pipeline { _1.get("k") }.error
+      assert_raises(PermissionDeniedError) { @client.pipeline { _1.get("k") } }
     end
 
     def test_the_error_of_an_interceptor_reaches_the_program
       intercept { raise IOError }
       assert_raises(IOError) { @client.get("k") }
-      assert_match(/IOError/, @client.pipeline { _1.get("k") }.error.message)
+      assert_match(/IOError/, @client.pipeline { _1.get("k").error }.message)
     end
 
     private

@@ -43,6 +43,25 @@ module Rasputin
       assert_equal "#{"Rasputin::ForkError\n" * 4}ok\n", printed
     end
 
+    # Ruby 3.3 and later remember the pid, and so does this program.
+    def test_a_child_that_was_forked_from_c_fails_at_once
+      assert_equal "#{"Rasputin::ForkError\n" * 3}ok\n", run_program(<<~RUBY)
+        #{IN_CHILD}
+        require "fiddle"
+        FORK = Fiddle::Function.new(Fiddle::Handle::DEFAULT["fork"], [], Fiddle::TYPE_INT,
+                                    need_gvl: true)
+        def fork = FORK.call.nonzero? || yield
+        pipeline = client.pipeline.tap { _1.set("k", "v").wait }
+        producer = client.log("l").producer("s")
+        lease = client.grant_lease(60)
+        Process.pid.then { |pid| Process.define_singleton_method(:pid) { pid } }
+        in_child { client.set("k", "v") }
+        in_child { pipeline.set("k", "v").value }
+        in_child { producer.add("record").flush }
+        in_child { lease.abandon.then { [pipeline, producer, client].each(&:close) } }
+      RUBY
+    end
+
     def test_a_use_of_grpc_by_others_is_noticed_too
       assert_equal "Rasputin::ForkError\n", run_program(<<~RUBY)
         #{IN_CHILD}

@@ -32,6 +32,21 @@ module Rasputin
       refute_includes Thread.list.map(&:name), "rasputin-pipeline"
     end
 
+    def test_each_get_of_a_crowd_has_its_own_request_and_only_its_caller_gets_its_error
+      printed = capture_io do
+        waiting = Array.new(Internal::Crowd::GETS_MIN) { hanging { @client.get("hang") } }
+        Internal::Crowd::LASTING_GETS.times { @client.get("a") }
+        before = count("pipelined")
+        Array.new(20) { Thread.new { @client.get("a") } }.each(&:join)
+        assert_equal before + 20, count("pipelined")
+        assert_raises(QuotaExceededError) { @client.get("refused") }
+        waiting << hanging { @client.get("hang") }
+        Timeout.timeout(PATIENCE / 3) { @client.close }
+        waiting.each { |thread| assert_raises(ClosedError) { thread.join } }
+      end
+      refute_match(/pipeline/, printed.join)
+    end
+
     private
 
     def lists(*results)

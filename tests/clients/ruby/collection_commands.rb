@@ -19,7 +19,8 @@ module CollectionCommands
   end
 
   def update_collection(command)
-    @client.update_collection(command[:collection], **settings(command[:options]), **command.within)
+    @client.update_collection(command[:collection], **settings(command[:options]),
+                              **command.within(:allow_deletion))
   end
 
   def get_collection(command)
@@ -189,7 +190,7 @@ module CollectionCommands
 
   def put(command, source)
     options = command.within(:content_type, :metadata, :expected_version, :expected_absent,
-                             expires_in: :expires_after_ms)
+                             :allow_empty, expires_in: :expires_after_ms)
     objects(command).put(command[:name], source, **options)
   end
 end

@@ -36,7 +36,13 @@ class Command
   end
 
   # Does the same, and adds the collection and the timeout.
-  def options(*names, **renamed) = pick(:collection, *names, timeout: :timeout_ms, **renamed)
+  def options(*names, **renamed)
+    known = pick(:collection, *names, timeout: :timeout_ms, **renamed)
+    self[:stray] == "option" ? known.merge(dry_run: true) : known
+  end
+
+  # Returns the further arguments that the library must refuse.
+  def strays = self[:stray] == "argument" ? [{ collection: "other" }] : []
 
   # Does the same for a call on a collection that is already named.
   def within(...) = options(...).except(:collection)

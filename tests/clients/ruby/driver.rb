@@ -2,6 +2,7 @@
 
 # The driver of the Ruby library. It reads one JSON command a line; see tests/clients/README.md.
 
+require "fiddle"
 require "json"
 require "rasputin"
 require_relative "collection_commands"
@@ -28,6 +29,8 @@ class Driver
     { cancelled: true }
   rescue Rasputin::Error => e
     Wire.outcome(e)
+  rescue ArgumentError, TypeError => e
+    Wire.outcome(Rasputin::InvalidArgumentError.new(e.message, code: :invalid_argument))
   end
 
   def hello(_)
@@ -36,7 +39,7 @@ class Driver
   end
 
   def connect(command)
-    @client&.close
+    close_former_client
     options = command.options(:certs_dir, :token_file, attempt_timeout: :attempt_timeout_ms,
                                                        silence_timeout: :silence_timeout_ms)
     options[:routing] = command[:routing] || false unless command[:usual_routing]
@@ -68,7 +71,7 @@ class Driver
 
   def fork(command)
     IO.pipe do |reader, writer|
-      child = Process.fork do
+      child = in_child(command[:raw]) do
         writer.write(JSON.generate(command.list(:commands).map { |one| answer(one) }))
         exit!(0) # The README says why.
       end
@@ -78,6 +81,20 @@ class Driver
   end
 
   private
+
+  def close_former_client
+    @client&.close
+  rescue Rasputin::Error
+    nil # It belongs to an earlier scenario.
+  end
+
+  def in_child(raw, &block)
+    return Process.fork(&block) unless raw
+
+    fork = Fiddle::Function.new(Fiddle::Handle::DEFAULT["fork"], [], Fiddle::TYPE_INT,
+                                need_gvl: true)
+    fork.call.nonzero? || yield
+  end
 
   # The block may turn each item into what the protocol shows.
   def iterate(cursor, &item)

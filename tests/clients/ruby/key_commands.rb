@@ -14,7 +14,8 @@ module KeyCommands
   def get(command, target = @client) = target.get(command[:key], **command.options(**READING))
 
   def set(command, target = @client)
-    target.set(command[:key], command[:value], **command.options(:quorum, **WRITING))
+    target.set(command[:key], command[:value], *command.strays,
+               **command.options(:quorum, **WRITING))
   end
 
   def cas(command, target = @client)
@@ -34,7 +35,8 @@ module KeyCommands
   def count(command) = { count: @client.count(**command.options(:prefix, :start, stop: :end)) }
 
   def delete_interval(command)
-    { count: @client.delete_interval(**command.options(:prefix, :start, stop: :end)) }
+    options = command.options(:prefix, :start, stop: :end)
+    { count: @client.delete_interval(*command.strays, **options) }
   end
 
   def batch(command)
@@ -44,19 +46,19 @@ module KeyCommands
   end
 
   def pipeline(command)
-    started = @client.pipeline do |pipeline|
-      command.list(:operations).map do |operation|
-        public_send(operation[:op], operation.with(command, :collection, :timeout_ms), pipeline)
-      rescue Rasputin::Error => e
-        e
-      end
-    end
-    started.map { |one| Wire.outcome(one.is_a?(Rasputin::Future) ? one.error || one.value : one) }
+    pipeline = @client.pipeline(**command.pick(:unordered))
+    started = command.list(:operations).map { |one| start(one, command, pipeline) }
+    outcomes = started.map { |one| outcome_of(one) } unless command[:unread]
+    (command[:close_client] ? @client : pipeline).close
+    outcomes
+  ensure
+    pipeline&.cancel
   end
 
   def scan(command)
     iterate(@client.scan(**command.options(:start, :prefix, :limit, :keys_only, :snapshot,
-                                           :page_size, :reverse, stop: :end, **READING)))
+                                           :each_page, :page_size, :reverse,
+                                           stop: :end, **READING)))
   end
 
   def commit(command)
@@ -117,6 +119,14 @@ module KeyCommands
   end
 
   private
+
+  def start(operation, command, pipeline)
+    public_send(operation[:op], operation.with(command, :collection, :timeout_ms), pipeline)
+  rescue Rasputin::Error => e
+    command[:unread] ? raise : e
+  end
+
+  def outcome_of(one) = Wire.outcome(one.is_a?(Rasputin::Future) ? one.error || one.value : one)
 
   def add_all(command, name, target) = command.list(name).each { public_send(_1[:op], _1, target) }
 

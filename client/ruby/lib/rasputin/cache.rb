@@ -30,7 +30,7 @@ module Rasputin
       # Reads raise this. An outage that follows does not clear it [L-30].
       @fault = nil
       @stopped = false
-      @pid = Process.pid
+      @process = Internal::ThisProcess.mark
     end
 
     # @api private
@@ -69,7 +69,7 @@ module Rasputin
     # Stops following. Reads then raise {ClosedError}.
     # @return [nil]
     def close
-      @scope.cancel if @pid == Process.pid
+      @scope.cancel unless inherited?
       @task&.join
       nil
     end
@@ -79,9 +79,11 @@ module Rasputin
 
     private
 
+    def inherited? = @process != Internal::ThisProcess.mark
+
     # The child of a fork has the rows, but not the thread that keeps them up to date [L-4].
     def reading(&)
-      Internal::Forks.refuse unless @pid == Process.pid
+      Internal::Forks.refuse if inherited?
       raise ClosedError.new("the cache is closed", code: :cancelled) if @scope.cancelled?
 
       @lock.synchronize(&)
@@ -138,7 +140,9 @@ module Rasputin
 
     def load_snapshot
       rows = Internal::CachedRows.new(@bytes_max)
-      scan = Internal::Scan.new(@transport, @scope, @fields, @timeout, limit: nil, snapshot: true)
+      scope = @scope.child
+      scan = Internal::Scan.new(@transport, scope, { **@fields, snapshot: true }, @timeout,
+                                limit: nil)
       while (entries = scan.fetch)
         entries.each { |entry| rows.apply(entry) }
         rows.check_size
@@ -150,6 +154,8 @@ module Rasputin
         @rows = rows
         @error = @fault = nil
       end
+    ensure
+      scope&.cancel
     end
   end
 end

@@ -23,18 +23,13 @@ module Rasputin
     include Recipes
     include Collections
 
-    # Makes a client as {#initialize} does, yields it, and closes it.
+    # Makes a client as {#initialize} does, yields it, and closes it. If the block raises, open
+    # producers and pipelines get five seconds, and their errors are only logged.
     # @yieldparam client [Client]
     # @return [Object] the value of the block, or the open client if there is no block
-    def self.open(endpoints, **options)
+    def self.open(endpoints, **options, &block)
       client = new(endpoints, **options)
-      return client unless block_given?
-
-      begin
-        yield client
-      ensure
-        client.close
-      end
+      block ? client.use(&block) : client
     end
 
     # Makes a client without using the network or gRPC, so it may be made before a fork [L-4].
@@ -57,9 +52,7 @@ module Rasputin
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
                    token_file: nil, logger: nil, interceptors: [], routing: nil)
-      unless [true, false, nil].include?(routing)
-        Internal::Arguments.wrong_type("routing", "true, false or nil", routing)
-      end
+      Internal::Arguments.flag(routing, "routing")
       addresses = Internal::Endpoints.parse_all(endpoints)
       Internal::Arguments.refuse("name at least one endpoint") if addresses.empty?
       times = { attempt_timeout:, silence_timeout: }.to_h do |name, given|
@@ -69,16 +62,17 @@ module Rasputin
       credentials = Internal::Credentials.new(certs_dir, token_file)
       @transport =
         Internal::Transport.new(addresses, credentials, logger:, interceptors:, routing:, **times)
-      @partitioner = Internal::Partitioner.new(@transport)
     end
 
     # @return [Array<String>] the endpoints, each with its port
     def endpoints = @transport.addresses
 
-    # Ends all calls, cursors, pipelines, renewals of leases and connections. Later calls raise
-    # {ClosedError}. Like anything that takes a lock, it cannot be called in a handler of +trap+.
-    # Before that, producers and pipelines get up to five seconds to finish.
+    # Closes the producers and pipelines, which waits for their results. It then ends all calls,
+    # cursors, renewals of leases and connections. Later calls raise {ClosedError}. Like anything
+    # that takes a lock, it cannot be called in a handler of +trap+.
     # @return [nil]
+    # @raise [Error] the first failure of a producer or a pipeline that no call has reported; the
+    #   client is closed all the same
     def close
       @transport.close
       nil
@@ -89,5 +83,16 @@ module Rasputin
 
     # @return [String] the name of the class and the endpoints
     def inspect = "#<#{self.class.name} #{endpoints.join(", ")}>"
+
+    # @api private
+    def use
+      failed = false
+      yield self
+    rescue Exception # rubocop:disable Lint/RescueException
+      failed = true
+      raise
+    ensure
+      @transport.close(after_failure: failed || Thread.current.status == "aborting")
+    end
   end
 end

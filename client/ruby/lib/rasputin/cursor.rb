@@ -5,9 +5,9 @@
 module Rasputin
   # A lazy Enumerator over something that is fetched from the cluster in parts.
   #
-  # One that reads from now on begins when it is made. Any other sends nothing before the first
-  # item is asked for. Leaving +each+ in any way, as +break+, +first+ and +find+ do, ends the call,
-  # and another +each+ begins anew.
+  # It sends nothing before the first item is asked for. Leaving +each+ in any way, as +break+,
+  # +first+ and +find+ do, ends the call, and another +each+ begins anew. But one that reads from
+  # now on has begun when it is made, and another +each+ goes on behind its last item.
   #
   # {#next} and {#peek} keep their place until {#close} or {#rewind}, and +each+ goes on from there.
   # They use no Fiber, and after an error or a Timeout they go on behind the last item. One thread
@@ -21,7 +21,7 @@ module Rasputin
       @held = @latest = nil
       @scopes = Internal::Scope.new
       super() { |yielder| each_item { |item| yielder << item } }
-      begin_now if begun
+      @held = begin_pass.start if (@begun = begun)
     end
 
     # Returns the next item, and waits for it if need be.
@@ -53,19 +53,14 @@ module Rasputin
       nil
     end
 
-    # @return [Integer, nil] the version of a scan with +snapshot+ or +at+, once it has begun
+    # @return [Integer, nil] the version that a scan shows, once it has begun; nil with +each_page+
+    #   or +max_staleness+
     def version = @latest&.version
 
     # @return [String] the name of the class, without keys
     def inspect = "#<#{self.class.name}>"
 
     private
-
-    def begin_now
-      @held = begin_pass.start
-    rescue ThreadError
-      nil # In a handler of a signal, or without a further thread, it begins with its first read.
-    end
 
     def held
       pass = (@held ||= begin_pass)
@@ -74,10 +69,10 @@ module Rasputin
 
     def each_item
       pass = @held || begin_pass
-      @held = nil
+      @held = (pass if @begun)
       yield pass.items.shift while pass.fill
     ensure
-      pass&.cancel
+      @begun ? pass&.suspend : pass&.cancel
     end
 
     def begin_pass = @latest = Internal::Pass.new(@transport.scope, @scopes, &@source)

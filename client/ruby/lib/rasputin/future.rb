@@ -4,12 +4,16 @@
 
 module Rasputin
   # The result of an operation that is under way. It is thread-safe. Interrupting a wait for it
-  # does not withdraw the operation; {Pipeline#cancel} does.
+  # does not withdraw the operation; {Pipeline#cancel} does. Unless {#value} or {#error} is called,
+  # its error is raised by {Pipeline#flush} or {Pipeline#close}.
   class Future
+    # @api private
+    attr_accessor :mark
+
     # @api private
     def initialize(intake)
       @intake = intake
-      @outcome = nil
+      @outcome = @mark = nil
       @done = false
     end
 
@@ -26,14 +30,14 @@ module Rasputin
     # Waits, and returns what the single call would have returned.
     # @raise [Error] what the single call would have raised
     def value
-      wait unless @done
-      @outcome.is_a?(Error) ? raise(@outcome) : @outcome
+      read unless @done
+      @outcome.is_a?(Error) ? raise(error) : @outcome
     end
 
     # Waits for the operation.
     # @return [Error, nil] its error, or nil if it has succeeded
     def error
-      wait
+      read unless succeeded?
       @outcome if @outcome.is_a?(Error)
     end
 
@@ -41,12 +45,23 @@ module Rasputin
     def inspect = "#<#{self.class.name} #{done? ? "done" : "pending"}>"
 
     # @api private
-    # Only the first outcome counts.
-    def settle(outcome)
-      return if @done
+    def succeeded? = @done && !@outcome.is_a?(Error)
 
+    # @api private
+    # Only the first outcome counts, and gives true.
+    def settle(outcome)
+      return false if @done
+
+      @intake.unread.add(self, outcome) if outcome.is_a?(Error)
       @outcome = outcome
       @done = true
+    end
+
+    private
+
+    def read
+      @intake.unread.read(self) unless @intake.inherited?
+      wait
     end
   end
 end

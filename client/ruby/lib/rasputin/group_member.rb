@@ -7,8 +7,9 @@ module Rasputin
   # again if its lease is lost. It is made by {LogCollection#member}. One thread reads at a time,
   # but any thread may call {#close}.
   #
-  # Asking for a delivery marks the former one as processed. The one in hand comes again, here or at
-  # another member, unless its position was committed.
+  # Asking for a delivery marks the former one as processed. But if its position was given to a
+  # commit or a transaction, only that moves the group, so the records come again if it fails. The
+  # delivery in hand comes again too, here or at another member, unless its position was committed.
   class GroupMember
     include Enumerable
 
@@ -27,7 +28,7 @@ module Rasputin
       @tenure = Internal::Tenure.new(transport, @scope, ttl)
       @lock = Mutex.new
       @closed = false
-      @pid = Process.pid
+      @process = Internal::ThisProcess.mark
       forget
     end
 
@@ -52,7 +53,7 @@ module Rasputin
     # @return [nil]
     def close
       @closed = true
-      return unless @pid == Process.pid
+      return if inherited?
 
       @scope.cancel
       @lock.synchronize { leave }
@@ -64,6 +65,8 @@ module Rasputin
 
     private
 
+    def inherited? = @process != Internal::ThisProcess.mark
+
     def forget
       @waiting = []
       @polled_at = 0
@@ -73,21 +76,27 @@ module Rasputin
 
     # A delivery that an interrupt takes away before the last step is not marked, and comes again.
     def take_delivery
-      Internal::Forks.refuse unless @pid == Process.pid
+      Internal::Forks.refuse if inherited?
       @lock.synchronize do
         next if @closed
 
         @processing&.cancel
-        @processed |= [@in_hand] if @in_hand
+        mark(@in_hand) if @in_hand
         @in_hand = nil
         @waiting = [] if Internal::Clock.now - @polled_at >= POLL_AGAIN_SECONDS
         poll until @tenure.alive? && !@waiting.empty?
         message = @waiting.shift
         limit_processing(message.progress.partition) if @processing_timeout
-        Internal::LogMessages.delivery(message, @fields).tap { @in_hand = message.progress.to_h }
+        Internal::LogMessages.delivery(message, @fields).tap { @in_hand = _1.position }
       end
     rescue ClosedError
       raise unless @closed
+    end
+
+    def mark(position)
+      return if Internal::Operations::GIVEN_POSITIONS.key?(position)
+
+      @processed |= [position.to_h.slice(:partition, :claim, :expected_offset, :next_offset)]
     end
 
     def limit_processing(partition)

@@ -47,11 +47,13 @@ module Rasputin
 
     private
 
-    # During an outage, the lease alone says how long the lock lasts.
+    # During an outage, or while the credentials are refused, the lease alone says how long the lock
+    # lasts. It would outlast any other refusal, such as that after a drop of the collection.
     def follow(watch)
       @lease.abandon if watch.fetch.any? { |entry| entry&.version != token }
-    rescue Error
-      @lease.scope.pause(Internal::Tenure::PAUSE)
+    rescue Error => e
+      passing = Internal::Tenure.outage?(e) || e.is_a?(UnauthenticatedError)
+      passing ? @lease.scope.pause(Internal::Tenure::PAUSE) : @lease.abandon
     end
   end
 end

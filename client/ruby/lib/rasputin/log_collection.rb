@@ -14,9 +14,8 @@ module Rasputin
     attr_reader :name
 
     # @api private
-    def initialize(transport, partitioner, name)
+    def initialize(transport, name)
       @transport = transport
-      @partitioner = partitioner
       @name = Internal::Arguments.text(name, "collection").freeze
     end
 
@@ -40,7 +39,8 @@ module Rasputin
                  expected_offset: Internal::Arguments.number(expected_offset, "expected_offset"),
                  time_ms: Internal::Arguments.time(time, "time"),
                  durability: Internal::Arguments.durability(quorum), **place(stream) }
-      partition ||= @partitioner.choose(name, fields, timeout, spread:)
+      spread = Internal::Arguments.flag(spread, "spread")
+      partition = @transport.partitioner.choose(name, fields, timeout, spread:) if partition.nil?
       fields[:partition] = Internal::Arguments.partition(partition)
       Internal::LogMessages.appended(write(:append, fields, timeout), partition)
     end
@@ -72,10 +72,10 @@ module Rasputin
     # @return [GroupMember, nil] the member, which you must close, unless a block is given
     def member(stream, group:, ttl: 10, skip_trimmed: false, limit: nil, processing_timeout: nil,
                timeout: nil, &block)
-      fields = { group: Internal::Arguments.text(group, "group"),
-                 limit: Internal::Arguments.number(limit || DELIVERY_RECORDS, "limit", 1,
-                                                   Internal::Arguments::UINT32_MAX),
-                 skip_trimmed: Internal::Arguments.flag(skip_trimmed), **place(stream) }
+      limit = Internal::Arguments.number(limit, "limit", 1, Internal::Arguments::UINT32_MAX)
+      fields = { group: Internal::Arguments.text(group, "group"), limit: limit || DELIVERY_RECORDS,
+                 skip_trimmed: Internal::Arguments.flag(skip_trimmed, "skip_trimmed"),
+                 **place(stream) }
       member = GroupMember.new(@transport, fields, ttl, @transport.timeout(timeout),
                                processing_timeout)
       block ? member.each(&block) : member
@@ -83,25 +83,30 @@ module Rasputin
       member&.close if block
     end
 
-    # Reads one partition in order, and goes on at another node after a failure. It begins at the
-    # oldest record, unless one of the four +from_+ arguments is given.
+    # Reads the records of a stream, those of each partition in their order, and goes on at another
+    # node after a failure. It begins at the oldest, unless one of the +from_+ arguments is given.
+    # @param partition [Integer, nil] reads only this partition
+    # @param from_offset [Integer, nil] begins at this offset; it needs +partition+ if the stream
+    #   has several
     # @param from_time [Time, nil] begins at the first record that is not older
-    # @param from_end [Boolean] begins behind the newest record, for which it asks at once
+    # @param from_end [Boolean] begins behind the newest record before this call returns
     # @param from_group [String, nil] begins at the position of this group
     # @param follow [Boolean] waits for new records instead of ending
-    # @param limit [Integer, nil] ends after so many offsets
+    # @param limit [Integer, nil] ends after so many offsets of all partitions together
     # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
     # @param at [Integer, nil] see {Client#get}, also for +max_staleness+ and +at_least_version+
     # @yieldparam record [LogRecord]
     # @return [Cursor<LogRecord>, nil] a cursor, unless a block is given
     # @raise [OffsetOutOfRangeError] if the next offset is trimmed or lies beyond the end
-    def read(stream, partition: 0, from_offset: nil, from_time: nil, from_end: false,
+    def read(stream, partition: nil, from_offset: nil, from_time: nil, from_end: false,
              from_group: nil, follow: false, limit: nil, skip_trimmed: false, at: nil,
              max_staleness: nil, at_least_version: nil, timeout: nil, &block)
       start = Internal::LogMessages.start(from_offset, from_time, from_end, from_group)
-      fields = { follow: Internal::Arguments.flag(follow),
+      fields = { follow: Internal::Arguments.flag(follow, "follow"),
                  limit: Internal::Arguments.number(limit, "limit"),
-                 skip_trimmed: Internal::Arguments.flag(skip_trimmed), **part(stream, partition),
+                 skip_trimmed: Internal::Arguments.flag(skip_trimmed, "skip_trimmed"),
+                 partition: Internal::Arguments.partition(partition),
+                 all_partitions: partition.nil?, **place(stream),
                  **Internal::Operations.reading(at, max_staleness, false, at_least_version) }
       timeout = @transport.timeout(timeout)
       Internal::Pass.cursor(@transport, block, from_now: from_end) do |scope|
@@ -110,12 +115,14 @@ module Rasputin
     end
 
     # Removes the records below an offset.
+    # @param partition [Integer, nil] it is needed if the stream has several
     # @param beyond_end [Boolean] lets +before+ lie beyond the end, where the next record then goes
     # @return [Integer] the offset at which the partition now begins
-    def trim(stream, before:, partition: 0, beyond_end: false, timeout: nil)
+    def trim(stream, before:, partition: nil, beyond_end: false, timeout: nil)
       Internal::Arguments.required(before, "before")
       fields = { before: Internal::Arguments.number(before, "before"),
-                 beyond_end: Internal::Arguments.flag(beyond_end), **part(stream, partition) }
+                 beyond_end: Internal::Arguments.flag(beyond_end, "beyond_end"),
+                 **part(stream, partition, timeout) }
       @transport.call(Internal::Api::LOG[:trim], fields, timeout, write: true).oldest_offset
     end
 
@@ -124,7 +131,7 @@ module Rasputin
     # @param at [Integer, nil] shows the state at the version of a snapshot
     # @return [StreamInfo]
     def describe(stream, group: nil, at: nil, timeout: nil)
-      fields = { group: group && Internal::Arguments.text(group, "group"),
+      fields = { group: Internal::Arguments.optional_text(group, "group"),
                  at: Internal::Arguments.version(at, "at"), **place(stream) }
       pages = []
       until pages.last&.next_page_token&.empty?
@@ -139,6 +146,7 @@ module Rasputin
     # @return [Cursor<String>, nil] a cursor, unless a block is given
     def list(prefix: "", timeout: nil, &block)
       fields = { collection: name, prefix: Internal::Arguments.bytes(prefix, "prefix") }
+      timeout = @transport.timeout(timeout)
       Internal::Pages.cursor(@transport, block) do |after, scope|
         page = @transport.call(Internal::Api::LOG[:list], { after:, **fields }, timeout, scope:)
         streams = page.streams.to_a.each(&:freeze)
@@ -147,14 +155,16 @@ module Rasputin
     end
 
     # Notes the offset at which a group reads on. The offset 0 removes the position.
+    # @param partition [Integer, nil] see {#trim}
     # @param claim [Integer, nil] the number of the partition's claim; without it, it must be free
     # @param expected_offset [Integer, nil] the position that the group must have, or 0 for none
     # @return [PositionResult]
-    def set_position(stream, next_offset, group:, partition: 0, claim: nil, expected_offset: nil,
+    def set_position(stream, next_offset, group:, partition: nil, claim: nil, expected_offset: nil,
                      timeout: nil)
       fields = Internal::Operations.position(stream, next_offset, collection: name, group:,
                                                                   partition:, claim:,
                                                                   expected_offset:)
+      fields[:partition] ||= @transport.partitioner.only(name, timeout)
       done = write(:set_position, fields, timeout)
       PositionResult.new(success: done.success, next_offset: done.next_offset,
                          claim: done.claim.nonzero?, version: done.version.nonzero?)
@@ -169,19 +179,22 @@ module Rasputin
     end
 
     # Takes a free partition for a member of a group, until {#release} or the end of its lease.
+    # @param partition [Integer, nil] see {#trim}
     # @return [ClaimResult]
-    def claim(stream, group:, lease:, partition: 0, timeout: nil)
-      done = write(:claim, { **part(stream, partition), **membership(group, lease) }, timeout)
+    def claim(stream, group:, lease:, partition: nil, timeout: nil)
+      fields = { **membership(group, lease), **part(stream, partition, timeout) }
+      done = write(:claim, fields, timeout)
       ClaimResult.new(success: done.success, claim: done.claim, next_offset: done.next_offset,
                       lease: done.lease_id)
     end
 
     # Gives the claim of this number up. A claim that has ended is not an error.
+    # @param partition [Integer, nil] see {#trim}
     # @return [nil]
-    def release(stream, group:, claim:, partition: 0, timeout: nil)
+    def release(stream, group:, claim:, partition: nil, timeout: nil)
       claim = Internal::Arguments.version(Internal::Arguments.required(claim, "claim"), "claim")
       group = Internal::Arguments.text(group, "group")
-      write(:release, { group:, claim:, **part(stream, partition) }, timeout)
+      write(:release, { group:, claim:, **part(stream, partition, timeout) }, timeout)
       nil
     end
 
@@ -192,8 +205,9 @@ module Rasputin
 
     def place(stream) = { collection: name, stream: Internal::Arguments.bytes(stream, "stream") }
 
-    def part(stream, partition)
-      { partition: Internal::Arguments.partition(partition), **place(stream) }
+    def part(stream, partition, timeout)
+      named = Internal::Arguments.partition(partition)
+      { **place(stream), partition: named || @transport.partitioner.only(name, timeout) }
     end
 
     def membership(group, lease)

@@ -4,6 +4,8 @@
 
 module Rasputin
   # A record that was read.
+  # @!attribute [r] partition
+  #   @return [Integer] its partition
   # @!attribute [r] offset
   #   @return [Integer] its place in the partition
   # @!attribute [r] key
@@ -18,7 +20,7 @@ module Rasputin
   #   @return [Integer] the version of its append
   class LogRecord < Value
     include TextValue
-    fields :offset, :key, :value, :headers, :time, :version
+    fields :partition, :offset, :key, :value, :headers, :time, :version
   end
 
   # The result of an append.

@@ -21,20 +21,23 @@ module Rasputin
     # @example
     #   File.open("report.pdf", "rb") { |file| files.put("report", file) }
     # @param source [String, #read] the bytes, or an IO that is read to its end and left open;
-    #   one that was already read to its end is refused, and so is a File that changes meanwhile;
-    #   a File that only grows gives its initial length
+    #   a File that changes meanwhile is refused, but one that only grows gives its initial length
+    # @param allow_empty [Boolean] accepts an IO that gives no byte; an empty String, file or
+    #   StringIO does not need it
     # @param metadata [Hash{String, Symbol => String}] any further texts
     # @param expected_version [Integer, nil] writes only if the object has this version
     # @param expected_absent [Boolean] writes only if there is no such object
     # @param expires_in [Numeric, nil] the seconds after which the object expires
     # @return [PutResult]
+    # @raise [FailedPreconditionError] if the IO gives no byte, as when it was not rewound
     def put(name, source, content_type: nil, metadata: {}, expected_version: nil,
-            expected_absent: false, expires_in: nil, timeout: nil)
+            expected_absent: false, expires_in: nil, allow_empty: false, timeout: nil)
+      Internal::Arguments.flag(allow_empty, "allow_empty")
       options = Internal::ObjectMessages.options(content_type, metadata, expires_in,
                                                  expected_version:, expected_absent:)
       upload = Internal::Upload.new(@transport, place(name), options, @transport.timeout(timeout))
       Internal::Bookmark.around(source) do |bookmark|
-        response = upload.run(Internal::ObjectSource.new(source, bookmark))
+        response = upload.run(Internal::ObjectSource.new(source, bookmark, allow_empty:))
         bookmark.drop if response.success
         Internal::ObjectMessages.put(response)
       end
@@ -119,6 +122,7 @@ module Rasputin
       fields = { collection: name, prefix: Internal::Arguments.bytes(prefix, "prefix"),
                  delimiter: Internal::Arguments.bytes(delimiter, "delimiter"),
                  **reading(at, read_index) }
+      timeout = @transport.timeout(timeout)
       Internal::Pages.cursor(@transport, block) do |token, scope|
         page = @transport.call(Internal::Api::OBJECT[:list], { start: token || first, **fields },
                                timeout, scope:)

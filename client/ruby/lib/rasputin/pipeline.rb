@@ -8,21 +8,33 @@ module Rasputin
   #
   # Each operation takes what the method of {Client} takes, and returns a {Future}. A wrong argument
   # raises at once. Starting an operation waits while 4,096 operations or 16 MiB have no result.
-  # Operations that are under way together run in any order; to order two, wait for the first.
+  #
+  # Operations on one key run in the order in which they were started, unless the pipeline is
+  # +unordered+. If a write fails, those that wait behind it fail with {FailedPreconditionError}.
+  # After a write with an unknown outcome, all later ones on its key do [L-38].
+  #
   # If it is not closed, the end of the program waits up to five seconds for it.
   class Pipeline
     # @api private
-    def initialize(transport, timeout = transport.delivery_timeout(nil))
+    def initialize(transport, timeout, unordered:)
       @transport = transport
       @timeout = timeout
       @intake = Internal::PipelineIntake.new
       @scope = transport.scope.child
-      engine = Internal::PipelineEngine.new(transport, @intake, @scope)
+      engine = Internal::PipelineEngine.new(transport, @intake, @scope, unordered:)
       @task = Internal::Task.new("pipeline") { engine.run }
       @last_futures = []
       @reported = 0
-      transport.enlist_pipeline(self)
+      @enlisted = false
+    end
+
+    # @api private
+    # Lets the client's close and the end of the program wait for it, and report its errors.
+    def enlist
+      @enlisted = true
+      @transport.enlist_pipeline(self)
       Internal::Ending.enlist(self)
+      self
     end
 
     # Starts a {Client#get}.
@@ -30,7 +42,7 @@ module Rasputin
     def get(key, collection: nil, at: nil, max_staleness: nil, read_index: false,
             at_least_version: nil, timeout: nil)
       fields = { key: Internal::Arguments.key(key) }
-      if at || max_staleness || read_index || at_least_version
+      unless at.nil? && max_staleness.nil? && !read_index && at_least_version.nil?
         fields.update(Internal::Operations.reading(at, max_staleness, read_index, at_least_version))
       end
       start(:get, fields, collection, timeout)
@@ -59,23 +71,25 @@ module Rasputin
       start(:delete, Internal::Operations.key(key), collection, timeout)
     end
 
-    # Waits until all operations that were started before are done. Their errors are in their
-    # futures, and are not raised here.
+    # Waits until all operations that were started before are done.
     # @return [self]
+    # @raise [Error] the first error for which no {Future} was asked, with the number of further
+    #   ones; an unknown outcome comes first, and none of them is raised again
     def flush
       @intake.flush
-      self
+      error = @intake.unread.take
+      error ? raise(error) : self
     end
 
-    # Takes no more operations, waits for all results, and ends the stream. If the wait is
-    # interrupted, it does what {#cancel} does. After +exit+ or SIGTERM, it first waits up to five
-    # more seconds.
+    # Takes no more operations, flushes, and ends the stream. If the wait is interrupted, it does
+    # what {#cancel} does. After +exit+ or SIGTERM, it first waits up to five more seconds.
     # @return [nil]
+    # @raise [Error] what {#flush} raises
     def close
       return if @intake.inherited?
 
       @intake.shut
-      @intake.flush
+      flush
       nil
     rescue SystemExit, SignalException => e
       Internal::Ending.finish(self, e)
@@ -86,11 +100,15 @@ module Rasputin
     end
 
     # Ends the stream at once. Writes that were sent get {OutcomeUnknownError}, and the other open
-    # operations {ClosedError}.
+    # operations {ClosedError}. An earlier error that nobody has read is logged.
     # @return [nil]
     def cancel
+      return if @intake.inherited?
+
       Thread.handle_interrupt(Internal::Workers::DEFERRED) do
-        @scope.cancel unless @intake.inherited?
+        log_unread
+        @enlisted = false
+        @scope.cancel
       end
       @task.join
       nil
@@ -98,6 +116,16 @@ module Rasputin
 
     # @return [String] the name of the class
     def inspect = "#<#{self.class.name}>"
+
+    # @api private
+    # Does the waiting of {#close} for the client, and returns the error instead of raising it.
+    def drain
+      return unless @enlisted
+
+      @intake.shut
+      @intake.flush
+      @intake.unread.take
+    end
 
     # @api private
     def report_cut_off
@@ -119,7 +147,8 @@ module Rasputin
     def report_at_exit
       return if @intake.inherited?
 
-      count = @last_futures.count { |future| !future.done? || future.error }
+      log_unread
+      count = @last_futures.count { |future| !future.succeeded? }
       return if count.zero? || count == @reported
 
       @reported = count
@@ -143,8 +172,10 @@ module Rasputin
 
     private
 
+    def log_unread = (@transport.journal.unread(@intake.unread.take) if @enlisted)
+
     def start(kind, fields, collection, timeout)
-      fields[:collection] = Internal::Arguments.collection(collection) if collection
+      fields[:collection] = Internal::Arguments.collection(collection) unless collection.nil?
       future = Future.new(@intake)
       timeout = timeout.nil? ? @timeout : @transport.timeout(timeout)
       @intake.add(Internal::PipelineOperation.new(kind, fields, timeout, future))

@@ -31,8 +31,9 @@ module Rasputin
       @queue = []
       @bytes = @appended = @reported = 0
       @error = nil
+      @owner = Internal::UnreadErrors::Owner.new
       @closed = false
-      @pid = Process.pid
+      @process = Internal::ThisProcess.mark
       transport.enlist(self)
       Internal::Ending.enlist(self)
     end
@@ -78,7 +79,7 @@ module Rasputin
     # @return [nil]
     def close
       @closed = true
-      flush if @pid == Process.pid
+      flush unless inherited?
       nil
     rescue SystemExit, SignalException => e
       Internal::Ending.finish(self, e)
@@ -90,8 +91,9 @@ module Rasputin
     # Ends the call under way, whose outcome is then unknown, and sends nothing more.
     # @return [nil]
     def cancel
-      return unless @pid == Process.pid
+      return if inherited?
 
+      @transport.producer_errors.read(@owner)
       @scope.cancel
       finish_by(Internal::Clock.now + 1) # The thread notes the failure, which #unconfirmed needs.
       nil
@@ -101,20 +103,27 @@ module Rasputin
     def inspect = "#<#{self.class.name}>"
 
     # @api private
+    # Does the waiting of {#close} for the client, which has the failure already.
+    def drain
+      @closed = true
+      finish_by(nil)
+    end
+
+    # @api private
     def finish_by(deadline)
       @lock.synchronize do
         wanted = @appended + @queue.size
-        left = deadline - Internal::Clock.now
+        left = deadline && (deadline - Internal::Clock.now)
         Internal::Clock.await(@answered, @lock, left) { @error || @appended >= wanted }
       end
     end
 
     # @api private
-    def finish_at_exit(deadline) = (finish_by(deadline) if @pid == Process.pid)
+    def finish_at_exit(deadline) = (finish_by(deadline) unless inherited?)
 
     # @api private
     def report_at_exit
-      return unless @pid == Process.pid
+      return if inherited?
 
       count = @lock.synchronize { @error ? 0 : @queue.size }
       return if count.zero? || count == @reported
@@ -137,12 +146,17 @@ module Rasputin
 
     private
 
+    def inherited? = @process != Internal::ThisProcess.mark
+
     # Runs the block under the lock as soon as the condition holds, unless the producer fails first.
     def once(condition)
-      Internal::Forks.refuse unless @pid == Process.pid
+      Internal::Forks.refuse if inherited?
       @lock.synchronize do
         Internal::Clock.await(@answered, @lock, nil) { @error || condition.call }
-        @error ? raise(@error) : yield
+        next yield unless @error
+
+        @transport.producer_errors.read(@owner)
+        raise @error
       end
     end
 
@@ -158,6 +172,7 @@ module Rasputin
       nil while produce
     rescue Exception => e # rubocop:disable Lint/RescueException
       @lock.synchronize do
+        @transport.producer_errors.add(@owner, e) if e.is_a?(Error)
         @error = e
         @answered.broadcast
         @transport.journal.log(:warn, "a Rasputin producer has given up #{@queue.size} records; " \

@@ -30,6 +30,7 @@ module Rasputin
     # @param cells [Array<Hash>] each has +:metric+ and +:values+, and perhaps +:labels+ and +:time+
     # @return [RecordResult]
     def record_all(cells, quorum: false, timeout: nil)
+      Internal::Arguments.list(cells, "cells")
       fields = { collection: name, durability: Internal::Arguments.durability(quorum),
                  cells: cells.map { |cell| Internal::SeriesMessages.cell(**cell) } }
       Internal::SeriesMessages.recorded(@transport.write(rpc(:record), fields, timeout))
@@ -51,7 +52,7 @@ module Rasputin
     # @return [QueryResult]
     def query(metric, where: {}, where_not: {}, from: nil, to: nil, step: nil, quantiles: [],
               group_by: [], buckets: false, at: nil, at_least_version: nil, timeout: nil)
-      fields = { collection: name, with_buckets: Internal::Arguments.flag(buckets),
+      fields = { collection: name, with_buckets: Internal::Arguments.flag(buckets, "buckets"),
                  **Internal::SeriesMessages.selection(metric, where, where_not),
                  **Internal::SeriesMessages.steps(from, to, step, quantiles, group_by),
                  **Internal::Operations.reading(at, nil, false, at_least_version) }
@@ -65,6 +66,7 @@ module Rasputin
     # @return [Cursor<Cell>, nil] a cursor, unless a block is given
     def scan(prefix: "", at: nil, timeout: nil, &block)
       fields = { at: Internal::Arguments.version(at, "at"), **selection(prefix) }
+      timeout = @transport.timeout(timeout)
       Internal::Pages.cursor(@transport, block) do |page_token, scope|
         page = @transport.call(rpc(:scan), { page_token:, **fields }, timeout, scope:)
         [page.cells.map { |cell| Internal::SeriesMessages.stored(cell) }, page.next_page_token]
@@ -82,8 +84,9 @@ module Rasputin
     # @param where [Hash] see {#query}, also for +where_not+; without both, the whole metric goes
     # @param dry_run [Boolean] only counts the series
     # @return [DeletedSeries]
-    def delete_series(metric, where: {}, where_not: {}, dry_run: false, timeout: nil)
-      fields = { collection: name, dry_run: Internal::Arguments.flag(dry_run),
+    def delete_series(metric, where: {}, where_not: {}, dry_run: false, timeout: nil, &block)
+      Internal::Arguments.no_block(block)
+      fields = { collection: name, dry_run: Internal::Arguments.flag(dry_run, "dry_run"),
                  **Internal::SeriesMessages.selection(metric, where, where_not) }
       portions = []
       until fields[:page_token]&.empty?

@@ -15,7 +15,7 @@ module Rasputin
       #   end
       # @param prefix [String, nil] see {#scan}, also for +start+ and +stop+
       # @param after [Integer, nil] delivers the changes above this version; the default is all
-      #   from now on, for which the cursor asks at once, without waiting
+      #   from now on, and the subscription has then begun when this call returns
       # @param by_key [Boolean] orders only the changes of each key, and may then repeat some
       # @param keys_only [Boolean] leaves the values out
       # @yieldparam batch [ChangeBatch]
@@ -26,8 +26,8 @@ module Rasputin
         start, stop = Internal::Interval.of(prefix:, start:, stop:)
         fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
                    after: Internal::Arguments.version(after, "after"),
-                   by_key: Internal::Arguments.flag(by_key),
-                   keys_only: Internal::Arguments.flag(keys_only) }
+                   by_key: Internal::Arguments.flag(by_key, "by_key"),
+                   keys_only: Internal::Arguments.flag(keys_only, "keys_only") }
         timeout = @transport.timeout(timeout)
         Internal::Pass.cursor(@transport, block, from_now: after.nil?) do |scope|
           Internal::Subscription.new(@transport, scope, fields, timeout)
@@ -66,7 +66,7 @@ module Rasputin
 
       def watched_keys(key, bounds)
         Internal::Arguments.one_of({ key:, "an interval": bounds.first })
-        return Internal::Operations.key(key) if key
+        return Internal::Operations.key(key) unless key.nil?
 
         start, stop = Internal::Interval.of(**bounds)
         { key: start, end: stop, to_end: stop.empty? }

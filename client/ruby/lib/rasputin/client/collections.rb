@@ -49,15 +49,19 @@ module Rasputin
       end
 
       # Changes those options of {#create_collection} that are given; 0 lifts a limit.
+      # @param allow_deletion [Boolean] confirms an update that shortens a retention or the levels
       # @return [nil]
-      # @raise [FailedPreconditionError] if another update changes one of them at the same time
+      # @raise [FailedPreconditionError] if that is missing, or if another update changes one of
+      #   the options at the same time
       # @raise [NotFoundError] if there is no such collection
-      def update_collection(name, timeout: nil, **options)
+      def update_collection(name, allow_deletion: false, timeout: nil, **options)
+        allow_deletion = Internal::Arguments.flag(allow_deletion, "allow_deletion")
         fields = Internal::CollectionMessages.changes(options)
         found = read_collection(name, timeout)
         former = Internal::CollectionMessages.options_of(found.collection)
         options = Internal::CollectionMessages.apply(former, fields)
-        change_collection(:update_collection, name, timeout, options:, basis: found.basis)
+        change_collection(:update_collection, name, timeout, options:, allow_deletion:,
+                                                             basis: found.basis)
         nil
       end
 
@@ -90,7 +94,7 @@ module Rasputin
 
       # Names a collection of the type +:log+, without a call.
       # @return [LogCollection]
-      def log(name) = LogCollection.new(@transport, @partitioner, name)
+      def log(name) = LogCollection.new(@transport, name)
 
       # Names a collection of the type +:object+, without a call.
       # @return [ObjectCollection]
@@ -122,7 +126,7 @@ module Rasputin
         rpc = Internal::Api::COLLECTION[method]
         @transport.call(rpc, { name:, **fields }, timeout, write: true)
       ensure
-        @partitioner.forget(name)
+        @transport.partitioner.forget(name)
       end
     end
   end

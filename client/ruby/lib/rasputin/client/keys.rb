@@ -58,7 +58,7 @@ module Rasputin
                           idempotency_key: nil, timeout: nil)
         conditions = { expected_value:, expected_version:, expected_absent: }
         fields = Internal::Operations.cas(key, value, expires_in, lease, **conditions)
-        Internal::Operations.keeping_expiry(fields) if keep_expiry
+        Internal::Operations.keeping_expiry(fields, keep_expiry) if keep_expiry
         write_key(:cas, fields, collection, idempotency_key, timeout)
       end
 
@@ -83,21 +83,26 @@ module Rasputin
 
       # Counts keys by scanning them without their values. It takes what {#scan} takes.
       # @return [Integer]
-      def count(**options) = scan(**options, keys_only: true).count
+      def count(**options, &block)
+        Internal::Arguments.no_block(block)
+        scan(keys_only: true, **options).count
+      end
 
       # Removes the keys of an interval, a page at a time. It needs a prefix or a bound, as {#scan}
       # takes them. After any error some may be gone, and the call is safe to repeat.
       # @return [Integer] how many keys it has removed
-      def delete_interval(prefix: nil, start: nil, stop: nil, collection: nil, timeout: nil)
+      def delete_interval(prefix: nil, start: nil, stop: nil, collection: nil, timeout: nil, &block)
+        Internal::Arguments.no_block(block)
         if Internal::Interval.of(prefix:, start:, stop:).all?(&:empty?)
           Internal::Arguments.refuse("pass prefix, start or stop; to delete all keys, drop " \
                                      "their collection")
         end
-        scan(prefix:, start:, stop:, collection:, timeout:, keys_only: true)
+        scan(prefix:, start:, stop:, collection:, timeout:, keys_only: true, each_page: true)
           .each_slice(Internal::Scan::PAGE_ROWS).sum { delete_page(_1, collection, timeout) }
       end
 
-      # Reads keys in the order of their bytes. The timeout applies to each page [L-8].
+      # Reads keys in the order of their bytes, as they were at one moment. The timeout applies to
+      # the wait for each page [L-8].
       # @example
       #   client.scan(prefix: "user/").lazy.map(&:text).first(10)
       # @param prefix [String, nil] the keys begin with this
@@ -106,24 +111,31 @@ module Rasputin
       # @param limit [Integer, nil] the most keys to read
       # @param reverse [Boolean] descends from the end of the interval; +limit+ counts from there
       # @param keys_only [Boolean] leaves the values out
-      # @param snapshot [Boolean] reads all pages at one version, which {Cursor#version} tells
+      # @param snapshot [Boolean] keeps {Cursor#version} readable for ten minutes after the scan,
+      #   so that {#subscribe} can go on from it
+      # @param each_page [Boolean] reads each page at a moment of its own, so the cluster keeps no
+      #   old values; such a scan can show a part of a transaction, as can one with +max_staleness+
       # @param page_size [Integer, nil] the most keys in one page, up to the default of 1,000
       # @param at [Integer, nil] see {#get}, also for the three arguments that follow it
       # @yieldparam entry [Entry]
       # @return [Cursor<Entry>, nil] a cursor, unless a block is given
+      # @raise [HistoryGoneError] if the reader pauses for longer than the node keeps the moment
       def scan(prefix: nil, start: nil, stop: nil, collection: nil, limit: nil, keys_only: false,
-               snapshot: false, page_size: nil, at: nil, max_staleness: nil, read_index: false,
-               at_least_version: nil, reverse: false, timeout: nil, &block)
+               snapshot: false, each_page: false, page_size: nil, at: nil, max_staleness: nil,
+               read_index: false, at_least_version: nil, reverse: false, timeout: nil, &block)
         start, stop = Internal::Interval.of(prefix:, start:, stop:)
+        reading = Internal::Operations.reading(at, max_staleness, read_index, at_least_version)
+        page_rows = Internal::Arguments.number(page_size, "page_size", 1)
         fields = { collection: Internal::Arguments.collection(collection), start:, end: stop,
-                   keys_only: Internal::Arguments.flag(keys_only),
-                   reverse: Internal::Arguments.flag(reverse),
-                   **Internal::Operations.reading(at, max_staleness, read_index, at_least_version) }
-        options = Internal::Scan.options(fields, limit, page_size, snapshot)
-        @transport.nearest.seek if max_staleness
+                   keys_only: Internal::Arguments.flag(keys_only, "keys_only"),
+                   reverse: Internal::Arguments.flag(reverse, "reverse"),
+                   page_rows_max: page_rows&.clamp(..Internal::Scan::PAGE_ROWS),
+                   **Internal::Scan.moment(reading, snapshot, each_page) }
+        limit = Internal::Arguments.number(limit, "limit")
         timeout = @transport.timeout(timeout)
+        @transport.nearest.seek if max_staleness
         Internal::Pass.cursor(@transport, block) do |scope|
-          Internal::Scan.new(@transport, scope, fields, timeout, **options)
+          Internal::Scan.new(@transport, scope, fields, timeout, limit:)
         end
       end
 
@@ -146,21 +158,24 @@ module Rasputin
       end
 
       # Opens a pipeline. With a block, it closes the pipeline afterwards, which waits for all
-      # results. If the block raises, it cancels the pipeline instead. After +exit+ or SIGTERM, it
-      # first waits up to five seconds.
+      # results and raises the first error that nobody has read. If the block raises, it cancels the
+      # pipeline instead. After +exit+ or SIGTERM, it first waits up to five seconds.
       # @example
       #   futures = client.pipeline { |pipeline| keys.map { |key| pipeline.get(key) } }
       #   entries = futures.map(&:value)
+      # @param unordered [Boolean] lets operations on one key run in any order, so that the writes
+      #   of a busy key need not take a round trip each
       # @yieldparam pipeline [Pipeline]
       # @return [Object] the value of the block, or else the {Pipeline}, which you must close
-      def pipeline(&)
-        return Pipeline.new(@transport) unless block_given?
-
+      def pipeline(unordered: false, &block)
+        Internal::Arguments.flag(unordered, "unordered")
         pipeline = nil
-        Thread.handle_interrupt(Internal::Workers::DEFERRED) { pipeline = Pipeline.new(@transport) }
-        pipeline.use(&)
+        Thread.handle_interrupt(Internal::Workers::DEFERRED) do
+          pipeline = Pipeline.new(@transport, @transport.delivery_timeout(nil), unordered:).enlist
+        end
+        block ? pipeline.use(&block) : pipeline
       ensure
-        pipeline&.cancel
+        pipeline&.cancel if block
       end
 
       private
@@ -168,7 +183,7 @@ module Rasputin
       def delete_page(entries, collection, timeout)
         results = batch(collection:, timeout:) { |all| entries.each { all.delete(_1.key) } }
         errors = results.grep(Error)
-        raise errors.find(&:outcome_unknown?) || errors.first if errors.any?
+        raise Internal::UnreadErrors.foremost(errors) if errors.any?
 
         results.count(&:found?)
       end

@@ -66,6 +66,7 @@ module Rasputin
       # @yieldparam lease [ListedLease]
       # @return [Cursor<ListedLease>, nil] a cursor, unless a block is given
       def list_leases(timeout: nil, &block)
+        timeout = @transport.timeout(timeout)
         Internal::Pages.cursor(@transport, block) do |after, scope|
           page = @transport.call(Internal::Api::LEASE[:list], { after: }, timeout, scope:)
           leases = page.leases.map do |one|

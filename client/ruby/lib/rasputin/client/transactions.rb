@@ -10,7 +10,8 @@ module Rasputin
       # sees one state of the store. After a conflict the block runs again, so it should have no
       # other effects. Transactions that conflict on a key take turns, the oldest first.
       #
-      # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+.
+      # Nothing is written if the block raises, or is left with +break+, +return+ or +throw+. The
+      # last three log a warning if they discard writes.
       # @example
       #   client.transaction { |txn| txn.set("visits", (txn.get("visits").to_i + 1).to_s) }
       # @param read_only [Boolean] runs the block once, on a snapshot, with no limit on reads
@@ -24,6 +25,7 @@ module Rasputin
       # @raise [AlreadyExistsError] if a transaction with the idempotency key has committed before
       def transaction(read_only: false, collections: nil, idempotency_key: nil, timeout: nil,
                       &block)
+        Internal::Arguments.flag(read_only, "read_only")
         key = Internal::Arguments.idempotency_key(idempotency_key)
         names = Array(collections).map { Internal::Arguments.full_collection(_1) }
         if read_only && key
@@ -71,7 +73,8 @@ module Rasputin
         own = { prefix:, start:, stop: }.compact
         Internal::Arguments.one_of({ intervals:, "prefix, start and stop": own.first },
                                    optional: true)
-        intervals = (intervals || [own]).map { |one| snapshot_interval(collection:, **one) }
+        intervals = intervals.nil? ? [own] : Internal::Arguments.list(intervals, "intervals")
+        intervals = intervals.map { |one| snapshot_interval(collection:, **one) }
         fields = { intervals:, at: Internal::Arguments.version(at, "at"),
                    hold_ms: Internal::Arguments.milliseconds(hold, "hold") }
         @transport.call(Internal::Api::TXN[:snapshot], fields, timeout).version

@@ -6,6 +6,8 @@ module Rasputin
   module Internal
     # A wrong class raises TypeError, and a wrong value InvalidArgumentError. Unless a method says
     # otherwise, nil stays nil. Strings are copied, so that a later change cannot reach a request.
+    # Ruby itself refuses unknown keywords and further arguments, so options within options are
+    # passed on as keywords too [L-41].
     module Arguments
       TAKEN_AS_BYTES = [Encoding::UTF_8, Encoding::BINARY, Encoding::US_ASCII].freeze
       UINT32_MAX = (1 << 32) - 1
@@ -38,7 +40,28 @@ module Rasputin
         string.valid_encoding? ? string : refuse("#{name} must be valid UTF-8")
       end
 
-      def texts(pairs, name) = pairs.to_h { |key, value| [text(key, name), text(value, name)] }
+      def optional_text(given, name) = given.nil? ? nil : text(given, name)
+
+      def list(given, name)
+        given.is_a?(Enumerable) && !given.is_a?(Hash) ? given : wrong_type(name, "a list", given)
+      end
+
+      # Takes a Hash or a list of pairs.
+      def pairs(given, name)
+        return given if given.nil? || given.is_a?(Hash)
+        return given if given.is_a?(Array) && given.all? { _1.is_a?(Array) && _1.size == 2 }
+
+        wrong_type(name, "a Hash or an Array of pairs", given)
+      end
+
+      def texts(given, name)
+        pairs(given, name).to_h { |key, value| [text(key, name), text(value, name)] }
+      end
+
+      # Ruby would ignore a block that looks as if it chose what the call applies to.
+      def no_block(block)
+        raise ArgumentError, "this call takes no block; use scan to choose items" if block
+      end
 
       def collection(given) = given.nil? ? nil : text(given, "collection")
 
@@ -65,6 +88,8 @@ module Rasputin
 
       def value(given, name = "value") = Limits.value(bytes(given, name))
 
+      def optional_value(given, name) = given.nil? ? nil : value(given, name)
+
       def number(given, name, least = 0, most = UINT64_MAX)
         return if given.nil?
 
@@ -76,18 +101,23 @@ module Rasputin
 
       def required(given, name) = given.nil? ? wrong_type(name, "given", given) : given
 
-      def partition(given) = number(required(given, "partition"), "partition", 0, UINT32_MAX)
+      def partition(given) = number(given, "partition", 0, UINT32_MAX)
 
       # The API would take 0 as "no condition" [L-9].
       def version(given, name) = number(given, name, 1)
 
       def lease(given) = number(given.is_a?(ClientLease) ? given.id : given, "lease", 1)
 
-      def flag(given) = given ? true : nil
+      # Returns true or nil. The String "false" must not count as true.
+      def flag(given, name)
+        return unless given
 
-      def consistency(read_index) = read_index ? :CONSISTENCY_READ_INDEX : nil
+        given.equal?(true) || wrong_type(name, "true, false or nil", given)
+      end
 
-      def durability(quorum) = quorum ? :DURABILITY_QUORUM : nil
+      def consistency(read_index) = flag(read_index, "read_index") && :CONSISTENCY_READ_INDEX
+
+      def durability(quorum) = flag(quorum, "quorum") && :DURABILITY_QUORUM
 
       def seconds(given, name)
         return if given.nil?

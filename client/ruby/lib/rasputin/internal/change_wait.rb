@@ -32,6 +32,9 @@ module Rasputin
         WaitResult.new(changed:, version: @after)
       end
 
+      # Tells whether a wait would notice that the collection was dropped and made anew.
+      def knows_history? = !@history.empty?
+
       private
 
       # Returns :changed, :unchanged or :missed. A short call that times out is no failure.

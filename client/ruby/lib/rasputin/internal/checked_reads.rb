@@ -43,8 +43,9 @@ module Rasputin
       # Returns rows that the block must not see before #protect.
       def scan(collection, start, stop, limit)
         bytes = 0
+        fields = { collection:, start:, end: stop, each_page: true }
         cursor = Cursor.new(@transport) do |scope|
-          @scan = Scan.new(@transport, scope, { collection:, start:, end: stop }, @timeout, limit:)
+          @scan = Scan.new(@transport, scope, fields, @timeout, limit:)
         end
         rows = cursor.take_while { |entry| (bytes += entry.key.bytesize) <= KEY_BYTES }
         return rows if bytes <= KEY_BYTES

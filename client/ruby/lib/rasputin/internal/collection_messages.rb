@@ -96,7 +96,7 @@ module Rasputin
         when :large then Arguments.number(given, name)
         when :partitions then Arguments.number(given, name, 1, 1024)
         when :seconds then Arguments.milliseconds(given, name)
-        when :flag then given ? true : false
+        when :flag then Arguments.flag(given, name) || false
         when :text then Arguments.text(given, name)
         when :labels then Arguments.texts(given, name)
         else DURABILITIES.fetch(given) { Arguments.refuse("durability must be :quorum or :async") }

@@ -7,6 +7,9 @@ module Rasputin
     # A gRPC call of its own costs a get several times as much as a place in a pipeline, which keeps
     # the same rules for timeouts and repeats. The pipeline is opened only for a lasting crowd, and
     # is cancelled when no get is under way, so an idle client holds no stream. It is thread-safe.
+    #
+    # Each get has a request of its own, so it is as linearizable as a single call, and never waits
+    # for another. Only its caller gets its error, because the pipeline is not enlisted.
     class Crowd
       # A get is crowded if so many are under way, and a crowd lasts after so many crowded gets.
       GETS_MIN = 16
@@ -41,9 +44,9 @@ module Rasputin
 
       def enter
         lasting = @served && @under_way >= GETS_MIN && @crowded >= LASTING_GETS
-        pipeline = (@pipeline ||= Pipeline.new(@transport, @transport.timeout(nil))) if lasting
+        @pipeline ||= Pipeline.new(@transport, @transport.timeout(nil), unordered: true) if lasting
         @under_way += 1
-        pipeline
+        @pipeline if lasting
       end
 
       def leave

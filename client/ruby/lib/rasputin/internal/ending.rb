@@ -27,7 +27,7 @@ module Rasputin
         def finish(buffer, error) = (buffer.finish_at_exit(Clock.now + SECONDS) if exit?(error))
 
         # All note what is open before the first one is awaited.
-        def finish_all(buffers, deadline)
+        def finish_all(buffers, deadline = Clock.now + SECONDS)
           [Clock.now, deadline].each { |time| buffers.each { _1.finish_at_exit(time) } }
         end
 

@@ -12,7 +12,7 @@ module Rasputin
       # From such a clause on, a message denies a write or advises a repeat [L-6].
       DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/m
       # It begins the error of a node that does not know a call or a field [L-36].
-      UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.5.0"
+      UPGRADE_ADVICE = "upgrade the cluster, because this client needs at least version 0.6.0"
       UNCERTAIN_CODES = %i[cancelled deadline_exceeded unknown internal].freeze
 
       # A row of the table. The repeat is :yes, :no, :overload or :each_endpoint.

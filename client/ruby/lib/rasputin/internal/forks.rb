@@ -17,11 +17,14 @@ module Rasputin
         # Runs a block that makes objects of gRPC. The gem's own check also notices a use by other
         # libraries, but it takes locks first that a thread of the parent may have held.
         def guard(&)
-          refuse unless (@first_user ||= Process.pid) == Process.pid || supported?
+          @first_user ||= ThisProcess.mark
+          check
           @started ? yield : start(&)
         rescue RuntimeError => e
           e.message.include?("fork") ? refuse : raise
         end
+
+        def check = (refuse if @first_user && @first_user != ThisProcess.mark && !supported?)
 
         # Keeps the garbage collector from shutting down connections that the parent still uses.
         def keep(state) = @inherited << state
@@ -29,8 +32,6 @@ module Rasputin
         def refuse
           raise ForkError.new(ADVICE, code: :failed_precondition, reason: :failed_precondition)
         end
-
-        def started? = @started
 
         def supported? = GRPC.respond_to?(:postfork_child) && ENV["GRPC_ENABLE_FORK_SUPPORT"] == "1"
 

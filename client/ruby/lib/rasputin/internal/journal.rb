@@ -49,6 +49,14 @@ module Rasputin
                    "waits for them")
       end
 
+      # Logs an error that no call can raise, if there is one [L-39].
+      def unread(error)
+        return unless error
+
+        log(:warn, "a Rasputin pipeline or producer has an error that nobody has read; close it " \
+                   "to get that: #{error.code.upcase}: #{error.message}")
+      end
+
       def failed(call, failure, repeated, now = Clock.now)
         return if failure.closed?
 

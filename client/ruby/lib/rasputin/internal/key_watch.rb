@@ -7,6 +7,8 @@ module Rasputin
     # A source for a Pass. A block may turn each state into another item.
     class KeyWatch
       EXPIRY_WAIT_MIN = 0.25
+      # Only a get notices a collection that was made anew before the first answer to a watch.
+      FIRST_WAIT = 1
 
       def initialize(transport, scope, fields, timeout, &item)
         @item = item || :itself
@@ -34,7 +36,9 @@ module Rasputin
       # report, so the wait ends then. If that cuts a call short, the get that follows decides.
       def await_change
         expires_at = @entry&.expires_at
-        @wait.run(@after, expires_at && [expires_at - Time.now, EXPIRY_WAIT_MIN].max).version
+        limits = [expires_at && [expires_at - Time.now, EXPIRY_WAIT_MIN].max,
+                  (FIRST_WAIT unless @wait.knows_history?)]
+        @wait.run(@after, limits.compact.min).version
       rescue DeadlineExceededError, UnavailableError
         raise unless expires_at && expires_at - Time.now < EXPIRY_WAIT_MIN
 

@@ -19,11 +19,11 @@ module Rasputin
       end
 
       def record(value:, key: nil, headers: nil)
-        headers = headers&.map do |name, text|
+        headers = Arguments.pairs(headers, "headers")&.map do |name, text|
           { name: Arguments.bytes(name.is_a?(Symbol) ? name.name : name, "the name of a header"),
             value: Arguments.bytes(text, "the value of a header") }
         end
-        key &&= Arguments.bytes(key, "key")
+        key = Arguments.bytes(key, "key") unless key.nil?
         { key:, value: Arguments.bytes(value, "value"), headers: }
       end
 
@@ -31,7 +31,7 @@ module Rasputin
       def appends(collection, stream, given, partition)
         fields = { collection: Arguments.text(collection, "collection"),
                    stream: Arguments.bytes(stream, "stream"), records: records(given),
-                   partition: partition && Arguments.partition(partition) }
+                   partition: Arguments.partition(partition) }
         fields[:records].empty? ? [] : [fields]
       end
 
@@ -44,8 +44,8 @@ module Rasputin
       def start(offset, time, from_end, group)
         start = Arguments.one_of({ from_offset: Arguments.number(offset, "from_offset"),
                                    from_time: Arguments.time(time, "from_time", 0),
-                                   from_end: Arguments.flag(from_end),
-                                   from_group: group && Arguments.text(group, "from_group") },
+                                   from_end: Arguments.flag(from_end, "from_end"),
+                                   from_group: Arguments.optional_text(group, "from_group") },
                                  optional: true)
         start.transform_keys(from_time: :from_time_ms)
       end
@@ -56,14 +56,14 @@ module Rasputin
                          version: response.version.nonzero?)
       end
 
-      def records_of(batch)
+      def records_of(batch, partition)
         time = Clock.time_at(batch.time_ms)
         version = batch.version
         batch.records.map.with_index(batch.first_offset) do |record, offset|
           key = record.key
           headers = record.headers.map { |header| [header.name.freeze, header.value.freeze].freeze }
-          LogRecord.new(offset:, key: (key unless key.empty?), value: record.value, headers:, time:,
-                        version:)
+          LogRecord.new(partition:, offset:, key: (key unless key.empty?), value: record.value,
+                        headers:, time:, version:)
         end
       end
 
@@ -72,7 +72,7 @@ module Rasputin
         progress = message.progress
         numbers = %i[partition claim expected_offset next_offset].to_h { [_1, progress[_1.name]] }
         Delivery.new(partition: progress.partition, failures: message.failures,
-                     records: message.batches.to_a.flat_map { |batch| records_of(batch) },
+                     records: message.batches.to_a.flat_map { records_of(_1, progress.partition) },
                      position: LogPosition.new(**fields.slice(:collection, :stream, :group),
                                                **numbers))
       end

@@ -1,52 +1,75 @@
 # frozen_string_literal: true
 
-# This file reads one partition over as many streams as it takes.
+# This file reads one partition, or all, over as many streams as it takes.
 
 module Rasputin
   module Internal
-    # A source for a Pass. It keeps its limit, and without follow the end that it saw first.
+    # A source for a Pass. It keeps its limit, and without follow the ends that it saw first.
     class LogReading
+      Place = Struct.new(:next_offset, :end_offset)
+
       def initialize(transport, scope, fields, start, timeout)
         @feed = Feed.new(transport, scope, Api::LOG[:read], timeout)
         @fields = fields
         @start = start
-        @next = @until = nil
+        @left = fields[:limit] || Float::INFINITY
+        @places = nil
         @history = ""
       end
 
       def fetch
-        return if @fields[:limit]&.zero? || (@next && @next >= @until)
+        return if ended?
 
         first = false
         response = @feed.read { request.tap { first = true } }
         @feed.served unless first
-        @until ||= end_after(response)
-        # A resumed stream goes too far if it has begun behind trimmed records.
-        records = response.batches.to_a.flat_map { |batch| LogMessages.records_of(batch) }
-                          .take_while { |record| record.offset < @until }
-        move_behind(response)
-        records
+        @history = response.history unless response.history.empty?
+        return note_places(response.places) if first && @fields[:all_partitions]
+
+        partition = @fields[:partition] || response.partition
+        @places ||= { partition => Place.new(response.next_offset, response.end_offset) }
+        take(response, partition)
       end
+
+      def cancel = @feed.drop
 
       private
 
-      def move_behind(response)
-        @next = response.next_offset
-        @history = response.history unless response.history.empty?
+      def ended? = @left.zero? || @places&.each_value&.all? { _1.next_offset >= end_of(_1) }
+
+      def end_of(place) = @fields[:follow] ? Float::INFINITY : place.end_offset
+
+      def room(place) = [end_of(place) - place.next_offset, @left].min.clamp(0..)
+
+      # A resumed stream may begin behind trimmed records.
+      def note_places(places)
+        @places ||= places.to_h { [_1.partition, Place.new(0, _1.end_offset)] }
+        places.each { |place| @places.fetch(place.partition).next_offset = place.next_offset }
+        []
+      end
+
+      # A stream goes too far if it has passed over trimmed records.
+      def take(response, partition)
+        place = @places.fetch(partition)
+        bound = place.next_offset + room(place)
+        records = response.batches.to_a.flat_map { LogMessages.records_of(_1, partition) }
+        reached = response.next_offset.clamp(place.next_offset, bound)
+        @left -= reached - place.next_offset
+        place.next_offset = reached
+        records.take_while { |record| record.offset < bound }
       end
 
       # "From the end" must not begin again at another node, which would skip records.
       def request
-        return { **@fields, **@start } unless @next
+        return { **@fields, **@start } unless @places
 
-        { **@fields, from_offset: @next, history: @history,
-                     limit: (@until - @next if @until.finite?) }
+        place = @places[@fields[:partition]]
+        limit = place ? room(place) : @left
+        start = place ? { from_offset: place.next_offset } : { places: all_places }
+        { **@fields, **start, history: @history, limit: (limit if limit.finite?) }
       end
 
-      def end_after(first)
-        by_limit = @fields[:limit] && (first.next_offset + @fields[:limit])
-        [by_limit, @fields[:follow] ? Float::INFINITY : first.end_offset].compact.min
-      end
+      def all_places = @places.map { |partition, place| { partition:, **place.to_h } }
     end
   end
 end

@@ -10,8 +10,8 @@ module Rasputin
 
       def options(content_type, metadata, expires_in, expected_version:, expected_absent:)
         conditions = { expected_version: Arguments.version(expected_version, "expected_version"),
-                       expected_absent: Arguments.flag(expected_absent) }
-        { attributes: { content_type: content_type && Arguments.text(content_type, "content_type"),
+                       expected_absent: Arguments.flag(expected_absent, "expected_absent") }
+        { attributes: { content_type: Arguments.optional_text(content_type, "content_type"),
                         metadata: Arguments.texts(metadata, "metadata") },
           expires_after_ms: Arguments.expiry(expires_in),
           **Arguments.one_of(conditions, optional: true) }

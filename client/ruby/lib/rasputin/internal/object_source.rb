@@ -16,7 +16,7 @@ module Rasputin
       # A regular file had so many bytes left. It is 0 for other sources.
       attr_reader :size
 
-      def initialize(source, bookmark)
+      def initialize(source, bookmark, allow_empty:)
         @io = source.respond_to?(:to_str) ? StringIO.new(Arguments.bytes(source, "source")) : source
         unless ObjectSource.io?(@io, :read)
           Arguments.wrong_type("source", "a String or an open IO", source)
@@ -30,9 +30,10 @@ module Rasputin
         return unless fill(1).zero?
 
         bookmark.drop
-        return unless position.positive?
+        return if allow_empty || size_zero?
 
-        Arguments.refuse("the source was already read or written to its end; rewind it")
+        raise Failure.unmet("the source gives no byte, so nothing was stored; rewind it, or pass " \
+                            "allow_empty to store an empty object").to_error
       end
 
       def more_than?(size) = fill(size + 1) > size
@@ -46,6 +47,13 @@ module Rasputin
       end
 
       private
+
+      # The size of a pipe or a device says nothing.
+      def size_zero?
+        return @io.stat.then { _1.file? && _1.size.zero? } if @io.respond_to?(:stat)
+
+        @io.respond_to?(:seek) && @io.respond_to?(:size) && @io.size.eql?(0)
+      end
 
       # Pipes and sockets have none.
       def position

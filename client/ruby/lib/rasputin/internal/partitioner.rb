@@ -34,6 +34,14 @@ module Rasputin
                          "atomic; append the records of each key by themselves")
       end
 
+      # Returns the partition of a call that names none.
+      def only(collection, timeout)
+        count = count_of(collection, timeout)
+        return 0 if count == 1
+
+        Arguments.refuse("the stream has #{count} partitions; name one with partition")
+      end
+
       def forget(collection) = @lock.synchronize { @counts.delete(collection) }
 
       private

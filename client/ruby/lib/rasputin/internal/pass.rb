@@ -11,7 +11,7 @@ module Rasputin
       WHILE_WAITING = { ::Object => :on_blocking }.freeze
 
       # Returns a Cursor over the sources that the block makes, or runs it with the user's block.
-      # One that reads from now on begins at once [L-29].
+      # One that reads from now on has begun when it is returned [L-40].
       def self.cursor(transport, user_block, from_now: false, &source)
         cursor = Cursor.new(transport, begun: from_now && !user_block, &source)
         return cursor unless user_block
@@ -29,27 +29,20 @@ module Rasputin
         @source = yield @scope
         @items = []
         @ended = false
-        @ahead = nil
-        @pid = Process.pid
+        @process = ThisProcess.mark
         cursor_scope.add(self)
       end
 
-      # Runs the first fetch in the background.
+      # Waits for the first response.
       def start
-        @ahead = Task.new("beginning") { @source.fetch }
-        Ending.enlist(self) unless Forks.started?
-        Ending.arm
-        self
+        fetch
+        started = self
+      ensure
+        cancel unless started
       end
 
-      # Killing the thread that starts gRPC would abort the process.
-      def finish_at_exit(deadline)
-        return unless @pid == Process.pid
-
-        @ahead&.join(0.005) until Forks.started? || @ahead&.done? != false || Clock.now > deadline
-      end
-
-      def report_at_exit = nil
+      # Ends the call of a source that reads from now on. The next fetch resumes it.
+      def suspend = @source.cancel
 
       def version = (@source.version if @source.is_a?(Scan))
 
@@ -66,17 +59,10 @@ module Rasputin
 
       private
 
-      def take_ahead
-        @ahead.join
-        task = @ahead
-        @ahead = nil
-        task.value
-      end
-
       def fetch
-        Forks.refuse unless @pid == Process.pid
+        Forks.refuse unless @process == ThisProcess.mark
         Thread.handle_interrupt(WHILE_WAITING) do
-          items = @ahead ? take_ahead : @source.fetch
+          items = @source.fetch
           items ? @items = items : @ended = true
         end
         cancel if @ended

@@ -14,7 +14,7 @@ module Rasputin
       # no leader, and takes all repeats. A lane to a leader ends with its stream [L-17].
       Lane = Struct.new(:queue, :leader, :stream, :send_at)
 
-      def initialize(transport, intake, scope)
+      def initialize(transport, intake, scope, unordered:)
         @transport = transport
         @intake = intake
         @scope = scope
@@ -22,6 +22,7 @@ module Rasputin
         @numbers = PipelineNumbers.new
         @home = Lane.new(PipelineQueue.new(@numbers))
         @lanes = { nil => @home }.compare_by_identity
+        @order = (PipelineOrder.new { |one, outcome| note(one, outcome) } unless unordered)
         @settled = []
         @opening = @unreachable = nil
         @next_expiry = Float::INFINITY
@@ -34,8 +35,9 @@ module Rasputin
         @scope.cancel
         @intake.shut
         @intake.take(0)
+        @order = nil
         end_all(Failure.closed(sent: true))
-        @intake.remove(@settled)
+        @intake.remove(@intake.open_operations)
       end
 
       private
@@ -73,12 +75,13 @@ module Rasputin
 
       def accept(operations)
         operations.each { |one| @next_expiry = one.deadline if one.deadline < @next_expiry }
-        return @home.queue.add(operations) unless @leaders
+        @order&.hold_back(operations)
+        @leaders ? operations.each { |one| route(one) } : @home.queue.add(operations)
+      end
 
-        operations.each do |one|
-          leader = @leaders.find(one.fields)
-          (@lanes[leader] || open_lane(leader)).queue << one
-        end
+      def route(operation)
+        leader = @leaders&.find(operation.fields)
+        (@lanes[leader] || open_lane(leader)).queue << operation
       end
 
       def tend_stream(lane, now)
@@ -102,9 +105,10 @@ module Rasputin
       # A write that may have been executed is not repeated as another user [L-10].
       def end_if_of_another_user(operation, stream)
         attempts = operation.attempts
-        return if attempts.allows?(stream.identity.principal)
+        return false if attempts.allows?(stream.identity.principal)
 
         settle(operation, attempts.error)
+        true
       end
 
       def open_stream
@@ -270,9 +274,15 @@ module Rasputin
       end
 
       def settle(operation, outcome)
-        operation.future.settle(outcome)
+        return unless operation.future.settle(outcome)
+
         @settled << operation
+        following = @order&.ended(operation, outcome)
+        route(following) if following
       end
+
+      # Ends an operation that the order has kept back.
+      def note(operation, outcome) = (@settled << operation if operation.future.settle(outcome))
     end
   end
 end

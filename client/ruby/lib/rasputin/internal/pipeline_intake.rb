@@ -9,7 +9,10 @@ module Rasputin
       OPERATIONS_MAX = 4096
       BYTES_MAX = 16 << 20
 
+      attr_reader :unread
+
       def initialize
+        @unread = UnreadErrors.new
         @lock = Mutex.new
         @to_users = ConditionVariable.new
         @to_engine = ConditionVariable.new
@@ -19,13 +22,12 @@ module Rasputin
         @events = []
         @last_id = @bytes = @fresh_bytes = 0
         @shut = false
-        @interrupted = @engine = nil
-        @pid = Process.pid
+        @interrupted = nil
+        @process = ThisProcess.mark
       end
 
-      # The child of a fork has the pipeline's objects, but not its thread [L-4]. Asking the thread
-      # spares each operation a system call.
-      def inherited? = !@engine&.alive? && @pid != Process.pid
+      # The child of a fork has the pipeline's objects, but not its thread [L-4].
+      def inherited? = @process != ThisProcess.mark
 
       # Tells whether the latest wait of this fiber was left by an interrupt.
       def interrupted? = @interrupted == Fiber.current
@@ -85,7 +87,6 @@ module Rasputin
 
       # The engine waits here for new operations and events, and gets a list of each.
       def take(seconds)
-        @engine = Thread.current
         @lock.synchronize do
           Clock.await(@to_engine, @lock, seconds) { !@fresh.empty? || !@events.empty? }
           @fresh.each do |operation|

@@ -7,7 +7,7 @@ module Rasputin
     # All queues of a pipeline share it. Only the engine's thread uses it.
     class PipelineNumbers
       def initialize
-        @client_id = RequestIds.draw
+        @client_id = nil
         @next = @acked_below = 1
         @issued_at_ms = 0
         @unanswered = []
@@ -24,6 +24,7 @@ module Rasputin
       def room? = @next - @acked_below < RequestIds::WINDOW
 
       def number(write)
+        @client_id ||= RequestIds.draw
         write.fields[:request_id] = { client_id: @client_id, sequence: @next,
                                       acked_below: @acked_below, issued_at_ms: @issued_at_ms }
         @next += 1

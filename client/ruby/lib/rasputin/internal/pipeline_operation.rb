@@ -13,6 +13,8 @@ module Rasputin
       # The attempts are nil until one has failed. While the operation is sent, its result is due at
       # that time. After a failure, its repeat is.
       attr_accessor :attempts, :due
+      # The order gives an operation its table when it may be sent. Riders share a get's result.
+      attr_accessor :table, :riders
 
       def initialize(kind, fields, timeout, future)
         @kind = kind
@@ -22,7 +24,7 @@ module Rasputin
         @bytes = OVERHEAD_BYTES + fields[:key].bytesize
         @bytes += fields[:value].bytesize if kind != :get && fields.key?(:value)
         @bytes += fields[:expected_value].bytesize if kind == :cas && fields.key?(:expected_value)
-        @id = @deadline = @attempts = @due = nil
+        @id = @deadline = @attempts = @due = @table = @riders = nil
       end
 
       # Returns the bytes.
@@ -33,6 +35,8 @@ module Rasputin
       end
 
       def write? = @kind != :get
+
+      def same_get?(other) = !other.write? && other.timeout == @timeout && other.fields == @fields
 
       def done? = @future.done?
 

@@ -12,6 +12,9 @@ module Rasputin
       # Sends a commit. One that cannot write needs no id, and has no unknown outcome.
       def self.commit(transport, fields, timeout, **options)
         rpc = Api::TXN[:commit]
+        fields[:positions]&.each do |position|
+          position[:partition] ||= transport.partitioner.only(position[:collection], timeout)
+        end
         return transport.call(rpc, fields, timeout, **options) unless writes?(fields)
 
         transport.write(rpc, fields, timeout, **options)

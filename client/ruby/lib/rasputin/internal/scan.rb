@@ -1,55 +1,53 @@
 # frozen_string_literal: true
 
-# This file reads the pages of a scan, one ahead of its reader [L-8].
+# This file reads the stream of a scan, and goes on at the same moment after a break [L-8].
 
 module Rasputin
   module Internal
-    # A source for a Pass.
+    # A source for a Pass. The stream is read only while the user waits, and gRPC's flow control
+    # bounds what comes ahead. Cancelling the scope ends it.
     class Scan
       PAGE_ROWS = 1000
-      PAGE_BYTES = 4 << 20
-      HOLD_MS = 600_000
-      PROLONG_AFTER = 60
+      # The version of the first response takes the place of these fields.
+      MOMENT_FIELDS = %i[snapshot at_least_version consistency].freeze
 
-      # The rows of one call. The scan goes on from resume, and has ended if that is empty.
-      Page = Struct.new(:rows, :resume, :bytes)
-
-      # Checks the arguments that are not fields of each request.
-      def self.options(fields, limit, page_size, snapshot)
-        if snapshot && fields.slice(:at, :staleness_max_ms, :at_least_version).any?
+      # Checks the arguments that say which moment a scan shows, and returns their fields.
+      def self.moment(reading, snapshot, each_page)
+        own = { snapshot: Arguments.flag(snapshot, "snapshot"),
+                each_page: Arguments.flag(each_page, "each_page") }
+        if snapshot && reading.slice(:at, :staleness_max_ms, :at_least_version).any?
           Arguments.refuse("snapshot excludes at, max_staleness and at_least_version")
         end
-        { limit: Arguments.number(limit, "limit"), snapshot:,
-          page_size: [Arguments.number(page_size, "page_size", 1), PAGE_ROWS].compact.min }
+        Arguments.one_of({ at: reading[:at], **own }, optional: true)
+        reading.merge(own)
       end
 
-      attr_reader :version
-
-      def initialize(transport, scope, fields, timeout, limit:, page_size: PAGE_ROWS,
-                     snapshot: false)
+      def initialize(transport, scope, fields, timeout, limit:)
         @transport = transport
         @scope = scope
         @fields = fields
         @timeout = timeout
-        @page_size = page_size
-        @snapshot = snapshot
-        @version = fields[:at]
+        @one_moment = !fields[:each_page] && !fields[:staleness_max_ms]&.positive?
         @rest = fields.slice(:start, :end)
         @moving = fields[:reverse] ? :end : :start
-        @left = limit || Float::INFINITY
-        @ended = @left.zero? || Interval.empty?(*@rest.values)
-        @ahead = @held_at = @covered = nil
+        @left = limit
+        @ended = limit&.zero? || Interval.empty?(*@rest.values)
+        @call = @connection = @covered = @read_version = nil
       end
 
+      def version = @read_version || @fields[:at]
+
+      # The place moves only after the last wait, so an interrupt leaves no gap.
       def fetch
         return if @ended
 
-        page = take_page
-        @left -= page.rows.size
-        @rest[@moving] = page.resume
-        @ended = @left.zero? || page.resume.empty? || Interval.empty?(*@rest.values)
-        @ahead = Task.new("scan") { read_page } unless @ended
-        page.rows
+        response = next_response or return finish
+        check_moment(response.read_version) if @one_moment
+        # The node keeps a snapshot after a scan that has come to its end.
+        @call.read(patience) unless response.more
+        rows = take(response)
+      ensure
+        drop if @ended || !rows
       end
 
       # Tells whether a single response has read all these keys, and so at one instant.
@@ -60,70 +58,85 @@ module Rasputin
 
       private
 
-      # An interrupt leaves the page under way, but an error is reported only once.
-      def take_page
-        return read_page unless @ahead
+      def rpc = Api::KV[:scan]
 
-        @ahead.join
-        @ahead.tap { @ahead = nil }.value
+      def patience = [@transport.attempt_timeout, @timeout].min
+
+      def decode(answer) = answer.is_a?(String) ? rpc.decode(answer) : answer
+
+      # Returns nil at the end of the stream.
+      def next_response
+        attempts = @transport.attempts(@timeout)
+        if @call
+          answer = decode(@call.read(patience))
+          return answer unless answer.is_a?(Failure)
+
+          recover(answer, attempts)
+        end
+        start(attempts)
       end
 
-      def read_page
-        hold if @snapshot && (@held_at.nil? || Clock.now - @held_at >= PROLONG_AFTER)
-        limit = [@page_size, @left].min
-        request = Api::KV[:scan].encode({ **@fields, **@rest, limit:, at: @version })
-        @transport.run(@transport.attempts(@timeout), @scope) do |attempt|
-          collect(attempt, request, limit)
+      def recover(failure, attempts)
+        drop
+        @transport.move_on(@connection) if failure.move_on? && !failure.closed?
+        attempts.note(failure, nil)
+        raise attempts.error if failure.repeat == :no
+
+        @transport.journal.log(:debug, "resuming a scan that broke: #{failure.message}")
+        @scope.pause(Attempts.wait(0, failure.retry_after, attempts.left) || raise(attempts.error))
+      end
+
+      def start(attempts)
+        fields = @read_version ? { **@fields.except(*MOMENT_FIELDS), at: @read_version } : @fields
+        request = rpc.encode({ **fields, **@rest, limit: @left })
+        @transport.run(attempts, @scope, waiting: true) do |attempt|
+          drop
+          @connection = attempt.connection
+          @call = attempt.stream(rpc)
+          attempt.intercept(:server_streamer, rpc, request) do |metadata|
+            decode(@call.read(attempt.seconds, request, metadata)) || Failure.broken
+          end
         end
       end
 
-      def hold
-        asked_at = Clock.now
-        fields = { intervals: [@fields.slice(:collection, :start, :end)], at: @version,
-                   hold_ms: HOLD_MS }
-        @version = @transport.call(Api::TXN[:snapshot], fields, @timeout, scope: @scope).version
-        @held_at = asked_at
+      def check_moment(read_version)
+        @read_version ||= read_version.nonzero?
+        return if @read_version.nil? || @read_version == read_version
+
+        raise Failure.unmet("#{Failure::UPGRADE_ADVICE}: the node shows several moments in one " \
+                            "scan").to_error
       end
 
-      # A call that breaks after some progress counts as a page, because the next one continues it.
-      def collect(attempt, request, limit)
-        page = Page.new([], nil, 0)
-        failure = attempt.each_response(Api::KV[:scan], request) do |response|
-          add(page, response)
-          return page if page.bytes >= PAGE_BYTES
-        end
-        return partial(page, failure, attempt) if failure
-
-        page.resume = "".b if page.rows.size < limit
-        page
-      end
-
-      def partial(page, failure, attempt)
-        return failure if page.resume.nil?
-
-        @transport.move_on(attempt.connection) if failure.move_on?
-        page
-      end
-
-      def add(page, response)
+      def take(response)
         keys_only = @fields[:keys_only]
         @covered = @covered ? [] : [response.covered&.start, response.covered&.end]
-        return pass(page, response.resume_key) if response.rows.empty?
+        rows = (response.to_h[:rows] || []).map { KeyMessages.entry(_1, _1[:key], keys_only) }
+        rows.empty? ? pass(response.resume_key) : move_behind(rows.last.key)
+        @left &&= @left - rows.size
+        @ended ||= !response.more || @left&.zero? || Interval.empty?(*@rest.values)
+        rows
+      end
 
-        response.to_h[:rows].each do |row|
-          entry = KeyMessages.entry(row, row[:key], keys_only)
-          page.rows << entry
-          page.bytes += entry.key.bytesize + (entry.value&.bytesize || 0)
-        end
-        last = page.rows.last.key
-        page.resume = @fields[:reverse] ? last : Interval.after(last)
+      def move_behind(key)
+        @rest[@moving] = @fields[:reverse] ? key : Interval.after(key)
+        @ended = @rest[@moving].empty?
       end
 
       # A response without rows says how far the node has come among absent keys.
-      def pass(page, key)
-        reached = page.resume || @rest[@moving]
+      def pass(key)
+        reached = @rest[@moving]
         further = @fields[:reverse] ? !key.empty? && !Interval.empty?(key, reached) : key > reached
-        page.resume = key if further
+        @rest[@moving] = key if further
+      end
+
+      def finish
+        @ended = true
+        nil
+      end
+
+      def drop
+        @call&.cancel
+        @call = nil
       end
     end
   end

@@ -29,11 +29,12 @@ module Rasputin
 
       def selection(metric, where, where_not)
         { metric: Arguments.text(metric, "metric"),
-          conditions: conditions(where, false) + conditions(where_not, true) }
+          conditions: conditions(where, "where") + conditions(where_not, "where_not") }
       end
 
-      def conditions(pairs, negated)
-        pairs.map do |label, values|
+      def conditions(given, name)
+        negated = name == "where_not"
+        Arguments.pairs(Arguments.required(given, name), name).map do |label, values|
           { label: Arguments.text(label, "a label"), negated:, **wanted(values) }
         end
       end
@@ -41,6 +42,7 @@ module Rasputin
       def wanted(given)
         case given
         in { pattern:, **nil } then { pattern: Arguments.text(pattern, "pattern") }
+        in nil | Hash then Arguments.wrong_type("a condition", "values or { pattern: }", given)
         else { values: texts(given, "a value") }
         end
       end

@@ -9,6 +9,7 @@ module Rasputin
     class Task
       def initialize(name)
         @result = @error = nil
+        @process = ThisProcess.mark
         @thread = Thread.new do
           Thread.current.name = "rasputin-#{name}"
           # An inherited mask would keep the end of the process from killing the thread.
@@ -20,8 +21,9 @@ module Rasputin
 
       def done? = !@thread.alive?
 
+      # After a fork without Ruby's hooks, the parent's threads seem to live for ever [L-4].
       def join(seconds = nil)
-        @thread.join(seconds) unless @thread == Thread.current
+        @thread.join(seconds) unless @thread == Thread.current || @process != ThisProcess.mark
       end
 
       def value

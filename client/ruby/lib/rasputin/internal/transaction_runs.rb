@@ -90,7 +90,7 @@ module Rasputin
       def run_once(commits)
         reads = CheckedReads.new(@transport, @timeout, commits)
         ledger = Ledger.new(reads)
-        result = yield Transaction.new(ledger)
+        result = watching_exits(ledger) { yield Transaction.new(ledger) }
       rescue *FINAL
         raise
       rescue StandardError
@@ -104,6 +104,21 @@ module Rasputin
       ensure
         ledger&.finish
         commits.end_turn
+      end
+
+      # A +return+ cannot commit, because it looks like the +throw+ with which Timeout ends a block.
+      def watching_exits(ledger)
+        jumped = true
+        yield.tap { jumped = false }
+      rescue Exception # rubocop:disable Lint/RescueException
+        jumped = false
+        raise
+      ensure
+        if jumped && ledger.changes.values.any?(&:any?)
+          @transport.journal.log(:warn, "a transaction has written nothing, because its block " \
+                                        "was left early, as by break or return; use next to " \
+                                        "commit, or raise an error to discard the writes")
+        end
       end
 
       # Returns false after a conflict.

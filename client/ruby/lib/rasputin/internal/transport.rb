@@ -10,15 +10,14 @@ module Rasputin
       CALL_SECONDS = 10.0
       # A range knows a request id for ten minutes, so it recognises each repeat in this time.
       DELIVERY_SECONDS = 300.0
-      # Closing waits so long for the producers and pipelines.
-      GRACE_SECONDS = 5
 
       # What belongs to one process, and is made anew in the child of a fork [L-4].
-      State = Struct.new(:pid, :ids, :endpoints, :scope, :workers, :connections, :crowd,
+      State = Struct.new(:process, :ids, :endpoints, :scope, :workers, :connections, :crowd,
                          :producers, :pipelines, :turn_lines, :leaders, :nearest, :commit_gate,
-                         :roll_call)
+                         :roll_call, :producer_errors)
 
-      attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal
+      attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal,
+                  :partitioner
 
       def initialize(addresses, credentials, timeout:, attempt_timeout:, silence_timeout:, logger:,
                      interceptors:, routing:)
@@ -32,6 +31,7 @@ module Rasputin
         @delivery_timeout = timeout || DELIVERY_SECONDS
         @attempt_timeout = attempt_timeout
         @silence_timeout = silence_timeout
+        @partitioner = Partitioner.new(self)
         @lock = Mutex.new
         @closed = false
         @state = new_state
@@ -62,6 +62,9 @@ module Rasputin
       def turn_lines = state.turn_lines
 
       def commit_gate = state.commit_gate
+
+      # These outlast a producer that the program has dropped.
+      def producer_errors = state.producer_errors
 
       def crowd = state.crowd
 
@@ -106,6 +109,7 @@ module Rasputin
               target: nil, &block)
         state = self.state
         scope ||= state.scope
+        Forks.check unless @closed
         state.endpoints.settle(attempts.left / 2, scope)
         while true # Kernel#loop would hide a StopIteration.
           identity = @credentials.current
@@ -154,10 +158,39 @@ module Rasputin
 
       def closed? = @closed
 
-      def close
+      # Raises the first error that nobody has read [L-16]. After the program's own failure, it
+      # waits only as long as the end of a program does, and logs the errors.
+      def close(after_failure: false)
         producers = state.producers.values
-        finish(producers, state.pipelines.values)
+        pipelines = state.pipelines.values
+        return Ending.finish_all(producers + pipelines) if after_failure
+
+        errors = drain(producers, pipelines)
+        first = UnreadErrors.foremost(errors)
+        errors.each { |error| @journal.unread(error) unless error.equal?(first) }
+        raise first if first
       ensure
+        pipelines&.each(&:report_cut_off)&.each(&:cancel)
+        shut_down
+        # A producer that is cut off must get to warn before the program ends.
+        producers&.each(&:cancel)
+      end
+
+      private
+
+      def drain(producers, pipelines)
+        errors = []
+        producers.each(&:drain)
+        pipelines.each { |pipeline| errors << pipeline.drain }
+        [producer_errors.take, *errors.slice!(0..)].compact
+      rescue SystemExit, SignalException => e
+        Ending.finish_all(producers + pipelines) if Ending.exit?(e)
+        raise
+      ensure
+        errors&.each { |error| @journal.unread(error) }
+      end
+
+      def shut_down
         @closed = true
         state.scope.cancel
         state.leaders&.close
@@ -165,21 +198,6 @@ module Rasputin
         state.roll_call.close
         state.connections.close
         state.workers.close
-        # A producer that is cut off must get to warn before the program ends.
-        producers&.each(&:cancel)
-      end
-
-      private
-
-      def finish(producers, pipelines)
-        buffers = producers + pipelines
-        deadline = Clock.now + GRACE_SECONDS
-        Ending.finish_all(buffers, deadline)
-      rescue SystemExit, SignalException => e
-        Ending.finish_all(buffers, deadline) if deadline && Ending.exit?(e)
-        raise
-      ensure
-        pipelines.each(&:report_cut_off)
       end
 
       def attempt(address, identity, attempts, scope, attempt_timeout, waiting)
@@ -214,10 +232,10 @@ module Rasputin
       end
 
       def state
-        return @state if @state.pid == Process.pid
+        return @state if @state.process == ThisProcess.mark
 
         @lock.synchronize do
-          next if @state.pid == Process.pid
+          next if @state.process == ThisProcess.mark
 
           Forks.keep(@state)
           @state = new_state
@@ -236,10 +254,10 @@ module Rasputin
           leaders = Leaders.new(endpoints, connections, @credentials, @interceptors, scope,
                                 roll_call:, forced: @routing)
         end
-        State.new(Process.pid, RequestIds.new, endpoints, scope, workers, connections,
+        State.new(ThisProcess.mark, RequestIds.new, endpoints, scope, workers, connections,
                   Crowd.new(self), ObjectSpace::WeakMap.new, ObjectSpace::WeakMap.new,
                   TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope),
-                  CommitGate.new, roll_call)
+                  CommitGate.new, roll_call, UnreadErrors.new)
       end
     end
   end

@@ -26,11 +26,11 @@ module Rasputin
         @threads = []
         @idle = 0
         @closed = false
-        @pid = Process.pid
+        @process = ThisProcess.mark
       end
 
       # The child of a fork must leave the calls of its parent alone [L-4].
-      def inherited? = @pid != Process.pid
+      def inherited? = @process != ThisProcess.mark
 
       # Runs the block in another thread, and never lets it wait for one. It must not raise.
       def run(&job)
