@@ -5,7 +5,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -16,6 +18,16 @@ namespace {
 
 constexpr size_t kPositionThreads = 16;
 
+log::v1::SetPositionRequest RequestForGroup(
+    const std::string& collection, const std::tuple<std::string, uint32_t, std::string>& place) {
+  log::v1::SetPositionRequest request;
+  request.set_collection(collection);
+  request.set_stream(std::get<0>(place));
+  request.set_partition(std::get<1>(place));
+  request.set_group(std::get<2>(place));
+  return request;
+}
+
 }  // namespace
 
 void GroupPositions::Note(const std::string& stream, uint32_t partition,
@@ -24,19 +36,36 @@ void GroupPositions::Note(const std::string& stream, uint32_t partition,
   offsets_[{stream, partition, position.group()}] = position.next_offset();
 }
 
+void GroupPositions::NoteBaseline(const std::string& stream, uint32_t partition,
+                                  const std::string& group, std::optional<uint64_t> offset) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (offset.has_value()) {
+    baselines_[{stream, partition, group}] = *offset;
+  } else {
+    baselines_.erase({stream, partition, group});
+  }
+}
+
+absl::Status GroupPositions::SetBaselines(Log* log, const std::string& collection) {
+  std::vector<const Offsets::value_type*> all;
+  for (const auto& one : baselines_) all.push_back(&one);
+  return InParallel(all.size(), kPositionThreads, [&](size_t i) {
+    log::v1::SetPositionRequest request = RequestForGroup(collection, all[i]->first);
+    request.set_baseline(all[i]->second);
+    return log->SetPosition(request).status();
+  });
+}
+
 absl::Status GroupPositions::Set(Log* log, const std::string& collection, bool is_live) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  std::vector<const decltype(offsets_)::value_type*> all;
+  // [C-61]
+  if (absl::Status status = SetBaselines(log, collection); !status.ok()) return status;
+  std::vector<const Offsets::value_type*> all;
   for (const auto& one : offsets_) {
     if (one.second != 0) all.push_back(&one);
   }
   return InParallel(all.size(), kPositionThreads, [&](size_t i) {
-    const auto& [stream, partition, group] = all[i]->first;
-    log::v1::SetPositionRequest request;
-    request.set_collection(collection);
-    request.set_stream(stream);
-    request.set_partition(partition);
-    request.set_group(group);
+    log::v1::SetPositionRequest request = RequestForGroup(collection, all[i]->first);
     request.set_next_offset(all[i]->second);
     request.set_expected_offset(0);
     const auto answer = log->SetPosition(request);

@@ -1,4 +1,4 @@
-// Collects the saved positions of a log's groups, and sets the last of each.
+// Collects the saved positions and baselines of a log's groups, and sets the last of each.
 //
 // A position that a reader has committed meanwhile stays. The class is thread-safe.
 
@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <tuple>
 
@@ -20,12 +21,21 @@ namespace rasputin::client::backup {
 class GroupPositions {
  public:
   void Note(const std::string& stream, uint32_t partition, const log::v1::Position& position);
+  // Without `offset`, the baseline was removed.
+  void NoteBaseline(const std::string& stream, uint32_t partition, const std::string& group,
+                    std::optional<uint64_t> offset);
   // Unless the log `is_live`, it fails if a reader has committed a position.
   absl::Status Set(Log* log, const std::string& collection, bool is_live);
 
  private:
+  // The key has stream, partition and group.
+  using Offsets = std::map<std::tuple<std::string, uint32_t, std::string>, uint64_t>;
+
+  absl::Status SetBaselines(Log* log, const std::string& collection);
+
   std::mutex mutex_;
-  std::map<std::tuple<std::string, uint32_t, std::string>, uint64_t> offsets_;
+  Offsets offsets_;
+  Offsets baselines_;
 };
 
 }  // namespace rasputin::client::backup

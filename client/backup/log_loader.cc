@@ -49,6 +49,13 @@ absl::Status LogLoader::Write(Record* record) {
   }
   const std::optional<log::v1::Event> event = EventOf(*record);
   if (!event.has_value()) return MalformedRecordError();
+  if (event->has_baseline()) {
+    std::optional<uint64_t> offset;
+    if (!record->deleted()) offset = event->baseline().offset();
+    positions_->NoteBaseline(record->key(), PartitionOf(*record), event->baseline().group(),
+                             offset);
+    return absl::OkStatus();
+  }
   if (!event->has_position()) {
     const absl::Status status = Extend(*record, event->oldest_offset(), "");
     return status.ok() ? Trim(*record, event->oldest_offset()) : status;

@@ -26,6 +26,7 @@ constexpr uint64_t kPendingBytesMax = 8 << 20;
 // See Event for the position of a change.
 constexpr size_t kGroupOffset = 11;
 constexpr size_t kGroupEndBytes = 2;
+constexpr char kBaselineEnd = 4;
 
 void AppendToPack(absl::string_view batch, std::string* pack) {
   uint8_t head[11] = {
@@ -46,8 +47,13 @@ std::optional<Event> EventOf(const Record& record) {
   const std::string& position = record.position();
   if (position.size() <= kGroupOffset + kGroupEndBytes) return std::nullopt;
   event.set_partition(PartitionOf(record));
-  event.mutable_position()->set_group(
-      position.substr(kGroupOffset, position.size() - kGroupOffset - kGroupEndBytes));
+  const std::string group =
+      position.substr(kGroupOffset, position.size() - kGroupOffset - kGroupEndBytes);
+  if (position.back() == kBaselineEnd) {
+    event.mutable_baseline()->set_group(group);
+  } else {
+    event.mutable_position()->set_group(group);
+  }
   return event;
 }
 
@@ -86,7 +92,9 @@ absl::Status LogPacker::Add(const Record& record, RecordLanes* lanes) {
   } else {
     const std::optional<Event> event = EventOf(record);
     if (!event.has_value()) return MalformedRecordError();
-    if (pending.events.insert_or_assign(event->position().group(), record).second)
+    const std::string name =
+        event->has_baseline() ? event->baseline().group() + '\0' : event->position().group();
+    if (pending.events.insert_or_assign(name, record).second)
       bytes_ += 2 * sizeof(record) + record.ByteSizeLong();
   }
   return bytes_ < kPendingBytesMax ? absl::OkStatus() : Flush(lanes);

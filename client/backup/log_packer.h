@@ -1,7 +1,7 @@
 // Joins the batches of each partition of a log into *packs*, which a restore appends in one commit.
 //
-// Of the trims and positions between two packs it passes on only the last ones. It holds a few MiB
-// at most, and is not thread-safe.
+// Of the trims, positions and baselines between two packs it passes on only the last ones. It holds
+// a few MiB at most, and is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_LOG_PACKER_H_
 #define RASPUTIN_CLIENT_BACKUP_LOG_PACKER_H_
@@ -22,7 +22,8 @@ namespace rasputin::client::backup {
 // The position of a pack is its partition and this text, and its value a log.v1.ReadResponse.
 inline constexpr absl::string_view kPackSuffix = "pack";
 
-// Reads any other record of a log. The deletion of a position becomes the position 0.
+// Reads any other record of a log. The deletion of a position becomes the position 0, and that of
+// a baseline the baseline 0.
 std::optional<log::v1::Event> EventOf(const Record& record);
 
 struct BatchSpan {
@@ -44,7 +45,8 @@ class LogPacker {
   struct Pending {
     std::string batches;
     uint64_t end = 0;
-    std::map<std::string, Record> events;  // By group. The trim has no name, and so comes first.
+    // The key is the group, with a zero byte for a baseline. The trim has none, and so comes first.
+    std::map<std::string, Record> events;
   };
 
   absl::Status Pass(const Place& place, Pending* pending, RecordLanes* lanes);

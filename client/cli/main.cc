@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -41,6 +42,17 @@ off_t OutputSize() {
   struct stat file = {};
   const bool is_file = fstat(STDOUT_FILENO, &file) == 0 && S_ISREG(file.st_mode);
   return is_file && (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) == 0 ? file.st_size : -1;
+}
+
+// So many bytes of the output are not this program's, or count as delivered.
+off_t settled_size = -1;
+
+bool SettleOutput() {
+  struct stat file = {};
+  if (fstat(STDOUT_FILENO, &file) != 0 || !S_ISREG(file.st_mode)) return true;
+  if (fdatasync(STDOUT_FILENO) != 0 && errno != EINVAL) return false;
+  settled_size = OutputSize();
+  return true;
 }
 
 // A full disk may end the output exactly between two rows, so that it looks complete. Cutting off
@@ -91,6 +103,7 @@ rasputin::client::Streams StandardStreams() {
   streams.out_terminal = isatty(STDOUT_FILENO) == 1;
   streams.in_terminal = isatty(STDIN_FILENO) == 1;
   streams.reader_gone = ReaderGone;
+  streams.settle_out = SettleOutput;
   struct stat file = {};
   streams.out_pipe =
       fstat(STDOUT_FILENO, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode));
@@ -128,7 +141,7 @@ int main(int argc, char** argv) {
   unsetenv("GRPC_TRACE");  // Its tracers print tokens, keys and values.
   std::ios::sync_with_stdio(false);
   const rasputin::client::Streams streams = StandardStreams();
-  const off_t size_before = OutputSize();
+  settled_size = OutputSize();
   const int code =
       rasputin::client::RunProgram(std::vector<std::string>(argv + 1, argv + argc),
                                    Variable("RASPUTIN_ENDPOINTS"), streams, DefaultCredentials());
@@ -137,6 +150,6 @@ int main(int argc, char** argv) {
     signal(SIGPIPE, SIG_DFL);
     raise(SIGPIPE);
   }
-  CutLastRow(size_before);
+  CutLastRow(settled_size);
   return code;
 }

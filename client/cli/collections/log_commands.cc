@@ -16,6 +16,7 @@
 #include <optional>
 #include <ostream>
 #include <random>
+#include <set>
 #include <string>
 #include <thread>
 #include <utility>
@@ -32,6 +33,7 @@
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/line_reader.h"
 #include "client/cli/context/progress.h"
+#include "client/cli/context/question.h"
 #include "client/cli/context/text_input.h"
 #include "client/cli/context/time_flags.h"
 #include "client/log.h"
@@ -46,6 +48,9 @@ namespace {
 
 using log::v1::ReadRequest;
 using log::v1::ReadResponse;
+
+// A trim of more records needs the user's consent.
+constexpr uint64_t kUnaskedTrimRecordsMax = 100;
 
 // Reads operands and flags, and keeps the first mistake.
 class LogFlags {
@@ -216,6 +221,7 @@ class RecordPrinter {
   RecordPrinter(const Context& context, uint64_t limit)
       : context_(context),
         details_(context.line.Has("details")),
+        settles_(context.line.Has("group")),
         verbatim_(!context.json && !details_ && !context.hex() && !context.streams.out_terminal),
         left_(limit == 0 ? ~uint64_t{0} : limit) {}
 
@@ -237,7 +243,10 @@ class RecordPrinter {
         text += '\n';
       }
     }
-    const bool written = (*context_.streams.out << text).flush().good();
+    std::ostream& out = *context_.streams.out;
+    if ((out << text).flush().good() && settles_ && !context_.streams.settle_out())
+      out.setstate(std::ios::badbit);
+    const bool written = out.good();
     if (!written || left_ == 0) ended_.Cancel();
     return written ? offset : first;
   }
@@ -269,6 +278,7 @@ class RecordPrinter {
 
   const Context& context_;
   const bool details_;
+  const bool settles_;  // What was written is confirmed to a group, so it must outlast a crash.
   const bool verbatim_;
   std::mutex mutex_;
   uint64_t left_;
@@ -283,7 +293,10 @@ ReadRequest ReadRequestOf(const CommandLine& line, LogFlags* flags) {
       !line.Has("group") || flags->Count({"partition", "stale", "at", "at-least"}) == 0,
       "a member of a group chooses its partitions and reads their newest state: leave out "
       "--partition, --stale, --at and --at-least");
+  flags->Require(line.Has("group") || !line.Has("at-most-once"),
+                 "flag --at-most-once is for a member of a group: add --group, or leave it out");
   request.set_partition(flags->Partition());
+  request.set_all_partitions(flags->Count({"partition", "from"}) == 0);
   if (line.Has("from")) request.set_from_offset(flags->Number("from"));
   if (line.Has("from-time")) request.set_from_time_ms(MsOfVersion(flags->Version("from-time")));
   if (line.Has("from-end")) request.set_from_end(true);
@@ -314,12 +327,21 @@ ClientOptions ImpatientOptions(const Context& context) {
   return impatient;
 }
 
-void NoteOtherPartitions(const Context& context) {
-  if (context.line.Has("partition")) return;
-  Log log(ImpatientOptions(context));
-  const auto used = UsedPartitions(context, &log);
-  if (used.ok() && used->size() > used->count(0))
-    context.Note("this concerns only partition 0, and others are in use: choose with --partition");
+// Returns the exit code if the command names no partition, and could mean another one than 0. For
+// one that `follows`, unused partitions count too.
+std::optional<int> RequirePartition(const Context& context, Log* log, bool follows = false) {
+  if (context.line.Has("partition")) return std::nullopt;
+  const absl::StatusOr<uint32_t> count = log->PartitionCount(context.line.Text("collection"));
+  if (!count.ok()) return context.Fail(count.status(), false);
+  if (*count == 1) return std::nullopt;
+  if (!follows) {
+    const auto used = UsedPartitions(context, log);
+    if (used.ok() && used->size() == used->count(0)) return std::nullopt;
+    if (!used.ok() && !absl::IsPermissionDenied(used.status()))
+      return context.Fail(used.status(), false);
+  }
+  return context.FailUsage(absl::InvalidArgumentError(absl::StrCat(
+      "an offset belongs to one partition, and the stream has ", *count, ": add --partition")));
 }
 
 void NoteLosses(const Context& context, const std::function<bool(const GroupStanding&)>& concerns) {
@@ -333,37 +355,16 @@ void NoteLosses(const Context& context, const std::function<bool(const GroupStan
   for (const std::string& note : StandingsNotes(losers)) context.Note(note);
 }
 
-absl::Status ReadPartitions(const Context& context, const ReadRequest& request,
-                            const WaitOptions& wait, Log* log, RecordPrinter* printer) {
-  const bool one = context.line.Has("partition") || request.has_from_offset();
-  const absl::StatusOr<uint32_t> count = one ? 1u : log->PartitionCount(request.collection());
-  if (!count.ok()) return count.status();
-  if (one) NoteOtherPartitions(context);
-  std::vector<absl::Status> results(*count);
-  const auto read = [&](uint32_t i) {
-    ReadRequest own = request;
-    own.set_partition(request.partition() + i);
-    if (own.skip_trimmed()) own.clear_limit();  // Skipped offsets would count.
-    const auto take = [&](const ReadResponse& response) {
-      if (!response.batches().empty()) printer->Print(own.partition(), response);
-      return true;
-    };
-    const absl::Status status = log->Read(own, take, wait);
-    if (status.ok() || wait.IsCancelled()) return;
-    results[i] = status;
-    printer->ended().Cancel();
+absl::Status ReadRecords(ReadRequest request, const WaitOptions& wait, Log* log,
+                         RecordPrinter* printer) {
+  if (request.skip_trimmed()) request.clear_limit();  // Skipped offsets would count.
+  const auto take = [printer](const ReadResponse& response) {
+    if (!response.batches().empty()) printer->Print(response.partition(), response);
+    return true;
   };
-  std::vector<std::thread> followers;
-  for (uint32_t i = 0; i < *count && !wait.IsCancelled(); ++i) {
-    if (request.follow()) {
-      pthread_setname_np(followers.emplace_back(read, i).native_handle(), "log-follower");
-    } else {
-      read(i);
-    }
-  }
-  for (std::thread& follower : followers) follower.join();
-  for (const absl::Status& result : results) results[0].Update(result);
-  return results[0];
+  const absl::Status status = request.all_partitions() ? log->Read(request, take, wait)
+                                                       : log->ReadPartition(request, take, wait);
+  return wait.IsCancelled() ? absl::OkStatus() : status;
 }
 
 absl::Status ReadAsMember(const ClientOptions& options, const ReadRequest& request,
@@ -373,14 +374,16 @@ absl::Status ReadAsMember(const ClientOptions& options, const ReadRequest& reque
                         request.follow(), request.skip_trimmed()};
   group.limit = 0;  // Printing is quick, however large a delivery is.
   const auto handler = [printer](LogDelivery* delivery) {
-    delivery->position.set_next_offset(
-        printer->Print(delivery->position.partition(), delivery->records));
+    const uint64_t next = printer->Print(delivery->position.partition(), delivery->records);
+    delivery->position.set_next_offset(next);
+    // If nothing was written, nothing is stored: the position 0 would remove the baseline.
+    delivery->committed = next == delivery->records.batches(0).first_offset();
     return absl::OkStatus();
   };
   return RunLogGroupMember(&client, log, group, handler, wait);
 }
 
-// Lets a group go on at the oldest record wherever its position is trimmed.
+// Lets a group go on at the oldest record wherever it has lost records.
 int SkipTrimmed(const Context& context, log::v1::SetPositionRequest request, Log* log) {
   auto describe = LogFlags(context).NewRequest<log::v1::DescribeRequest>();
   describe.set_group(request.group());
@@ -395,9 +398,17 @@ int SkipTrimmed(const Context& context, log::v1::SetPositionRequest request, Log
     request.set_partition(one.partition);
     request.set_expected_offset(one.position);
     // A position that is about to be trimmed again would stop the members before they have begun.
-    request.set_next_offset(one.expiring == 0 ? one.position + one.lost : 0);
+    request.set_next_offset(one.expiring == 0 ? one.oldest_offset : 0);
     const auto response = log->SetPosition(request);
     if (!response.ok()) return context.Fail(response.status(), true);
+    if (response->success() && request.next_offset() == 0 && !stream->baselines().empty()) {
+      // The group is still owed the records that come from now on.
+      log::v1::SetPositionRequest owed = request;
+      owed.clear_expected_offset();
+      owed.set_baseline(one.end_offset);
+      const absl::Status kept = log->SetPosition(owed).status();
+      if (!kept.ok()) return context.Fail(kept, true);
+    }
     skipped += response->success() ? one.lost : 0;
     if (response->success() || response->next_offset() != one.position) continue;
     success = false;
@@ -407,6 +418,49 @@ int SkipTrimmed(const Context& context, log::v1::SetPositionRequest request, Log
   context.Write({{"success", success}, {"skipped", skipped}},
                 absl::StrCat("skipped ", Counted(skipped, "trimmed record"), "\n"));
   return success ? kDone : kNo;
+}
+
+// Removes the positions and baselines of a group.
+int RemoveGroup(const Context& context, log::v1::SetPositionRequest request, Log* log) {
+  auto describe = LogFlags(context).NewRequest<log::v1::DescribeRequest>();
+  describe.set_group(request.group());
+  const auto stream = log->Describe(describe);
+  if (!stream.ok()) return context.Fail(stream.status(), false);
+  std::set<uint32_t> partitions;
+  for (const auto& one : stream->positions()) partitions.insert(one.partition());
+  for (const auto& one : stream->baselines()) partitions.insert(one.partition());
+  bool success = stream->claims().empty();
+  uint64_t removed = 0;
+  for (auto partition = partitions.begin(); success && partition != partitions.end(); ++partition) {
+    request.set_partition(*partition);
+    const auto response = log->SetPosition(request);
+    if (!response.ok()) return context.Fail(response.status(), true);
+    success = response->success();
+    removed += success ? 1 : 0;
+  }
+  context.Write({{"success", success}, {"partitions", removed}},
+                absl::StrCat("removed the group from ", Counted(removed, "partition"), "\n"));
+  if (success) return kDone;
+  context.Note("a member of the group reads the stream: stop all members, and repeat the command");
+  return kNo;
+}
+
+// Returns the exit code if the trim removes many records, and the user does not agree.
+std::optional<int> ConfirmTrim(const Context& context, const log::v1::TrimRequest& trim, Log* log) {
+  if (context.line.Has("yes") || trim.before() <= kUnaskedTrimRecordsMax) return std::nullopt;
+  auto used = UsedPartitions(context, log);
+  absl::StatusOr<uint64_t> count = used.ok() ? absl::StatusOr<uint64_t>(0) : used.status();
+  if (used.ok()) {
+    const log::v1::Partition& bounds = (*used)[trim.partition()];
+    if (trim.before() > bounds.end_offset()) return std::nullopt;  // The node refuses it.
+    count = trim.before() - std::min(trim.before(), bounds.oldest_offset());
+    if (*count <= kUnaskedTrimRecordsMax) return std::nullopt;
+  }
+  return Confirm(context, [&] {
+    return Loss{absl::StrCat("remove ", CountedIfKnown(count, "record"), " below offset ",
+                             trim.before(), " of partition ", trim.partition(), " for good"),
+                count.status()};
+  });
 }
 
 }  // namespace
@@ -448,6 +502,11 @@ int LogAppend(const Context& context) {
 int LogRead(const Context& context) {
   LogFlags flags(context);
   const ReadRequest request = ReadRequestOf(context.line, &flags);
+  flags.Require(
+      !request.has_from_group() || !context.streams.out_pipe || context.line.Has("at-most-once"),
+      "records count as processed once a pipe has them, so a reader that fails would "
+      "lose them: write to a file and process that, use a member of a library, or "
+      "accept the risk with --at-most-once");
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   RecordPrinter printer(context, request.limit());
   WaitOptions wait{&printer.ended()};
@@ -455,6 +514,10 @@ int LogRead(const Context& context) {
   if (request.follow() && context.line.Has("timeout")) {
     wait.until = std::chrono::steady_clock::now() + options.deadline;
     options.deadline = std::max(options.deadline, ClientOptions().deadline);
+  }
+  Log log(options);
+  if (request.has_from_offset()) {
+    if (const auto code = RequirePartition(context, &log, request.follow())) return *code;
   }
   // A member that is interrupted stores its positions, and frees its partitions at once.
   Interrupt interrupt;
@@ -465,10 +528,9 @@ int LogRead(const Context& context) {
       if (Interrupt::signal() != 0 || (gone != nullptr && gone())) printer.ended().Cancel();
     }
   });
-  Log log(options);
   const absl::Status status = request.has_from_group()
                                   ? ReadAsMember(options, request, wait, &log, &printer)
-                                  : ReadPartitions(context, request, wait, &log, &printer);
+                                  : ReadRecords(request, wait, &log, &printer);
   printer.ended().Cancel();
   watcher.join();
   interrupt.Obey();
@@ -486,9 +548,11 @@ int LogTrim(const Context& context) {
   request.set_partition(flags.Partition());
   request.set_before(flags.Number("before"));
   if (!flags.status().ok()) return context.FailUsage(flags.status());
-  const auto response = Log(context.options).Trim(request);
+  Log log(context.options);
+  if (const std::optional<int> code = RequirePartition(context, &log)) return *code;
+  if (const std::optional<int> code = ConfirmTrim(context, request, &log)) return *code;
+  const auto response = log.Trim(request);
   if (!response.ok()) return context.Fail(response.status(), true);
-  NoteOtherPartitions(context);
   context.Write({{"partition", request.partition()}, {"oldest_offset", response->oldest_offset()}},
                 absl::StrCat("partition ", request.partition(), " begins at offset ",
                              response->oldest_offset(), "\n"));
@@ -551,9 +615,16 @@ int LogSetPosition(const Context& context) {
                 "give either OFFSET or --skip-trimmed");
   flags.Require(!skips || !request.group().empty(), "flag --group needs a name");
   if (!skips) request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
+  const bool removes_all = context.line.Has("all-partitions");
+  flags.Require(!removes_all || (!skips && request.next_offset() == 0 && !request.group().empty() &&
+                                 !context.line.Has("partition")),
+                "flag --all-partitions removes a group: give its name, the OFFSET 0, and no "
+                "--partition");
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   Log log(context.options);
   if (skips) return SkipTrimmed(context, request, &log);
+  if (removes_all) return RemoveGroup(context, request, &log);
+  if (const std::optional<int> code = RequirePartition(context, &log)) return *code;
   if (request.next_offset() != 0) {
     auto used = UsedPartitions(context, &log);
     if (!used.ok()) return context.Fail(used.status(), false);
@@ -567,7 +638,6 @@ int LogSetPosition(const Context& context) {
       return kNo;
     }
   }
-  NoteOtherPartitions(context);
   const auto response = log.SetPosition(request);
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write({{"success", response->success()}, {"position", response->next_offset()}},

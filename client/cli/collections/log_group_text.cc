@@ -16,6 +16,14 @@ std::vector<GroupStanding> StandingsOf(const log::v1::DescribeResponse& stream) 
     groups[one.group()][one.partition()].position = one.next_offset();
   for (const auto& one : stream.claims())
     groups[one.group()][one.partition()].lease_id = one.lease_id();
+  // [C-60] A group is owed the records from these offsets on.
+  std::map<std::pair<std::string, uint32_t>, uint64_t> owed;
+  for (const auto& one : stream.baselines()) {
+    groups.try_emplace(one.group());
+    owed[{one.group(), one.partition()}] = one.offset();
+  }
+  for (const auto& one : stream.positions())
+    owed[{one.group(), one.partition()}] = one.next_offset();
   std::map<uint32_t, log::v1::Partition> bounds;
   for (const auto& one : stream.partitions()) bounds[one.partition()] = one;
   std::vector<GroupStanding> standings;
@@ -28,9 +36,12 @@ std::vector<GroupStanding> StandingsOf(const log::v1::DescribeResponse& stream) 
       standing.partition = partition;
       standing.beyond_end = next > of.end_offset();
       standing.unread = standing.beyond_end ? 0 : of.end_offset() - next;
-      if (standing.position != 0) {
-        standing.lost = next - standing.position;
-        standing.expiring = of.expiring_before() - std::min(of.expiring_before(), next);
+      standing.oldest_offset = of.oldest_offset();
+      standing.end_offset = of.end_offset();
+      if (const auto from = owed.find({group, partition}); from != owed.end()) {
+        const uint64_t kept = std::max(from->second, of.oldest_offset());
+        standing.lost = kept - from->second;
+        standing.expiring = of.expiring_before() - std::min(of.expiring_before(), kept);
       }
       standings.push_back(std::move(standing));
     }
@@ -39,9 +50,9 @@ std::vector<GroupStanding> StandingsOf(const log::v1::DescribeResponse& stream) 
 }
 
 Printout StandingsList(const std::vector<GroupStanding>& standings) {
-  if (standings.empty()) return TableOf({});
   std::vector<GroupStanding> shown = standings;
   std::erase_if(shown, [](const GroupStanding& one) { return !one.has_row(); });
+  if (shown.empty()) return TableOf({});
   return ListOf(shown, [](const GroupStanding& one) {
     return Columns()
         .Add("GROUP", "group", one.group, Show(one.group, false))

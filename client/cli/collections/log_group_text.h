@@ -22,10 +22,12 @@ struct GroupStanding {
   uint64_t lease_id = 0;
   uint64_t unread = 0;    // These records are still there.
   uint64_t expiring = 0;  // So many of them have used 80% of a retention.
-  uint64_t lost = 0;      // These were trimmed unread.
+  uint64_t lost = 0;      // These were owed to the group, and were trimmed unread.
   bool beyond_end = false;
-  // Without a position or a claim, the partition has no row and appears only in a note.
-  bool has_row() const { return position != 0 || lease_id != 0; }
+  uint64_t oldest_offset = 0;  // These are the bounds of the partition.
+  uint64_t end_offset = 0;
+  // Without a position, a claim or a trouble, the partition has no row and appears only in a note.
+  bool has_row() const { return position != 0 || lease_id != 0 || lost != 0 || expiring != 0; }
 };
 
 // Lists each group in every partition that is in use, or in which it has a position or a claim.

@@ -53,6 +53,22 @@ TEST(LogGroupText, NotesPartitionsThatAGroupHasNeverRead) {
   EXPECT_THAT(StandingsNotes(StandingsOf(stream)), ElementsAre(HasSubstr("also has 2 unread")));
 }
 
+// "[C-60] A group is owed the records from its position on, or without one from its baseline on."
+TEST(LogGroupText, CountsFromTheBaselineWithoutAPosition) {
+  const auto counts = [](uint64_t baseline, uint64_t position) {
+    log::v1::DescribeResponse stream = StreamWithGroup(5, position);
+    if (position == 0) stream.clear_positions();
+    stream.add_baselines()->set_group("g");
+    stream.mutable_baselines(0)->set_offset(baseline);
+    const GroupStanding one = StandingsOf(stream).at(0);
+    return std::vector<uint64_t>{one.unread, one.expiring, one.lost, one.has_row()};
+  };
+  EXPECT_THAT(counts(0, 0), ElementsAre(5, 3, 5, 1));
+  EXPECT_THAT(counts(6, 0), ElementsAre(5, 2, 0, 1));
+  EXPECT_THAT(counts(10, 0), ElementsAre(5, 0, 0, 0));
+  EXPECT_THAT(counts(0, 9), ElementsAre(1, 0, 0, 1));
+}
+
 TEST(LogGroupText, NamesTheWayOutOfEachTrouble) {
   EXPECT_THAT(StandingsNotes(StandingsOf(StreamWithGroup(5, 2))),
               ElementsAre(HasSubstr("lost 3 unread records, so its members fail; to go on"),

@@ -32,6 +32,8 @@ struct Streams {
   bool in_terminal = false;   // `in` is one: somebody can answer.
   // Whether the reader of `out` has gone away, as `head` does when it has enough. Optional.
   bool (*reader_gone)() = nullptr;
+  // Makes durable what was flushed to `out`, if that is a file. Returns false if it fails.
+  bool (*settle_out)() = [] { return true; };
   bool out_pipe = false;     // Another program reads `out`, and may write to the same terminal.
   bool out_escapes = false;  // `out` understands escape sequences.
   bool out_colours = false;

@@ -55,7 +55,8 @@ std::vector<FlagRow> CollectionOptionFlags() {
 
 std::vector<CommandRow> LogCommands() {
   const FlagRow collection = {"collection", "NAME", "default", "Collection of the type log."};
-  const FlagRow partition = {"partition", "NUMBER", "0", "Partition of the stream."};
+  const FlagRow partition = {"partition", "NUMBER", "",
+                             "Partition of the stream. It is needed unless only 0 is in use."};
   return {
       {"log append",
        "STREAM [VALUE]",
@@ -87,10 +88,14 @@ std::vector<CommandRow> LogCommands() {
         kStale,
         kAt,
         {"partition", "NUMBER", "", "Reads only this partition."},
-        {"from", "OFFSET", "", "Begins at this offset of --partition, or else of partition 0."},
+        {"from", "OFFSET", "",
+         "Begins at this offset. It needs --partition unless only 0 is in use."},
         {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
         {"from-end", "", "", "Begins after the newest record."},
         {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
+        {"at-most-once", "", "",
+         "Lets --group write to a pipe. Records count as processed once the pipe has them, so "
+         "they are lost if its reader fails."},
         {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
         {"limit", "COUNT", "0", "Ends after this many records; 0: no limit."},
         {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
@@ -98,8 +103,12 @@ std::vector<CommandRow> LogCommands() {
         {"details", "", "", "Shows partition, offset, time and key before each value."}}},
       {"log trim",
        "STREAM",
-       "Removes the oldest records of a partition. Repeating it is safe.",
-       {collection, partition, {"before", "OFFSET", "", "Removes the records below this offset."}}},
+       "Removes the oldest records of a partition. Repeating it is safe. It asks before it removes "
+       "more than 100 records.",
+       {collection,
+        partition,
+        {"before", "OFFSET", "", "Removes the records below this offset."},
+        kYes}},
       {"log describe",
        "STREAM",
        "Shows the partitions that are in use, and how far the groups have read them. EXPIRING "
@@ -113,10 +122,11 @@ std::vector<CommandRow> LogCommands() {
        "while a member reads the partition, or if it ends before that offset.",
        {collection,
         partition,
+        {"all-partitions", "", "", "With OFFSET 0: removes the group from the whole stream."},
         {"group", "NAME", "", "Group of readers."},
         {"skip-trimmed", "", "",
-         "Instead of OFFSET: goes on at the oldest record in all partitions whose position is "
-         "trimmed."}}},
+         "Instead of OFFSET: goes on at the oldest record in all partitions in which the group has "
+         "lost records."}}},
   };
 }
 

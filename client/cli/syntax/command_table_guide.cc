@@ -188,7 +188,7 @@ std::vector<std::string> DataExamples() {
       "log read clicks --collection events --group billing --follow",
       "log read clicks --collection events --from-time 2026-03-01",
       "log trim clicks --collection events --partition 0 --before 1000",
-      "log set-position clicks 1000 --collection events --group billing",
+      "log set-position clicks 1000 --collection events --group billing --partition 0",
       "object put reports/march march.pdf --collection files",
       "object put reports/ march.pdf april.pdf --collection files",
       "object put backup/ photos --recursive --collection files",

@@ -348,7 +348,8 @@ constexpr ProblemKind kProblemTable[] = {
      "A consumer group has unread records that have used 80% of their retention.",
      {GeneralAdvice("Start more members, or raise the retention with `rasputin collection update "
                     "NAME` and --retention or --retention-bytes. For a group that nobody needs, "
-                    "remove the positions with `rasputin log set-position STREAM 0`.")}},
+                    "remove it with `rasputin log set-position STREAM 0 --group GROUP "
+                    "--all-partitions`.")}},
     {"log-stream-lopsided",
      ProblemKind::kWarning,
      "One partition of a stream is trimmed for its size while the others are empty, so the stream "
