@@ -113,6 +113,22 @@ void LogOrders(ClusterOptions* cluster, sim::collections::LoadOptions* load, Fau
   load->subscribers = load->snapshots = 1;
 }
 
+// Readers of all partitions and subscribers begin among appends, and their calls break.
+void LogStarts(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("log", cluster, load, plan);
+  load->settings = {{"log.partitions", 4}, {"log.whole_reads", 2}, {"log.subscriptions", 1},
+                    {"log.members", 0},    {"log.polls", 0},       {"log.orders", 0}};
+  plan->splits = true;
+}
+
+// Groups claim and stop, while their records are trimmed.
+void LogDebts(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("log", cluster, load, plan);
+  load->settings = {{"log.partitions", 2},   {"log.members", 1},        {"log.polls", 2},
+                    {"log.trims", 2},        {"log.retention_size", 3}, {"log.orders", 0},
+                    {"log.subscriptions", 0}};
+}
+
 // Many contenders come together, and their requests take long enough to race.
 void LockQueues(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("recipes", cluster, load, plan);
@@ -302,6 +318,8 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"log-splits", LogSplits},
     {"log-packs", LogPacks},
     {"log-orders", LogOrders},
+    {"log-starts", LogStarts},
+    {"log-debts", LogDebts},
     {"lock-queues", LockQueues},
     {"groups", Groups},
     {"poison", Poison},

@@ -162,6 +162,46 @@ void LogLedger::Judge(const log::v1::Partition& last, const type::v1::Collection
   for (const Feed& feed : feeds) JudgeLogFeed(*this, batches, feed);
 }
 
+std::optional<uint64_t> LogLedger::FirstAppendedAfter(RealTime time) const {
+  std::optional<uint64_t> first;
+  for (const Append& append : appends) {
+    if (append.began <= time || !append.response.has_value() || !append.response->success())
+      continue;
+    first = std::min(first.value_or(~uint64_t{0}), append.response->first_offset());
+  }
+  return first;
+}
+
+// Reads and feeds have no gap from their starts on, so they deliver what lies above.
+void LogLedger::JudgeStarts() const {
+  for (const Start& start : starts) {
+    for (const Append& append : appends) {
+      if (append.began <= start.answered || !append.response.has_value()) continue;
+      if (!append.response->success()) continue;
+      Require(append.response->first_offset() >= start.offset,
+              "a read from the end misses an append that began after its first response");
+      Require(append.response->version() > start.version,
+              "a subscription from now misses an append that began after its first response");
+      stage->Hit(start.version == 0 ? "log: an append followed the start of a read"
+                                    : "log: an append followed the start of a subscription");
+    }
+  }
+}
+
+void LogLedger::JudgeDebts() const {
+  for (const auto& [group, debt] : debts) {
+    if (!debt.claimed.has_value()) continue;
+    const uint64_t owed = FirstAppendedAfter(*debt.claimed).value_or(~uint64_t{0});
+    Require(debt.skipped_to <= owed,
+            absl::StrCat("the group ", group, " has skipped the record at ", owed, " in silence"));
+    Require(debt.baseline.has_value() && *debt.baseline <= owed,
+            absl::StrCat("a description would not count the losses of the group ", group));
+    Require(debt.baseline >= debt.end_before,
+            absl::StrCat("the group ", group, " is owed records from before its time"));
+    if (owed < oldest) stage->Hit("log: records that a group was owed were trimmed");
+  }
+}
+
 void LogLedger::JudgeGroup(uint64_t last_position) const {
   GroupStep before{0, 0, 0};
   for (const auto& [version, step] : group_steps) {

@@ -26,6 +26,7 @@ struct LogLedger {
     log::v1::AppendRequest request;
     std::optional<log::v1::AppendResponse> response{};
     bool unknown = false;
+    RealTime began = 0;
   };
   // A read from `time_ms` began at `offset`.
   struct Search {
@@ -44,6 +45,20 @@ struct LogLedger {
     uint64_t from;
     uint64_t to;
   };
+  // What a group is owed. The times are those of the whole stream.
+  struct Debt {
+    std::optional<uint64_t>
+        end_before{};                    // The partition had this end before the group's first try.
+    std::optional<RealTime> claimed{};   // A first claim was known to be made.
+    uint64_t skipped_to = 0;             // It began here without a position, and without an error.
+    std::optional<uint64_t> baseline{};  // The final description has this.
+  };
+  // A read from the end, or a subscription from now, got its first response then.
+  struct Start {
+    RealTime answered;
+    uint64_t offset;   // A read began here.
+    uint64_t version;  // A subscription began above this.
+  };
 
   void Require(bool holds, const std::string& what) const;
   void OnAnswer(Append* append, const log::v1::AppendResponse& response);
@@ -52,6 +67,10 @@ struct LogLedger {
   void Judge(const log::v1::Partition& last, const type::v1::CollectionOptions& options,
              const std::vector<Feed>& feeds) const;
   void JudgeGroup(uint64_t last_position) const;
+  // Returns the lowest offset of the appends that began after `time`.
+  std::optional<uint64_t> FirstAppendedAfter(RealTime time) const;
+  void JudgeStarts() const;
+  void JudgeDebts() const;
 
   Stage* stage = nullptr;
   std::string stream;
@@ -68,6 +87,8 @@ struct LogLedger {
   std::map<uint64_t, GroupStep> group_steps;           // The key is the version.
   std::set<uint64_t> positions_asked;
   bool group_unknown = false;
+  std::map<std::string, Debt> debts;  // The key is the group.
+  std::vector<Start> starts;
 };
 
 }  // namespace rasputin::sim::collections
