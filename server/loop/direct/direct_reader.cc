@@ -258,6 +258,8 @@ bool DirectReader::Answer(const Permitted& get, const Row& read, consensus::Dura
   } else {
     // A sweep may just have removed an expired row that a transaction has seen [T-10].
     if (permit.floor.load() == range::ReadPermit::kSuspended) return false;
+    // If the key was deleted just now, it is not absent at the version that the answer names.
+    if (permit.ceiling.load() != get.floor) return false;
     AppendGetResponse(nullptr, get.floor, &answer_);
   }
   permits_->Count(get.entry, get.key, answer_.size(), took);

@@ -107,6 +107,12 @@ TEST_F(DirectReaderTest, ReadsNothingWhileTheRangeHasLocks) {
   EXPECT_EQ(Get("c"), "value");
 }
 
+TEST_F(DirectReaderTest, CallsNoKeyAbsentThatACommandMayJustHaveDeleted) {
+  engine.on_get = [this] { ++permit->ceiling; };
+  EXPECT_EQ(Get("d"), kLoop);
+  EXPECT_EQ(Get("c"), "value");
+}
+
 TEST_F(DirectReaderTest, ShowsAnExpiringRowOnlyWhileClockAndCommandsAreBeforeItsEnd) {
   const uint64_t expires = kv::VersionAfter(7, 900);
   kv::EngineBatch batch;
