@@ -11,7 +11,8 @@ const FlagRow kFile = {"file", "PATH", "",
                        "Reads the value from a file, byte for byte, instead of the operand."};
 const FlagRow kPrefix = {"prefix", "PREFIX", "", "Only keys that begin with this; instead of END."};
 const FlagRow kSnapshot = {
-    "snapshot", "", "", "Names the version on standard error, and keeps it readable for a minute."};
+    "snapshot", "", "",
+    "Names the version on standard error, and keeps it readable for ten minutes."};
 const FlagRow kEachPage = {"each-page", "", "",
                            "Reads each page at a moment of its own, so the cluster keeps no old "
                            "values. It can show a part of a transaction."};

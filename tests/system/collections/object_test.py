@@ -92,7 +92,8 @@ class ObjectTest(ObjectCase):
             messages = ({"data": data[at:at + step]} for at in range(0, size, step))
             put = self.open_put(messages, packing).result()
             self.assertTrue(put.size == size and self.cli("get", "o") == data, size)
-            again = json.loads(self.cli("put", "o", "-", "--output", "json", stdin=data))
+            again = json.loads(self.cli("put", "o", "-", "--allow-empty", "--output", "json",
+                                        stdin=data))
             self.assertTrue(int(again["crc32c"], 16) == put.crc32c and self.get() == data, size)
 
     def test_parts_are_cut_at_any_byte(self):

@@ -88,7 +88,7 @@ class OutputTest(unittest.TestCase):
                 continue  # All of it was on its way already.
             self.assertEqual(process.returncode, 3, errors)
             self.assertFalse(passes_for_whole(form, (begun + rest).decode()), form)
-            self.assertIn(b"to go on from there", errors)
+            self.assertIn(b"to get the rest as of a later moment", errors)
 
     def test_a_reader_that_has_enough_ends_it_without_a_word(self) -> None:
         for form, arguments in FORMS.items():
