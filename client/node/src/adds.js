@@ -30,7 +30,6 @@ const ADD = {
  * @returns {Message}
  */
 function addRequest(key, amount, options) {
-  check.without(options, ['lease'], 'set the key with the lease first, which an add keeps');
   const request = keyRequest(key, options);
   return { ...request, amount: check.amount(amount), expiresAfterMs: check.expiry(options) };
 }

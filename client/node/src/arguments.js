@@ -1,9 +1,11 @@
-// Checks of what users pass, which return it in the form of the API's fields [L-7], [L-9].
+// Checks the limits of what users pass, and returns it as the API's fields [L-7], [L-9].
+// guard.js has checked the names and types before.
 // An argument that is `undefined` stays so, unless the check says that it is required.
 'use strict';
 
 const { types } = require('node:util');
 const { invalid } = require('./errors');
+const { itemsOf } = require('./shapes');
 const { take } = require('./spent');
 const { toLong } = require('./wire');
 
@@ -75,11 +77,8 @@ function text(given, what) {
  * @param {string} what
  */
 function list(given, what) {
-  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given)) {
-    throw invalid(`${what} must be an array`);
-  }
   take(given, what);
-  return [...given];
+  return itemsOf(given, what);
 }
 
 /**
@@ -88,7 +87,6 @@ function list(given, what) {
  * @param {string} what
  */
 function texts(given = {}, what) {
-  if (typeof given !== 'object' || given === null) throw invalid(`${what} must be an object`);
   return (types.isMap(given) ? [...given] : Object.entries(given)).map(([name, content]) => ({
     key: text(name, `each name in ${what}`),
     value: text(content, `each value in ${what}`),
@@ -169,28 +167,6 @@ function time(given, what) {
   return duration(types.isDate(given) ? given.getTime() : given, what);
 }
 
-/**
- * A further key, a duration or a callback in the place of the options would have no effect.
- * @param {unknown} given
- */
-function options(given) {
-  if (typeof given !== 'object' || given === null || ArrayBuffer.isView(given)) {
-    throw invalid('the options must be an object, such as { timeoutMs }');
-  }
-}
-
-/**
- * Refuses options of other calls, where ignoring them would change what is read or written.
- * @param {Record<string, any>} given
- * @param {string[]} names
- * @param {string} advice
- */
-function without(given, names, advice) {
-  for (const name of names) {
-    if (given[name] !== undefined) throw invalid(`this call does not take ${name}; ${advice}`);
-  }
-}
-
 /** @param {{collection?: string | undefined}} options */
 function collection(options) {
   return text(options.collection, 'collection');
@@ -213,18 +189,8 @@ function keepExpiry(options) {
  * @param {{idempotencyKey?: string | undefined}} options
  */
 function idempotencyKey(options) {
-  without(options, ['idempotency_key'], 'write idempotencyKey');
   if (options.idempotencyKey !== '') return text(options.idempotencyKey, 'idempotencyKey');
   throw invalid('idempotencyKey is empty; give it a text, or leave it out');
-}
-
-/**
- * Checks the options of a write that has no idempotency key of its own.
- * @param {Record<string, any>} given
- */
-function asPart(given) {
-  const advice = 'give idempotencyKey to a write of one key, an append, a commit or a transaction';
-  without(given, ['idempotencyKey', 'idempotency_key'], advice);
 }
 
 /** @param {{readIndex?: boolean | undefined}} options */
@@ -246,7 +212,6 @@ module.exports = {
   KEY_BYTES_MAX,
   REQUEST_BYTES_MAX,
   amount,
-  asPart,
   bytes,
   checkSize,
   collection,
@@ -261,7 +226,6 @@ module.exports = {
   keepExpiry,
   key,
   list,
-  options,
   positiveDuration,
   required,
   text,
@@ -269,5 +233,4 @@ module.exports = {
   time,
   uint64,
   value,
-  without,
 };

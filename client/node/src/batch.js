@@ -25,11 +25,6 @@ class Slot {
   /** @param {api.BatchOperation} operation */
   constructor(operation) {
     const { kind, request } = parseOperation(operation);
-    check.asPart(operation);
-    if (request.keepExpiry) throw invalid('a batch does not take keepExpiry; use a single call');
-    if (request.collection !== undefined) {
-      throw invalid('a batch has one collection, which its options name');
-    }
     this.kind = kind;
     this.request = request;
   }
@@ -96,7 +91,6 @@ class Batch {
     const slots = this.#slots;
     if (slots.length === 0) return [];
     const plan = { ...caller.plan(options), write: slots.some((slot) => slot.kind !== GET) };
-    check.asPart(options);
     /** @type {Message} */
     const request = {
       collection: check.collection(options),

@@ -31,17 +31,22 @@ class ByteSource {
       return;
     }
     take(data, 'the data');
-    // A second put with the same stream would replace the object with an empty one.
-    if (data?.readableEnded) throw invalid('the stream has already been read to its end');
+    if (types.isSet(data) || types.isMap(data)) {
+      throw invalid('a Set or a Map is no source of bytes; pass an array of chunks, or a text');
+    }
     this.#data = data;
     this.#file = SourceFile.of(data);
-    this.#chunks = (data?.[Symbol.asyncIterator] ?? data?.[Symbol.iterator])?.call(data);
-    if (!this.#chunks) throw invalid('the data must be bytes, a stream or an iterable of bytes');
+    this.#chunks = (data[Symbol.asyncIterator] ?? data[Symbol.iterator]).call(data);
   }
 
   /** This is the size of a file after the first read, or else 0. */
   get size() {
     return this.#file?.size ?? 0;
+  }
+
+  /** After the first read, this says whether a source without any byte is meant to be empty. */
+  get mayBeEmpty() {
+    return this.#data === undefined || this.#file?.isEmpty === true;
   }
 
   /**

@@ -5,16 +5,16 @@ const check = require('./arguments');
 const { CachedRows } = require('./cached-rows');
 const { subscribe } = require('./changes');
 const { HistoryGoneError, closed, ignore } = require('./errors');
+const { guard } = require('./guard');
 const { Scan } = require('./scan');
 const { Scope, startTimer } = require('./scope');
+const { isRefusal } = require('./tenure');
 const { EMPTY, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller } from './caller' */
 
 const PAUSE_MS = 500;
-// Unlike an outage, these errors do not pass by themselves.
-const REFUSALS = ['NOT_FOUND', 'PERMISSION_DENIED', 'UNAUTHENTICATED'];
 
 /** @implements {api.Cache} */
 class Cache {
@@ -59,7 +59,6 @@ class Cache {
    */
   constructor(caller, options) {
     const plan = caller.plan(options);
-    check.without(options, ['start', 'end'], 'give a prefix');
     this.#caller = caller;
     this.#keys = {
       collection: check.collection(options),
@@ -89,7 +88,6 @@ class Cache {
 
   /** @type {api.Cache['waitFor']} */
   async waitFor(version, options = {}) {
-    check.options(options);
     const wanted = toBigInt(check.required(check.uint64(version, 'the version'), 'the version'));
     const waitMs = check.duration(options.waitMs, 'waitMs') ?? Infinity;
     const isReached = () => !this.#failure && this.version >= wanted;
@@ -132,7 +130,7 @@ class Cache {
       } catch (error) {
         this.#plan.scope.check();
         this.error = /** @type {api.RasputinError} */ (error);
-        if (REFUSALS.includes(this.error.code)) this.#failure = this.error;
+        if (isRefusal(error)) this.#failure = this.error;
         mustLoad ||= error instanceof HistoryGoneError || this.#failure !== undefined;
       }
     }
@@ -187,5 +185,7 @@ class Cache {
     for (const look of this.#waiters) look();
   }
 }
+
+guard(Cache, 'Cache');
 
 module.exports = { Cache };

@@ -4,6 +4,7 @@
 const { parseAddress } = require('./address');
 const check = require('./arguments');
 const { Cluster } = require('./cluster');
+const { PartitionCounts } = require('./collections');
 const { CredentialFiles } = require('./credentials');
 const { closed, invalid } = require('./errors');
 const { Failure } = require('./failure');
@@ -15,7 +16,7 @@ const { Lookout } = require('./lookout');
 const { kv } = require('./operations');
 const { Repeats } = require('./repeats');
 const { RequestIds } = require('./request-ids');
-const { Scope, checkSignal, startTimer } = require('./scope');
+const { Scope } = require('./scope');
 const { TurnLines } = require('./turn-lines');
 
 /** @import * as api from '../types' */
@@ -25,8 +26,6 @@ const { TurnLines } = require('./turn-lines');
 // A range knows a request id for ten minutes, so it recognises each repeat in this time [L-19].
 const DELIVERY_MS = 300_000;
 const TIMEOUT_MS = 10_000;
-// Closing waits so long for the producers.
-const GRACE_MS = 5000;
 const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
 
 /**
@@ -38,6 +37,7 @@ const ROUTED = new Set([kv.Get, kv.Set, kv.Cas, kv.Delete]);
  * @property {number} attemptShare An attempt gets at most this part of the time that is left.
  * @property {boolean} write The call can have an unknown outcome.
  * @property {boolean} lasting The call may stay open for long.
+ * @property {boolean} [queues] It waits behind a burst, although it is lasting.
  * @property {boolean} [outlastsOverload] See Repeats.
  * @property {number} [queuedDeadline] See Repeats.
  * @property {boolean} [unhurried] The program has named no timeout, so the call waits in a burst.
@@ -85,15 +85,23 @@ class Caller {
   #gate = new Gate();
   #lookout;
   #unhurried;
+  partitions = new PartitionCounts(this);
+  /** Producers and pipelines take no further work. */
+  closing = false;
   /**
-   * These producers have unanswered records.
-   * @type {Set<api.Producer>}
+   * Each closes a producer or pipeline that has open work, or a failure to report [L-16].
+   * @type {Set<() => Promise<void>>}
    */
-  producing = new Set();
+  closers = new Set();
+  /**
+   * Members have handed out these positions. Each is `given` once a commit has it [L-16].
+   * @type {Set<{position: api.LogPosition, given: boolean}>}
+   */
+  inHand = new Set();
 
   /** @param {api.ClientOptions} options */
   constructor(options) {
-    const endpoints = options?.endpoints ?? [];
+    const endpoints = options.endpoints;
     const typed =
       typeof endpoints === 'string' ? endpoints.split(',') : check.list(endpoints, 'endpoints');
     if (typed.length === 0) throw invalid('endpoints must name at least one host:port');
@@ -108,32 +116,30 @@ class Caller {
       check.text(options.tokenFile, 'tokenFile'),
     );
     const interceptors = check.list(options.interceptors ?? [], 'interceptors');
-    if (interceptors.some((each) => typeof each !== 'function')) {
-      throw invalid('each interceptor must be a function, as @grpc/grpc-js defines it');
-    }
     const addresses = typed.map(parseAddress);
     this.journal = new Journal(addresses.map(({ text }) => text).join(', '), options.logger);
     this.cluster = new Cluster(addresses, files, this.scope, this.journal, interceptors);
     this.#lookout = new Lookout(this.cluster, this.scope, this.attemptMs);
     const { routing } = options;
-    if (routing !== undefined && typeof routing !== 'boolean') {
-      throw invalid('routing must be true or false; leave it out for the default');
-    }
     this.leaders =
       routing === false
         ? undefined
         : new Leaders(this.cluster, files, this.scope, interceptors, routing ?? false);
   }
 
-  /** Lets the producers finish, and ends all work. Without any, that happens at once. */
+  /** Closes the producers and pipelines, and ends all work. Without any, that happens at once. */
   async close() {
-    const end = () => this.scope.end(closed('client'));
-    if (this.producing.size > 0) {
-      const stop = startTimer(GRACE_MS, end);
-      await Promise.allSettled([...this.producing].map((producer) => producer.flush()));
-      stop();
+    this.closing = true;
+    const closings = [...this.closers].map((close) => close());
+    const ends = closings.length > 0 ? await Promise.allSettled(closings) : [];
+    this.scope.end(closed('client'));
+    const errors = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason] : []));
+    if (errors.length === 0) return;
+    const first = errors.find((error) => error?.outcomeUnknown) ?? errors[0];
+    for (const error of errors.filter((each) => each !== first)) {
+      this.journal.log('warn', `a further Rasputin producer or pipeline has failed: ${error}`);
     }
-    end();
+    throw first;
   }
 
   /**
@@ -142,10 +148,9 @@ class Caller {
    * @returns {Plan}
    */
   plan(options, defaultMs = this.timeoutMs) {
-    check.options(options);
     return {
       scope: this.scope,
-      signal: checkSignal(options.signal),
+      signal: options.signal,
       timeoutMs: check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? defaultMs,
       attemptMs: this.attemptMs,
       unhurried: this.#unhurried && options.timeoutMs === undefined,
@@ -218,7 +223,7 @@ class Caller {
     let underWay = false;
     let { attemptMs } = plan;
     try {
-      const free = plan.lasting || plan.urgent || this.#gate.tryEnter(repeats);
+      const free = (plan.lasting && !plan.queues) || plan.urgent || this.#gate.tryEnter(repeats);
       if (!free) await this.#gate.wait(repeats, scope, reserveOf(plan), queueTimeOf(plan));
       for (;;) {
         scope.check();

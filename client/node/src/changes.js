@@ -2,6 +2,7 @@
 'use strict';
 
 const check = require('./arguments');
+const { Beginning } = require('./beginning');
 const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
@@ -44,7 +45,7 @@ function changeOf(change, keysOnly) {
  * @param {api.SubscribeOptions} options
  * @param {{history?: string | undefined}} origin keeps the history of the versions for a later
  *   subscription.
- * @returns {Cursor<api.ChangeBatch>}
+ * @returns {api.Beginning<api.ChangeBatch>}
  */
 function subscribe(caller, options, origin = {}) {
   const keysOnly = Boolean(options.keysOnly);
@@ -56,7 +57,8 @@ function subscribe(caller, options, origin = {}) {
     held = [];
     return { ...request, after: toLong(mark), history: origin.history };
   };
-  const batches = new Cursor(caller.plan(options), async function* (plan) {
+  /** @param {Plan} plan */
+  async function* pages(plan) {
     for await (const response of follow(caller, changes.Subscribe, resumeRequest, plan)) {
       origin.history = response.history || origin.history;
       for (const change of response.changes) held.push(changeOf(change, keysOnly));
@@ -67,8 +69,8 @@ function subscribe(caller, options, origin = {}) {
       held = response.partial ? held.filter((change) => change.version > mark) : [];
       yield [{ changes: whole, completeTo: mark }];
     }
-  });
-  return options.after === undefined ? Cursor.begin(batches) : batches;
+  }
+  return new Beginning(caller.plan(options), pages, options.after === undefined);
 }
 
 /**

@@ -6,8 +6,9 @@ const { Batch } = require('./batch');
 const { Cache } = require('./cache');
 const { Caller } = require('./caller');
 const { subscribe, waitForChange, watch } = require('./changes');
-const { Collections, PartitionCounts, collectionName } = require('./collections');
-const { commit } = require('./commit');
+const { Collections, collectionName } = require('./collections');
+const { commit, noteGiven } = require('./commit');
+const { REFUSE, argumentsCheck, guard } = require('./guard');
 const { Leases } = require('./leases');
 const { Election, acquire } = require('./locks');
 const { Logs } = require('./logs');
@@ -32,16 +33,16 @@ const { runTransaction } = require('./transaction-runs');
 
 /** @import * as api from '../types' */
 
+const checkConstruction = argumentsCheck('Client.new');
+
 /** @implements {api.Client} */
 class Client {
   #caller;
-  #partitions;
 
-  /** @param {api.ClientOptions} options */
-  constructor(options) {
-    this.#caller = new Caller(options);
-    this.#partitions = new PartitionCounts(this.#caller);
-    this.collections = new Collections(this.#caller, this.#partitions);
+  /** @param {[api.ClientOptions]} given */
+  constructor(...given) {
+    this.#caller = new Caller(checkConstruction(given)[0]);
+    this.collections = new Collections(this.#caller);
     this.leases = new Leases(this.#caller);
   }
 
@@ -62,7 +63,7 @@ class Client {
 
   /** @type {api.Client['compareAndSet']} */
   async compareAndSet(key, value, options) {
-    const request = casRequest(key, value, options ?? {});
+    const request = casRequest(key, value, options);
     request.idempotencyKey = check.idempotencyKey(options);
     const response = await this.#caller.write(kv.Cas, request, this.#caller.plan(options));
     return CAS.resultOf(response, request.key);
@@ -111,14 +112,12 @@ class Client {
 
   /** @type {api.Client['pipeline']} */
   pipeline(options = {}) {
-    check.without(options, ['collection'], 'name it in each operation');
-    check.asPart(options);
-    return new Pipeline(this.#caller, this.#caller.plan(options, this.#caller.deliveryMs));
+    const plan = this.#caller.plan(options, this.#caller.deliveryMs);
+    return new Pipeline(this.#caller, plan, !options.unordered);
   }
 
   /** @type {api.Client['commit']} */
   async commit(given, options = {}) {
-    check.without(options, ['collection'], 'name it in each comparison and operation');
     return consuming(() => commit(this.#caller, given, options));
   }
 
@@ -129,15 +128,12 @@ class Client {
 
   /** @type {api.Client['snapshot']} */
   async snapshot(intervals = {}, options = {}) {
-    check.without(options, ['collection'], 'name it in each interval');
     const plan = this.#caller.plan(options);
     return holdSnapshot(this.#caller, intervals, undefined, options.holdMs, plan);
   }
 
   /** @type {api.Client['prolongSnapshot']} */
   async prolongSnapshot(version, intervals = {}, options = {}) {
-    check.required(version, 'the version');
-    check.without(options, ['collection'], 'name it in each interval');
     await holdSnapshot(
       this.#caller,
       intervals,
@@ -183,7 +179,7 @@ class Client {
 
   /** @type {api.Client['logs']} */
   logs(collection) {
-    return new Logs(this.#caller, collectionName(collection), this.#partitions);
+    return new Logs(this.#caller, collectionName(collection));
   }
 
   /** @type {api.Client['objects']} */
@@ -200,9 +196,20 @@ class Client {
     return this.#caller.close();
   }
 
+  /**
+   * A commit with a wrong argument has failed like any other.
+   * @param {unknown} _error
+   * @param {any[]} given
+   */
+  [REFUSE](_error, [first]) {
+    noteGiven(this.#caller, first?.positions);
+  }
+
   [Symbol.asyncDispose]() {
     return this.close();
   }
 }
+
+guard(Client, 'Client');
 
 module.exports = { Client };

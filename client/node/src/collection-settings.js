@@ -3,7 +3,6 @@
 
 const { isDeepStrictEqual } = require('node:util');
 const check = require('./arguments');
-const { invalid } = require('./errors');
 const { toNumber, toTexts } = require('./wire');
 
 /**
@@ -49,8 +48,7 @@ function listOf(item) {
 function groupOf(fields) {
   const all = Object.entries(fields);
   return {
-    write(given, what, former) {
-      if (typeof given !== 'object' || given === null) throw invalid(`${what} must be an object`);
+    write(given, _what, former) {
       const message = { ...former };
       for (const [name, { write }] of all) {
         if (given[name] !== undefined) message[name] = write(given[name], name, message[name]);
@@ -77,10 +75,7 @@ const SETTINGS = groupOf({
   historyRetentionMs: DURATION,
   realTimeOrder: { write: Boolean, read: Boolean },
   durability: {
-    write(given) {
-      if (!DURABILITIES.includes(given)) throw invalid('durability must be quorum or async');
-      return DURABILITIES.indexOf(given);
-    },
+    write: (given) => DURABILITIES.indexOf(given),
     read: (number) => DURABILITIES[number],
   },
   quotaBytes: LARGE,

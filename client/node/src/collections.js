@@ -4,6 +4,7 @@
 const check = require('./arguments');
 const { SETTINGS, unmetSettings } = require('./collection-settings');
 const { UPGRADE_ADVICE, invalid, unmet } = require('./errors');
+const { guard } = require('./guard');
 const { EMPTY, decode, namesOf, root, service, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -69,6 +70,17 @@ class PartitionCounts {
     return count;
   }
 
+  /**
+   * Refuses a request that names no partition, unless its stream has only one.
+   * @param {import('./wire').Message} request
+   * @param {Plan} plan
+   */
+  async checkNamed({ collection, partition }, plan) {
+    if (partition !== undefined) return;
+    const count = await this.get(collection, { ...plan, write: false });
+    if (count > 1) throw invalid(`the stream has ${count} partitions; name one as partition`);
+  }
+
   /** @param {string} name */
   forget(name) {
     this.#known.delete(name);
@@ -78,21 +90,15 @@ class PartitionCounts {
 /** @implements {api.Catalog} */
 class Collections {
   #caller;
-  #partitions;
 
-  /**
-   * @param {Caller} caller
-   * @param {PartitionCounts} partitions
-   */
-  constructor(caller, partitions) {
+  /** @param {Caller} caller */
+  constructor(caller) {
     this.#caller = caller;
-    this.#partitions = partitions;
   }
 
   /** @type {api.Catalog['create']} */
   async create(name, options = {}) {
     const type = TYPES.get(options.type ?? 'kv');
-    if (!type) throw invalid('type must be kv, log, object, timeseries or etcd');
     const request = { name, type, options: SETTINGS.write(options, 'the options') };
     const { collection } = await this.#change(admin.CreateCollection, request, options);
     // Reading the request back gives both sides the same form.
@@ -133,10 +139,10 @@ class Collections {
 
   /** @type {api.Catalog['update']} */
   async update(name, options) {
-    check.without(options, ['retention', 'historyRetention', 'keep'], 'add Ms to its name');
     const { collection, basis } = await this.#read(name, options);
     const wanted = SETTINGS.write(options, 'the options', collection.options);
-    const request = { name, options: wanted, ...(basis.length > 0 && { basis }) };
+    const allowDeletion = options.allowDeletion || undefined;
+    const request = { name, options: wanted, allowDeletion, ...(basis.length > 0 && { basis }) };
     return infoOf((await this.#change(admin.UpdateCollection, request, options)).collection);
   }
 
@@ -167,9 +173,11 @@ class Collections {
         write: true,
       });
     } finally {
-      this.#partitions.forget(name);
+      this.#caller.partitions.forget(name);
     }
   }
 }
+
+guard(Collections, 'Catalog');
 
 module.exports = { Collections, PartitionCounts, collectionName };

@@ -5,7 +5,7 @@ const { ADD, addRequest } = require('./adds');
 const check = require('./arguments');
 const { invalid } = require('./errors');
 const { partitionIn, positionFields } = require('./logs');
-const { CAS, parseOperation } = require('./operations');
+const { parseOperation } = require('./operations');
 const { recordOf } = require('./producer');
 const { txn } = require('./snapshots');
 const { toBigInt, toBuffer } = require('./wire');
@@ -13,8 +13,6 @@ const { toBigInt, toBuffer } = require('./wire');
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
-
-const PARTS = ['comparisons', 'operations', 'otherwise', 'positions', 'appends'];
 
 /**
  * @param {api.Comparison} comparison
@@ -35,6 +33,34 @@ function comparisonOf(comparison) {
   return { collection: check.collection(comparison), key: check.key(comparison.key), ...expected };
 }
 
+/**
+ * @param {api.Bytes} stream
+ * @param {unknown} other
+ */
+function isSameStream(stream, other) {
+  const isBytes = typeof other === 'string' || other instanceof Uint8Array;
+  return isBytes && Buffer.from(stream).equals(Buffer.from(other));
+}
+
+/**
+ * Notes that only a commit may move a group past the deliveries of these positions [L-16]. That
+ * holds also if the commit is refused, so they need not be valid.
+ * @param {Caller} caller
+ * @param {unknown} positions
+ */
+function noteGiven(caller, positions) {
+  for (const given of Array.isArray(positions) ? positions : []) {
+    for (const held of caller.inHand) {
+      const { collection, stream, group, partition } = held.position;
+      held.given ||=
+        collection === given?.collection &&
+        group === given.group &&
+        partition === (given.partition ?? 0) &&
+        isSameStream(stream, given.stream);
+    }
+  }
+}
+
 /** @param {api.LogPosition} position */
 function positionOf(position) {
   return {
@@ -49,8 +75,6 @@ function positionOf(position) {
  * @param {api.LogAppend} append
  */
 function appendsOf(append) {
-  check.asPart(append);
-  check.without(append, ['expectedOffset', 'spread', 'time'], 'use the append of a log');
   const request = {
     collection: check.required(check.collection(append), 'the collection of an append'),
     stream: check.bytes(append.stream, 'the stream'),
@@ -70,14 +94,12 @@ function appendedOf({ collection, stream, partition, firstOffset }) {
  * @returns {ReturnType<typeof parseOperation>}
  */
 function parseStep(operation) {
-  check.asPart(operation ?? {});
-  if (operation?.type !== 'add') return parseOperation(operation);
+  if (operation.type !== 'add') return parseOperation(operation);
   return { kind: ADD, request: addRequest(operation.key, operation.amount, operation) };
 }
 
 /** @param {ReturnType<typeof parseOperation>} operation */
 function operationOf({ kind, request }) {
-  if (kind === CAS) throw invalid('a commit takes comparisons instead of a compareAndSet');
   return { collection: request.collection, [kind.field]: request };
 }
 
@@ -88,8 +110,9 @@ function operationOf({ kind, request }) {
  * @param {Message} request
  * @param {Plan} plan
  */
-function sendCommit(caller, request, plan) {
+async function sendCommit(caller, request, plan) {
   const { operations = [], otherwise = [], positions = [], appends = [] } = request;
+  for (const position of positions) await caller.partitions.checkNamed(position, plan);
   const steps = [...operations, ...otherwise];
   const writes =
     positions.length + appends.length > 0 ||
@@ -105,18 +128,16 @@ function sendCommit(caller, request, plan) {
  * @returns {Promise<api.CommitResult>}
  */
 async function commit(caller, given, options) {
+  const positions = check.list(given.positions ?? [], 'positions');
+  noteGiven(caller, positions);
   const plan = caller.plan(options);
-  // Under a misspelt name, comparisons would be dropped and the operations would always run.
-  if (!given || Object.keys(given).some((name) => !PARTS.includes(name))) {
-    throw invalid(`a commit must be an object with no other fields than ${PARTS.join(', ')}`);
-  }
   const operations = check.list(given.operations ?? [], 'operations').map(parseStep);
   const otherwise = check.list(given.otherwise ?? [], 'otherwise').map(parseStep);
   const request = {
     comparisons: check.list(given.comparisons ?? [], 'comparisons').map(comparisonOf),
     operations: operations.map(operationOf),
     otherwise: otherwise.map(operationOf),
-    positions: check.list(given.positions ?? [], 'positions').map(positionOf),
+    positions: positions.map(positionOf),
     appends: check.list(given.appends ?? [], 'appends').flatMap(appendsOf),
     idempotencyKey: check.idempotencyKey(options),
   };
@@ -138,4 +159,12 @@ async function commit(caller, given, options) {
   };
 }
 
-module.exports = { appendsOf, commit, comparisonOf, operationOf, positionOf, sendCommit };
+module.exports = {
+  appendsOf,
+  commit,
+  comparisonOf,
+  noteGiven,
+  operationOf,
+  positionOf,
+  sendCommit,
+};

@@ -3,15 +3,18 @@
 'use strict';
 
 const { ignore } = require('./errors');
-const { startTimer } = require('./scope');
+const { guard } = require('./guard');
 
 /** @import * as api from '../types' */
 /** @import { Plan } from './caller' */
 /** @import { Scope } from './scope' */
 
 const LEFT = Symbol('the reader has left');
-// An open stream keeps the process alive, so one that nobody has asked for is ended.
-const UNREAD_MAX_MS = 1000;
+/**
+ * The call of a cursor that the program has dropped may hold history in the cluster.
+ * @type {FinalizationRegistry<Scope>}
+ */
+const dropped = new FinalizationRegistry((scope) => scope.end(LEFT));
 
 /**
  * @template T
@@ -22,7 +25,6 @@ class Cursor {
   #page = [];
   #index = 0;
   #done = false;
-  #wanted = false;
   /** @type {Scope | undefined} */
   #scope;
   /** @type {AsyncGenerator<T[], void> | undefined} */
@@ -33,49 +35,32 @@ class Cursor {
   #loading;
   #plan;
   #produce;
+  #endsIfDropped;
 
   /**
    * @param {Plan} plan
    * @param {(plan: Plan) => AsyncGenerator<T[], void>} produce gets a plan with the cursor's scope.
+   * @param {boolean} endsIfDropped is false if the items rely on the cursor's scope.
    */
-  constructor(plan, produce) {
+  constructor(plan, produce, endsIfDropped = true) {
+    this.#endsIfDropped = endsIfDropped;
     this.#plan = plan;
     this.#produce = produce;
   }
 
-  /**
-   * Loads the first page before anybody asks for it [L-29]. If nobody does soon, the cursor keeps
-   * only that page. `produce` is then called once more, and must go on behind it.
-   * @template T
-   * @param {Cursor<T>} cursor
-   */
-  static begin(cursor) {
-    const rest = () => {
-      if (cursor.#wanted) return;
-      cursor.#endCall();
-      cursor.#scope = cursor.#pages = undefined;
-    };
-    cursor.#open().then(() => startTimer(UNREAD_MAX_MS, rest, false), ignore);
-    return cursor;
-  }
-
   ready() {
-    this.#wanted = true;
-    return this.#open();
-  }
-
-  #open() {
     if (this.#scope === undefined && !this.#done) {
       this.#scope = this.#plan.scope.child(this.#plan.signal);
       this.#pages = this.#produce({ ...this.#plan, scope: this.#scope, signal: undefined });
-      this.#first ??= this.#load();
+      if (this.#endsIfDropped) dropped.register(this, this.#scope, this);
+      this.#first = this.#load();
     }
     return this.#first ?? Promise.resolve();
   }
 
   /** @returns {Promise<IteratorResult<T, undefined>>} */
   async next() {
-    if (!this.#wanted) this.ready();
+    if (!this.#scope) this.ready();
     while (!this.#done) {
       if (this.#loading) await this.#loading;
       else if (this.#index < this.#page.length && !this.#scope?.ended) {
@@ -110,10 +95,7 @@ class Cursor {
 
   #release() {
     this.#page = [];
-    this.#endCall();
-  }
-
-  #endCall() {
+    dropped.unregister(this);
     this.#scope?.end(LEFT);
     this.#pages?.return().catch(ignore);
   }
@@ -143,5 +125,7 @@ class Cursor {
     return this.close();
   }
 }
+
+guard(Cursor, 'Cursor');
 
 module.exports = { Cursor };

@@ -72,7 +72,7 @@ function refusal(message, details) {
 }
 
 // It begins the error of a node that does not know a call or a field [L-36].
-const UPGRADE_ADVICE = 'upgrade the cluster, because this client needs at least version 0.5.0';
+const UPGRADE_ADVICE = 'upgrade the cluster, because this client needs at least version 0.6.0';
 
 // From such a clause on, a message denies a write or advises a repeat [L-6].
 const DENIAL = /[:;]?[^:;]*\b(executed|again|retry|repeat|nothing)\b.*/s;

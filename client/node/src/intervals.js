@@ -2,7 +2,6 @@
 'use strict';
 
 const check = require('./arguments');
-const { invalid } = require('./errors');
 const { EMPTY } = require('./wire');
 
 /** @typedef {{collection: string | undefined, start: Buffer, end: Buffer}} Span */
@@ -32,10 +31,6 @@ function keyAfter(key) {
  * @returns {Span}
  */
 function spanOf(interval) {
-  // A key or a prefix in this place would silently select everything.
-  if (typeof interval !== 'object' || interval === null || ArrayBuffer.isView(interval)) {
-    throw invalid('an interval must be an object, such as { prefix }');
-  }
   const [prefix, start, end] = /** @type {const} */ (['prefix', 'start', 'end']).map((name) =>
     interval[name] === undefined ? EMPTY : check.bytes(interval[name], name, check.KEY_BYTES_MAX),
   );

@@ -5,6 +5,7 @@ const { uptime } = require('node:os');
 const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { NotFoundError, ignore, refusal } = require('./errors');
+const { guard } = require('./guard');
 const { Scope } = require('./scope');
 const { service, toBigInt, toLong, toNumber } = require('./wire');
 
@@ -241,5 +242,8 @@ class Leases {
     };
   }
 }
+
+guard(Lease, 'Lease');
+guard(Leases, 'Leases');
 
 module.exports = { Leases, grant };

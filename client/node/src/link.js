@@ -49,6 +49,34 @@ function deadlineIn(ms) {
   return ms === Infinity ? {} : { deadline: Date.now() + Math.min(Math.ceil(ms), DEADLINE_MAX_MS) };
 }
 
+/**
+ * Keeps the connection of a call from holding the process, until it next becomes busy. grpc-js has
+ * no option for that, so this follows its layers of calls down to the stream of HTTP/2.
+ * @param {any} call
+ */
+function releaseProcess(call) {
+  let layer = call;
+  while (layer && !layer.http2Stream) {
+    layer = layer.call ?? layer.nextCall ?? layer.child ?? layer.underlyingCalls?.at(-1);
+  }
+  layer?.http2Stream.session?.unref();
+}
+
+/**
+ * grpc-js keeps the stack that has begun a call. Its frames would keep a dropped cursor alive.
+ * @template T
+ * @param {() => T} begin
+ */
+function withoutStack(begin) {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, 'stackTraceLimit', 0);
+  try {
+    return begin();
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', limit);
+  }
+}
+
 class Link {
   /** Before this time, a call that fails does not replace the link. */
   keptUntil = 0;
@@ -181,14 +209,18 @@ class Link {
    * @param {number} ms is `Infinity` for a stream without a deadline.
    */
   serverStream(method, request, credentials, ms) {
-    const call = this.#client.makeServerStreamRequest(
-      method.path,
-      alreadyEncoded,
-      method.decode,
-      request,
-      headersOf(credentials, this.cluster),
-      deadlineIn(ms),
+    const call = withoutStack(() =>
+      this.#client.makeServerStreamRequest(
+        method.path,
+        alreadyEncoded,
+        method.decode,
+        request,
+        headersOf(credentials, this.cluster),
+        deadlineIn(ms),
+      ),
     );
+    // Whoever waits for an answer has a timer. A stream that nobody reads must let the program end.
+    if (ms === Infinity) call.once('metadata', () => releaseProcess(call));
     return this.#track(call);
   }
 

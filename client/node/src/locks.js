@@ -5,9 +5,10 @@ const check = require('./arguments');
 const { inScope } = require('./caller');
 const { statesOf, watch } = require('./changes');
 const { Cursor } = require('./cursor');
-const { NotFoundError, ignore, refusal, unmet } = require('./errors');
+const { ignore, refusal, unmet } = require('./errors');
+const { guard } = require('./guard');
 const { GET, keyRequest, kv } = require('./operations');
-const { PAUSE_MS, Tenure } = require('./tenure');
+const { PAUSE_MS, Tenure, isRefusal } = require('./tenure');
 const { EMPTY, service, toBigInt } = require('./wire');
 
 /** @import * as api from '../types' */
@@ -58,8 +59,8 @@ class Lock {
           if (entry?.version !== this.token) return this.#loseKey();
         }
       } catch (error) {
-        // The key has gone with its collection.
-        if (error instanceof NotFoundError) return this.#loseKey();
+        // The key has gone with its collection, or its loss could no longer be seen.
+        if (isRefusal(error)) return this.#loseKey();
         // During an outage, the lease alone says how long the lock lasts.
         await this.#scope.sleep(PAUSE_MS);
       }
@@ -67,7 +68,7 @@ class Lock {
   }
 
   #loseKey() {
-    this.#scope.end(unmet("the lock's key is gone or was replaced; stop what it protects"));
+    this.#scope.end(unmet("the lock's key is gone, replaced or unreadable; stop what it protects"));
     this.#lease.abandon();
   }
 
@@ -146,7 +147,6 @@ class Election {
    * @param {api.InCollection} options
    */
   constructor(caller, key, options) {
-    check.options(options);
     this.#caller = caller;
     this.#place = keyRequest(key, options);
   }
@@ -182,10 +182,11 @@ class Election {
    * @param {T} options
    */
   #placed(options) {
-    check.options(options);
-    check.without(options, ['collection'], 'name it when you make the election');
     return { ...options, collection: this.#place.collection };
   }
 }
+
+guard(Lock, 'Lock');
+guard(Election, 'Election');
 
 module.exports = { Election, acquire };

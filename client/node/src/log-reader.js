@@ -1,8 +1,8 @@
-// Reads one partition of a log, over as many streams as it takes [L-11].
+// Reads one partition of a log or all of them, over as many streams as it takes [L-11].
 'use strict';
 
 const check = require('./arguments');
-const { Cursor } = require('./cursor');
+const { Beginning } = require('./beginning');
 const { invalid } = require('./errors');
 const { readFields } = require('./operations');
 const { follow } = require('./streams');
@@ -31,9 +31,10 @@ function startOf(options) {
 
 /**
  * @param {Message} response is a ReadResponse or a Delivery.
+ * @param {number} partition
  * @param {bigint} until A resumed stream goes beyond this if it has skipped trimmed records.
  */
-function recordsOf(response, until = LAST_OFFSET) {
+function recordsOf(response, partition, until = LAST_OFFSET) {
   /** @type {api.LogRecord[]} */
   const records = [];
   for (const batch of response.batches) {
@@ -47,48 +48,116 @@ function recordsOf(response, until = LAST_OFFSET) {
         toBuffer(value),
       ]);
       const [key, value] = [toBuffer(record.key), toBuffer(record.value)];
-      records.push({ offset: offset++, key, value, headers, version, timeMs });
+      records.push({ partition, offset: offset++, key, value, headers, version, timeMs });
     }
   }
   return records;
 }
 
+/** Says how far a read has come in each of its partitions. */
+class Places {
+  /** @type {Map<number, {next: bigint, end: bigint}>} */
+  #places = new Map();
+  /** So many partitions have not reached their end. */
+  #open = 0;
+  #follow;
+  #left;
+
+  /**
+   * @param {boolean} follow
+   * @param {number | undefined} limit
+   */
+  constructor(follow, limit) {
+    this.#follow = follow;
+    this.#left = limit === undefined ? undefined : BigInt(limit);
+  }
+
+  get begun() {
+    return this.#places.size > 0;
+  }
+
+  get finished() {
+    return this.#left === 0n || this.#open === 0;
+  }
+
+  /**
+   * Notes the state of a partition, and returns the offset below which its records count.
+   * @param {number} partition
+   * @param {Message} state is a Place or a ReadResponse. The first one fixes the start and the end.
+   */
+  advance(partition, { nextOffset, endOffset }) {
+    const next = toBigInt(nextOffset);
+    const place = this.#places.get(partition);
+    if (!place) {
+      const end = toBigInt(endOffset);
+      this.#places.set(partition, { next, end });
+      if (this.#follow || next < end) this.#open++;
+      return next;
+    }
+    let until = this.#follow || next < place.end ? next : place.end;
+    if (until <= place.next) return until;
+    if (this.#left !== undefined) {
+      if (until - place.next > this.#left) until = place.next + this.#left;
+      this.#left -= until - place.next;
+    }
+    place.next = until;
+    if (!this.#follow && until === place.end) this.#open--;
+    return until;
+  }
+
+  /**
+   * Returns the fields of a ReadRequest that goes on from here.
+   * @param {boolean} all The read names no partition.
+   */
+  resumption(all) {
+    const places = [...this.#places].map(([partition, { next, end }]) => ({
+      partition,
+      nextOffset: toLong(next),
+      endOffset: toLong(end),
+    }));
+    if (all) return { places, limit: this.#left && toLong(this.#left) };
+    const [{ next, end }] = this.#places.values();
+    const bounded = !this.#follow && (this.#left === undefined || end - next < this.#left);
+    const limit = bounded ? end - next : this.#left;
+    return { fromOffset: toLong(next), limit: limit && toLong(limit) };
+  }
+}
+
 /**
  * @param {Caller} caller
- * @param {Message} place names the collection, the stream and the partition.
+ * @param {Message} place names the collection, the stream and perhaps the partition.
  * @param {api.LogReadOptions} options
- * @returns {Cursor<api.LogRecord>}
+ * @returns {api.Beginning<api.LogRecord>}
  */
 function readLog(caller, place, options) {
+  const all = place.partition === undefined;
   const fixed = {
     ...readFields(options),
     ...place,
+    allPartitions: all || undefined,
     follow: Boolean(options.follow),
     skipTrimmed: Boolean(options.skipTrimmed),
   };
   const limit = check.integer(options.limit, 'limit', 1);
-  /** @type {Message} */
-  let request = { ...fixed, ...startOf(options), limit };
-  /** @type {bigint | undefined} */
-  let until;
-  const records = new Cursor(caller.plan(options), async function* (plan) {
-    for await (const response of follow(caller, log.Read, () => request, plan)) {
-      const next = toBigInt(response.nextOffset);
-      if (until === undefined) {
-        until = fixed.follow ? LAST_OFFSET : toBigInt(response.endOffset);
-        if (limit !== undefined && next + BigInt(limit) < until) until = next + BigInt(limit);
-      }
-      // "From the end" must not begin again at another node, which would skip records.
-      const history = response.history || request.history;
-      if (next < until) {
-        request = { ...fixed, fromOffset: toLong(next), limit: toLong(until - next), history };
-      }
-      yield recordsOf(response, until);
-      if (next >= until) return;
+  const first = { ...fixed, ...startOf(options), limit };
+  const places = new Places(fixed.follow, limit);
+  /** @type {string | undefined} */
+  let history;
+  // "From the end" must not begin again at another node, which would skip records.
+  const request = () => (places.begun ? { ...fixed, ...places.resumption(all), history } : first);
+  /** @param {import('./caller').Plan} plan */
+  async function* pages(plan) {
+    for await (const response of follow(caller, log.Read, request, plan)) {
+      history = response.history || history;
+      for (const each of response.places) places.advance(each.partition, each);
+      const partition = place.partition ?? response.partition;
+      yield response.places.length > 0
+        ? []
+        : recordsOf(response, partition, places.advance(partition, response));
+      if (places.finished) return;
     }
-  });
-  // Without `follow`, a read from the end is empty whenever it begins.
-  return options.fromEnd && fixed.follow ? Cursor.begin(records) : records;
+  }
+  return new Beginning(caller.plan(options), pages, Boolean(options.fromEnd));
 }
 
 module.exports = { log, readLog, recordsOf };

@@ -5,6 +5,7 @@ const check = require('./arguments');
 const { partitionOf } = require('./checksums');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
+const { guard } = require('./guard');
 const { log, readLog } = require('./log-reader');
 const { Member } = require('./member');
 const { Producer, recordOf } = require('./producer');
@@ -13,7 +14,6 @@ const { EMPTY, toBigInt, toNumber, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
-/** @import { PartitionCounts } from './collections' */
 /** @import { Message } from './wire' */
 
 /** @param {{partition?: number | undefined}} options */
@@ -78,17 +78,14 @@ function descriptionOf(pages) {
 class Logs {
   #caller;
   #collection;
-  #partitions;
 
   /**
    * @param {Caller} caller
    * @param {string} collection
-   * @param {PartitionCounts} partitions
    */
-  constructor(caller, collection, partitions) {
+  constructor(caller, collection) {
     this.#caller = caller;
     this.#collection = collection;
-    this.#partitions = partitions;
   }
 
   /** @type {api.Logs['append']} */
@@ -132,10 +129,10 @@ class Logs {
     const keys = records.map((record) => record.key).filter((key) => key.length > 0);
     // A condition on a changing partition would be useless.
     if (keys.length === 0 && (!spread || append.expectedOffset !== undefined)) return 0;
-    const count = await this.#partitions.get(this.#collection, plan);
+    const count = await this.#caller.partitions.get(this.#collection, plan);
     // A repeat under an idempotency key must choose the same partition.
     if (keys.length === 0 && append.idempotencyKey) keys.push(Buffer.from(append.idempotencyKey));
-    if (keys.length === 0) return this.#partitions.turns++ % count;
+    if (keys.length === 0) return this.#caller.partitions.turns++ % count;
     const [first, ...others] = keys.map((key) => partitionOf(key, count));
     if (others.every((other) => other === first)) return first;
     throw invalid('the keys belong to different partitions, but an append is atomic; divide it');
@@ -144,7 +141,6 @@ class Logs {
   /** @type {api.Logs['producer']} */
   producer(stream, options = {}) {
     const plan = this.#caller.plan(options, this.#caller.deliveryMs);
-    check.asPart(options);
     const fields = this.#request(stream, { durability: check.durability(options) });
     return new Producer(this.#caller, fields, plan);
   }
@@ -171,6 +167,7 @@ class Logs {
       beyondEnd: Boolean(options.beyondEnd),
     });
     const plan = { ...this.#caller.plan(options), write: true };
+    await this.#caller.partitions.checkNamed(request, plan);
     const { oldestOffset } = await this.#caller.call(log.Trim, request, plan);
     return { oldestOffset: toBigInt(oldestOffset) };
   }
@@ -210,6 +207,7 @@ class Logs {
 
   /** @type {api.Logs['setPosition']} */
   async setPosition(stream, options) {
+    this.#checkPlace(stream, options);
     const response = await this.#write(log.SetPosition, stream, positionFields(options), options);
     return {
       success: response.success,
@@ -244,6 +242,16 @@ class Logs {
   }
 
   /**
+   * The position of a delivery names its own collection and stream.
+   * @param {api.Bytes} stream
+   * @param {Partial<api.LogPosition>} position
+   */
+  #checkPlace(stream, { collection = this.#collection, stream: own = stream }) {
+    if (collection === this.#collection && Buffer.from(own).equals(Buffer.from(stream))) return;
+    throw invalid('the position belongs to another stream; leave its collection and stream out');
+  }
+
+  /**
    * @param {api.Bytes} stream
    * @param {Message} fields
    * @returns {Message}
@@ -258,9 +266,13 @@ class Logs {
    * @param {Message} fields
    * @param {api.CallOptions} options
    */
-  #write(method, stream, fields, options) {
-    return this.#caller.write(method, this.#request(stream, fields), this.#caller.plan(options));
+  async #write(method, stream, fields, options) {
+    const [request, plan] = [this.#request(stream, fields), this.#caller.plan(options)];
+    if (method !== log.Join) await this.#caller.partitions.checkNamed(request, plan);
+    return this.#caller.write(method, request, plan);
   }
 }
+
+guard(Logs, 'Logs');
 
 module.exports = { Logs, partitionIn, positionFields };

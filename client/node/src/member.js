@@ -4,6 +4,7 @@
 const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { NotFoundError, ignore } = require('./errors');
+const { guard } = require('./guard');
 const { log, recordsOf } = require('./log-reader');
 const { startTimer } = require('./scope');
 const { Tenure } = require('./tenure');
@@ -74,9 +75,16 @@ class Polls {
       for (const delivery of response.deliveries) {
         if (!this.#tenure.alive) break;
         this.#limitProcessing(delivery.progress.partition);
-        yield [this.#convert(delivery)];
+        const converted = this.#convert(delivery);
+        const held = { position: { ...converted.position }, given: false };
+        this.#caller.inHand.add(held);
+        try {
+          yield [converted];
+        } finally {
+          this.#caller.inHand.delete(held);
+        }
         this.#stopTimer();
-        this.#processed.push(delivery.progress);
+        if (!held.given) this.#processed.push(delivery.progress);
         if (performance.now() - polledAt >= POLL_AGAIN_MS) break;
       }
     }
@@ -130,7 +138,12 @@ class Polls {
       expectedOffset: toBigInt(expectedOffset),
       nextOffset: toBigInt(nextOffset),
     };
-    return { partition, records: recordsOf(delivery), position, failures: delivery.failures };
+    return {
+      partition,
+      records: recordsOf(delivery, partition),
+      position,
+      failures: delivery.failures,
+    };
   }
 }
 
@@ -152,7 +165,7 @@ class Member extends Cursor {
       limit: check.integer(options.limit, 'limit', 1, 2 ** 32 - 1) ?? DELIVERY_RECORDS,
     };
     const polls = new Polls(caller, fields, options);
-    super(plan, (scoped) => polls.pages(scoped));
+    super(plan, (scoped) => polls.pages(scoped), false);
     this.#polls = polls;
   }
 
@@ -162,5 +175,7 @@ class Member extends Cursor {
     await this.#polls.left;
   }
 }
+
+guard(Member, 'Cursor');
 
 module.exports = { Member };

@@ -8,6 +8,7 @@ const { inScope } = require('./caller');
 const { Cursor } = require('./cursor');
 const { Download } = require('./download');
 const { invalid } = require('./errors');
+const { guard } = require('./guard');
 const { consuming } = require('./spent');
 const { objects, putObject } = require('./upload');
 const { EMPTY, toBigInt, toNumber, toOptional, toTexts } = require('./wire');
@@ -88,10 +89,9 @@ class Objects {
   async #put(name, data, options = {}) {
     const source = new ByteSource(data);
     try {
-      check.asPart(options);
       const object = this.#request(name, { options: putOptionsOf(options) });
       const { success, version, size, crc32c } = await inScope(this.#caller.plan(options), (plan) =>
-        putObject(this.#caller, object, source, plan),
+        putObject(this.#caller, object, source, plan, Boolean(options.allowEmpty)),
       );
       return success
         ? { success: true, version: toBigInt(version), size: toNumber(size), crc32c }
@@ -148,7 +148,6 @@ class Objects {
 
   /** @type {api.Objects['delete']} */
   async delete(name, options = {}) {
-    check.asPart(options);
     const expectedVersion = check.id(options.expectedVersion, 'expectedVersion');
     const request = this.#request(name, { expectedVersion });
     const response = await this.#caller.write(objects.Delete, request, this.#caller.plan(options));
@@ -202,5 +201,7 @@ class Objects {
     return { collection: this.#collection, name: check.bytes(name, 'the name'), ...fields };
   }
 }
+
+guard(Objects, 'Objects');
 
 module.exports = { Objects };

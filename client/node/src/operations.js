@@ -10,7 +10,6 @@ const { service, toBigInt, toBuffer, toOptional } = require('./wire');
 /** @import { Message } from './wire' */
 
 const kv = service('kv', 'KvService');
-const EXPECTATIONS = ['expectedValue', 'expectedVersion', 'expectedAbsent'];
 
 /**
  * Returns the fields that gets and scans share.
@@ -44,7 +43,6 @@ function getRequest(key, options) {
  * @returns {Message}
  */
 function setRequest(key, value, options) {
-  check.without(options, EXPECTATIONS, 'use compareAndSet, or a comparison of a commit');
   return {
     collection: check.collection(options),
     key: check.key(key),
@@ -90,7 +88,6 @@ function casRequest(key, value, options) {
  * @returns {Message}
  */
 function keyRequest(key, options) {
-  check.without(options, EXPECTATIONS, 'use a comparison of a commit');
   return { collection: check.collection(options), key: check.key(key), requestId: undefined };
 }
 
@@ -154,24 +151,19 @@ const DELETE = {
 
 /**
  * Reads an operation of a batch or a commit. Their messages have the fields of the single calls.
- * @param {api.BatchOperation | api.CommitOperation | api.AddOperation} operation
+ * @param {api.BatchOperation | api.CommitOperation} operation
  * @returns {{kind: Kind<any>, request: Message}}
  */
 function parseOperation(operation) {
-  switch (operation?.type) {
+  switch (operation.type) {
     case 'get':
       return { kind: GET, request: keyRequest(operation.key, operation) };
     case 'set':
       return { kind: SET, request: setRequest(operation.key, operation.value, operation) };
     case 'compareAndSet':
-      check.without(operation, ['lease'], 'use compareAndSet by itself or in a pipeline');
       return { kind: CAS, request: casRequest(operation.key, operation.value, operation) };
     case 'delete':
       return { kind: DELETE, request: keyRequest(operation.key, operation) };
-    default:
-      throw invalid(
-        'the type of an operation must be get, set, compareAndSet, delete or, in a commit, add',
-      );
   }
 }
 

@@ -68,6 +68,19 @@ class PipelineOperation {
   repeatAt = 0;
   /** This stops listening to the operation's signal. */
   detach = ignore;
+  /** @type {AbortSignal | undefined} */
+  signal;
+  /** This names the collection and the key, for KeyOrder. */
+  place = '';
+  /**
+   * The operation is not sent before this one has ended [L-38].
+   * @type {PipelineOperation<any> | undefined}
+   */
+  ahead;
+  /** @type {PipelineOperation<any> | undefined} */
+  behind;
+  /** This get takes the answer to the one ahead. */
+  rides = false;
 
   /**
    * @param {number} id rises with each operation of the pipeline.

@@ -67,8 +67,16 @@ class PipelineSender {
   /** @param {Admitted} operation */
   add(operation) {
     this.open.add(operation);
-    this.#ready.add(operation);
     this.#wakeBy(operation.repeats.deadline);
+    if (!operation.ahead) this.release(operation);
+  }
+
+  /**
+   * Sends an open operation that no longer waits for another.
+   * @param {Admitted} operation
+   */
+  release(operation) {
+    this.#ready.add(operation);
     this.#sendSoon();
   }
 

@@ -2,8 +2,10 @@
 'use strict';
 
 const check = require('./arguments');
-const { RasputinError, closed } = require('./errors');
+const { RasputinError, closed, invalid } = require('./errors');
 const { warnAtExit } = require('./exit');
+const { REFUSE, guard } = require('./guard');
+const { KeyOrder, behindFailure } = require('./key-order');
 const {
   CAS,
   DELETE,
@@ -17,7 +19,8 @@ const {
 const { Outcome, PipelineOperation } = require('./pipeline-operation');
 const { PipelineSender } = require('./pipeline-sender');
 const { Repeats } = require('./repeats');
-const { checkSignal, onAbort } = require('./scope');
+const { onAbort } = require('./scope');
+const { UnreadErrors } = require('./unread-errors');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
@@ -28,37 +31,12 @@ const { checkSignal, onAbort } = require('./scope');
 const WINDOW_OPERATIONS = 4096;
 const WINDOW_BYTES = 16 << 20;
 
-/** The failures that nobody had asked for when they happened. A flush reports one of them. */
-class Unobserved {
-  /** @type {Outcome<unknown>[]} */
-  #outcomes = [];
-  #dropped = 0;
-
-  get isEmpty() {
-    return this.#outcomes.length === 0;
-  }
-
-  count() {
-    return this.#dropped + this.#outcomes.filter((outcome) => !outcome.observed).length;
-  }
-
-  /** @param {Outcome<unknown>} outcome */
-  add(outcome) {
-    const outcomes = this.#outcomes;
-    while (outcomes.at(-1)?.observed) outcomes.pop();
-    // A pipeline that is never flushed must not keep every error of a long outage.
-    if (outcomes.length === WINDOW_OPERATIONS) {
-      const dropped = outcomes.splice(1, WINDOW_OPERATIONS / 2);
-      this.#dropped += dropped.filter((each) => !each.observed).length;
-    }
-    if (!outcome.observed) outcomes.push(outcome);
-  }
-
-  /** Returns the first that still nobody has asked for, and forgets all. */
-  take() {
-    this.#dropped = 0;
-    return this.#outcomes.splice(0).find((outcome) => !outcome.observed);
-  }
+/**
+ * Returns a copy of a GetResponse, because a program may change the value that it has got.
+ * @param {Message} response
+ */
+function copyOf(response) {
+  return Object.assign(Object.create(response), { value: Buffer.from(response.value) });
 }
 
 /** @implements {api.Pipeline} */
@@ -77,9 +55,9 @@ class Pipeline {
   #flushes = new Set();
   /** @type {(() => void)[]} */
   #awaitingRoom = [];
-  #refused = new Unobserved();
-  #unknown = new Unobserved();
-  #journal;
+  #unread = new UnreadErrors();
+  #caller;
+  #order;
   #timeoutMs;
   #scope;
   #sender;
@@ -87,28 +65,27 @@ class Pipeline {
   /**
    * @param {Caller} caller
    * @param {Plan} plan
+   * @param {boolean} ordered
    */
-  constructor(caller, plan) {
-    this.#journal = caller.journal;
+  constructor(caller, plan, ordered) {
+    this.#caller = caller;
+    this.#order = ordered ? new KeyOrder() : undefined;
     this.#timeoutMs = plan.timeoutMs;
     this.#scope = plan.scope.child(plan.signal);
     this.#sender = new PipelineSender(caller, this.#scope, {
-      resolve: (operation, response) => {
-        operation.resolve(operation.kind.resultOf(response, operation.request.key));
-        this.#ended(operation);
-      },
+      resolve: (operation, response) => this.#resolve(operation, response),
       reject: (operation, error) => this.#reject(operation, error),
     });
     if (this.#scope.ended) return;
     this.#scope.onEnd(() => {
-      const isFlushing = this.#flushes.size > 0;
       const all = [...this.#sender.open, ...this.#queue.splice(0).slice(this.#queueHead)];
       this.#queueHead = 0;
+      // They all fail for the same reason.
+      this.#order = undefined;
       for (const operation of all) this.#cancel(operation, this.#scope.reason);
       this.#sender.stop();
-      // A flush that is under way reports the failures itself.
-      if (!plan.signal?.aborted && !isFlushing) this.#warnOfLoss();
-      warnAtExit(this.#warnOfLoss, false);
+      // The program knows of its own signal.
+      if (plan.signal?.aborted) warnAtExit(this.#warnOfLoss, false);
     });
   }
 
@@ -124,7 +101,7 @@ class Pipeline {
 
   /** @type {api.Pipeline['compareAndSet']} */
   compareAndSet(key, value, options) {
-    return this.#start(CAS, options ?? {}, () => casRequest(key, value, options ?? {}));
+    return this.#start(CAS, options, () => casRequest(key, value, options));
   }
 
   /** @type {api.Pipeline['delete']} */
@@ -149,10 +126,11 @@ class Pipeline {
     }
     // An `await` of an outcome asks for it only in a later microtask.
     await undefined;
-    // A refusal must not hide a write that may have taken effect [L-6].
-    const [unknown, refused] = [this.#unknown.take(), this.#refused.take()];
-    this.#guardExit();
-    await (unknown ?? refused);
+    try {
+      this.#unread.report();
+    } finally {
+      this.#noteWork();
+    }
   }
 
   async close() {
@@ -168,50 +146,73 @@ class Pipeline {
     return this.close();
   }
 
+  /**
+   * A call that is refused at once counts like any other failure.
+   * @param {unknown} error
+   * @returns {Promise<never>}
+   */
+  [REFUSE](error) {
+    /** @type {Outcome<never>} */
+    const outcome = new Outcome((_resolve, reject) => reject(error));
+    this.#watch(outcome, error, false);
+    return outcome;
+  }
+
+  #closeWithClient = () => this.close();
+
   #warnOfLoss = () => {
-    const count = this.#unfinished + this.#unknown.count() + this.#refused.count();
-    if (count === 0) return;
-    this.#journal.log(
+    const { error, count } = this.#unread.peek();
+    if (this.#unfinished + count === 0) return;
+    const code = error instanceof RasputinError ? `${error.reason ?? error.code}, ` : '';
+    const first = count > 0 ? `; the first error is ${code}${error}` : '';
+    this.#caller.journal.log(
       'warn',
-      `a Rasputin pipeline ends with ${count} unconfirmed operations; ` +
-        'await its close before the client or the program ends',
+      `a Rasputin pipeline ends with ${this.#unfinished + count} unconfirmed operations; ` +
+        `await its close before the program ends${first}`,
     );
   };
 
-  #guardExit() {
-    const due = this.#unfinished > 0 || !this.#unknown.isEmpty || !this.#refused.isEmpty;
+  /** Tells the client and the process whether their end concerns this pipeline. */
+  #noteWork() {
+    const due = this.#unfinished > 0 || !this.#unread.isEmpty;
     warnAtExit(this.#warnOfLoss, due);
+    if (due) this.#caller.closers.add(this.#closeWithClient);
+    else this.#caller.closers.delete(this.#closeWithClient);
   }
 
   #checkOpen() {
     this.#scope.check();
+    if (this.#caller.closing) throw closed('client');
     if (this.#closing) throw closed('pipeline');
   }
 
   /**
    * @template T
    * @param {Kind<T>} kind
-   * @param {api.CallOptions} options
+   * @param {api.CallOptions & api.Idempotent} options
    * @param {() => Message} requestOf
    * @returns {Promise<T>}
    */
   #start(kind, options, requestOf) {
     try {
       this.#checkOpen();
-      check.options(options);
-      check.asPart(options);
+      if (options.idempotencyKey !== undefined) {
+        throw invalid('a pipeline does not take idempotencyKey; use a single call');
+      }
       const request = requestOf();
       const timeoutMs = check.positiveDuration(options.timeoutMs, 'timeoutMs') ?? this.#timeoutMs;
-      const signal = checkSignal(options.signal);
+      const { signal } = options;
       if (signal?.aborted) throw signal.reason;
       const operation = new PipelineOperation(++this.#lastId, kind, request, timeoutMs);
+      this.#order?.enter(operation);
+      operation.signal = signal;
       if (signal) operation.detach = onAbort(signal, () => this.#cancel(operation, signal.reason));
-      if (++this.#unfinished === 1) this.#guardExit();
+      if (++this.#unfinished === 1) this.#noteWork();
       if (this.#hasRoom()) this.#admit(operation);
       else this.#queue.push(operation);
       return operation.outcome;
     } catch (error) {
-      return this.#watch(new Outcome((_resolve, reject) => reject(error)), false);
+      return this[REFUSE](error);
     }
   }
 
@@ -233,45 +234,82 @@ class Pipeline {
    */
   #cancel(operation, reason) {
     const { repeats, stream } = operation;
-    this.#reject(operation, repeats ? repeats.errorAfterEnd(reason, stream !== undefined) : reason);
+    const error = repeats ? repeats.errorAfterEnd(reason, stream !== undefined) : reason;
+    this.#reject(operation, error);
   }
 
   /**
+   * @param {PipelineOperation<any>} operation
+   * @param {Message} response
+   */
+  #resolve(operation, response) {
+    operation.resolve(operation.kind.resultOf(response, operation.request.key));
+    if (operation.behind?.rides && this.#order) {
+      for (const rider of this.#order.followers(operation, true)) {
+        rider.resolve(GET.resultOf(copyOf(response), rider.request.key));
+        this.#ended(rider);
+      }
+    }
+    this.#ended(operation);
+  }
+
+  /**
+   * Fails an operation, and those that depend on it [L-38].
    * @param {PipelineOperation<any>} operation
    * @param {unknown} error
    */
   #reject(operation, error) {
     if (operation.ended) return;
-    // Any other error is the reason of a signal.
-    const unknown = error instanceof RasputinError ? error.outcomeUnknown : operation.write;
-    this.#watch(operation.outcome, unknown);
-    operation.reject(error);
+    const { write, repeats, stream } = operation;
+    const unknown = write && (repeats?.unknown === true || stream !== undefined);
+    this.#fail(operation, error, unknown);
+    if (unknown) this.#order?.bar(operation, error);
+    // The gets that share a request have their own timeouts and signals, but share a refusal.
+    if (write || repeats?.last?.verdict.repeat === 'no') {
+      const followers = this.#order?.followers(operation, !write) ?? [];
+      const shared = write && followers.length > 0 ? behindFailure(error) : error;
+      for (const each of followers) {
+        this.#fail(each, each.signal?.aborted ? each.signal.reason : shared, false);
+        this.#ended(each);
+      }
+    }
     this.#ended(operation);
   }
 
   /**
-   * Keeps a failing outcome for the next flush, unless somebody asks for it before.
-   * @template T
-   * @param {Outcome<T>} outcome
+   * @param {PipelineOperation<any>} operation
+   * @param {unknown} error
    * @param {boolean} unknown
    */
-  #watch(outcome, unknown) {
+  #fail(operation, error, unknown) {
+    this.#watch(operation.outcome, error, unknown);
+    operation.reject(error);
+  }
+
+  /**
+   * Keeps a failure for the next flush, unless somebody asks for it before.
+   * @param {Outcome<any>} outcome
+   * @param {unknown} error
+   * @param {boolean} unknown
+   */
+  #watch(outcome, error, unknown) {
     outcome.silence();
-    (unknown ? this.#unknown : this.#refused).add(outcome);
-    this.#guardExit();
-    return outcome;
+    this.#unread.add({ outcome, error }, unknown);
+    this.#noteWork();
   }
 
   /** @param {PipelineOperation<any>} operation */
   #ended(operation) {
     operation.ended = true;
     operation.detach();
-    if (--this.#unfinished === 0) this.#guardExit();
+    if (--this.#unfinished === 0) this.#noteWork();
     for (const flush of this.#flushes) {
       if (operation.id > flush.lastId || --flush.left > 0) continue;
       this.#flushes.delete(flush);
       flush.resolve();
     }
+    const next = this.#order?.leave(operation);
+    if (next?.repeats) this.#sender.release(/** @type {Admitted} */ (next));
     if (operation.repeats === undefined) return;
     this.#windowBytes -= operation.bytes;
     this.#sender.remove(/** @type {Admitted} */ (operation));
@@ -292,5 +330,7 @@ class Pipeline {
     }
   }
 }
+
+guard(Pipeline, 'Pipeline');
 
 module.exports = { Pipeline };

@@ -4,6 +4,7 @@
 const check = require('./arguments');
 const { closed, invalid } = require('./errors');
 const { warnAtExit } = require('./exit');
+const { guard } = require('./guard');
 const { log } = require('./log-reader');
 const { EMPTY, root } = require('./wire');
 
@@ -21,14 +22,15 @@ const RECORD = root.lookupType('rasputin.log.v1.Record');
 
 /** @param {api.NewRecord} record */
 function recordOf(record) {
-  if (record?.key === undefined && record?.value === undefined && !record?.headers) {
+  if (record.key === undefined && record.value === undefined && !record.headers) {
     throw invalid('a record must be an object with a key, a value or headers');
   }
   return {
     key: check.bytes(record.key ?? EMPTY, 'the key of a record'),
     value: check.bytes(record.value ?? EMPTY, 'the value of a record'),
     headers: check.list(record.headers ?? [], 'headers').map((pair) => {
-      const [name, value] = check.list(pair, 'a header');
+      const [name, value, ...further] = check.list(pair, 'a header');
+      if (further.length > 0) throw invalid('a header must be a pair of a name and a value');
       return {
         name: check.bytes(name, 'the name of a header'),
         value: check.bytes(value, 'the value of a header'),
@@ -84,7 +86,7 @@ class Producer {
   async send(given) {
     this.#check();
     if (this.#closed) throw closed('producer');
-    this.#plan.scope.check();
+    if (this.#caller.closing) throw closed('client');
     const record = recordOf(given);
     const { key, value, headers } = record;
     const headerBytes = headers.length > 0 ? RECORD.encode({ headers }).finish().length : 0;
@@ -113,8 +115,16 @@ class Producer {
   }
 
   #check() {
-    if (this.#failure) throw this.#failure.error;
+    if (!this.#failure) return;
+    this.#caller.closers.delete(this.#closeWithClient);
+    throw this.#failure.error;
   }
+
+  #closeWithClient = async () => {
+    while (this.#call) await this.#call;
+    // Another call may have reported the failure meanwhile.
+    if (this.#caller.closers.has(this.#closeWithClient)) this.#check();
+  };
 
   #warnOfExit = () => {
     this.#caller.journal.log(
@@ -125,7 +135,7 @@ class Producer {
   };
 
   async #produce() {
-    this.#caller.producing.add(this);
+    this.#caller.closers.add(this.#closeWithClient);
     warnAtExit(this.#warnOfExit, true);
     const records = [];
     let total = 0;
@@ -149,10 +159,12 @@ class Producer {
         `a Rasputin producer has given up; unconfirmed has its ${left} records: ${error}`,
       );
     }
-    this.#caller.producing.delete(this);
+    if (!this.#failure) this.#caller.closers.delete(this.#closeWithClient);
     warnAtExit(this.#warnOfExit, false);
     this.#call = this.#queue.length > 0 && !this.#failure ? this.#produce() : undefined;
   }
 }
+
+guard(Producer, 'Producer');
 
 module.exports = { Producer, recordOf };

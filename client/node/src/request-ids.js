@@ -2,14 +2,32 @@
 'use strict';
 
 const { randomBytes } = require('node:crypto');
+const { closeSync, openSync, readSync } = require('node:fs');
 const { toLong } = require('./wire');
 
 // The cluster remembers so many requests of each client id.
 const WINDOW = 1024;
 
+/**
+ * Asks the kernel, because clones of a memory snapshot share the state of `randomBytes`. That
+ * serves only where the device is missing or forbidden, as on Windows.
+ */
+function drawId() {
+  const bytes = Buffer.alloc(8);
+  let file;
+  try {
+    file = openSync('/dev/urandom', 'r');
+    readSync(file, bytes);
+  } catch {
+    randomBytes(8).copy(bytes);
+  }
+  if (file !== undefined) closeSync(file);
+  return bytes.readBigUInt64BE() || 1n;
+}
+
 /** The numbers of one client id. */
 class Session {
-  clientId = toLong(randomBytes(8).readBigUInt64BE() || 1n);
+  clientId = toLong(drawId());
   next = 1;
   /** This is the lowest number of a write that has not ended. */
   lowest = 1;
@@ -66,11 +84,15 @@ class RequestId {
 }
 
 class RequestIds {
-  #sessions = [new Session()];
+  /**
+   * The first is drawn at the first write.
+   * @type {Session[]}
+   */
+  #sessions = [];
 
-  /** Says whether a write of so many numbers can do without a new client id. */
+  /** Says whether a write of so many numbers can do without a further client id. */
   hasRoom(count = 1) {
-    return this.#sessions.some((session) => session.hasRoom(count));
+    return this.#sessions.length === 0 || this.#sessions.some((session) => session.hasRoom(count));
   }
 
   begin(count = 1) {

@@ -33,12 +33,12 @@ class ResponseStream {
     this.#call = route.link.serverStream(method, request, route.credentials, ms);
     this.#call.on('readable', () => this.#wake());
     this.#call.on('status', (status) => {
+      route.link.lasting -= lasting;
       this.#status = status;
       this.#wake();
     });
     route.link.lasting += lasting;
     this.#scope.onEnd(() => {
-      route.link.lasting -= lasting;
       this.#call.cancel();
       this.#wake();
     });

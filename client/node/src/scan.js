@@ -1,25 +1,23 @@
-// Scans: each page is a call of its own, and the next is fetched while the user reads [L-8].
+// Scans: each is one stream, and goes on at the same version if that breaks [L-8].
 'use strict';
 
 const check = require('./arguments');
 const { Batch } = require('./batch');
-const { inScope } = require('./caller');
+const { encode, inScope } = require('./caller');
 const { Cursor } = require('./cursor');
-const { ignore, invalid } = require('./errors');
+const { UPGRADE_ADVICE, ignore, invalid, unmet } = require('./errors');
+const { Failure } = require('./failure');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { entryOf, kv, readFields } = require('./operations');
-const { holdSnapshot } = require('./snapshots');
-const { collect } = require('./streams');
-const { EMPTY, toBuffer, toLong } = require('./wire');
+const { ResponseStream } = require('./response-stream');
+const { EMPTY, toBuffer, toLong, toOptional } = require('./wire');
 
 /** @import * as api from '../types' */
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
 const PAGE_ROWS_MAX = 1000;
-const PAGE_BYTES_MAX = 4 << 20;
-const HOLD_MS = 600_000;
-const PROLONG_AFTER_MS = 60_000;
+const LAST_WAIT_MS = 100;
 
 /**
  * Says whether the resume key of a response leaves less to read than the request asks for.
@@ -31,105 +29,130 @@ function advances(response, { start, end, reverse }) {
   return reverse ? key.length > 0 && isBelow(key, end) : start.compare(key) < 0;
 }
 
-/**
- * A response without rows has some weight if it takes the scan further.
- * @param {Message} response
- * @param {Message} request
- */
-function weightOf(response, request) {
-  let bytes = advances(response, request) ? 1 : 0;
-  for (const row of response.rows) bytes += row.key.length + row.value.length;
-  return bytes;
-}
-
 /** The position of one scan. */
 class Pager {
   /** One response has covered all that an ascending scan has read. */
   ofOneInstant = false;
   #answered = false;
-  #heldAt = -Infinity;
   #finished;
+  #ofOneMoment;
   #caller;
-  #span;
   #request;
   #left;
-  #pageSize;
-  #snapshot;
 
   /**
    * @param {Caller} caller
    * @param {api.ScanOptions} options
    */
   constructor(caller, options) {
+    const { at, eachPage, snapshot, stalenessMs } = options;
+    if ([at, eachPage, snapshot, stalenessMs].filter(Boolean).length > 1) {
+      throw invalid('give at most one of at, stalenessMs, snapshot and eachPage');
+    }
+    const pageSize = check.integer(options.pageSize, 'pageSize', 1);
     this.#caller = caller;
-    this.#span = spanOf(options);
-    this.#request = Object.assign(readFields(options), this.#span, {
-      reverse: options.reverse ? true : undefined,
-      keysOnly: options.keysOnly ? true : undefined,
+    /** @type {Message} */
+    this.#request = Object.assign(readFields(options), spanOf(options), {
+      reverse: options.reverse || undefined,
+      keysOnly: options.keysOnly || undefined,
+      snapshot: snapshot || undefined,
+      eachPage: eachPage || undefined,
+      pageRowsMax: pageSize && Math.min(pageSize, PAGE_ROWS_MAX),
     });
+    // A snapshot includes all earlier writes anyway.
+    if (snapshot) this.#request.consistency = undefined;
     this.#left = check.integer(options.limit, 'limit', 1) ?? Infinity;
-    this.#pageSize = Math.min(
-      check.integer(options.pageSize, 'pageSize', 1) ?? Infinity,
-      PAGE_ROWS_MAX,
-    );
-    this.#snapshot = Boolean(options.snapshot);
-    this.#finished = !isBelow(this.#span.start, this.#span.end);
-    this.version = options.at === undefined ? undefined : BigInt(options.at);
-    if (this.#snapshot && (options.at || options.stalenessMs || options.atLeastVersion)) {
-      throw invalid('snapshot excludes at, stalenessMs and atLeastVersion');
-    }
-    // A snapshot includes all earlier writes anyway, and `at` excludes a read index.
-    if (this.#snapshot) this.#request.consistency = undefined;
+    this.#finished = !isBelow(this.#request.start, this.#request.end);
+    this.#ofOneMoment = !eachPage && !stalenessMs;
+    this.version = at === undefined ? undefined : BigInt(at);
   }
 
-  /** @param {Plan} plan */
+  /** @param {Plan} plan has no signal of its own. */
   async *pages(plan) {
-    for (let next = this.#finished ? undefined : this.#fetch(plan); next; ) {
-      const page = await next;
-      next = this.#finished ? undefined : this.#fetch(plan);
-      next?.catch(ignore);
-      yield page;
+    const silenceMs = Math.min(plan.attemptMs, plan.timeoutMs);
+    for (let { timeoutMs } = plan; !this.#finished; ) {
+      const { stream, first } = await this.#open({ ...plan, timeoutMs });
+      let askedAt = 0;
+      try {
+        yield first;
+        while (!this.#finished) {
+          askedAt = performance.now();
+          yield this.#take(await stream.read(silenceMs)) ?? [];
+        }
+        // The end of the call is on its way, and a cancellation would count as a failure there.
+        await stream.read(Math.min(silenceMs, LAST_WAIT_MS)).catch(ignore);
+      } catch (failure) {
+        if (!(failure instanceof Failure)) throw failure;
+        this.#caller.cluster.note(stream.route, failure);
+        timeoutMs = askedAt + plan.timeoutMs - performance.now();
+        if (timeoutMs <= 0 || failure.verdict.repeat === 'no') throw failure.toError(false);
+        this.#caller.journal.log('debug', `resuming a scan that broke: ${failure.message}`);
+      } finally {
+        stream.close();
+      }
     }
   }
 
-  /** @param {Plan} plan */
-  async #fetch(plan) {
+  /**
+   * Finds a node that takes the scan further. One that always breaks before that uses up the time.
+   * @param {Plan} plan
+   */
+  #open(plan) {
+    return this.#caller.run({ ...plan, lasting: true, queues: true }, async (route, ms, scope) => {
+      const limit = this.#left === Infinity ? undefined : this.#left;
+      const bytes = encode(kv.Scan, { ...this.#request, limit });
+      const stream = new ResponseStream(route, kv.Scan, bytes, Infinity, scope);
+      try {
+        for (;;) {
+          const first = this.#take(await stream.read(ms));
+          if (first) return { stream, first };
+        }
+      } catch (error) {
+        stream.close();
+        throw error;
+      }
+    });
+  }
+
+  /**
+   * Moves behind a response, and returns its entries unless the scan has come no further.
+   * @param {Message | undefined} response is missing at the end of the stream.
+   */
+  #take(response) {
+    if (!response) {
+      this.#finished = true;
+      return [];
+    }
     const request = this.#request;
-    if (this.#snapshot && performance.now() - this.#heldAt >= PROLONG_AFTER_MS) {
-      this.#heldAt = performance.now();
-      this.version = await holdSnapshot(this.#caller, this.#span, this.version, HOLD_MS, plan);
-      request.at = toLong(this.version);
-    }
-    const limit = Math.min(this.#left, this.#pageSize);
-    const { responses, complete } = await collect(
-      this.#caller,
-      kv.Scan,
-      { ...request, limit },
-      plan,
-      (response) => weightOf(response, request),
-      PAGE_BYTES_MAX,
-    );
+    if (this.#ofOneMoment) this.#keepVersion(toOptional(response.readVersion));
+    // A node sends no response for an empty range, so even the only one may cover just a part.
+    const start = toBuffer(response.covered?.start ?? EMPTY);
+    this.ofOneInstant = !this.#answered && start.equals(request.start);
+    this.#answered = true;
     /** @type {api.PartialEntry[]} */
-    const page = [];
-    for (const response of responses) {
-      // A node sends no response for an empty range, so even the only one may cover just a part.
-      const start = toBuffer(response.covered?.start ?? EMPTY);
-      this.ofOneInstant = !this.#answered && start.equals(request.start);
-      this.#answered = true;
-      for (const row of response.rows) page.push(entryOf(row, row.key));
-    }
+    const page = response.rows.map((/** @type {Message} */ row) => entryOf(row, row.key));
     if (request.keysOnly) for (const entry of page) entry.value = undefined;
     this.#left -= page.length;
-    this.#finished = this.#left <= 0 || (complete && page.length < limit);
-    if (!this.#finished) {
-      const last = responses[responses.length - 1];
-      const bound = request.reverse ? 'end' : 'start';
-      const key = page.at(-1)?.key;
-      if (key) request[bound] = request.reverse ? Buffer.from(key) : keyAfter(key);
-      if (last.rows.length === 0 && advances(last, request)) request[bound] = last.resumeKey;
-      this.#finished = request[bound].length === 0 || !isBelow(request.start, request.end);
-    }
+    this.#finished = this.#left <= 0 || !response.more;
+    if (this.#finished) return page;
+    const bound = request.reverse ? 'end' : 'start';
+    const key = page.at(-1)?.key;
+    if (key) request[bound] = request.reverse ? Buffer.from(key) : keyAfter(key);
+    else if (advances(response, request)) request[bound] = response.resumeKey;
+    else return undefined;
+    this.#finished = request[bound].length === 0 || !isBelow(request.start, request.end);
     return page;
+  }
+
+  /** @param {bigint | undefined} version is that of a response. */
+  #keepVersion(version) {
+    if (version === undefined || version === this.version) return;
+    if (this.version !== undefined) {
+      throw unmet(`${UPGRADE_ADVICE}: the node shows the pages of a scan at different moments`);
+    }
+    this.version = version;
+    const replaced = { snapshot: undefined, atLeastVersion: undefined, consistency: undefined };
+    Object.assign(this.#request, replaced, { at: toLong(version) });
   }
 }
 
@@ -176,13 +199,13 @@ function countKeys(caller, options) {
  */
 function deleteInterval(caller, options) {
   const span = spanOf(options);
-  check.without(options, ['limit', 'at'], 'scan the keys, and delete them in a batch');
   if (span.start.length + span.end.length === 0) {
     throw invalid('give a prefix, a start or an end; to delete all keys, drop their collection');
   }
   return inScope(caller.plan(options), async (plan) => {
     let count = 0;
-    for await (const page of new Pager(caller, { ...span, keysOnly: true }).pages(plan)) {
+    const pager = new Pager(caller, { ...span, keysOnly: true, eachPage: true });
+    for await (const page of pager.pages(plan)) {
       const batch = new Batch(page.map(({ key }) => ({ type: 'delete', key })));
       const errors = [];
       for (const outcome of await batch.run(caller, options)) {

@@ -2,8 +2,6 @@
 // its scope. They cost far less than an AbortController for each call.
 'use strict';
 
-const { invalid } = require('./errors');
-
 // Node would fire a longer timer at once.
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
@@ -56,14 +54,6 @@ function onAbort(signal, action) {
   };
 }
 
-/** @param {AbortSignal | undefined} signal */
-function checkSignal(signal) {
-  if (signal !== undefined && typeof signal?.addEventListener !== 'function') {
-    throw invalid('signal must be an AbortSignal');
-  }
-  return signal;
-}
-
 class Scope {
   ended = false;
   /**
@@ -80,7 +70,7 @@ class Scope {
    */
   child(signal) {
     const child = new Scope();
-    if (checkSignal(signal)?.aborted) child.end(signal?.reason);
+    if (signal?.aborted) child.end(signal.reason);
     if (this.ended) child.end(this.reason);
     if (child.ended) return child;
     child.onEnd(this.onEnd(() => child.end(this.reason)));
@@ -145,4 +135,4 @@ class Scope {
   }
 }
 
-module.exports = { Scope, checkSignal, onAbort, startTimer };
+module.exports = { Scope, onAbort, startTimer };

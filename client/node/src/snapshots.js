@@ -18,8 +18,9 @@ const txn = service('txn', 'TxnService');
  * @param {Plan} plan
  */
 async function holdSnapshot(caller, intervals, version, holdMs, plan) {
+  const all = Symbol.iterator in intervals ? check.list(intervals, 'intervals') : [intervals];
   const request = {
-    intervals: [intervals].flat().map(spanOf),
+    intervals: all.map(spanOf),
     at: check.id(version, 'the version'),
     holdMs: check.positiveDuration(holdMs, 'holdMs'),
   };

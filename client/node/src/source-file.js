@@ -6,6 +6,8 @@ const { crc32c } = require('./checksums');
 const { ignore, unmet } = require('./errors');
 
 class SourceFile {
+  /** The file had the size 0 when it was opened. */
+  isEmpty = false;
   /** @type {fs.BigIntStats | undefined} */
   #first;
   /** @type {fs.BigIntStats | undefined} */
@@ -30,6 +32,7 @@ class SourceFile {
     this.#isFresh = stream.path !== undefined && stream.bytesRead === 0 && !stream.readableEncoding;
     const begin = () => {
       const state = this.#state();
+      this.isEmpty = state?.size === 0n;
       // The files of /proc have content but no size.
       if (!state || state.size <= (stream.start ?? 0)) return;
       this.#first = state;

@@ -1,5 +1,5 @@
 // The two ways in which calls use streams of answers: for one step of a longer read, and for a
-// read that lasts and resumes at other nodes [L-8], [L-11].
+// read that lasts and resumes at other nodes [L-11].
 'use strict';
 
 const { encode } = require('./caller');
@@ -14,8 +14,8 @@ const { toBigInt } = require('./wire');
 const RESUME_PAUSE_MAX_MS = 100;
 
 /**
- * Collects the answers of one call until it ends or they weigh `weightMax`. If the stream breaks
- * after answers with some weight, those count, because the next step goes on behind them.
+ * Collects the answers of one call until it ends. If the stream breaks after answers with some
+ * weight, those count, because the next step goes on behind them.
  * @param {Caller} caller
  * @param {Method} method
  * @param {Message} request
@@ -23,14 +23,14 @@ const RESUME_PAUSE_MAX_MS = 100;
  * @param {(response: Message) => number} weigh
  * @returns {Promise<{responses: Message[], complete: boolean}>}
  */
-function collect(caller, method, request, plan, weigh, weightMax = Infinity) {
+function collect(caller, method, request, plan, weigh) {
   const bytes = encode(method, request);
   return caller.run(plan, async (route, ms, scope) => {
     const stream = new ResponseStream(route, method, bytes, ms, scope);
     const responses = [];
     let weight = 0;
     try {
-      while (weight < weightMax) {
+      for (;;) {
         const response = await stream.read();
         if (response === undefined) return { responses, complete: true };
         responses.push(response);

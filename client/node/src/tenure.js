@@ -12,6 +12,7 @@ const { Leases, grant } = require('./leases');
 
 const PAUSE_MS = 200;
 const OUTAGE_CODES = ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CANCELLED', 'UNKNOWN', 'INTERNAL'];
+const REFUSALS = ['NOT_FOUND', 'PERMISSION_DENIED', 'UNAUTHENTICATED', 'INVALID_ARGUMENT'];
 const OUTAGE_REASONS = ['OVERLOADED', 'CONFLICT'];
 
 /**
@@ -22,6 +23,17 @@ const OUTAGE_REASONS = ['OVERLOADED', 'CONFLICT'];
 function isOutage(error) {
   if (!(error instanceof RasputinError)) return false;
   return OUTAGE_CODES.includes(error.code) || OUTAGE_REASONS.includes(error.reason ?? '');
+}
+
+/**
+ * Says whether the cluster refuses a call for good, as it does without the right or the collection.
+ * @param {unknown} error
+ */
+function isRefusal(error) {
+  return (
+    error instanceof RasputinError &&
+    (REFUSALS.includes(error.code) || error.reason === 'FAILED_PRECONDITION')
+  );
 }
 
 /** Holds one lease after another. Its owner must revoke the last one. */
@@ -131,4 +143,4 @@ class Tenure {
   }
 }
 
-module.exports = { PAUSE_MS, Tenure };
+module.exports = { PAUSE_MS, Tenure, isRefusal };

@@ -4,6 +4,7 @@
 const check = require('./arguments');
 const { Cursor } = require('./cursor');
 const { invalid } = require('./errors');
+const { guard } = require('./guard');
 const { consuming, noting, spend } = require('./spent');
 const { collect } = require('./streams');
 const { namesOf, service, toBigInt, toNumber, toTexts } = require('./wire');
@@ -128,7 +129,6 @@ class Timeseries {
 
   /** @type {api.Timeseries['record']} */
   async #record(cells, options = {}) {
-    check.asPart(options);
     const request = {
       collection: this.#collection,
       cells: check.list(cells, 'the cells').map(cellRequest),
@@ -206,14 +206,6 @@ class Timeseries {
       conditions: conditionsOf(conditions),
       dryRun: Boolean(options.dryRun),
     };
-    // Either would be ignored, and so delete what was to be kept.
-    const misplaced = /** @type {{dry_run?: unknown, conditions?: unknown[]}} */ (options);
-    if (misplaced.dry_run && !options.dryRun) {
-      throw invalid('this call does not take dry_run; write dryRun');
-    }
-    if (misplaced.conditions?.length && request.conditions.length === 0) {
-      throw invalid('this call does not take conditions there; give them as the second argument');
-    }
     const deleted = { series: 0, cells: 0 };
     do {
       const portion = await this.#caller.call(timeseries.DeleteSeries, request, plan);
@@ -268,5 +260,7 @@ class Timeseries {
     };
   }
 }
+
+guard(Timeseries, 'Timeseries');
 
 module.exports = { Timeseries };

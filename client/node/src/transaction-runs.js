@@ -196,15 +196,18 @@ class Runs {
  * @returns {Promise<T>}
  */
 function runTransaction(caller, body, options) {
-  if (typeof body !== 'function') throw invalid('a transaction needs a function');
   if (types.isGeneratorFunction(body)) {
     throw invalid('a generator would not run in a transaction; pass an async function');
   }
+  if (options.readOnly && options.idempotencyKey !== undefined) {
+    throw invalid('a read-only transaction writes nothing; leave idempotencyKey out');
+  }
+  if (!options.readOnly && options.collections?.length) {
+    throw invalid('collections belongs to the option readOnly; add that, or leave it out');
+  }
   return inScope(caller.plan(options), (plan) => {
     const runs = new Runs(caller, plan, body, options);
-    if (!options.readOnly) return runs.untilCommitted();
-    check.without(options, ['idempotencyKey'], 'a read-only transaction writes nothing');
-    return runs.readOnly(options.collections ?? []);
+    return options.readOnly ? runs.readOnly(options.collections ?? []) : runs.untilCommitted();
   });
 }
 

@@ -5,8 +5,9 @@
 const { setImmediate: nextIteration } = require('node:timers/promises');
 const { addRequest, joinAdd, valueAfter } = require('./adds');
 const check = require('./arguments');
-const { appendsOf, comparisonOf, operationOf, positionOf } = require('./commit');
+const { appendsOf, comparisonOf, noteGiven, operationOf, positionOf } = require('./commit');
 const { ignore, invalid, unmet } = require('./errors');
+const { guard } = require('./guard');
 const { isBelow, keyAfter, spanOf } = require('./intervals');
 const { DELETE, SET, keyRequest, setRequest } = require('./operations');
 const { Pager } = require('./scan');
@@ -175,7 +176,6 @@ class Transaction {
   /** @type {api.Transaction['get']} */
   async #get(key, options = {}) {
     const request = this.#inCollection(keyRequest(key, options));
-    check.without(options, ['at'], 'read an older version outside of the transaction');
     const { reads, snapshot, writes } = this.#footprint;
     if (snapshot) return this.#footprint.track(snapshot.get(request));
     const place = placeOf(request);
@@ -202,8 +202,6 @@ class Transaction {
   async #scan(options = {}) {
     const span = this.#inCollection(spanOf(options));
     const limit = check.integer(options.limit, 'limit', 1);
-    check.without(options, ['reverse'], 'a transaction scans in ascending order');
-    check.without(options, ['at'], 'read an older version outside of the transaction');
     if (!isBelow(span.start, span.end)) return [];
     const { snapshot } = this.#footprint;
     return this.#footprint.track(snapshot?.scan(span, limit) ?? this.#scanPresent(span, limit));
@@ -216,7 +214,11 @@ class Transaction {
   async #scanPresent(span, limit) {
     const own = this.#footprint.writesIn(span);
     const deletions = own.filter((write) => write.delete).length;
-    const pager = new Pager(this.#caller, { ...span, limit: limit && limit + deletions });
+    const pager = new Pager(this.#caller, {
+      ...span,
+      limit: limit && limit + deletions,
+      eachPage: true,
+    });
     const stored = await this.#drain(pager);
     const rows = overlay(stored, own).slice(0, limit);
     // What lies behind the last row of a full result has no effect on it, and may change.
@@ -263,7 +265,7 @@ class Transaction {
 
   /** @type {api.Transaction['set']} */
   set(key, value, options = {}) {
-    const set = this.#change(setRequest(key, value, options), options);
+    const set = this.#change(setRequest(key, value, options));
     const { writes } = this.#footprint;
     const request = joinSet(writes.get(placeOf(set)), set);
     writes.set(placeOf(set), operationOf({ kind: SET, request }));
@@ -271,20 +273,19 @@ class Transaction {
 
   /** @type {api.Transaction['delete']} */
   delete(key, options = {}) {
-    const request = this.#change(keyRequest(key, options), options);
+    const request = this.#change(keyRequest(key, options));
     this.#footprint.writes.set(placeOf(request), operationOf({ kind: DELETE, request }));
   }
 
   /** @type {api.FullTransaction['add']} */
   add(key, amount, options = {}) {
-    const request = this.#change(addRequest(key, amount, options), options);
+    const request = this.#change(addRequest(key, amount, options));
     const { writes } = this.#footprint;
     writes.set(placeOf(request), joinAdd(writes.get(placeOf(request)), request));
   }
 
   /** @type {api.FullTransaction['append']} */
   append(collection, stream, records, options = {}) {
-    check.options(options);
     const given = { ...options, collection, stream, records };
     for (const append of noting(this.#footprint.sources, () => appendsOf(given))) {
       this.#footprint.appends.push(this.#change(append));
@@ -298,6 +299,7 @@ class Transaction {
 
   /** @type {api.Transaction['setPosition']} */
   setPosition(position) {
+    noteGiven(this.#caller, [position]);
     this.#footprint.positions.push(this.#change(positionOf(position)));
   }
 
@@ -306,8 +308,7 @@ class Transaction {
    * @template {Message} T
    * @param {T} request
    */
-  #change(request, options = {}) {
-    check.asPart(options);
+  #change(request) {
     if (!this.#footprint.snapshot) return this.#inCollection(request);
     throw unmet(
       'a read-only transaction takes no writes, appends, positions or conditions; run it without ' +
@@ -330,5 +331,7 @@ class Transaction {
     return { ...request, collection: (request.collection ?? this.#collection) || 'default' };
   }
 }
+
+guard(Transaction, 'FullTransaction');
 
 module.exports = { Footprint, Transaction };

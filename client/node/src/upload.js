@@ -3,7 +3,7 @@
 
 const { inScope } = require('./caller');
 const { crc32c, joinCrc32c } = require('./checksums');
-const { ignore } = require('./errors');
+const { ignore, unmet } = require('./errors');
 const { service, toNumber } = require('./wire');
 
 /** @import { ByteSource } from './byte-source' */
@@ -115,9 +115,16 @@ async function putInPieces(caller, object, source, plan) {
  * @param {Message} object names the object, and has the PutOptions.
  * @param {ByteSource} source
  * @param {Plan} plan has no signal of its own.
+ * @param {boolean} allowEmpty
  */
-async function putObject(caller, object, source, plan) {
+async function putObject(caller, object, source, plan, allowEmpty) {
   const data = await source.read(SMALL_BYTES_MAX + 1, plan.scope);
+  if (data.length === 0 && !source.mayBeEmpty && !allowEmpty) {
+    throw unmet(
+      'the source has given no byte, so nothing was stored; pass one that is at its beginning, ' +
+        'or allowEmpty for an empty object',
+    );
+  }
   if (data.length > SMALL_BYTES_MAX) {
     source.unread(data);
     return putInPieces(caller, object, source, plan);

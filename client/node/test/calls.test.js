@@ -142,20 +142,18 @@ test('closing ends open calls, and only a write that was sent is unknown', async
   const client = await connect(t, {
     'kv/Get': count,
     'kv/Set': count,
-    'kv/Pipeline': count,
     'change/Subscribe': count,
   });
   const ends = [
     assert.rejects(client.get('k'), ClosedError),
     assert.rejects(client.set('k', 'v'), OutcomeUnknownError),
-    assert.rejects(client.pipeline().set('k', 'v'), OutcomeUnknownError),
     assert.rejects(client.subscribe().next(), ClosedError),
     assert.rejects(
       client.transaction(() => new Promise(hang)),
       ClosedError,
     ),
   ];
-  await until(() => arrived === 4);
+  await until(() => arrived === 3);
   await client[Symbol.asyncDispose]();
   await Promise.all(ends);
   await assert.rejects(client.set('k', 'v'), { name: 'ClosedError', outcomeUnknown: false });

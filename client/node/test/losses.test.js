@@ -2,11 +2,9 @@
 'use strict';
 
 const assert = require('node:assert/strict');
-const { once } = require('node:events');
 const { Readable } = require('node:stream');
 const { test } = require('node:test');
 const { Client, FailedPreconditionError, PermissionDeniedError } = require('..');
-const { toNumber } = require('../src/wire');
 const { answer, connect, refuse, startNode, until } = require('./fake-node');
 
 function* only(item) {
@@ -79,33 +77,31 @@ test('a second run of a transaction does not commit without its records', async 
   await assert.rejects(client.transaction(body), FailedPreconditionError);
 });
 
-test('iterators that are read late go on where they began', async (t) => {
-  const ends = [];
+test('a beginning from now on fails if other code has run before it is awaited', async (t) => {
   const client = await connect(t, {
-    'change/Subscribe': ({ after }, call) => {
-      ends.push(once(call, 'cancelled'));
-      call.write({ completeTo: toNumber(after) + 7 });
-    },
-    'log/Read': ({ fromEnd, fromOffset }, call) => {
-      ends.push(once(call, 'cancelled'));
-      const batches = fromEnd ? [] : [{ firstOffset: fromOffset, records: [{}] }];
-      call.write({ nextOffset: 5 + batches.length, batches });
-    },
+    'kv/Set': answer(),
+    'change/Subscribe': (_request, call) => call.write({ completeTo: 7 }),
+    'log/Read': (_request, call) => call.write({ places: [{ nextOffset: 5 }] }),
   });
-  const batches = client.subscribe();
-  const records = client.logs('l').read('s', { fromEnd: true, follow: true });
-  await until(() => ends.length === 2);
-  await Promise.all(ends);
-  assert.equal((await batches.next()).value.completeTo, 7n);
-  assert.equal((await batches.next()).value.completeTo, 14n);
-  assert.equal((await records.next()).value.offset, 5n);
+  const begin = () => [
+    client.subscribe(),
+    client.logs('l').read('s', { fromEnd: true, follow: true }),
+  ];
+  const [batches] = await Promise.all(begin());
+  const [late, fixed] = [begin(), client.subscribe({ after: 1n })];
+  await client.set('k', 'v');
+  for (const each of [batches, fixed]) assert.equal((await each.next()).value.completeTo, 7n);
+  for (const each of late) {
+    await assert.rejects(each.next(), FailedPreconditionError);
+    await assert.rejects(each, FailedPreconditionError);
+  }
 });
 
 test('a cache fails while it is refused, and recovers with a new snapshot', async (t) => {
   let [version, code] = [3, 0];
   const client = await connect(t, {
-    'txn/Snapshot': (...call) => (code ? refuse(code) : answer(() => ({ version })))(...call),
-    'kv/Scan': answer(),
+    'kv/Scan': (...call) =>
+      (code ? refuse(code) : answer(() => ({ readVersion: version })))(...call),
     'change/Subscribe': (request, call) => {
       if (version === 4) return call.write({ completeTo: 4 });
       code = 5;
@@ -120,15 +116,17 @@ test('a cache fails while it is refused, and recovers with a new snapshot', asyn
   assert.equal(cache.get('k'), null);
 });
 
-test('a lock is lost with its collection', async (t) => {
-  const client = await connect(t, {
-    'lease/Grant': answer(() => ({ leaseId: 5 })),
-    'lock/Acquire': answer(() => ({ acquired: true, token: 8 })),
-    'kv/Get': refuse(5),
-  });
-  const lock = await client.lock('k', { ttlMs: 600_000 });
-  await lock.waitUntilLost();
-  assert.ok(lock.signal.reason instanceof FailedPreconditionError);
+test('a lock is lost with its collection, or with the right to watch it', async (t) => {
+  for (const code of [5, 7]) {
+    const client = await connect(t, {
+      'lease/Grant': answer(() => ({ leaseId: 5 })),
+      'lock/Acquire': answer(() => ({ acquired: true, token: 8 })),
+      'kv/Get': refuse(code),
+    });
+    const lock = await client.lock('k', { ttlMs: 600_000 });
+    await lock.waitUntilLost();
+    assert.ok(lock.signal.reason instanceof FailedPreconditionError);
+  }
 });
 
 test('one string may list several endpoints', async (t) => {

@@ -8,7 +8,7 @@ const { setImmediate: nextTurn } = require('node:timers/promises');
 const { setFlagsFromString } = require('node:v8');
 const { runInNewContext } = require('node:vm');
 const { ClosedError, InvalidArgumentError, PermissionDeniedError } = require('..');
-const { answerEach, connect, hang, plateau } = require('./fake-node');
+const { answerEach, connect, hang, plateau, until } = require('./fake-node');
 
 const DENIED = { error: { code: 7, detail: { reason: 15 } } };
 const denyBad = answerEach(({ set }) => (String(set.key) === 'bad' ? DENIED : { set: {} }));
@@ -55,7 +55,8 @@ for (const [limit, value, expected] of [
 ]) {
   test(`a producer that awaits room stops at ${limit}`, async (t) => {
     const client = await connect(t, { 'kv/Pipeline': hang }, { timeoutMs: 60_000 });
-    const pipeline = client.pipeline();
+    const controller = new AbortController();
+    const pipeline = client.pipeline({ signal: controller.signal });
     let started = 0;
     const producer = assert.rejects(async () => {
       for (;;) {
@@ -63,10 +64,11 @@ for (const [limit, value, expected] of [
         pipeline.set('k', value);
         started++;
       }
-    }, ClosedError);
+    }, /AbortError/);
     assert.equal(await plateau(() => started), expected);
-    await client.close();
+    controller.abort();
     await producer;
+    await assert.rejects(client.close(), /AbortError/);
   });
 }
 
@@ -79,7 +81,7 @@ test('operations beyond the window keep one client id and all end', async (t) =>
     }),
   });
   const pipeline = client.pipeline();
-  const results = Array.from({ length: 10_000 }, () => pipeline.set('k', 'v'));
+  const results = Array.from({ length: 10_000 }, (_, n) => pipeline.set(`k${n}`, 'v'));
   await pipeline.close();
   assert.deepEqual([clients.size, (await results.at(-1)).version], [1, 10_000n]);
 });
@@ -89,7 +91,7 @@ test('a signal ends its operations in the window and in the queue, and no others
   const controller = new AbortController();
   const { signal } = controller;
   const cancelled = Array.from({ length: 5000 }, () => pipeline.set('k', 'v', { signal }));
-  const other = pipeline.set('k', 'v');
+  const other = pipeline.set('other', 'v');
   controller.abort();
   const outcomes = await Promise.allSettled(cancelled);
   assert.ok(outcomes.every(({ reason }) => reason === signal.reason));
@@ -99,10 +101,57 @@ test('a signal ends its operations in the window and in the queue, and no others
 });
 
 test('an operation has a timeout of its own', async (t) => {
+  const controller = new AbortController();
   const pipeline = (
     await connect(t, { 'kv/Pipeline': hang }, { timeoutMs: 2 ** 40, attemptTimeoutMs: 2 ** 40 })
-  ).pipeline();
+  ).pipeline({ signal: controller.signal });
   const patient = pipeline.get('k');
-  await assert.rejects(pipeline.get('k', { timeoutMs: 300 }), { outcomeUnknown: false });
+  for (const key of ['k', 'other']) {
+    await assert.rejects(pipeline.get(key, { timeoutMs: 300 }), { outcomeUnknown: false });
+  }
   assert.equal(await Promise.race([patient, 'open']), 'open');
+  controller.abort();
+});
+
+test('a failed write also fails what waits for its key beyond the window', async (t) => {
+  const pipeline = (await connect(t, { 'kv/Pipeline': denyBad })).pipeline();
+  pipeline.set('bad', 'v');
+  for (let i = 0; i < 5000; i++) pipeline.set(`k${i}`, 'v');
+  const late = pipeline.get('bad', { collection: 'default' });
+  await assert.rejects(late, { code: 'FAILED_PRECONDITION', message: /PERMISSION_DENIED/ });
+  await assert.rejects(pipeline.close(), PermissionDeniedError);
+});
+
+test('a cancelled write bars its key only if it was sent', async (t) => {
+  let arrived = 0;
+  const serve = answerEach(() => ({ set: {} }));
+  const client = await connect(t, { 'kv/Pipeline': (...call) => arrived++ > 0 && serve(...call) });
+  const pipeline = client.pipeline();
+  const controller = new AbortController();
+  const { signal } = controller;
+  const sent = pipeline.set('sent', 'v', { signal });
+  await until(() => arrived === 1);
+  const unsent = pipeline.set('unsent', 'v', { signal });
+  controller.abort();
+  await Promise.allSettled([sent, unsent]);
+  await assert.rejects(pipeline.set('sent', 'v'), { code: 'FAILED_PRECONDITION' });
+  await pipeline.set('unsent', 'v');
+});
+
+test('gets that share a request have their own buffers and signals', async (t) => {
+  let version = 0;
+  const serve = answerEach(() => ({
+    get: { found: true, version: ++version, value: Buffer.of(1) },
+  }));
+  const pipeline = (await connect(t, { 'kv/Pipeline': serve })).pipeline();
+  const controller = new AbortController();
+  const [first, cancelled, ...others] = [undefined, controller.signal, undefined, undefined].map(
+    (signal) => pipeline.get('k', { signal }),
+  );
+  await first;
+  controller.abort();
+  await assert.rejects(cancelled, /AbortError/);
+  const [one, other] = await Promise.all(others);
+  one.value.fill(0);
+  assert.deepEqual([one.version, other.version, other.value[0]], [2n, 2n, 1]);
 });

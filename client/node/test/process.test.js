@@ -101,23 +101,35 @@ test('a leader that does not answer keeps no program alive', async (t) => {
 test('a program ends after close, although calls hang', async (t) => {
   const endpoints = await startNode(t, {
     'kv/Get': answer(),
-    'kv/Pipeline': hang,
     'change/Subscribe': hang,
     'admin/LookupRange': hang,
   });
-  const body = `client.pipeline().set('k', 'v'); client.subscribe().ready(); ${PRINT_GET}
+  const body = `client.subscribe().ready(); ${PRINT_GET}
     await client.get('k'); await client.close();`;
-  const warning = /^rasputin: .* 1 unconfirmed operations.*\n$/;
-  assert.equal(await run({ endpoints, timeoutMs: 600_000 }, body, warning), 'null');
+  assert.equal(await run({ endpoints, timeoutMs: 600_000 }, body), 'null');
 });
 
 test('iterators that nobody reads keep no program alive, and fail in silence', async (t) => {
   const endpoints = await startNode(t, {
     'change/Subscribe': (_request, call) => call.write({ completeTo: 1 }),
     'log/Read': refuse(7),
+    'kv/Scan': (_request, call) => call.write({ rows: [{ key: Buffer.of(1) }], more: true }),
   });
-  const body = `client.subscribe(); client.logs('l').read('s', { fromEnd: true, follow: true });`;
+  const body = `client.subscribe(); client.logs('l').read('s', { fromEnd: true, follow: true });
+    const [scan, batches] = [client.scan(), await client.subscribe()]; await scan.next();`;
   await run({ endpoints }, body);
+});
+
+test('a reader that waits keeps its program alive', async (t) => {
+  const endpoints = await startNode(t, {
+    'change/Subscribe': (_request, call) => {
+      call.write({ completeTo: 1 });
+      setTimeout(() => call.write({ completeTo: 2 }), 200);
+    },
+  });
+  const body = `for await (const { completeTo } of client.subscribe()) if (completeTo > 1n) break;
+    console.log('read');`;
+  assert.equal(await run({ endpoints }, body), 'read');
 });
 
 test('a program says that it has used a pipeline of a closed client', async (t) => {
@@ -130,7 +142,7 @@ test('a program says how many operations have failed without anybody asking', as
   const endpoints = await startNode(t, { 'kv/Pipeline': answerEach(() => ({ set: {} })) });
   const body = `const pipeline = client.pipeline(); pipeline.set('k', 'v');
     pipeline.set('', 'v'); pipeline.set('', 'v'); await pipeline.set('', 'v').catch(() => {});`;
-  await run({ endpoints }, body, /^rasputin: .* 2 unconfirmed operations.*\n$/);
+  await run({ endpoints }, body, /^rasputin: .* 2 unconfirmed operations.*key has 0 bytes.*\n$/);
 });
 
 test('a program ends after close, although a handshake hangs', async (t) => {

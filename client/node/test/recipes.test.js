@@ -48,6 +48,23 @@ test('leaving the loop of a member notes all deliveries but the last', async (t)
   assert.deepEqual(events, [[false, []], [true, [0]], 'revoked']);
 });
 
+test('a delivery is not marked if the library has refused its commit', async (t) => {
+  const marks = [];
+  const poll = ({ processed }) => {
+    marks.push(processed.length);
+    return { deliveries: [{ progress: { claim: 1, nextOffset: 1 } }] };
+  };
+  const client = await connect(t, { ...lease([]), 'log/Poll': answer(poll) });
+  const wrongKeys = ['', 5];
+  for await (const { position } of client.logs('l').member('s', { group: 'g' })) {
+    if (wrongKeys.length === 0) break;
+    const operations = [{ type: 'delete', key: wrongKeys.pop() }];
+    const commit = client.commit({ operations, positions: [{ ...position }] });
+    await assert.rejects(commit, InvalidArgumentError);
+  }
+  assert.deepEqual(marks, [0, 0, 0]);
+});
+
 test('records that are not awaited keep their order, with one number each', async (t) => {
   const calls = [];
   const produce = ({ requestId, records }) => {
@@ -78,8 +95,7 @@ test('a producer waits at 16 MiB, and its failure ends that wait', async (t) => 
 test('a cache that grows too large stops, and so ends a wait', async (t) => {
   const changes = [{ key: Buffer.from('k'), value: Buffer.alloc(2000), version: 4 }];
   const client = await connect(t, {
-    'txn/Snapshot': answer(() => ({ version: 3 })),
-    'kv/Scan': answer(),
+    'kv/Scan': answer(() => ({ readVersion: 3 })),
     'change/Subscribe': (_request, call) => call.write({ completeTo: 4, changes }),
   });
   const cache = await client.cache({ bytesMax: 1000 });

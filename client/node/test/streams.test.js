@@ -6,53 +6,52 @@ const { once } = require('node:events');
 const { PassThrough } = require('node:stream');
 const { test } = require('node:test');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { InvalidArgumentError, PermissionDeniedError } = require('..');
+const { setFlagsFromString } = require('node:v8');
+const { runInNewContext } = require('node:vm');
+const { FailedPreconditionError, InvalidArgumentError, PermissionDeniedError } = require('..');
 const { crc32c } = require('../src/checksums');
 const { toNumber } = require('../src/wire');
 const { answer, connect, plateau, refuse, until } = require('./fake-node');
 
 const MIB = Buffer.alloc(1 << 20);
-const nextRow = answer(({ start }) => ({ rows: [{ key: Buffer.from(`${start}k`) }] }));
+const row = (key) => ({ rows: [{ key: Buffer.from(key) }], more: true, readVersion: 9 });
 const beginUpload = answer(() => ({ uploadId: 1, pieceBytes: MIB.length, prolongEveryMs: 60_000 }));
 
-test('a failed prefetch waits for its reader, and keeps failing', async (t) => {
-  let pages = 0;
+test('the failure of a scan waits for its reader, and stays', async (t) => {
   const client = await connect(t, {
-    'kv/Scan': (...call) => (pages++ === 0 ? nextRow : refuse(7))(...call),
+    'kv/Scan': (request, call) => call.write(row('a'), () => refuse(7)(request, call)),
   });
-  const scan = client.scan({ pageSize: 1 });
+  const scan = client.scan();
   await scan.next();
-  await until(() => pages === 2);
+  assert.equal(scan.version, 9n);
   await sleep(50);
   await assert.rejects(scan.next(), PermissionDeniedError);
   await assert.rejects(scan.next(), PermissionDeniedError);
 });
 
 test('overlapping reads of an iterator get the items in order', async (t) => {
-  const scan = (await connect(t, { 'kv/Scan': nextRow })).scan({ pageSize: 1, limit: 3 });
+  const serve = (_request, call) => {
+    for (const key of 'abc') call.write(row(key));
+  };
+  const scan = (await connect(t, { 'kv/Scan': serve })).scan({ limit: 3 });
   const steps = await Promise.all([scan.next(), scan.next(), scan.next(), scan.next()]);
   assert.deepEqual(
-    steps.map(({ value }) => value?.key.length),
-    [1, 3, 5, undefined],
+    steps.map(({ value }) => value?.key.toString()),
+    ['a', 'b', 'c', undefined],
   );
 });
 
-test('a long scan prolongs its snapshot', async (t) => {
-  const asked = [];
-  const client = await connect(t, {
-    'kv/Scan': nextRow,
-    'txn/Snapshot': answer(({ at }) => {
-      asked.push(toNumber(at));
-      return { version: 9 };
-    }),
-  });
-  const scan = client.scan({ pageSize: 1, limit: 4, snapshot: true });
-  await scan.ready();
-  assert.equal(scan.version, 9n);
-  const now = performance.now.bind(performance);
-  t.mock.method(performance, 'now', () => now() + 61_000);
-  await scan.toArray();
-  assert.deepEqual(asked, [0, 9]);
+test('a scan that the program has dropped ends its call', async (t) => {
+  let cancelled = false;
+  const serve = (_request, call) => {
+    call.on('cancelled', () => {
+      cancelled = true;
+    });
+    call.write(row('a'));
+  };
+  await (await connect(t, { 'kv/Scan': serve })).scan().next();
+  setFlagsFromString('--expose-gc');
+  await until(() => runInNewContext('gc')() ?? cancelled);
 });
 
 test('closing an iterator ends a loop that waits for it', async (t) => {
@@ -81,8 +80,10 @@ test('a subscription reads a bounded amount ahead', async (t) => {
     };
     more();
   };
-  await (await connect(t, { 'change/Subscribe': flood })).subscribe().next();
+  const batches = (await connect(t, { 'change/Subscribe': flood })).subscribe();
+  await batches.next();
   assert.ok((await plateau(() => sent)) < 64, `${sent} MiB were sent`);
+  await batches.close();
 });
 
 test('a subscription whose partial answers move the mark outlasts breaks', async (t) => {
@@ -108,8 +109,8 @@ test('more subscriptions than one connection takes leave room for other calls', 
     },
     { timeoutMs: 60_000 },
   );
-  await Promise.all(Array.from({ length: 600 }, () => client.subscribe().ready()));
-  assert.equal(peers.size, 2);
+  const all = await Promise.all(Array.from({ length: 600 }, () => client.subscribe()));
+  assert.deepEqual([all.length, peers.size], [600, 2]);
 });
 
 test('an upload reads a bounded amount ahead, and is aborted with its signal', async (t) => {
@@ -169,7 +170,13 @@ test('a stream that was already read does not become an empty object', async (t)
   const objects = client.objects('o');
   const source = new PassThrough().end('data');
   await objects.put('n', source);
-  await assert.rejects(objects.put('n', source), InvalidArgumentError);
+  await assert.rejects(objects.put('n', source), FailedPreconditionError);
+  const chunks = ['data'].values();
+  await objects.put('n', chunks);
+  await assert.rejects(objects.put('n', chunks), FailedPreconditionError);
+  await assert.rejects(objects.put('n', new Set(['data'])), InvalidArgumentError);
+  await objects.put('n', [], { allowEmpty: true });
+  await objects.put('n', '');
 });
 
 test('a download asks for nothing while its stream is not read', async (t) => {

@@ -52,3 +52,7 @@ const leased = { key: 'k', value: 'v', expectedAbsent: true, lease: 1n } as cons
 await client.pipeline().compareAndSet('k', 'v', leased);
 // @ts-expect-error In a batch, a compare-and-set takes no lease.
 await client.batch([{ type: 'compareAndSet', ...leased }]);
+
+const batches = await client.subscribe({ prefix: 'a' });
+for await (const { completeTo } of batches) completeTo satisfies bigint;
+for await (const record of client.logs('l').read('s')) await client.logs('l').append('t', [record]);

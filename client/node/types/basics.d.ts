@@ -41,8 +41,7 @@ export interface Interval extends InCollection {
 }
 
 /**
- * An iterator for `for await`, which can be read once. It asks for nothing until it is read,
- * except that a subscription from now on and a follower from the end of a log ask for their start.
+ * An iterator for `for await`, which can be read once. It asks for nothing until it is read.
  * Its `timeoutMs` applies to each step, and its `signal` to the whole of it.
  */
 export interface Cursor<T> extends AsyncIterableIterator<T>, AsyncDisposable {
@@ -53,3 +52,10 @@ export interface Cursor<T> extends AsyncIterableIterator<T>, AsyncDisposable {
   /** Ends the iterator and its call, also while a loop waits for it. Leaving a loop does so too. */
   close(): Promise<void>;
 }
+
+/**
+ * A cursor that a program may await. One that starts from now on, or from the end of a log, has
+ * begun by then, so it delivers every later write. A loop may also read it at once. If other code
+ * has run before either, it fails with a `FailedPreconditionError` instead of missing a write.
+ */
+export interface Beginning<T> extends Cursor<T>, Promise<Cursor<T>> {}

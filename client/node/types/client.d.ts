@@ -1,6 +1,6 @@
 // The client, from which all calls begin.
 
-import type { Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
+import type { Beginning, Bytes, CallOptions, Cursor, InCollection, Interval } from './basics';
 import type { Cache, CacheOptions } from './caches';
 import type {
   ChangeBatch,
@@ -25,6 +25,7 @@ import type {
   KeyCalls,
   PartialEntry,
   Pipeline,
+  PipelineOptions,
   ReadOptions,
   Scan,
   ScanOptions,
@@ -95,6 +96,9 @@ export interface ClientOptions {
 /**
  * A client of one cluster. A program needs only one, which any number of calls may use at once.
  * It repeats failed attempts at other nodes, and a repeated write takes effect once.
+ *
+ * Each call refuses what these declarations do not allow with an `InvalidArgumentError`, before it
+ * sends anything. An option or argument that is `undefined` counts as left out.
  */
 export class Client implements KeyCalls, AsyncDisposable {
   /** Checks the options and reads the credentials. The first call makes the connection. */
@@ -126,14 +130,14 @@ export class Client implements KeyCalls, AsyncDisposable {
     amount: bigint | number,
     options?: CallOptions & InCollection & Expiry & Idempotent,
   ): Promise<bigint>;
-  /** Counts the keys of an interval by scanning them without their values. */
+  /** Counts the keys of an interval at one moment, by scanning them without their values. */
   count(options?: CountOptions): Promise<number>;
   /**
    * Removes the keys of an interval a page at a time, and resolves to their number. It needs a
    * prefix or a bound. After any error some may be gone, and the call is safe to repeat.
    */
   deleteInterval(options: Interval & CallOptions): Promise<number>;
-  /** Reads the entries of an interval in order, a page at a time. */
+  /** Reads the entries of an interval in order, as they were at one moment. */
   scan(options?: ScanOptions & { keysOnly?: false | undefined }): Scan<Entry>;
   /** Reads the entries of an interval in order. With `keysOnly` they have no values. */
   scan(options: ScanOptions): Scan<PartialEntry>;
@@ -143,7 +147,7 @@ export class Client implements KeyCalls, AsyncDisposable {
     options?: BatchOptions,
   ): Promise<BatchResults<T>>;
   /** Makes a pipeline. The timeout applies to each of its operations, and the signal to all. */
-  pipeline(options?: CallOptions): Pipeline;
+  pipeline(options?: PipelineOptions): Pipeline;
 
   /** Executes comparisons and operations as one. A failed comparison is not an error. */
   commit(commit: FullCommit, options?: CallOptions & Idempotent): Promise<CommitResult>;
@@ -166,9 +170,10 @@ export class Client implements KeyCalls, AsyncDisposable {
 
   /**
    * Delivers every change of an interval in order, and resumes when a node fails. The first batch
-   * is empty and says where the subscription starts. Later ones may be empty too.
+   * is empty and says where the subscription starts. Later ones may be empty too. Once the call is
+   * awaited, no later write is missed.
    */
-  subscribe(options?: SubscribeOptions): Cursor<ChangeBatch>;
+  subscribe(options?: SubscribeOptions): Beginning<ChangeBatch>;
   /** Delivers the present state of a key and then newer ones. It may skip states in between. */
   watch(key: Bytes, options?: WatchOptions): Cursor<Entry | null>;
   /** Waits until a key or an interval changes. It misses no change, but may report one too many. */
@@ -191,8 +196,9 @@ export class Client implements KeyCalls, AsyncDisposable {
   timeseries(collection: string): Timeseries;
 
   /**
-   * Ends all calls, iterators and connections, and stops renewing leases. Later calls fail. Before
-   * that, the producers get up to five seconds to append what they have accepted.
+   * Closes the producers and pipelines, which waits for their results. It then ends all calls,
+   * iterators and connections, and stops renewing leases. Later calls fail. It rejects with the
+   * first failure of a producer or pipeline that no call has reported.
    */
   close(): Promise<void>;
   /** Closes the client at the end of an `await using` block. */

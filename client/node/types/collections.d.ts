@@ -71,6 +71,15 @@ export interface CollectionOptions extends CallOptions, CollectionSettings {
   type?: 'kv' | 'log' | 'object' | 'timeseries' | 'etcd' | undefined;
 }
 
+/** The options of an update. */
+export interface UpdateOptions extends CallOptions, CollectionSettings {
+  /**
+   * The update may delete data. Without this, one that shortens a retention or the levels of time
+   * series gives a `FailedPreconditionError`.
+   */
+  allowDeletion?: boolean | undefined;
+}
+
 /** Describes a collection. */
 export interface CollectionInfo {
   /** An id is never used again. */
@@ -107,5 +116,5 @@ export interface Catalog extends Collections {
    * Changes the settings that are given. It rejects with a `FailedPreconditionError` if another
    * update changes one of them at the same time.
    */
-  update(name: string, options: CollectionSettings & CallOptions): Promise<CollectionInfo>;
+  update(name: string, options: UpdateOptions): Promise<CollectionInfo>;
 }

@@ -49,7 +49,8 @@ export interface Leased {
 export interface KeptExpiry {
   /**
    * A key that exists keeps its expiry and its lease, and `expiresAfterMs` applies only if the
-   * write creates the key. It excludes `lease`, and a batch refuses it.
+   * write creates the key. Without that, a single set of an absent key gives a
+   * `FailedPreconditionError`. It excludes `lease`, and a batch refuses it.
    */
   keepExpiry?: boolean | undefined;
 }
@@ -138,18 +139,26 @@ export interface ScanOptions extends Interval, ReadOptions {
   reverse?: boolean | undefined;
   /** The entries come without values. */
   keysOnly?: boolean | undefined;
-  /** All pages show one state. Otherwise each page is linearizable by itself. */
+  /** The scan's version stays readable for ten minutes after its end, for a subscription. */
   snapshot?: boolean | undefined;
-  /** One call fetches at most so many entries. The default and the most is 1,000. */
+  /**
+   * Each page has a moment of its own, as with `stalenessMs`, so the cluster keeps no old values
+   * for the scan. It can then show a part of a transaction.
+   */
+  eachPage?: boolean | undefined;
+  /** One page has at most so many entries. The default and the most is 1,000. */
   pageSize?: number | undefined;
 }
 
 /** The options of a count. */
 export type CountOptions = Omit<ScanOptions, 'keysOnly' | 'reverse'>;
 
-/** The entries of an interval, in the order of their keys. */
+/**
+ * The entries of an interval at one moment, in the order of their keys. The cluster keeps that
+ * moment for a limited time while the reader pauses, and then the scan gives a `HistoryGoneError`.
+ */
 export interface Scan<T = Entry> extends Cursor<T> {
-  /** This is the version that is read with `at`, or with `snapshot` once the scan has begun. */
+  /** This is the version of that moment, once the scan has begun. `eachPage` has none. */
   readonly version: bigint | undefined;
 }
 
@@ -200,12 +209,20 @@ export interface KeyCalls {
   delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult>;
 }
 
+/** The options of a pipeline. */
+export interface PipelineOptions extends CallOptions {
+  /** Operations on one key may overtake each other, so that a busy key needs fewer round trips. */
+  unordered?: boolean | undefined;
+}
+
 /**
- * Carries many operations on one stream, far faster than single calls. Operations that are under
- * way together are executed in any order.
+ * Carries many operations on one stream, far faster than single calls. Operations on one key keep
+ * their order. If a write fails, those that wait behind it give a `FailedPreconditionError`. After
+ * an unknown outcome, so do all later ones on its key.
  *
- * You need not keep their promises. If one fails that nobody has awaited, the next `flush` or
- * `close` rejects with its error. Among several errors, an unknown outcome comes first.
+ * You need not keep their promises. If some fail that nobody has awaited, the next `flush` or
+ * `close` rejects with the first error and the number of further ones. An unknown outcome comes
+ * before all refusals.
  */
 export interface Pipeline extends KeyCalls, AsyncDisposable {
   /**

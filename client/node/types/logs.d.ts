@@ -1,6 +1,6 @@
 // The types for collections of the type `log`, which hold streams of records.
 
-import type { Bytes, CallOptions, Cursor, Offset, Time } from './basics';
+import type { Beginning, Bytes, CallOptions, Cursor, Offset, Time } from './basics';
 import type { Durability, Idempotent, ReadOptions } from './keys';
 import type { LogPosition } from './transactions';
 
@@ -13,8 +13,9 @@ export interface NewRecord {
   headers?: Iterable<readonly [Bytes, Bytes]> | undefined;
 }
 
-/** A record that was read. */
+/** A record that was read. If it is appended again, its key, value and headers are copied. */
 export interface LogRecord {
+  partition: number;
   offset: bigint;
   key: Buffer;
   value: Buffer;
@@ -51,18 +52,19 @@ export interface AppendResult {
 
 /** A read begins at the oldest record, unless one of the `from` options is given. */
 export interface LogReadOptions extends Omit<ReadOptions, 'collection' | 'readIndex'> {
-  /** The default is 0. */
+  /** The default is all partitions. Without `follow`, they come one after another. */
   partition?: number | undefined;
+  /** It needs `partition` if the stream has several. */
   fromOffset?: Offset | undefined;
   /** The read begins at the first record whose time is at least this. */
   fromTime?: Time | undefined;
-  /** The read begins behind the newest record. Await `ready()` to know that this is fixed. */
+  /** The read begins behind the newest record. That is fixed once the call is awaited. */
   fromEnd?: boolean | undefined;
   /** The read begins at the position of this group. */
   fromGroup?: string | undefined;
   /** The read waits for new records, instead of stopping at the end that it saw first. */
   follow?: boolean | undefined;
-  /** The read stops after so many offsets. The limit must be above 0. */
+  /** The read stops after so many offsets of all its partitions. The limit must be above 0. */
   limit?: number | undefined;
   /** The read goes on at the oldest record if the next one is trimmed, instead of failing. */
   skipTrimmed?: boolean | undefined;
@@ -81,7 +83,7 @@ export interface StreamDescription {
 /** Names one partition for one group of readers. */
 export interface GroupPartition {
   group: string;
-  /** The default is 0. */
+  /** It may be left out only if the stream has one partition. */
   partition?: number | undefined;
 }
 
@@ -129,7 +131,7 @@ export interface Producer extends AsyncDisposable {
    */
   readonly unconfirmed?: Pick<LogRecord, 'key' | 'value' | 'headers'>[];
   /** Takes a record of up to 1 MiB. It resolves once less than 16 MiB have no answer. */
-  send(record: NewRecord): Promise<void>;
+  send(record: NewRecord | LogRecord): Promise<void>;
   /** Waits until the records that were sent so far are appended. */
   flush(): Promise<void>;
   /** Refuses new records, and flushes. */
@@ -166,24 +168,26 @@ export interface Logs {
   /** Adds 1 to 1,024 records to the end of one partition, all or none. */
   append(
     stream: Bytes,
-    records: Iterable<NewRecord>,
+    records: Iterable<NewRecord | LogRecord>,
     options?: AppendOptions,
   ): Promise<AppendResult>;
   /** Makes a producer. The timeout applies to each of its calls, and the signal to all. */
   producer(stream: Bytes, options?: CallOptions & Durability): Producer;
   /**
    * Delivers a member's share of the records. It waits through outages, and joins again if its
-   * lease is lost. Asking for a delivery marks the former one as processed. Closing leaves the
+   * lease is lost. Asking for a delivery marks the former one as processed, unless a commit or
+   * transaction was given its position. It then comes again if that has failed. Closing leaves the
    * group, and the last delivery then comes again unless its position was committed.
    */
   member(stream: Bytes, options: MemberOptions): Cursor<Delivery>;
-  /** Reads the records of one partition in order, and resumes when a node fails. */
-  read(stream: Bytes, options?: LogReadOptions): Cursor<LogRecord>;
+  /** Reads the records of each partition in order, and resumes when a node fails. */
+  read(stream: Bytes, options?: LogReadOptions): Beginning<LogRecord>;
   /** Removes the records below `before`, which may lie beyond the end only with `beyondEnd`. */
   trim(
     stream: Bytes,
     options: CallOptions & {
       before: Offset;
+      /** It may be left out only if the stream has one partition. */
       partition?: number | undefined;
       beyondEnd?: boolean | undefined;
     },
@@ -196,7 +200,10 @@ export interface Logs {
   /** Lists the names of the streams that are in use, in order. */
   list(options?: CallOptions & { prefix?: Bytes | undefined }): Cursor<Buffer>;
   /** Notes how far a group has read. A failed condition is not an error. */
-  setPosition(stream: Bytes, options: CallOptions & NewPosition): Promise<PositionResult>;
+  setPosition(
+    stream: Bytes,
+    options: CallOptions & (NewPosition | LogPosition),
+  ): Promise<PositionResult>;
   /** Makes a lease a member of a group until it ends. */
   join(stream: Bytes, options: CallOptions & { group: string; lease: bigint }): Promise<void>;
   /** Takes a free partition for a member, until it is released or the lease ends. */

@@ -26,6 +26,11 @@ export interface PutOptions extends CallOptions, Expiry {
   expectedVersion?: bigint | undefined;
   /** The object is written only if it does not exist. */
   expectedAbsent?: boolean | undefined;
+  /**
+   * A stream or iterable may give no byte. Without this, that is a `FailedPreconditionError`,
+   * unless the stream reads an empty file.
+   */
+  allowEmpty?: boolean | undefined;
 }
 
 /** Says whether an object was written. If its condition failed, `version` is the present one. */

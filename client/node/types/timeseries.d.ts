@@ -30,8 +30,8 @@ export interface NewCell {
   /** The default is now. */
   time?: Time | undefined;
   values?: Iterable<number> | undefined;
-  /** These values are already counted. */
-  histogram?: Histogram | undefined;
+  /** These values are already counted. Of a stored cell or a point, only the histogram counts. */
+  histogram?: Histogram | Cell | Point | undefined;
 }
 
 /** The cells that were not recorded for one reason. */

@@ -48,6 +48,7 @@ lint() {
   # For so short a run, V8's optimiser costs more than it saves.
   node --no-opt --{min,max}-semi-space-size=64 --single-threaded-gc "$(command -v tsc)" \
     --skipDefaultLibCheck
+  node --no-opt tools/signatures.js --check
   cp -r ../{driver,bench.js,crowd.js} test
   biome ci --error-on-warnings
 }

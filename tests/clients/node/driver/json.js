@@ -1,5 +1,5 @@
 // Converts between the driver's JSON and the library's types. The fields of the one have the names
-// of the other in snake case, so most commands are options as they stand.
+// of the other in snake case, so options.js only has to pick them.
 
 const BYTES = new Set([
   'key',

@@ -31,7 +31,7 @@ async function main() {
     process.stdin.destroy();
     return;
   }
-  await session.client?.close();
+  await session.client?.close().catch(() => {});
 }
 
 main();
