@@ -151,7 +151,10 @@ class Desk(contextlib.ExitStack):
             is_right = not failures and (not shown or output.splitlines() == shown)
         else:
             prompt = re.compile(r"(?m)^[$>] (.*\n)")
-            _, output = self._type("".join(prompt.findall(example.text)))
+            # The output is a pipe here, for which CHANGELOG.md says to add this flag.
+            typed = re.sub(r"rasputin log read .*--group \S+", r"\g<0> --at-most-once",
+                           "".join(prompt.findall(example.text)))
+            _, output = self._type(typed)
             is_right = _words(output) == _words(prompt.sub("", example.text))
         self._note(example, is_right, output)
 

@@ -307,6 +307,24 @@ TEST_F(RecipeCalls, ATrimmedPositionFailsAPollUnlessItSkips) {
   EXPECT_EQ(member.processed(0).next_offset(), 3u);
 }
 
+// "[C-60] `Poll` and `from_group` begin at the oldest record only if that skips none of them"
+TEST_F(RecipeCalls, AGroupWithoutAPositionSkipsOnlyWhatIsOlderThanItself) {
+  CreateJobs(1);
+  Append(0, 3);
+  PollRequest member = NewMember();
+  Poll(&member);
+  Append(0, 3);
+  auto trim = Jobs<log::v1::TrimRequest>();
+  for (const uint64_t before : {3, 4}) {
+    trim.set_before(before);
+    ASSERT_EQ(CodeOf(Rpc::kLogTrim, trim), StatusCode::kOk);
+    member.clear_processed();
+    member.clear_cursor();
+    EXPECT_EQ(CodeOf(Rpc::kLogPoll, member),
+              before == 3 ? StatusCode::kOk : StatusCode::kOutOfRange);
+  }
+}
+
 // [C-40]
 class FailingMembers : public RecipeCalls {
  protected:

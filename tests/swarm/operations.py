@@ -78,7 +78,7 @@ def use_log(scene: Scene) -> None:
         ask("log append", "s", "--partition=0", "--durability=quorum", place, data=b"a\nb\nc\n")
         ask("log set-position", "s", 2, "--group=g", place)
         ask("log trim", "s", "--before=1", place)
-        got = ask("log read", "s", "--group=g", place)
+        got = ask("log read", "s", "--group=g", "--at-most-once", place)
         expect(got == b"c\n", f"the group has read {got!r}")
 
 

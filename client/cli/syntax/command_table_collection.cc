@@ -51,6 +51,32 @@ std::vector<FlagRow> CollectionOptionFlags() {
   };
 }
 
+CommandRow LogReadCommand(const FlagRow& collection) {
+  return {
+      "log read",
+      "STREAM",
+      "Shows the values of all partitions, one a line, from the oldest record on. With --output "
+      "json, each line is one object.",
+      {collection,
+       kHex,
+       kStale,
+       kAt,
+       {"partition", "NUMBER", "", "Reads only this partition."},
+       {"from", "OFFSET", "",
+        "Begins at this offset. It needs --partition unless only 0 is in use."},
+       {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
+       {"from-end", "", "", "Begins after the newest record."},
+       {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
+       {"at-most-once", "", "",
+        "Lets --group write to a pipe. Records count as processed once the pipe has them, so "
+        "they are lost if its reader fails."},
+       {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
+       {"limit", "COUNT", "0", "Ends after this many records; 0: no limit."},
+       {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
+       {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."},
+       {"details", "", "", "Shows partition, offset, time and key before each value."}}};
+}
+
 }  // namespace
 
 std::vector<CommandRow> LogCommands() {
@@ -79,28 +105,7 @@ std::vector<CommandRow> LogCommands() {
         kIdempotencyKey,
         {"encoding", "NAME", "", "Converts the input to UTF-8, as a byte order mark does."},
         {"durability", "MODE", "", "quorum waits for the quorum even in an async collection."}}},
-      {"log read",
-       "STREAM",
-       "Shows the values of all partitions, one a line, from the oldest record on. With --output "
-       "json, each line is one object.",
-       {collection,
-        kHex,
-        kStale,
-        kAt,
-        {"partition", "NUMBER", "", "Reads only this partition."},
-        {"from", "OFFSET", "",
-         "Begins at this offset. It needs --partition unless only 0 is in use."},
-        {"from-time", "TIME", "", "Begins at a time like 2026-03-01T12:00:00Z or -5m."},
-        {"from-end", "", "", "Begins after the newest record."},
-        {"group", "NAME", "", "Reads as a member of this group, and stores how far it got."},
-        {"at-most-once", "", "",
-         "Lets --group write to a pipe. Records count as processed once the pipe has them, so "
-         "they are lost if its reader fails."},
-        {"follow", "", "", "Waits for new records, for ever unless --timeout is given."},
-        {"limit", "COUNT", "0", "Ends after this many records; 0: no limit."},
-        {"skip-trimmed", "", "", "Goes on at the oldest record if the next one is trimmed."},
-        {"at-least", "VERSION", "", "Waits for this version, such as that of an early answer."},
-        {"details", "", "", "Shows partition, offset, time and key before each value."}}},
+      LogReadCommand(collection),
       {"log trim",
        "STREAM",
        "Removes the oldest records of a partition. Repeating it is safe. It asks before it removes "

@@ -81,7 +81,7 @@ class BackupTest(cluster.ClusterCase):
         state = []
         for stream in self.cluster.call("LogService/List", collection=name)[0].streams:
             (described,) = self.cluster.call("LogService/Describe", collection=name, stream=stream)
-            state += described.positions
+            state += [*described.positions, *described.baselines]
             for one in described.partitions:
                 state.append((stream, one.partition, one.oldest_offset, one.end_offset))
                 pages = self.cluster.call("LogService/Read", collection=name, stream=stream,

@@ -3,9 +3,11 @@
 
 import concurrent.futures
 import json
+import resource
 import select
 import signal
 import subprocess
+import tempfile
 import time
 import zlib
 
@@ -149,6 +151,11 @@ class LogTest(cluster.ClusterCase):
                 ("records[1]", "Append", dict(records=[{}, newer])),
                 ("no partition 65536", "Append", dict(records=[{}], partition=65536)),
                 ("no partition 4", "Read", dict(partition=4)),
+                ("name one", "Read", dict(all_partitions=True, from_offset=0)),
+                ("either partition", "Read", dict(all_partitions=True, partition=1)),
+                ("each partition", "Read", dict(all_partitions=True, places=[{}])),
+                ("set all_partitions", "Read", dict(places=[{}])),
+                ("comes alone", "SetPosition", dict(group="g", baseline=0, next_offset=1)),
                 ("1025 bytes", "Trim", dict(stream=bytes(1025))),
                 ("zero byte", "SetPosition", dict(group="a\0")),
                 ("lease_id", "Claim", dict(group="g")),
@@ -169,6 +176,101 @@ class LogTest(cluster.ClusterCase):
         self.assertEqual((page.streams, page.more), ([b"b", b"b\0"], True))
         page = self.call("List", prefix=b"b", after=b"b\0")
         self.assertEqual((page.streams, page.more), ([b"b\xff"], False))
+
+    def test_a_read_of_1024_partitions_has_each_once_and_resumes(self):
+        self.use_new_collection("all", partitions=1024)
+        sent = [b"%d" % partition for partition in range(0, 1024, 31)]
+        for value in sent:
+            self.append(value, partition=int(value))
+        self.assertEqual(self.read(all_partitions=True), sent)
+        self.assertEqual(self.read(all_partitions=True, from_time_ms=1), sent)
+        first, *pages = self.cluster.call("LogService/Read", **self.place, all_partitions=True,
+                                          limit=10)
+        for page in pages:
+            first.places[page.partition].next_offset = page.next_offset
+        self.append(b"late", partition=1000)
+        rest = self.read(all_partitions=True, places=list(first.places), history=first.history)
+        self.assertEqual((values(pages), rest), (sent[:10], sent[10:]))
+
+    def test_a_follower_of_all_partitions_lets_none_starve(self):
+        self.use_new_collection("fair", partitions=1024)
+        for _ in range(6):
+            self.append(bytes(1 << 20))
+        self.append(b"small", partition=7)
+        self.cluster.call("ClusterService/SplitRange", collection="fair",
+                          split_key=long_log.offset_key(self.place["stream"], 500, 0))
+        stream = self.cluster.callers[0].start("LogService/Read", request_of(
+            "LogService/Read", **self.place, all_partitions=True, follow=True))
+        self.addCleanup(stream.cancel)
+        partitions = (page.partition for page in stream if page.batches)
+        self.assertIn(7, [next(partitions) for _ in range(7)][:4])
+        for unused in 1023, 499, 500, 8:
+            self.append(b"first", partition=unused)
+            self.assertEqual(next(partitions), unused)
+
+    def baselines(self):
+        return [one.offset for one in self.call("Describe", group="g").baselines]
+
+    def test_a_stopped_group_skips_nothing_in_a_partition_that_it_never_claimed(self):
+        self.append(b"old", b"old", partition=2)
+        self.call("Release", group="g", claim=self.call("Claim", group="g",
+                                                        lease_id=self.lease()).claim)
+        self.assertEqual(self.baselines(), [0, 0, 2, 0])
+        self.append(b"a", b"b", b"c", partition=2)
+        self.call("Trim", partition=2, before=2)
+        self.assertEqual(self.read(partition=2, from_group="g"), [b"a", b"b", b"c"])
+        self.call("Trim", partition=2, before=4)
+        self.assert_refused("OUT_OF_RANGE", "offset 2 of partition 2 is trimmed", "Read",
+                            all_partitions=True, from_group="g")
+        self.assertIn(b"lost 2 unread", self.cli("read", "--group", "g", "--at-most-once", code=4))
+        self.assertEqual(self.standing(), (1, 0, 2))
+        until(lambda: self.warnings() == [("log-group-stuck", "has lost 2 unread records.")],
+              "the loss")
+        self.assertEqual(self.cli("set-position", "--group", "g", "--skip-trimmed"),
+                         b"skipped 2 trimmed records\n")
+        self.assertEqual(self.cli("read", "--group", "g", "--at-most-once"), b"c\n")
+        self.cli("set-position", 0, "--group", "g", "--all-partitions")
+        self.assertEqual(self.baselines(), [])
+
+    def test_a_group_that_only_commits_is_owed_all_records_that_are_left(self):
+        for partition in 0, 3:
+            self.append(b"a", b"b", partition=partition)
+        self.call("Trim", partition=3, before=1)
+        self.cluster.call("TxnService/Commit", request_id=self.cluster.request_id(),
+                          positions=[dict(**self.place, group="g", next_offset=1)])
+        until(lambda: self.baselines() == [0, 0, 0, 1], "the baselines")
+
+    def test_a_member_on_the_command_line_confirms_only_what_a_file_has(self):
+        def read_into(file, size_max):
+            def limit():
+                signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+                resource.setrlimit(resource.RLIMIT_FSIZE, (size_max, size_max))
+
+            return subprocess.run(self.cluster.command_line(
+                "log", "read", self.name, "--collection", "events", "--group", "g"), stdout=file,
+                stderr=subprocess.DEVNULL, preexec_fn=limit, check=False).returncode
+
+        self.append(b"first")
+        self.append(b"second", partition=1)
+        self.assertIn(b"--at-most-once", self.cli("read", "--group", "g", code=2))
+        with tempfile.TemporaryFile() as file:
+            self.assertEqual(read_into(file, len(b"first\n")), 4)
+            self.assertEqual(len(self.baselines()), PARTITIONS)
+            self.assertEqual(read_into(file, 100), 0)
+            file.seek(0)
+            self.assertEqual(file.read(), b"first\nsecond\n")
+
+    def test_the_command_line_guesses_no_partition_and_asks_before_a_large_trim(self):
+        self.append(*[b"a"] * 300)
+        self.assertIn(b"remove 200 records", self.cli("trim", "--before", 200, code=2))
+        self.assertIn(b"--partition", self.cli("read", "--from", 0, "--follow", code=2))
+        self.append(b"b", partition=1)
+        for words in (("trim", "--before", 1), ("set-position", 1, "--group", "g"),
+                      ("read", "--from", 0)):
+            self.assertIn(b"add --partition", self.cli(*words, code=2))
+        self.assertEqual(len(self.read()), 300)
+        self.cli("trim", "--before", 200, "--partition", 0, "--yes")
+        self.assertEqual(len(self.read()), 100)
 
     def test_a_commit_moves_a_position_with_its_keys_only_under_the_newest_claim(self):
         def commit(value, **position):
@@ -208,11 +310,13 @@ class LogTest(cluster.ClusterCase):
         for offset in 2, 0:
             self.call("SetPosition", partition=2, group="g", next_offset=offset)
         changes = (change for page in stream for change in page.changes)
-        batch, trim, position = (PROTOS.message("rasputin.log.v1.Event").FromString(
-            next(changes).value) for _ in range(3))
+        batch, trim, *begun, position = (PROTOS.message("rasputin.log.v1.Event").FromString(
+            next(changes).value) for _ in range(3 + PARTITIONS))
+        self.assertEqual([event.baseline.offset for event in begun], [0, 0, 2, 0])
         self.assertEqual((batch.partition, len(batch.batch.records), trim.oldest_offset,
                           position.position.next_offset), (2, 2, 1, 2))
-        self.assertEqual(next(changes).position, b"\0\2" + b"\xff" * 8 + b"\1g\0\0")
+        for row in b"\0", b"\4":
+            self.assertEqual(next(changes).position, b"\0\2" + b"\xff" * 8 + b"\1g\0" + row)
 
     def test_an_async_collection_answers_early_unless_there_is_a_condition(self):
         self.use_new_collection("fast", durability="DURABILITY_ASYNC")
@@ -288,10 +392,11 @@ class LogTest(cluster.ClusterCase):
         until(lambda: self.warnings() == [("log-group-stuck", "has lost 2 unread records.")],
               "the loss")
         self.assertEqual(self.standing(), (10, 2, 2))
-        self.assertIn(b"--skip-trimmed", self.cluster.rasputin("log", "read", *words, code=4))
+        read = "log", "read", *words, "--at-most-once"
+        self.assertIn(b"--skip-trimmed", self.cluster.rasputin(*read, code=4))
         self.assertEqual(self.cluster.rasputin("log", "set-position", *words, "--skip-trimmed"),
                          b"skipped 2 trimmed records\n")
-        self.assertEqual(len(self.cluster.rasputin("log", "read", *words).splitlines()), 10)
+        self.assertEqual(len(self.cluster.rasputin(*read).splitlines()), 10)
         until(lambda: not self.warnings(), "the end of the problem")
 
     def test_the_command_line_sets_no_position_beyond_the_end(self):
@@ -320,9 +425,9 @@ class LogTest(cluster.ClusterCase):
             self.assertCountEqual(sent, [member.stdout.readline().strip() for member in members
                                          for _ in range(PARTITIONS // len(members))])
 
-        first = self.follow("--group", "g")
+        first = self.follow("--group", "g", "--at-most-once")
         deliver(b"a", first)
-        second = self.follow("--group", "g")
+        second = self.follow("--group", "g", "--at-most-once")
         until(lambda: len(now := holders()) == PARTITIONS and now[1] != now[2], "equal shares")
         deliver(b"b", first, second)
         first.send_signal(signal.SIGINT)

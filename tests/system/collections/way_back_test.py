@@ -193,7 +193,7 @@ class Records(Load):
 
     def delete_a(self):
         end = self.call("LogService/Describe", stream=b"a")[0].partitions[0].end_offset
-        self.run("log", "trim", "a", "--before", end)
+        self.run("log", "trim", "a", "--before", end, "--yes")
 
     def count(self, half):
         return sum(len(batch.records) for page in self.call("LogService/Read", stream=half.encode())

@@ -61,7 +61,8 @@ NEUTRAL_FIELDS = {
     "PollRequest": "processed cursor skip_trimmed limit leaving",
     "AcquireRequest": "holder no_wait",
     "ReadRequest": "partition from_offset from_time_ms from_end from_group follow limit "
-                   "staleness_max_ms at skip_trimmed at_least_version all_partitions places history "
+                   "staleness_max_ms at skip_trimmed at_least_version history "
+                   "all_partitions places "
                    "queries accepted_response_types options",  # These three are of Prometheus.
     "TrimRequest": "partition before beyond_end",
     "DescribeRequest": "group at page_token at_version",
