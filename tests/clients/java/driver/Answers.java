@@ -113,7 +113,7 @@ final class Answers {
   private static Object ofOtherTypes(Object value) {
     if (value instanceof LogEntry entry) {
       return fields("offset", entry.offset(), "key", entry.key(), "value", entry.value(),
-          "headers", entry.headers(), "time_ms", entry.time());
+          "headers", entry.headers(), "time_ms", entry.time(), "partition", entry.partition());
     } else if (value instanceof LogRecord.Header header) {
       return of(List.of(header.name(), header.value()));
     } else if (value instanceof StreamInfo.Partition one) {

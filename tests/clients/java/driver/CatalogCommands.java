@@ -20,8 +20,10 @@ record CatalogCommands(Driver driver, Command command) {
     UnaryOperator<CollectionOptions> change = options -> changed(options, command.part("options"));
     return switch (command.op()) {
       case "create_collection" -> create(catalog, name, change.apply(CollectionOptions.defaults()));
-      case "update_collection" ->
-          show(driver.call(() -> catalog.update(name, change), () -> async.update(name, change)));
+      case "update_collection" -> show(command.flag("allow_deletion")
+          ? driver.call(() -> catalog.updateAllowingDeletion(name, change),
+              () -> async.updateAllowingDeletion(name, change))
+          : driver.call(() -> catalog.update(name, change), () -> async.update(name, change)));
       case "get_collection" -> show(driver.call(() -> catalog.get(name), () -> async.get(name)));
       case "list_collections" -> driver.call(catalog::list, async::list).collections().stream()
           .map(CatalogCommands::show).toList();

@@ -40,6 +40,8 @@ import rasputin.client.RasputinException;
 public final class Driver {
   private static final Gson GSON = new GsonBuilder().serializeNulls().create();
   private static final Executor THREAD_EACH = task -> new Thread(task).start();
+  private static final List<String> NEED_PARTITION =
+      List.of("log_trim", "log_set_position", "log_claim", "log_release");
 
   final boolean async;
   /** The state is set by one command at a time. Parallel commands only read it. */
@@ -134,6 +136,9 @@ public final class Driver {
 
   private Object dispatch(Command command) {
     String op = command.op();
+    if (command.has("stray") || NEED_PARTITION.contains(op) && !command.has("partition")) {
+      return Answers.fields("not_applicable", true);
+    }
     if (op.contains("_collection")) {
       return new CatalogCommands(this, command).run();
     }
@@ -164,7 +169,8 @@ public final class Driver {
   }
 
   private Object connect(Command c) {
-    close();
+    // An earlier scenario may have left a failure behind.
+    Answers.attempt(this::close);
     var options = RasputinClient.builder().endpoints(c.texts("endpoints"));
     options = c.timed(options, RasputinClient.Builder::timeout);
     options = c.with(options, "attempt_timeout_ms", (o, f) -> o.attemptTimeout(c.duration(f)));

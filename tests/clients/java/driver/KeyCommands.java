@@ -92,21 +92,34 @@ final class KeyCommands {
 
   private Object pipeline() {
     List<CompletableFuture<?>> futures = new ArrayList<>();
-    try (Pipeline pipeline = keys.pipeline()) {
+    Pipeline pipeline = command.flag("unordered") ? keys.unorderedPipeline() : keys.pipeline();
+    try {
       for (Command one : command.parts("operations")) {
-        try {
-          futures.add(one.has("timeout_ms")
-              ? pipeline.execute(operation(one), one.duration("timeout_ms"))
-              : pipeline.execute(operation(one)));
-        } catch (RasputinException e) {
-          futures.add(CompletableFuture.failedFuture(e));
-        }
+        futures.add(start(pipeline, one));
+      }
+      return command.flag("unread")
+          ? null
+          : futures.stream().map(future -> Answers.attempt(() -> Driver.await(future))).toList();
+    } finally {
+      if (command.flag("close_client")) {
+        driver.client.close();
+      } else {
+        pipeline.close();
       }
     }
-    if (!futures.stream().allMatch(CompletableFuture::isDone)) {
-      throw new IllegalStateException("closing the pipeline did not wait for all results");
+  }
+
+  private CompletableFuture<?> start(Pipeline pipeline, Command one) {
+    try {
+      return one.has("timeout_ms")
+          ? pipeline.execute(operation(one), one.duration("timeout_ms"))
+          : pipeline.execute(operation(one));
+    } catch (RasputinException e) {
+      if (command.flag("unread")) {
+        throw e;
+      }
+      return CompletableFuture.failedFuture(e);
     }
-    return futures.stream().map(future -> Answers.attempt(() -> Driver.await(future))).toList();
   }
 
   private Object commit() {
@@ -305,6 +318,7 @@ final class KeyCommands {
     ScanOptions options = ScanOptions.defaults();
     options = c.with(options, "limit", (o, f) -> o.limit(c.number(f)));
     options = c.with(options, "keys_only", (o, f) -> o.keysOnly());
+    options = c.with(options, "each_page", (o, f) -> o.eachPage());
     options = c.with(options, "snapshot", (o, f) -> o.snapshot());
     options = c.with(options, "at", (o, f) -> o.at(c.number(f)));
     options = c.with(options, "reverse", (o, f) -> o.reverse());

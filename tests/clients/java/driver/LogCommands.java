@@ -104,7 +104,7 @@ final class LogCommands {
   }
 
   private ReadOptions readOptions() {
-    ReadOptions options = ReadOptions.defaults().partition(partition);
+    var options = c.with(ReadOptions.defaults(), "partition", (o, f) -> o.partition(partition));
     options = c.with(options, "follow", (o, f) -> o.follow());
     options = c.with(options, "limit", (o, f) -> o.limit(c.number(f)));
     options = c.with(options, "skip_trimmed", (o, f) -> o.skipTrimmed());

@@ -172,6 +172,7 @@ final class ObjectCommands {
     options = c.with(options, "content_type", (o, f) -> o.contentType(c.text(f)));
     options = c.with(options, "metadata", (o, f) -> o.metadata(c.map(f)));
     options = c.with(options, "expected_version", (o, f) -> o.ifVersion(c.number(f)));
+    options = c.with(options, "allow_empty", (o, f) -> o.allowEmpty());
     options = c.with(options, "expected_absent", (o, f) -> o.ifAbsent());
     return c.with(options, "expires_after_ms", (o, f) -> o.expiresAfter(c.duration(f)));
   }

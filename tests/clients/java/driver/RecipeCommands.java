@@ -105,10 +105,12 @@ final class RecipeCommands {
 
   private Object produce(LogStream stream, Command c) {
     LogProducer producer = c.flag("quorum") ? stream.quorumProducer() : stream.producer();
-    try (producer) {
+    try {
       c.parts("records").forEach(record -> producer.send(LogCommands.record(record)));
       if (c.flag("close_client")) {
         driver.client.close();
+      } else {
+        producer.close();
       }
     } catch (RasputinException e) {
       if (!c.flag("hand_back")) {

@@ -84,6 +84,11 @@ public final class AddOperation extends Operation<Long> {
     throw unfit("an add needs a decimal 64-bit integer; set the key to one, or delete it");
   }
 
+  @Override
+  ByteString key() {
+    return request.getKey();
+  }
+
   /** Commits go to the endpoints. */
   @Override
   ByteString leadersKey() {

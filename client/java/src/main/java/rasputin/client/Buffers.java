@@ -2,9 +2,9 @@
 
 package rasputin.client;
 
-import java.util.HashMap;
-import java.util.Map;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
@@ -14,9 +14,13 @@ import java.util.concurrent.TimeUnit;
  */
 final class Buffers {
   private static final long GRACE_NANOS = TimeUnit.SECONDS.toNanos(5);
+  private static final int UNREPORTED_MAX = 64;
 
-  /** These producers have unanswered records, and these pipelines and recorders are open. */
+  /** These producers have unanswered records. */
   final Set<LogProducer> producers = ConcurrentHashMap.newKeySet();
+  /** Producers have failed so, and no call has told the program. */
+  final Queue<RasputinException> unreported = new ArrayBlockingQueue<>(UNREPORTED_MAX);
+  /** The program has not closed these, or has used them afterwards. */
   final Set<PipelineQueue> pipelines = ConcurrentHashMap.newKeySet();
   final Set<Recorder> recorders = ConcurrentHashMap.newKeySet();
 
@@ -40,14 +44,37 @@ final class Buffers {
     }
   }
 
-  /** Gives all their time before the client is closed. */
-  void finishAtClose() {
-    long deadline = System.nanoTime() + GRACE_NANOS;
-    Map<PipelineQueue, Long> failedBefore = failuresOfPipelines();
+  /** Returns the first of two errors, with the other as a suppressed one. Each may be null. */
+  static RasputinException joined(RasputinException first, RasputinException second) {
+    if (first != null && second != null) {
+      first.addSuppressed(second);
+    }
+    return first == null ? second : first;
+  }
+
+  /** Closes all, and returns their first failure that no call has reported, or null [L-16]. */
+  RasputinException finishAtClose() {
+    boolean ending = isEnding();
+    long deadline = System.nanoTime() + (ending ? GRACE_NANOS : Limits.FOREVER.toNanos());
     recorders.forEach(Recorder::startSending);
-    producers.forEach(producer -> producer.finishBy(deadline));
-    recorders.forEach(recorder -> recorder.closeBy(deadline));
-    finishPipelines(failedBefore, deadline, "its client is closed");
+    producers.forEach(LogProducer::refuseFurther);
+    pipelines.forEach(PipelineQueue::refuseFurther);
+    long records = producers.stream().mapToLong(producer -> producer.finishBy(deadline)).sum();
+    RasputinException error = records == 0 ? null : Failure.bare(Code.CANCELLED,
+        "the client was closed while " + records + " records of producers were unconfirmed")
+        .toException(true);
+    for (var failure = unreported.poll(); failure != null; failure = unreported.poll()) {
+      error = joined(error, failure.copy());
+    }
+    for (PipelineQueue pipeline : pipelines) {
+      pipeline.finishBy(deadline);
+      pipeline.abort(Failure.CLOSED);
+      pipelines.remove(pipeline);
+      error = joined(error, pipeline.unread.take());
+    }
+    long last = ending ? deadline : System.nanoTime() + GRACE_NANOS;
+    recorders.forEach(recorder -> recorder.closeBy(last));
+    return error;
   }
 
   synchronized void unhook() {
@@ -69,33 +96,23 @@ final class Buffers {
 
   private void finishAtExit() {
     long deadline = System.nanoTime() + GRACE_NANOS;
-    Map<PipelineQueue, Long> failedBefore = failuresOfPipelines();
     recorders.forEach(Recorder::startSending);
-    String when = "the program ends";
     for (LogProducer producer : producers) {
-      warnOf(producer.finishBy(deadline), "records of a producer", when);
+      warnOf(producer.finishBy(deadline), "records of a producer", null);
     }
-    finishPipelines(failedBefore, deadline, when);
+    for (PipelineQueue pipeline : pipelines) {
+      long count = pipeline.finishBy(deadline) + pipeline.unread.count();
+      warnOf(count, "operations of a pipeline", pipeline.unread.peek());
+    }
     for (Recorder recorder : recorders) {
-      warnOf(recorder.finishBy(deadline), "values of a recorder", when);
+      warnOf(recorder.finishBy(deadline), "values of a recorder", null);
     }
   }
 
-  private Map<PipelineQueue, Long> failuresOfPipelines() {
-    Map<PipelineQueue, Long> failures = new HashMap<>();
-    pipelines.forEach(pipeline -> failures.put(pipeline, pipeline.failures()));
-    return failures;
-  }
-
-  private void finishPipelines(Map<PipelineQueue, Long> failedBefore, long deadline, String when) {
-    failedBefore.forEach((pipeline, before) ->
-        warnOf(pipeline.finishBy(deadline) - before, "operations of a pipeline", when));
-  }
-
-  private void warnOf(long count, String what, String when) {
+  private void warnOf(long count, String what, RasputinException unread) {
     if (count > 0) {
-      warn("Rasputin has not confirmed " + count + " " + what + ", and " + when
-          + "; close it first, and check the outcome");
+      warn("Rasputin has not confirmed " + count + " " + what + ", and the program ends; close it "
+          + "first, and check the outcome" + (unread == null ? "" : ": " + unread.getMessage()));
     }
   }
 

@@ -91,14 +91,27 @@ public final class Catalog {
   /**
    * Reads the options of a collection, and stores what a function changes. Other updates stay.
    *
-   * @throws RasputinException.FailedPrecondition One has changed the same option meanwhile.
+   * @throws RasputinException.FailedPrecondition One has changed the same option meanwhile, or the
+   *     update would delete data; see {@link #updateAllowingDeletion}.
    */
   public CollectionInfo update(String name, UnaryOperator<CollectionOptions> change) {
+    return update(name, change, false);
+  }
+
+  /** Does the same, and may shorten a retention or the levels of time series. That deletes data. */
+  public CollectionInfo updateAllowingDeletion(
+      String name, UnaryOperator<CollectionOptions> change) {
+    return update(name, change, true);
+  }
+
+  private CollectionInfo update(
+      String name, UnaryOperator<CollectionOptions> change, boolean allowDeletion) {
     var read = AdminProto.GetCollectionRequest.newBuilder().setName(name).build();
     AdminProto.GetCollectionResponse found = caller.await(() -> caller.read(GET, read, all -> all));
     var request = AdminProto.UpdateCollectionRequest.newBuilder()
         .setName(name)
         .setOptions(change.apply(CollectionInfo.of(found.getCollection()).options()).message)
+        .setAllowDeletion(allowDeletion)
         .setBasis(found.getBasis())
         .build();
     return caller.await(
@@ -231,10 +244,16 @@ public final class Catalog {
       return caller.async(Catalog.this::startList);
     }
 
-    /** Starts {@link Catalog#update} on a thread of the client. */
+    /** Starts {@link Catalog#update(String, UnaryOperator)} on a thread of the client. */
     public CompletableFuture<CollectionInfo> update(
         String name, UnaryOperator<CollectionOptions> change) {
       return caller.onThread(() -> Catalog.this.update(name, change));
+    }
+
+    /** Starts {@link Catalog#updateAllowingDeletion} on a thread of the client. */
+    public CompletableFuture<CollectionInfo> updateAllowingDeletion(
+        String name, UnaryOperator<CollectionOptions> change) {
+      return caller.onThread(() -> Catalog.this.updateAllowingDeletion(name, change));
     }
 
     /** Starts {@link Catalog#drop}. */

@@ -146,7 +146,7 @@ final class Cluster {
   }
 
   void close() {
-    buffers.finishAtClose();
+    RasputinException failure = closed ? null : buffers.finishAtClose();
     closed = true;
     // Another thread may have made a recorder meanwhile.
     buffers.recorders.forEach(recorder -> recorder.closeBy(System.nanoTime()));
@@ -157,5 +157,8 @@ final class Cluster {
     }
     threads.close();
     buffers.unhook();
+    if (failure != null) {
+      throw failure;
+    }
   }
 }

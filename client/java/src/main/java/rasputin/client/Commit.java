@@ -75,6 +75,7 @@ public final class Commit {
 
   /** Also sets the position of a group. It counts as a further condition, behind the others. */
   public Commit setPosition(GroupPosition position) {
+    position.given.set(true);
     return new Commit(
         conditions, operations, otherwise, joined(positions, List.of(position)), appends, name);
   }

@@ -52,7 +52,7 @@ public final class CompareAndSetOperation extends Operation<CompareAndSetResult>
   }
 
   @Override
-  ByteString leadersKey() {
+  ByteString key() {
     return request.getKey();
   }
 

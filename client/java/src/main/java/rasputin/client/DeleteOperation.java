@@ -31,7 +31,7 @@ public final class DeleteOperation extends Operation<DeleteResult> {
   }
 
   @Override
-  ByteString leadersKey() {
+  ByteString key() {
     return request.getKey();
   }
 

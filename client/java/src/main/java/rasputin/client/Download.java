@@ -47,8 +47,7 @@ final class Download {
       throw refusal.toException();
     }
     request.setLength(Math.min(left, STEP_BYTES - request.getOffset() % STEP_BYTES));
-    return new PageCall<>(
-        caller, GET, request.build(), response -> response.getData().size(), Integer.MAX_VALUE)
+    return new PageCall<>(caller, GET, request.build(), response -> response.getData().size())
         .start();
   }
 

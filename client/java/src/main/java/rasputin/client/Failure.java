@@ -24,7 +24,7 @@ record Failure(Code code, String message, ErrorDetail detail, Throwable cause) {
 
   /** It begins the error of a node that does not know a call or a field [L-36]. */
   static final String UPGRADE_ADVICE =
-      "upgrade the cluster, because this client needs at least version 0.5.0";
+      "upgrade the cluster, because this client needs at least version 0.6.0";
 
   /** From such a clause on, a message denies a write or advises a repeat [L-6]. */
   private static final Pattern DENIAL =

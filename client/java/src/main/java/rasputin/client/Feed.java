@@ -29,7 +29,8 @@ final class Feed<R> {
 
   /** Finds a node, and returns its first response. */
   R open() {
-    stream = new StreamCall<>(owner.caller.waiting(), method, request.get());
+    stream = new StreamCall<>(
+        owner.caller.waiting(), method, request.get(), owner.caller.cluster().silenceNanos, 0);
     return owner.track(stream.start()).await();
   }
 
@@ -60,7 +61,7 @@ final class Feed<R> {
   }
 
   /** Other refusals may concern only the old stream, whose credentials have since changed. */
-  private static boolean isFinal(Failure failure) {
+  static boolean isFinal(Failure failure) {
     return failure.code() != Code.PERMISSION_DENIED
         && Verdict.of(failure).repeat() == Verdict.Repeat.NO;
   }

@@ -130,9 +130,11 @@ public final class FencedLock implements AutoCloseable {
         if (states.stream().anyMatch(state -> state.map(Entry::version).orElse(0L) != token)) {
           lease.abandon();
         }
-      } catch (RasputinException.NotFound e) {
-        lease.abandon();
       } catch (RasputinException e) {
+        // Credentials may be in the middle of a renewal. If not, the lease ends.
+        if (KeyCache.isRefusal(e) && e.code() != Code.UNAUTHENTICATED) {
+          return;
+        }
         Pause.of(caller.cluster(), Tenant.PAUSE_NANOS).await();
       }
     }

@@ -58,6 +58,16 @@ public final class GetOperation extends Operation<Optional<Entry>> {
   }
 
   @Override
+  ByteString key() {
+    return request.getKey();
+  }
+
+  @Override
+  KvProto.GetRequest read() {
+    return request;
+  }
+
+  @Override
   ByteString leadersKey() {
     return request.getAt() == 0 && request.getStalenessMaxMs() == 0 ? request.getKey() : null;
   }

@@ -9,6 +9,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import rasputin.client.internal.LogProto;
 
 /** Hands out one delivery at a time. A thread that closes it waits for the one that fetches. */
@@ -28,6 +29,8 @@ final class GroupMember extends Cursor<Delivery> {
   private Future<?> alarm;
   private long handedOutAt;
   private LogProto.Progress inHand;
+  /** This belongs to the position of the delivery in hand. */
+  private AtomicBoolean given;
   private long polledAt;
   private boolean left;
 
@@ -49,7 +52,9 @@ final class GroupMember extends Cursor<Delivery> {
     }
     stopAlarm();
     if (inHand != null) {
-      request.addProcessed(inHand);
+      if (!given.get()) {
+        request.addProcessed(inHand);
+      }
       inHand = null;
       if (System.nanoTime() - polledAt >= POLL_AGAIN_NANOS) {
         waiting.clear();
@@ -61,18 +66,19 @@ final class GroupMember extends Cursor<Delivery> {
     }
     LogProto.Delivery next = waiting.remove();
     inHand = next.getProgress();
+    int partition = inHand.getPartition();
     List<LogEntry> records = new ArrayList<>();
     for (LogProto.Batch batch : next.getBatchesList()) {
       for (int i = 0; i < batch.getRecordsCount(); i++) {
-        records.add(LogEntry.of(batch, i));
+        records.add(LogEntry.of(partition, batch, i));
       }
     }
-    int partition = inHand.getPartition();
     GroupPosition position = stream.position(request.getGroup(), partition, inHand.getNextOffset())
         .claim(inHand.getClaim()).expectedOffset(inHand.getExpectedOffset());
     setAlarm(partition);
-    return List.of(new Delivery(
-        partition, records, new GroupPosition(position.request.toBuilder(), next.getFailures())));
+    given = position.given;
+    return List.of(new Delivery(partition, records,
+        new GroupPosition(position.request.toBuilder(), next.getFailures(), given)));
   }
 
   @Override

@@ -126,7 +126,7 @@ public final class KeyCache implements AutoCloseable {
   }
 
   /** Tells whether an error is neither an outage, nor a closing, nor mended by loading anew. */
-  private static boolean isRefusal(RasputinException error) {
+  static boolean isRefusal(RasputinException error) {
     return switch (error.code()) {
       case UNAVAILABLE, DEADLINE_EXCEEDED, ABORTED, CANCELLED, UNKNOWN, INTERNAL -> false;
       default -> error.reason().filter(PASSING::contains).isEmpty();

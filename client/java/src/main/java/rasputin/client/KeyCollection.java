@@ -54,25 +54,30 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
 
   /** Opens a pipeline, which carries many operations far faster than single calls. Close it. */
   public Pipeline pipeline() {
-    return new Pipeline(caller);
+    return new Pipeline(caller, true);
   }
 
-  /** Reads the entries of an interval in the order of their keys. */
+  /** Opens a pipeline whose operations run in any order, so that none waits for a busy key. */
+  public Pipeline unorderedPipeline() {
+    return new Pipeline(caller, false);
+  }
+
+  /** Reads the entries of an interval at one moment, in the order of their keys. */
   public Scan scan(KeyRange range) {
     return scan(range, ScanOptions.defaults());
   }
 
-  /** Reads the entries of an interval in the order of their keys. */
+  /** Reads the entries of an interval at one moment, in the order of their keys. */
   public Scan scan(KeyRange range, ScanOptions options) {
     return Scan.open(caller, range, options);
   }
 
-  /** Counts the keys of an interval, by a scan without their values. */
+  /** Counts the keys of an interval at one moment, by a scan without their values. */
   public long count(KeyRange range) {
     return count(range, ScanOptions.defaults());
   }
 
-  /** Counts the keys of an interval, by a scan without their values. */
+  /** Counts the keys of an interval at one moment, by a scan without their values. */
   public long count(KeyRange range, ScanOptions options) {
     try (Scan keys = scan(range, options.keysOnly())) {
       return keys.stream().count();
@@ -89,7 +94,7 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
       throw Limits.invalid("the interval has no bound; to delete all keys, start at a zero byte");
     }
     long count = 0;
-    try (Scan keys = scan(range, ScanOptions.defaults().keysOnly())) {
+    try (Scan keys = scan(range, ScanOptions.defaults().keysOnly().eachPage())) {
       while (keys.iterator().hasNext()) {
         Results results = batch(keys.stream().limit(ScanOptions.PAGE_ROWS_MAX)
             .map(entry -> Operation.delete(entry.key())).toList());

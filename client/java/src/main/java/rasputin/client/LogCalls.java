@@ -64,6 +64,7 @@ record LogCalls(Caller caller, ByteString stream) {
   }
 
   Work<PositionResult> setPosition(GroupPosition position) {
+    position.given.set(true);
     return caller.write(SET_POSITION, id -> position.request.toBuilder().setRequestId(id).build(),
         set -> new PositionResult(
             set.getSuccess(), set.getNextOffset(), Entry.ifSet(set.getClaim()), set.getVersion()));

@@ -15,12 +15,13 @@ import rasputin.client.internal.LogProto;
  * @param key Its key, which may be empty.
  * @param value Its value.
  * @param headers Its headers.
+ * @param partition Its partition.
  */
 public record LogEntry(long offset, Instant time, long version, Bytes key, Bytes value,
-    List<LogRecord.Header> headers) {
-  static LogEntry of(LogProto.Batch batch, int index) {
+    List<LogRecord.Header> headers, int partition) {
+  static LogEntry of(int partition, LogProto.Batch batch, int index) {
     LogRecord record = LogRecord.decode(batch.getRecords(index));
     return new LogEntry(batch.getFirstOffset() + index, Instant.ofEpochMilli(batch.getTimeMs()),
-        batch.getVersion(), record.key(), record.value(), record.headers());
+        batch.getVersion(), record.key(), record.value(), record.headers(), partition);
   }
 }

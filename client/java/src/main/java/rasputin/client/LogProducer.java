@@ -115,10 +115,14 @@ public final class LogProducer implements AutoCloseable {
   /** Refuses further records, and waits like {@link #flush}. */
   @Override
   public void close() {
+    refuseFurther();
+    flush();
+  }
+
+  void refuseFurther() {
     synchronized (lock) {
       closed = true;
     }
-    flush();
   }
 
   /**
@@ -149,6 +153,7 @@ public final class LogProducer implements AutoCloseable {
       throw Failure.INTERRUPTED.toException(forWrites);
     }
     if (failure != null) {
+      caller.cluster().buffers.unreported.remove(failure);
       // A try-with-resources statement cannot add an exception to itself.
       throw failure.copy();
     }
@@ -207,6 +212,7 @@ public final class LogProducer implements AutoCloseable {
             ? known
             : Failure.fault(error).toException(true);
         waiting.addFirst(batch);
+        caller.cluster().buffers.unreported.offer(failure);
       }
       if (failure != null || appended == accepted) {
         caller.cluster().buffers.producers.remove(this);

@@ -39,8 +39,8 @@ public final class LogStream {
   }
 
   /**
-   * Reads the records of a partition in order, and returns once a node serves them. The cursor goes
-   * on at another node by itself.
+   * Reads the records of all partitions or of one, each in its order, and returns once a node
+   * serves them. The cursor goes on at another node by itself.
    *
    * @throws RasputinException.OutOfRange The offset is trimmed, or lies beyond the end.
    */
@@ -67,7 +67,11 @@ public final class LogStream {
   /**
    * Makes a member of a group, which reads its share of the partitions. It waits through outages,
    * and joins again if its lease is lost. Asking for a delivery marks the former one as processed.
-   * Closing leaves the group, and the last delivery comes again unless its position was committed.
+   * If its position was given to a commit or a transaction, only that moves the group, so the
+   * records come again if it fails.
+   *
+   * <p>Closing leaves the group, and the last delivery comes again unless its position was
+   * committed.
    */
   public Cursor<Delivery> member(String group, MemberOptions options) {
     return new GroupMember(calls, group, options);

@@ -76,6 +76,9 @@ public final class ObjectCollection {
    * file or an array back there. Any other stream that it has read gives {@link
    * Reason#FAILED_PRECONDITION} from then on, unless the program has evidently moved it back.
    *
+   * <p>A stream that gives no byte is refused in the same way, unless it is a plain one of an empty
+   * file or array, or the options have {@link PutOptions#allowEmpty}.
+   *
    * @throws IOException The source has thrown this, and nothing was written.
    */
   public PutResult put(Bytes name, InputStream source, PutOptions options) throws IOException {
@@ -90,8 +93,9 @@ public final class ObjectCollection {
    */
   public PutResult putFile(Bytes name, Path file, PutOptions options) throws IOException {
     try (FileChannel channel = FileChannel.open(file)) {
+      SourceFile state = SourceFile.of(channel, file);
       return new Upload(caller, name, options)
-          .put(Channels.newInputStream(channel), SourceFile.of(channel, file));
+          .put(Channels.newInputStream(channel), state, state.isEmpty());
     }
   }
 

@@ -97,8 +97,17 @@ public abstract sealed class Operation<R>
     return key == null ? null : leaders.find(collectionOr(caller.collection()), key);
   }
 
+  abstract ByteString key();
+
   /** Returns the key, or null if any replica can answer. */
-  abstract ByteString leadersKey();
+  ByteString leadersKey() {
+    return key();
+  }
+
+  /** Returns the request of a get, which is equal for gets that can share it, or else null. */
+  KvProto.GetRequest read() {
+    return null;
+  }
 
   /** Checks the limits [L-7], and returns the bytes of key and values. */
   abstract int check();

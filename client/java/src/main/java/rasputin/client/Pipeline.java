@@ -8,8 +8,12 @@ import java.util.concurrent.ExecutionException;
 
 /**
  * Carries many operations on a stream to each leader, at a fraction of the cost of single calls.
- * Each has its own future, timeout and repeats. Those that are under way together run in any order.
- * The timeout is five minutes, unless the client, the view or the operation names one.
+ * Each has its own future, timeout and repeats. The timeout is five minutes, unless the client,
+ * the view or the operation names one.
+ *
+ * <p>Operations on one key run in the order in which they were started. If a write fails, those
+ * that wait behind it fail with {@link Reason#FAILED_PRECONDITION}. After an unknown outcome, so do
+ * all later ones on that key. The timeout of one that waits begins anew with each success ahead.
  *
  * <p>Starting an operation blocks while 4,096 operations or 16 MiB have no result. The pipeline is
  * thread-safe, and has a thread of its own until it is closed.
@@ -18,9 +22,9 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   private final Caller caller;
   private final PipelineQueue queue;
 
-  Pipeline(Caller caller) {
+  Pipeline(Caller caller, boolean ordered) {
     this.caller = caller;
-    queue = new PipelineQueue(caller);
+    queue = new PipelineQueue(caller, ordered);
     caller.cluster().buffers.hookIn();
     caller.cluster().buffers.pipelines.add(queue);
     caller.cluster().enter(queue);
@@ -38,27 +42,27 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   }
 
   /**
-   * Waits until the futures of all earlier operations are done. Their errors are in those futures.
+   * Waits until the futures of all earlier operations are done, and throws an error that the
+   * program has not read. An error is read once {@code join} or {@code get} has asked for it, or a
+   * callback such as {@code whenComplete} takes it. That also holds through derived futures, but
+   * not through {@code allOf}.
    *
+   * @throws RasputinException This is the first unread error, or the first unknown outcome if there
+   *     is one. Its message counts the others, and none is thrown again.
    * @throws RasputinException.Cancelled The thread was interrupted. The operations go on.
    */
   public void flush() {
-    for (CompletableFuture<?> future : queue.unfinished()) {
-      try {
-        if (!future.isDone()) {
-          future.handle((result, error) -> null).get();
-        }
-      } catch (InterruptedException e) {
-        Thread.currentThread().interrupt();
-        throw Failure.INTERRUPTED.toException();
-      } catch (ExecutionException e) {
-        throw new IllegalStateException("the client has a fault", e);
-      }
+    if (!awaitAll()) {
+      throw Failure.INTERRUPTED.toException();
+    }
+    RasputinException error = queue.unread.take();
+    if (error != null) {
+      throw error;
     }
   }
 
   /**
-   * Refuses further operations, waits like {@link #flush}, and ends the stream.
+   * Refuses further operations, waits and throws like {@link #flush}, and ends the stream.
    *
    * @throws RasputinException.Cancelled The thread was interrupted, which ends all operations.
    *     Some may have been executed, and each future has the outcome of its own.
@@ -66,16 +70,34 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   @Override
   public void close() {
     queue.refuseFurther();
-    try {
-      flush();
-    } catch (RasputinException.Cancelled e) {
+    boolean finished = awaitAll();
+    if (!finished) {
       // In a pool that is shut down, nobody reads the exception.
       caller.cluster().buffers.warn("Rasputin has not confirmed " + queue.unfinished().size()
           + " operations of a pipeline, because an interrupt has ended its closing; check the "
           + "outcome in their futures");
-      throw e;
-    } finally {
-      queue.abort(Failure.CANCELLED);
+    }
+    queue.abort(Failure.CANCELLED);
+    caller.cluster().buffers.pipelines.remove(queue);
+    RasputinException error = Buffers.joined(
+        finished ? null : Failure.INTERRUPTED.toException(), queue.unread.take());
+    if (error != null) {
+      throw error;
+    }
+  }
+
+  /** Returns false after an interrupt. */
+  private boolean awaitAll() {
+    try {
+      for (PipelineFuture<?> future : queue.unfinished()) {
+        future.awaitQuietly();
+      }
+      return true;
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
+    } catch (ExecutionException e) {
+      throw new IllegalStateException("the client has a fault", e);
     }
   }
 }

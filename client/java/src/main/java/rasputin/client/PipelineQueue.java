@@ -32,33 +32,40 @@ final class PipelineQueue implements Cluster.Abortable {
   /** This is the newest stream to an endpoint, for which the operations in the queues wait. */
   PipelineStream connecting;
 
+  final Cluster cluster;
+  final UnreadErrors unread = new UnreadErrors();
+
   private final Caller caller;
-  private final Cluster cluster;
+  /** This is null in an unordered pipeline. */
+  private final KeyOrder order;
   private final Session session = new Session();
   private final Map<Long, PipelineTask<?>> open = new LinkedHashMap<>();
   /** These have been sent before. They go first, because later writes may wait for them. */
   private final Deque<PipelineTask<?>> again = new ArrayDeque<>();
   private final Deque<PipelineTask<?>> fresh = new ArrayDeque<>();
   /** These futures have their results, but may not have been completed yet. */
-  private final Deque<CompletableFuture<?>> delivering = new ArrayDeque<>();
+  private final Deque<PipelineFuture<?>> delivering = new ArrayDeque<>();
   private final ReentrantLock lock = new ReentrantLock();
   private final java.util.concurrent.locks.Condition room = lock.newCondition();
   private final java.util.concurrent.locks.Condition work = lock.newCondition();
   private long lastId;
   private long openBytes;
-  private long failures;
   /** No time of any operation lies before this one. */
   private long sweepAt = System.nanoTime();
   private long reopenAt = sweepAt;
   private Failure refusal;
   private boolean ended;
 
-  PipelineQueue(Caller caller) {
+  PipelineQueue(Caller caller, boolean ordered) {
     this.caller = caller;
+    order = ordered ? new KeyOrder() : null;
     cluster = caller.cluster();
   }
 
   <R> CompletableFuture<R> add(Operation<R> operation, long timeout) {
+    KeyOrder.Line line = order == null
+        ? null
+        : new KeyOrder.Line(operation.collectionOr(caller.collection()), operation.key());
     lock.lock();
     try {
       int bytes = operation.checkAsPart();
@@ -71,27 +78,31 @@ final class PipelineQueue implements Cluster.Abortable {
       if (refusal != null) {
         throw refusal.toException();
       }
-      var repeats = new Repeats(cluster, operation.writes(), timeout);
-      var task = new PipelineTask<>(++lastId, operation, bytes, repeats, this);
+      var task = new PipelineTask<>(++lastId, operation, bytes, timeout, this);
+      if (order != null) {
+        order.enter(task, line);
+      }
       open.put(task.id, task);
       openBytes += bytes;
-      fresh.add(task);
-      if (sweepBy(repeats.deadline()) || fresh.size() == 1) {
+      if (!task.held) {
+        fresh.add(task);
+      }
+      if (sweepBy(task.repeats.deadline()) || !task.held && fresh.size() == 1) {
         work.signal();
       }
       return task.future;
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
-      return CompletableFuture.failedFuture(Failure.INTERRUPTED.toException());
+      return refuse(Failure.INTERRUPTED.toException());
     } catch (RasputinException e) {
-      return CompletableFuture.failedFuture(e);
+      return refuse(e);
     } finally {
       lock.unlock();
     }
   }
 
-  List<CompletableFuture<?>> unfinished() {
-    List<CompletableFuture<?>> futures = new ArrayList<>();
+  List<PipelineFuture<?>> unfinished() {
+    List<PipelineFuture<?>> futures = new ArrayList<>();
     locked(() -> {
       futures.addAll(delivering);
       open.values().forEach(task -> futures.add(task.future));
@@ -99,11 +110,7 @@ final class PipelineQueue implements Cluster.Abortable {
     return futures;
   }
 
-  long failures() {
-    return counted(() -> failures);
-  }
-
-  /** Waits for the earlier operations, and returns how many are open or have ever failed. */
+  /** Waits for the earlier operations, and returns how many are still open. */
   long finishBy(long deadline) {
     return counted(() -> {
       long last = lastId;
@@ -115,7 +122,7 @@ final class PipelineQueue implements Cluster.Abortable {
       } catch (InterruptedException e) {
         Thread.currentThread().interrupt();
       }
-      return open.size() + failures;
+      return open.size();
     });
   }
 
@@ -129,7 +136,15 @@ final class PipelineQueue implements Cluster.Abortable {
   void cancel(PipelineTask<?> task) {
     locked(() -> {
       if (!task.done) {
+        noteEnd(task, Failure.CANCELLED);
         finish(task);
+        if (order != null) {
+          RasputinException error = task.repeats.error();
+          if (error.outcomeUnknown()) {
+            failBehind(task, error);
+          }
+          passOn(task, false);
+        }
         sweepBy(System.nanoTime() + SWEEP_NANOS_MIN);
         work.signal();
       }
@@ -142,14 +157,15 @@ final class PipelineQueue implements Cluster.Abortable {
       refusal = Objects.requireNonNullElse(refusal, why);
       ended = true;
       for (PipelineTask<?> task : List.copyOf(open.values())) {
-        task.repeats.note(why, task.stream == null ? null : task.stream.route, task.stream != null);
-        fail(task);
+        if (!task.done) {
+          noteEnd(task, why);
+          fail(task);
+        }
       }
       room.signalAll();
       work.signal();
     });
     cluster.leave(this);
-    cluster.buffers.pipelines.remove(this);
   }
 
   /** Runs a step under the lock, and lets the sender look at what it has changed. */
@@ -229,8 +245,7 @@ final class PipelineQueue implements Cluster.Abortable {
     }
     if (!result.hasError()) {
       cluster.outage.noteAnswer();
-      finish(task);
-      task.succeed(cluster.threads, result);
+      succeed(task, result);
       return;
     }
     Failure failure = Failure.of(result.getError());
@@ -261,7 +276,7 @@ final class PipelineQueue implements Cluster.Abortable {
         task.repeats.noteWrite(stream.route);
         cluster.moveOn(stream.route);
       }
-      if (sent || waitedFor && task.stream == null && !task.paused) {
+      if (sent || waitedFor && task.stream == null && !task.paused && !task.held && !task.done) {
         // The node ends the stream when the user loses any right, which may not concern this key.
         boolean denied = failure.code() == Code.PERMISSION_DENIED && !task.deniedBefore;
         task.deniedBefore |= denied;
@@ -300,6 +315,7 @@ final class PipelineQueue implements Cluster.Abortable {
   private void sweep(long now) {
     sweepAt = now + Limits.FOREVER.toNanos();
     for (PipelineTask<?> task : List.copyOf(open.values())) {
+      KeyOrder.renewTimeout(task);
       if (!task.done && task.repeats.left(now) <= 0) {
         expire(task);
       } else if (task.stream != null && task.due - now <= 0) {
@@ -337,10 +353,66 @@ final class PipelineQueue implements Cluster.Abortable {
     return earlier;
   }
 
+  /** Returns the future of an operation that does not begin. */
+  private <R> CompletableFuture<R> refuse(RasputinException error) {
+    PipelineFuture<R> future = new PipelineFuture<>(() -> {}, unread);
+    unread.add(future, error);
+    future.completeExceptionally(error);
+    // If the pipeline is closed, its client must report the error.
+    cluster.buffers.pipelines.add(this);
+    return future;
+  }
+
+  private static void noteEnd(PipelineTask<?> task, Failure why) {
+    task.repeats.note(why, task.stream == null ? null : task.stream.route, task.stream != null);
+  }
+
+  private void succeed(PipelineTask<?> task, KvProto.PipelineResult result) {
+    for (var next = task; next != null; next = order == null ? null : order.takeSharer(task)) {
+      finish(next);
+      next.succeed(cluster.threads, result);
+    }
+    if (order != null) {
+      passOn(task, true);
+    }
+  }
+
   private void fail(PipelineTask<?> task) {
-    failures++;
+    RasputinException error = task.repeats.error();
+    reject(task, error);
+    if (order == null) {
+      return;
+    }
+    if (task.operation.writes()) {
+      failBehind(task, error);
+    } else if (!(error instanceof RasputinException.Unavailable)) {
+      // After an outage, the gets that share the request may have time left.
+      for (var next = order.takeSharer(task); next != null; next = order.takeSharer(task)) {
+        reject(next, error);
+      }
+    }
+    passOn(task, false);
+  }
+
+  private void failBehind(PipelineTask<?> write, RasputinException error) {
+    Failure behind = KeyOrder.behind(error);
+    order.takeBehind(write).forEach(task -> reject(task, behind.toException()));
+    if (error.outcomeUnknown()) {
+      order.bar(write, behind);
+    }
+  }
+
+  private void passOn(PipelineTask<?> task, boolean succeeded) {
+    PipelineTask<?> next = order.leave(task, succeeded);
+    if (next != null) {
+      fresh.add(next);
+    }
+  }
+
+  private void reject(PipelineTask<?> task, RasputinException error) {
     finish(task);
-    task.future.deliver(cluster.threads, null, task.repeats.error());
+    unread.add(task.future, error);
+    task.future.deliver(cluster.threads, null, error);
   }
 
   private void finish(PipelineTask<?> task) {

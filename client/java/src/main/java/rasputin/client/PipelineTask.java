@@ -11,7 +11,8 @@ final class PipelineTask<R> {
   final Operation<R> operation;
   final int bytes;
   final Repeats repeats;
-  final UserFuture<R> future;
+  final long timeout;
+  final PipelineFuture<R> future;
 
   /** A write gets this when it is first sent, and keeps it. */
   RequestId requestId;
@@ -21,16 +22,24 @@ final class PipelineTask<R> {
   boolean paused;
   /** At this time a pause ends, or the stream has been silent for too long. */
   long due;
+  /** This is null in an unordered pipeline. */
+  KeyOrder.Line line;
+  /** If this is set, the operation waits in its line, outside of the queues. */
+  boolean held;
+  /** Equal gets that wait next to each other have the id of the first one here. */
+  long group;
   boolean attempted;
   boolean deniedBefore;
   boolean done;
 
-  PipelineTask(long id, Operation<R> operation, int bytes, Repeats repeats, PipelineQueue queue) {
+  PipelineTask(long id, Operation<R> operation, int bytes, long timeout, PipelineQueue queue) {
     this.id = id;
     this.operation = operation;
     this.bytes = bytes;
-    this.repeats = repeats;
-    future = new UserFuture<>(() -> queue.cancel(this));
+    this.timeout = timeout;
+    group = id;
+    repeats = new Repeats(queue.cluster, operation.writes(), timeout);
+    future = new PipelineFuture<>(() -> queue.cancel(this), queue.unread);
   }
 
   void succeed(Threads threads, KvProto.PipelineResult result) {

@@ -72,9 +72,13 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
   }
 
   /**
-   * Ends all calls, cursors, pipelines and threads. Later calls fail at once.
-   * Leases are no longer renewed, but not revoked. Closing again does nothing.
-   * Before that, producers, pipelines and recorders get up to five seconds to finish.
+   * Closes the producers and pipelines, which waits for their results, and gives recorders five
+   * seconds. It then ends all calls, cursors and threads, and later calls fail at once. Leases are
+   * no longer renewed, but not revoked. Closing again does nothing. An interrupt ends the wait, and
+   * a shutdown hook waits for five seconds in all.
+   *
+   * @throws RasputinException A producer or a pipeline has failed, and no call has reported that.
+   *     The client is closed all the same.
    */
   @Override
   public void close() {

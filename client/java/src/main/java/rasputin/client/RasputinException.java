@@ -48,9 +48,15 @@ public class RasputinException extends RuntimeException {
 
   /** Returns an error of the same kind, whose cause is this one. */
   RasputinException copy() {
-    Failure same = reason == null
-        ? new Failure(code, getMessage(), null, this)
-        : Failure.of(code, reason, getMessage(), this);
+    return copy("");
+  }
+
+  /** Does the same, and adds to the message. */
+  RasputinException copy(String addition) {
+    ErrorDetail detail = reason == null ? null : Failure.of(code, reason, "").detail().toBuilder()
+        .setOldestVersion(oldestVersion).setOldestOffset(oldestOffset).setEndOffset(endOffset)
+        .build();
+    Failure same = new Failure(code, getMessage() + addition, detail, this);
     return outcomeUnknown() ? new OutcomeUnknown(same) : of(same);
   }
 

@@ -14,17 +14,18 @@ public final class ReadOptions {
     this.request = request.build();
   }
 
-  /** Returns the options that read partition 0 from its oldest record to its present end. */
+  /** Returns the options that read each partition from its oldest record to its present end. */
   public static ReadOptions defaults() {
-    return new ReadOptions(LogProto.ReadRequest.newBuilder());
+    return new ReadOptions(LogProto.ReadRequest.newBuilder().setAllPartitions(true));
   }
 
-  /** Reads this partition. */
+  /** Reads only this partition. */
   public ReadOptions partition(int partition) {
-    return new ReadOptions(request.toBuilder().setPartition(Limits.partition(partition)));
+    return new ReadOptions(
+        request.toBuilder().setAllPartitions(false).setPartition(Limits.partition(partition)));
   }
 
-  /** Begins at an offset. */
+  /** Begins at an offset. If the stream has several partitions, this needs {@link #partition}. */
   public ReadOptions fromOffset(long offset) {
     return new ReadOptions(
         request.toBuilder().setFromOffset(Limits.notNegative("the offset", offset)));
@@ -50,7 +51,7 @@ public final class ReadOptions {
     return new ReadOptions(request.toBuilder().setFollow(true));
   }
 
-  /** Stops after so many offsets, including skipped ones. It must be above 0. */
+  /** Stops after so many offsets in all, including skipped ones. It must be above 0. */
   public ReadOptions limit(long offsets) {
     return new ReadOptions(request.toBuilder().setLimit(Limits.positive("the limit", offsets)));
   }

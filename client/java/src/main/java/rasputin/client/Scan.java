@@ -1,72 +1,76 @@
-// Reads an interval a page at a time [L-8].
+// Reads an interval on one stream, and goes on after a break [L-8].
 
 package rasputin.client;
 
 import com.google.protobuf.ByteString;
+import java.lang.ref.Cleaner;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
-import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
-import java.util.function.ToIntFunction;
 import rasputin.client.internal.KvProto;
 
 /**
- * The entries of an interval, in the order of their keys. Each page is a call with a timeout of its
- * own, so the reader may take as long as it likes.
+ * The entries of an interval at one moment, in the order of their keys. The timeout applies to each
+ * wait for the node, and not to the reader's own time. Until the scan ends or is closed, the
+ * cluster keeps old values for it. It does so for a limited time while the reader pauses, after
+ * which the scan fails with {@link Reason#HISTORY_GONE}.
  */
 public final class Scan extends Cursor<Entry> {
   private static final Method<KvProto.ScanResponse> SCAN =
-      Method.of("kv.v1.KvService/Scan", KvProto.ScanResponse.parser());
-  private static final int PAGE_BYTES = 4 << 20;
-  private static final Duration HOLD = Duration.ofMinutes(10);
-  private static final long PROLONG_NANOS = TimeUnit.MINUTES.toNanos(1);
+      Method.of("kv.v1.KvService/Scan", KvProto.ScanResponse.parser()).asLasting();
+  /** This ends the calls of scans that the program has dropped. */
+  private static final Cleaner DROPPED = Cleaner.create();
 
   private final KvProto.ScanRequest.Builder request;
-  /** This is null unless the scan keeps a snapshot readable. */
-  private final Snapshot held;
-  private final long at;
-  private Stopwatch sinceHeld;
+  private final boolean ofOneMoment;
+  /** This is null once the last response has come. */
+  private StreamCall<KvProto.ScanResponse> call;
+  private volatile Cleaner.Cleanable ending;
+  /** The present call has not given a response yet. */
+  private boolean opening;
+  /** These have come before the reader has asked, or this is null. */
+  private List<Entry> early;
+  /** The scan goes on behind this key, or else at the other one. At most one is set. */
+  private ByteString lastKey;
+  private ByteString resumeKey;
   private long remaining;
-  private Work<PageCall.Page<KvProto.ScanResponse>> page;
-  private Failure refusal;
+  private long version;
   private boolean answered;
   private boolean ofOneInstant;
 
-  private Scan(Caller caller, KvProto.ScanRequest.Builder request, Snapshot held) {
+  private Scan(Caller caller, KvProto.ScanRequest.Builder request) {
     super(caller);
     this.request = request;
-    this.held = held;
-    sinceHeld = caller.cluster().startStopwatch();
-    at = request.getAt();
-    remaining = request.getLimit();
+    ofOneMoment = !request.getEachPage() && request.getStalenessMaxMs() == 0;
+    remaining = request.getLimit() == 0 ? Long.MAX_VALUE : request.getLimit();
+    version = request.getAt();
   }
 
   static Scan open(Caller caller, KeyRange range, ScanOptions options) {
-    var request = options.request.toBuilder()
+    Scan scan = new Scan(caller, options.request.toBuilder()
         .setCollection(caller.collection())
         .setStart(range.start().raw)
-        .setEnd(range.end().raw);
-    Snapshot held = null;
-    if (request.getSnapshot() && !range.isEmpty()) {
-      if (request.getAt() != 0) {
-        throw Limits.invalid("a scan cannot both take a snapshot and read at a version");
-      }
-      Snapshot wanted = Snapshot.of(range).hold(HOLD);
-      request.setSnapshot(false).setAt(caller.await(() -> wanted.start(caller)));
-      held = wanted.prolong(request.getAt());
-    }
-    Scan scan = new Scan(caller, request, held);
+        .setEnd(range.end().raw));
     if (!range.isEmpty()) {
-      scan.askForPage();
+      scan.begin(caller);
+    }
+    if (options.request.getSnapshot()) {
+      scan.version();
     }
     return scan;
   }
 
-  /** Returns the version of the state that the scan shows, if it has a snapshot or a version. */
+  /**
+   * Returns the version of the state that the scan shows, for which it may wait. It is empty if
+   * each page has a moment of its own. Only with {@link ScanOptions#snapshot} does that version
+   * stay readable after the scan.
+   */
   public OptionalLong version() {
-    return Entry.ifSet(at);
+    if (ofOneMoment && version == 0 && !answered) {
+      early = fetch();
+    }
+    return Entry.ifSet(version);
   }
 
   /** Tells whether one response has covered all that an ascending scan has read. */
@@ -76,82 +80,98 @@ public final class Scan extends Cursor<Entry> {
 
   @Override
   List<Entry> fetch() {
-    if (refusal != null) {
-      throw refusal.toException();
+    if (early != null) {
+      List<Entry> entries = early;
+      early = null;
+      return entries;
     }
-    if (page == null) {
-      return null;
+    KvProto.ScanResponse response = call == null ? null : nextResponse();
+    return response == null ? null : take(response);
+  }
+
+  @Override
+  void cleanUp() {
+    if (ending != null) {
+      ending.clean();
     }
-    PageCall.Page<KvProto.ScanResponse> got = page.await();
-    page = null;
-    List<Entry> entries = new ArrayList<>();
-    for (KvProto.ScanResponse response : got.responses()) {
-      // A node sends no response for an empty range, so even the only one may cover just a part.
-      ofOneInstant = !answered && response.getCovered().getStart().equals(request.getStart());
-      answered = true;
-      for (KvProto.KeyValue row : response.getRowsList()) {
-        ByteString value = request.getKeysOnly() ? null : row.getValue();
-        entries.add(
-            new Entry(row.getKey(), value, row.getVersion(), row.getExpires(), row.getLeaseId()));
+  }
+
+  private void begin(Caller calling) {
+    cleanUp();
+    long patience = Math.min(caller.attemptTimeout(), caller.timeout());
+    var started = new StreamCall<>(calling, SCAN, request.build(), patience, 1);
+    call = started;
+    opening = true;
+    ending = DROPPED.register(this, () -> started.abort(Failure.CANCELLED));
+    track(started.start());
+  }
+
+  /** Returns null if a broken call has left no key to read. */
+  private KvProto.ScanResponse nextResponse() {
+    if (!opening) {
+      long began = System.nanoTime();
+      StreamCall.Event<KvProto.ScanResponse> event = call.next().await();
+      Failure failure = event.failure();
+      if (failure == null) {
+        return event.response();
       }
+      if (!moveToRest()) {
+        return null;
+      }
+      long pause = failure.retryAfterNanos();
+      long left = began + caller.timeout() - System.nanoTime() - pause;
+      if (Feed.isFinal(failure) || left <= 0) {
+        throw failure.toException();
+      }
+      caller.cluster().outage.noteFailure(failure, Verdict.of(failure), System.nanoTime());
+      track(Pause.of(caller.cluster(), pause)).await();
+      begin(caller.withTimeout(Duration.ofNanos(left)));
     }
+    KvProto.ScanResponse first = call.await();
+    opening = false;
+    return first;
+  }
+
+  private List<Entry> take(KvProto.ScanResponse response) {
+    if (ofOneMoment && answered && response.getReadVersion() != version) {
+      throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, Failure.UPGRADE_ADVICE
+          + ": the node shows the pages of a scan at different moments").toException();
+    }
+    if (ofOneMoment) {
+      version = response.getReadVersion();
+    }
+    // A node sends no response for an empty range, so even the only one may cover just a part.
+    ofOneInstant = !answered && response.getCovered().getStart().equals(request.getStart());
+    answered = true;
+    List<Entry> entries = new ArrayList<>(response.getRowsCount());
+    for (KvProto.KeyValue row : response.getRowsList()) {
+      ByteString value = request.getKeysOnly() ? null : row.getValue();
+      entries.add(
+          new Entry(row.getKey(), value, row.getVersion(), row.getExpires(), row.getLeaseId()));
+    }
+    lastKey = entries.isEmpty() ? null : entries.get(entries.size() - 1).key().raw;
+    resumeKey = entries.isEmpty() ? response.getResumeKey() : null;
     remaining -= entries.size();
-    if (remaining > 0 && (!got.complete() || entries.size() >= request.getLimit())) {
-      refusal = got.refusal();
-      goOn(entries, got.responses().get(got.responses().size() - 1));
+    if (!response.getMore() || remaining <= 0) {
+      call = null;
     }
     return entries;
   }
 
-  private void goOn(List<Entry> entries, KvProto.ScanResponse last) {
-    if (!entries.isEmpty()) {
-      ByteString key = entries.get(entries.size() - 1).key().raw;
-      moveTo(request.getReverse() ? key : KeyRange.after(key));
+  /** Makes the request one for the rest of the scan, and tells whether any key is left. */
+  private boolean moveToRest() {
+    if (request.getReverse()) {
+      request.setEnd(lastKey == null ? resumeKey : lastKey);
+    } else {
+      request.setStart(lastKey == null ? resumeKey : KeyRange.after(lastKey));
     }
-    if (last.getRowsCount() == 0 && advances(last, request)) {
-      moveTo(last.getResumeKey());
+    if (request.getLimit() != 0) {
+      request.setLimit(remaining);
+    }
+    if (ofOneMoment) {
+      request.setAt(version).clearSnapshot().clearAtLeastVersion().clearConsistency();
     }
     KeyRange rest = new KeyRange(new Bytes(request.getStart()), new Bytes(request.getEnd()));
-    if ((request.getReverse() || !rest.start().isEmpty()) && !rest.isEmpty() && refusal == null) {
-      askForPage();
-    }
-  }
-
-  private void moveTo(ByteString bound) {
-    if (request.getReverse()) {
-      request.setEnd(bound);
-    } else {
-      request.setStart(bound);
-    }
-  }
-
-  private void askForPage() {
-    var next = request.setLimit(Math.min(remaining, request.getPageRowsMax())).build();
-    ToIntFunction<KvProto.ScanResponse> weigh = response -> weight(response, next);
-    Supplier<Work<PageCall.Page<KvProto.ScanResponse>>> call =
-        () -> new PageCall<>(caller, SCAN, next, weigh, PAGE_BYTES).start();
-    if (held != null && sinceHeld.elapsedNanos() >= PROLONG_NANOS) {
-      sinceHeld = caller.cluster().startStopwatch();
-      page = track(held.start(caller).then(version -> call.get()));
-    } else {
-      page = track(call.get());
-    }
-  }
-
-  private static boolean advances(
-      KvProto.ScanResponse response, KvProto.ScanRequestOrBuilder asked) {
-    Bytes key = new Bytes(response.getResumeKey());
-    return asked.getReverse()
-        ? !key.isEmpty() && new KeyRange(Bytes.EMPTY, new Bytes(asked.getEnd())).contains(key)
-        : key.compareTo(new Bytes(asked.getStart())) > 0;
-  }
-
-  /** A response without rows has some weight if it takes the scan further. */
-  private static int weight(KvProto.ScanResponse response, KvProto.ScanRequest asked) {
-    int bytes = advances(response, asked) ? 1 : 0;
-    for (KvProto.KeyValue row : response.getRowsList()) {
-      bytes += row.getKey().size() + row.getValue().size();
-    }
-    return bytes;
+    return !(request.getReverse() ? rest.end() : rest.start()).isEmpty() && !rest.isEmpty();
   }
 }

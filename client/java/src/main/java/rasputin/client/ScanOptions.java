@@ -9,18 +9,15 @@ import rasputin.client.internal.RequestProto;
 /** Immutable options of a scan. Each method returns a changed copy. */
 public final class ScanOptions {
   static final int PAGE_ROWS_MAX = 1000;
-  private static final ScanOptions DEFAULTS = new ScanOptions(KvProto.ScanRequest.newBuilder()
-      .setLimit(Long.MAX_VALUE)
-      .setPageRowsMax(PAGE_ROWS_MAX));
+  private static final ScanOptions DEFAULTS = new ScanOptions(KvProto.ScanRequest.newBuilder());
 
-  /** Its limit and its snapshot concern the whole scan, not a page. */
   final KvProto.ScanRequest request;
 
   private ScanOptions(KvProto.ScanRequest.Builder request) {
     this.request = request.build();
   }
 
-  /** Returns the options for all keys with their values. Each page is then of its own instant. */
+  /** Returns the options for all keys with their values, as they are at one moment. */
   public static ScanOptions defaults() {
     return DEFAULTS;
   }
@@ -40,7 +37,15 @@ public final class ScanOptions {
     return new ScanOptions(request.toBuilder().setKeysOnly(true));
   }
 
-  /** Reads all pages at one version, which the scan takes and keeps readable. */
+  /** Reads each page at a moment of its own, so the scan may show a part of a transaction. */
+  public ScanOptions eachPage() {
+    return new ScanOptions(request.toBuilder().setEachPage(true));
+  }
+
+  /**
+   * Fixes the scan's version before its call returns, and keeps it readable for ten minutes after
+   * the scan's end, so that a subscription can continue from it.
+   */
   public ScanOptions snapshot() {
     return new ScanOptions(request.toBuilder().setSnapshot(true));
   }
@@ -56,7 +61,7 @@ public final class ScanOptions {
     return new ScanOptions(request.toBuilder().setPageRowsMax(rows));
   }
 
-  /** Lets any replica answer from a state that is at most so old. */
+  /** Lets any replica answer from a state that is at most so old. Each page has its own. */
   public ScanOptions staleness(Duration age) {
     return new ScanOptions(
         request.toBuilder().setStalenessMaxMs(Limits.millis("the staleness", age)));

@@ -2,6 +2,10 @@
 
 package rasputin.client;
 
+import java.io.DataInputStream;
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.security.SecureRandom;
 import java.util.ArrayList;
 import java.util.BitSet;
@@ -11,9 +15,9 @@ import rasputin.client.internal.RequestProto.RequestId;
 /** The ids of one client or pipeline. It is thread-safe. */
 final class Session {
   private static final int WINDOW = 1024;
-  private static final SecureRandom RANDOM = new SecureRandom();
 
-  private final List<Window> windows = new ArrayList<>(List.of(new Window()));
+  /** This is empty until the first write, so that clones of a memory snapshot differ. */
+  private final List<Window> windows = new ArrayList<>();
 
   /** One client id with its numbers. */
   private static final class Window {
@@ -31,7 +35,7 @@ final class Session {
 
   /** Tells whether a write of so many numbers would get the first client id. */
   synchronized boolean fits(int numbers) {
-    return windows.get(0).fits(numbers);
+    return windows.isEmpty() || windows.get(0).fits(numbers);
   }
 
   synchronized RequestId begin(int numbers, long nowMillis) {
@@ -75,7 +79,12 @@ final class Session {
     return (int) (sequence % WINDOW);
   }
 
+  /** On Unix, a {@code SecureRandom} has state in the process, which a snapshot would clone. */
   private static long drawId() {
-    return RANDOM.nextLong() | 1;
+    try (var kernel = new DataInputStream(new FileInputStream("/dev/urandom"))) {
+      return kernel.readLong() | 1;
+    } catch (IOException | SecurityException e) {
+      return ByteBuffer.wrap(new SecureRandom().generateSeed(Long.BYTES)).getLong() | 1;
+    }
   }
 }

@@ -37,7 +37,8 @@ public final class SetOperation extends Operation<SetResult> {
 
   /**
    * Lets a key that exists keep its expiry and its lease. {@link #expiresAfter} then applies only
-   * if this creates the key. It excludes {@link #lease}, and a batch refuses it.
+   * if this creates the key. Without that, a set of an absent key fails, except in a commit or a
+   * transaction. It excludes {@link #lease}, and a batch refuses it.
    */
   public SetOperation keepExpiry() {
     return with(request.toBuilder().setKeepExpiry(true));
@@ -67,7 +68,7 @@ public final class SetOperation extends Operation<SetResult> {
   }
 
   @Override
-  ByteString leadersKey() {
+  ByteString key() {
     return request.getKey();
   }
 

@@ -48,7 +48,7 @@ final class Source extends InputStream {
       source = new Source(stream);
       InputStream bytes = spoilt == null ? source : source.repeating(spoilt);
       spoilt = null;
-      PutResult result = upload.put(bytes, source.file);
+      PutResult result = upload.put(bytes, source.file, source.isKnownEmpty());
       stored = result.success() && isReported.test(result);
       return result;
     } finally {
@@ -102,6 +102,24 @@ final class Source extends InputStream {
       return stream.available();
     } catch (IOException | RuntimeException e) {
       return -1;
+    }
+  }
+
+  /** Tells whether the stream has no byte behind its position, and none before it either. */
+  private boolean isKnownEmpty() {
+    if (available != 0) {
+      return false;
+    }
+    try {
+      if (stream.getClass() == ByteArrayInputStream.class) {
+        stream.reset();
+        return stream.skip(Integer.MAX_VALUE) == 0;
+      }
+      return stream.getClass().getName().equals(OF_CHANNEL)
+          ? stream.skip(stream.skip(-1) == 0 ? 0 : 1) == 0
+          : file.isEmpty();
+    } catch (IOException e) {
+      return false; // A pipe cannot seek.
     }
   }
 

@@ -58,6 +58,11 @@ final class SourceFile {
     return Math.max(length - position, 0);
   }
 
+  /** Tells whether the source is a file without any byte. */
+  boolean isEmpty() {
+    return channel != null && length == 0;
+  }
+
   /** Returns how many of the wanted bytes may follow those that were read. */
   int limit(long read, int wanted) {
     return size() == 0 ? wanted : (int) Math.min(wanted, size() - read);

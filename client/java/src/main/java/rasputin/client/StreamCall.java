@@ -3,6 +3,8 @@
 package rasputin.client;
 
 import com.google.protobuf.MessageLite;
+import java.util.ArrayDeque;
+import java.util.Deque;
 
 /**
  * Completes with the first response. Each further one is asked for with {@link #next}, so a slow
@@ -12,12 +14,20 @@ final class StreamCall<R> extends Call<R, R> {
   /** A response, or else why the stream has broken. */
   record Event<R>(R response, Failure failure) {}
 
+  private final long silenceNanos;
+  private final int ahead;
+  /** These responses have come before the user has asked for them. */
+  private final Deque<R> arrived = new ArrayDeque<>(1);
+  /** This is null unless the user waits. */
   private Work<Event<R>> awaited;
   private Failure broken;
   private RasputinException abortion;
 
-  StreamCall(Caller caller, Method<R> method, MessageLite request) {
+  /** Takes the longest wait for a further response, and how many may come before they are due. */
+  StreamCall(Caller caller, Method<R> method, MessageLite request, long silenceNanos, int ahead) {
     super(caller, method, false, request);
+    this.silenceNanos = silenceNanos;
+    this.ahead = ahead;
   }
 
   /** Asks for the next response. It may be called once the former one has come. */
@@ -29,13 +39,16 @@ final class StreamCall<R> extends Call<R, R> {
       }
     };
     serial.execute(() -> {
-      awaited = event;
       if (abortion != null) {
         event.completeExceptionally(abortion);
+      } else if (!arrived.isEmpty()) {
+        event.complete(new Event<>(arrived.remove(), null));
+        exchange.request(1);
       } else if (broken != null) {
         event.complete(new Event<>(null, broken));
       } else {
-        setTimer(caller.cluster().silenceNanos, () -> exchange.fail(Failure.SILENT));
+        awaited = event;
+        setTimer(silenceNanos, () -> exchange.fail(Failure.SILENT));
         exchange.request(1);
       }
     });
@@ -50,7 +63,7 @@ final class StreamCall<R> extends Call<R, R> {
 
   @Override
   public void connected() {
-    exchange.request(1);
+    exchange.request(1 + ahead);
     sendRequest();
   }
 
@@ -58,8 +71,11 @@ final class StreamCall<R> extends Call<R, R> {
   public void received(R response) {
     stopTimer();
     caller.cluster().outage.noteAnswer();
-    if (!complete(response)) {
+    if (awaited != null) {
       awaited.complete(new Event<>(response, null));
+      awaited = null;
+    } else if (!complete(response)) {
+      arrived.add(response);
     }
   }
 

@@ -130,7 +130,7 @@ public final class TimeseriesCollection {
 
   private Work<QueryResult.Detailed> startDetailedQuery(Query query) {
     var request = query.request.toBuilder().setCollection(caller.collection()).build();
-    return new PageCall<>(longRead(), QUERY, request, response -> 0, 1).start().map(
+    return new PageCall<>(longRead(), QUERY, request, response -> 0).start().map(
         all -> QueryResult.Detailed.of(all.responses()));
   }
 

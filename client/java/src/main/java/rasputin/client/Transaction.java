@@ -104,7 +104,8 @@ public final class Transaction {
         : writes.subMap(range.start(), range.end());
     own.forEach((key, write) -> valueOf(write).ifPresent(value -> rows.put(key, value)));
     long deletions = own.size() - rows.size();
-    Scan scan = Scan.open(caller, range, ScanOptions.defaults().limit(limit + deletions));
+    Scan scan =
+        Scan.open(caller, range, ScanOptions.defaults().limit(limit + deletions).eachPage());
     List<Entry> seen = drain(scan);
     seen.stream()
         .filter(entry -> !own.containsKey(entry.key()))
@@ -197,6 +198,7 @@ public final class Transaction {
 
   /** Sets the position of a group with the writes. Its conditions count as required ones. */
   public void setPosition(GroupPosition position) {
+    position.given.set(true);
     run.change(() -> run.positions.add(position));
   }
 

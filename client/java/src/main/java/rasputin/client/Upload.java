@@ -40,6 +40,7 @@ final class Upload {
   private final Caller caller;
   private final ByteString name;
   private final ObjectProto.PutOptions options;
+  private final boolean allowsEmpty;
   private final Deque<Work<?>> pieces = new ArrayDeque<>();
   private final CRC32C crc = new CRC32C();
   private long uploadId;
@@ -49,6 +50,7 @@ final class Upload {
     this.caller = caller;
     this.name = name.raw;
     this.options = options.options;
+    allowsEmpty = options.allowsEmpty;
   }
 
   static int crc32c(ByteString data) {
@@ -68,11 +70,17 @@ final class Upload {
     return caller.patient().write(PUT, id -> request.setRequestId(id).build(), PutResult::of);
   }
 
-  PutResult put(InputStream source, SourceFile file) throws IOException {
+  /** A source is known to be empty if it can seek, and has the size 0 [L-27]. */
+  PutResult put(InputStream source, SourceFile file, boolean knownEmpty) throws IOException {
     byte[] first = source.readNBytes(file.limit(0, SMALL_BYTES_MAX + 1));
     if (first.length <= SMALL_BYTES_MAX) {
       crc.update(first);
       file.checkUnchanged(crc);
+      if (first.length == 0 && !knownEmpty && !allowsEmpty) {
+        throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, "the source gives "
+            + "no byte, and nothing was stored; open it anew or move it back, or pass allowEmpty")
+            .toException();
+      }
       return caller.await(() -> putSmall(UnsafeByteOperations.unsafeWrap(first)));
     }
     var begin = ObjectProto.BeginUploadRequest.newBuilder()

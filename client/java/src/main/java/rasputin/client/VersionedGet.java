@@ -26,6 +26,16 @@ final class VersionedGet extends Operation<GetResult> {
   }
 
   @Override
+  ByteString key() {
+    return get.key();
+  }
+
+  @Override
+  KvProto.GetRequest read() {
+    return get.request;
+  }
+
+  @Override
   ByteString leadersKey() {
     return get.leadersKey();
   }

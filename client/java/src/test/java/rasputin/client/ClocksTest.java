@@ -9,8 +9,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.List;
-import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
@@ -18,10 +16,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import rasputin.client.internal.AdminProto;
-import rasputin.client.internal.KvProto;
 import rasputin.client.internal.LeaseProto;
 import rasputin.client.internal.LogProto;
-import rasputin.client.internal.TxnProto;
 
 @Timeout(120)
 class ClocksTest {
@@ -69,28 +65,6 @@ class ClocksTest {
     Lease lease = grantForAnHour();
     aheadSeconds.set(-3600);
     assertTrue(lease.timeLeft().toMinutes() < 54);
-  }
-
-  @Test
-  void aScanProlongsItsSnapshotOnceAMinuteHasPassed() {
-    List<TxnProto.SnapshotRequest> holds = new CopyOnWriteArrayList<>();
-    node.unary("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(), request -> {
-      holds.add(request);
-      return TxnProto.SnapshotResponse.newBuilder().setVersion(7).build();
-    });
-    node.unary("KvService/Scan", KvProto.ScanRequest.parser(), request -> {
-      var row = KvProto.KeyValue.newBuilder().setKey(request.getStart());
-      return KvProto.ScanResponse.newBuilder().addRows(row.setVersion(request.getAt())).build();
-    });
-    var options = ScanOptions.defaults().snapshot().pageSize(1).limit(6);
-    try (Scan scan = client.scan(KeyRange.prefix("k"), options)) {
-      scan.iterator().next();
-      assertEquals(1, holds.size());
-      aheadSeconds.set(61);
-      assertEquals(List.of(7L, 7L, 7L, 7L, 7L), scan.stream().map(Entry::version).toList());
-    }
-    assertEquals(600_000, holds.get(0).getHoldMs());
-    assertEquals(List.of(holds.get(0), holds.get(0).toBuilder().setAt(7).build()), holds);
   }
 
   @Test

@@ -33,7 +33,6 @@ import rasputin.client.internal.KvProto;
 import rasputin.client.internal.LogProto;
 import rasputin.client.internal.ObjectProto;
 import rasputin.client.internal.SeriesProto;
-import rasputin.client.internal.TxnProto;
 
 @Timeout(120)
 class LossesTest {
@@ -110,6 +109,27 @@ class LossesTest {
   }
 
   @Test
+  void onlyASourceOfTheSizeZeroGivesAnEmptyObject() throws IOException {
+    failConditions();
+    for (InputStream source : List.of(Files.newInputStream(file()), array(),
+        new BufferedInputStream(array()))) {
+      try (source) {
+        source.readAllBytes();
+        assertThrows(RasputinException.FailedPrecondition.class, () -> files.put("name", source));
+        assertEquals(-1, source.read());
+      }
+    }
+    Path empty = Files.createFile(folder.resolve("empty"));
+    for (InputStream source : List.of(new FileInputStream(empty.toFile()),
+        Files.newInputStream(empty), new ByteArrayInputStream(new byte[0]))) {
+      try (source) {
+        files.put("name", source);
+      }
+    }
+    assertEquals(List.of("", "", ""), sent);
+  }
+
+  @Test
   void aUsedStreamIsRefusedUntilTheProgramResetsIt() throws IOException {
     failConditions();
     InputStream source = new BufferedInputStream(array());
@@ -180,10 +200,11 @@ class LossesTest {
   void aStuckProducerDoesNotUseUpTheTimeOfARecorder() {
     node.unary("TimeseriesService/Record", SeriesProto.RecordRequest.parser(),
         request -> SeriesProto.RecordResponse.getDefaultInstance());
-    client.logs("l").stream("s").producer().send(LogRecord.of("r"));
+    client.logs("l").withTimeout(Duration.ofSeconds(6)).stream("s").producer()
+        .send(LogRecord.of("r"));
     Recorder recorder = client.timeseries("m").recorder();
     recorder.series("metric").add(1);
-    client.close();
+    assertThrows(RasputinException.class, client::close);
     assertEquals(0, recorder.lost());
   }
 
@@ -196,22 +217,20 @@ class LossesTest {
   }
 
   @Test
-  void closingTheClientCountsTheOperationsOfPipelines() throws Exception {
+  void aShutdownHookThatClosesTheClientDoesNotWaitForTheTimeouts() throws Exception {
     node.stream("LogService/Produce", LogProto.ProduceRequest.parser(),
         (request, call) -> FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND));
     node.unary("TimeseriesService/Record", SeriesProto.RecordRequest.parser(),
         request -> SeriesProto.RecordResponse.getDefaultInstance());
     String said = run("close");
-    assertTrue(said.contains(" 1 records") && said.contains(" 2 operations"), said);
+    assertTrue(said.contains(" 1 records") && said.contains("1 further operations"), said);
   }
 
   @Test
   void aCacheFailsWhileItsCollectionIsGoneAndOutlivesItsClient() throws InterruptedException {
     AtomicBoolean gone = new AtomicBoolean(true);
-    node.unary("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(),
-        request -> TxnProto.SnapshotResponse.newBuilder().setVersion(1).build());
     node.unary("KvService/Scan", KvProto.ScanRequest.parser(),
-        request -> KvProto.ScanResponse.getDefaultInstance());
+        request -> KvProto.ScanResponse.newBuilder().setReadVersion(1).build());
     node.stream("ChangeService/Subscribe", ChangeProto.SubscribeRequest.parser(), (ask, call) -> {
       if (gone.get()) {
         FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND);
@@ -220,11 +239,11 @@ class LossesTest {
       }
     });
     KeyCache cache = client.cache("");
-    node.stream("TxnService/Snapshot", TxnProto.SnapshotRequest.parser(), (request, call) -> {
+    node.stream("KvService/Scan", KvProto.ScanRequest.parser(), (request, call) -> {
       if (gone.get()) {
         FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND);
       } else {
-        call.sendMessage(TxnProto.SnapshotResponse.newBuilder().setVersion(2).build());
+        call.sendMessage(KvProto.ScanResponse.newBuilder().setReadVersion(2).build());
         call.close(Status.OK, new Metadata());
       }
     });
@@ -265,7 +284,7 @@ class LossesTest {
       Recorder.Series series = client.timeseries("m").recorder().series("metric");
       List.of(1.0, 2.0, 3.0, Double.NaN).forEach(series::add);
       if (arguments[1].equals("close")) {
-        client.close();
+        Runtime.getRuntime().addShutdownHook(new Thread(client::close));
       }
       System.exit(0);
     }

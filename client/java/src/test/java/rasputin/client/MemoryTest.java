@@ -15,7 +15,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -78,18 +77,14 @@ class MemoryTest {
   }
 
   @Test
-  void aScanCutsItsPagesOffAtFourMib() {
-    node.stream("KvService/Scan", KvProto.ScanRequest.parser(), (request, call) -> {
-      for (int i = 0; i < 5; i++) {
-        var key = request.getStart().concat(ByteString.copyFrom(new byte[] {(byte) i}));
-        call.sendMessage(KvProto.ScanResponse.newBuilder()
-            .addRows(KvProto.KeyValue.newBuilder().setKey(key).setValue(PIECE)).build());
-      }
-    });
-    try (Stream<Entry> entries = client.scan(KeyRange.all()).stream()) {
-      assertEquals(12, entries.limit(12).count());
+  void aScanThatTheProgramDropsEndsItsCall() throws InterruptedException {
+    node.stream("KvService/Scan", KvProto.ScanRequest.parser(), (request, call) ->
+        call.sendMessage(KvProto.ScanResponse.newBuilder().setMore(true)
+            .addRows(KvProto.KeyValue.getDefaultInstance()).build()));
+    assertTrue(client.scan(KeyRange.all()).stream().findFirst().isPresent());
+    while (!node.cancellations.tryAcquire(100, TimeUnit.MILLISECONDS)) {
+      System.gc();
     }
-    node.cancellations.acquireUninterruptibly(3);
   }
 
   @Test

@@ -15,6 +15,7 @@ import java.util.Set;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
+import rasputin.client.internal.KvProto;
 import rasputin.client.internal.LeaseProto;
 import rasputin.client.internal.LockProto;
 import rasputin.client.internal.LogProto;
@@ -41,6 +42,7 @@ class RecipesTest {
       Thread.currentThread().interrupt();
       assertThrows(RasputinException.Cancelled.class, () -> producer.send(large));
       assertThrows(RasputinException.OutcomeUnknown.class, producer::flush);
+      assertThrows(RasputinException.OutcomeUnknown.class, client::close);
     }
     assertTrue(Thread.interrupted());
   }
@@ -61,6 +63,19 @@ class RecipesTest {
       assertThrows(RasputinException.Cancelled.class, () -> client.lock("k"));
       assertTrue(Thread.interrupted());
       assertEquals(List.of(1L), revoked);
+    }
+  }
+
+  @Test
+  void aLockIsLostWhenItsWatchIsRefusedForGood() throws IOException, InterruptedException {
+    try (FakeNode node = new FakeNode(); RasputinClient client = patient(node)) {
+      serveLeases(node);
+      node.unary("LockService/Acquire", LockProto.AcquireRequest.parser(),
+          request -> LockProto.AcquireResponse.newBuilder().setAcquired(true).setToken(1).build());
+      node.stream("KvService/Get", KvProto.GetRequest.parser(), (request, call) ->
+          FakeNode.refuse(call, Code.PERMISSION_DENIED, Reason.PERMISSION_DENIED));
+      var options = LockOptions.defaults().timeToLive(Duration.ofHours(1));
+      assertTrue(client.lock(Bytes.of("k"), options).awaitLoss(Duration.ofMinutes(1)));
     }
   }
 

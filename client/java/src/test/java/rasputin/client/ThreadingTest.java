@@ -128,7 +128,10 @@ class ThreadingTest {
     node.requests.acquire(4);
     assertTrue(ownThreads().allMatch(Thread::isDaemon));
 
-    client.close();
+    // Without the interrupt, closing would wait for the pipeline.
+    Thread.currentThread().interrupt();
+    assertThrows(RasputinException.OutcomeUnknown.class, client::close);
+    assertTrue(Thread.interrupted());
     assertInstanceOf(RasputinException.Cancelled.class, errorOf(reader));
     assertInstanceOf(RasputinException.OutcomeUnknown.class, errorOf(write));
     assertInstanceOf(RasputinException.OutcomeUnknown.class, errorOf(pipelined));
@@ -172,6 +175,9 @@ class ThreadingTest {
     user.start();
     oldest.cancel(false);
     user.join();
+    Thread.currentThread().interrupt();
+    assertThrows(RasputinException.Cancelled.class, client::close);
+    assertTrue(Thread.interrupted());
   }
 
   @Test
