@@ -48,11 +48,11 @@ module Rasputin
     def succeeded? = @done && !@outcome.is_a?(Error)
 
     # @api private
-    # Only the first outcome counts, and gives true.
-    def settle(outcome)
+    # Only the first outcome counts, and gives true. The error is the outcome, or nil.
+    def settle(outcome, error)
       return false if @done
 
-      @intake.unread.add(self, outcome) if outcome.is_a?(Error)
+      @intake.unread.add(self, error) if error
       @outcome = outcome
       @done = true
     end

@@ -34,7 +34,8 @@ module Rasputin
       # @param expires_in [Numeric, nil] the seconds after which the value expires
       # @param lease [ClientLease, Integer, nil] the lease, or its id, with which the key ends
       # @param keep_expiry [Boolean] lets an existing key keep its expiry and its lease;
-      #   +expires_in+ then applies only to a new key
+      #   +expires_in+ then applies only to a new key, and without it an absent key raises
+      #   {FailedPreconditionError}
       # @param quorum [Boolean] rules out an early answer
       # @param idempotency_key [String, nil] your own name for this write, of up to 256 bytes; for
       #   24 hours, a repeat from any process changes nothing and gets the first answer

@@ -18,6 +18,7 @@ module Rasputin
         @transport = transport
         @intake = intake
         @scope = scope
+        @journal = transport.journal
         @leaders = transport.leaders
         @numbers = PipelineNumbers.new
         @home = Lane.new(PipelineQueue.new(@numbers))
@@ -74,7 +75,7 @@ module Rasputin
       end
 
       def accept(operations)
-        operations.each { |one| @next_expiry = one.deadline if one.deadline < @next_expiry }
+        @next_expiry = [@next_expiry, *operations.map(&:deadline)].min
         @order&.hold_back(operations)
         @leaders ? operations.each { |one| route(one) } : @home.queue.add(operations)
       end
@@ -230,7 +231,7 @@ module Rasputin
         attempts = attempts_of(operation)
         attempts.note(failure, identity.principal)
         wait = attempts.next_wait
-        @transport.journal.failed(attempts, failure, wait)
+        @journal.failed(attempts, failure, wait)
         return settle(operation, attempts.error) unless wait
 
         operation.due = Clock.now + wait
@@ -269,20 +270,22 @@ module Rasputin
       end
 
       def succeed(operation, result)
-        @transport.journal.answered(operation.attempts)
-        settle(operation, result)
+        @journal.answered(operation.attempts)
+        settle(operation, result, nil)
       end
 
-      def settle(operation, outcome)
-        return unless operation.future.settle(outcome)
+      def settle(operation, outcome, error = outcome)
+        return unless operation.future.settle(outcome, error)
 
         @settled << operation
-        following = @order&.ended(operation, outcome)
+        following = @order&.ended(operation, outcome, error)
         route(following) if following
       end
 
       # Ends an operation that the order has kept back.
-      def note(operation, outcome) = (@settled << operation if operation.future.settle(outcome))
+      def note(operation, outcome)
+        @settled << operation if operation.future.settle(outcome, (outcome if outcome.is_a?(Error)))
+      end
     end
   end
 end

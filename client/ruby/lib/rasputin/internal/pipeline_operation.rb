@@ -9,22 +9,25 @@ module Rasputin
       # This covers the request id, the other numbers and the framing.
       OVERHEAD_BYTES = 64
 
-      attr_reader :kind, :fields, :timeout, :future, :bytes, :id, :deadline
+      attr_reader :kind, :fields, :timeout, :future, :bytes, :id, :deadline, :slot
       # The attempts are nil until one has failed. While the operation is sent, its result is due at
       # that time. After a failure, its repeat is.
       attr_accessor :attempts, :due
-      # The order gives an operation its table when it may be sent. Riders share a get's result.
-      attr_accessor :table, :riders
+      # The order holds an operation back while its key is busy. Riders share a get's result.
+      attr_accessor :held, :riders
 
       def initialize(kind, fields, timeout, future)
         @kind = kind
         @fields = fields
         @timeout = timeout
         @future = future
-        @bytes = OVERHEAD_BYTES + fields[:key].bytesize
+        key = fields[:key]
+        name = fields[:collection]
+        @slot = name && !name.empty? && name != "default" ? key.hash ^ [name].hash : key.hash
+        @bytes = OVERHEAD_BYTES + key.bytesize
         @bytes += fields[:value].bytesize if kind != :get && fields.key?(:value)
         @bytes += fields[:expected_value].bytesize if kind == :cas && fields.key?(:expected_value)
-        @id = @deadline = @attempts = @due = @table = @riders = nil
+        @id = @deadline = @attempts = @due = @held = @riders = nil
       end
 
       # Returns the bytes.

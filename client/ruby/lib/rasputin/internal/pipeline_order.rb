@@ -4,84 +4,80 @@
 
 module Rasputin
   module Internal
-    # Each collection has a table. A key is in it with the operations that wait while it has a
-    # request under way, or with a Failure once it is barred. Only the engine's thread uses it.
+    # A key has a line of waiting operations while it has a request under way, and a Failure once it
+    # is barred. Only the engine's thread uses it.
+    #
+    # The slot of a key is a hash of about 62 bits with a secret seed, which is computed only once.
+    # Two keys with one slot would keep their order, and never get each other's values.
     class PipelineOrder
       NOBODY = [].freeze
-      # Beyond so many bytes of barred keys, all keys are barred.
-      BARRED_BYTES_MAX = 16 << 20
-      BARRED_KEY_BYTES = 1024
+      # Beyond so many barred keys, all keys are barred.
+      BARRED_MAX = 16_384
 
       # The block ends an operation that is not sent, and takes it with its outcome.
       def initialize(&settle)
         @settle = settle
-        @default = {}
-        @tables = Hash.new { |tables, name| tables[name] = {} }
-        @tables[""] = @tables["default"] = @default
-        @barred_bytes = 0
+        @lines = {}
+        @barred = 0
         @bar_of_all = nil
       end
 
       # Removes the operations that must not be sent yet from the list, and refuses barred ones.
       def hold_back(operations)
         operations.select! do |operation|
-          name = operation.fields[:collection]
-          table = name ? @tables[name] : @default
-          key = operation.fields[:key].freeze
-          line = @bar_of_all || table[key]
-          next queue(operation, table, line) if line
-
-          table[key] = NOBODY
-          operation.table = table
+          slot = operation.slot
+          line = @bar_of_all || @lines[slot]
+          line ? queue(operation, line) : @lines[slot] = NOBODY
         end
       end
 
       # Notes that an operation has ended. It returns the one to send next, or nil.
-      def ended(operation, outcome)
-        table = operation.table or return withdraw(operation, outcome)
-        key = operation.fields[:key]
-        line = table.delete(key)
-        return if line.empty? && !operation.riders && !outcome.is_a?(Error)
+      def ended(operation, outcome, error)
+        return withdraw(operation, error) if operation.held
 
-        operation.riders&.each { @settle.call(_1, outcome.is_a?(Error) ? outcome.dup : outcome) }
-        return advance(table, key, line) unless operation.write? && outcome.is_a?(Error)
+        line = @lines.delete(operation.slot)
+        operation.riders&.each { |rider| @settle.call(rider, error ? error.dup : outcome) }
+        return fail_line(operation.slot, line, error) if error && operation.write?
 
-        bar(table, key, outcome) if outcome.outcome_unknown?
-        refuse(line, outcome)
+        advance(operation.slot, line) unless line.empty?
       end
 
       private
 
-      def queue(operation, table, line)
+      def queue(operation, line)
         if line.is_a?(Failure)
           @settle.call(operation, line.to_error)
         else
-          line = table[operation.fields[:key]] = [] if line.empty?
+          line = @lines[operation.slot] = [] if line.empty?
           line << operation
+          operation.held = true
         end
         false
       end
 
       # Gets that share a request were all started before it is sent, so each is linearizable. The
       # last one carries the others, because it has the latest deadline.
-      def advance(table, key, line)
-        head = line.first or return
+      def advance(slot, line)
+        head = line.first
         count = head.write? ? 1 : line.index { !head.same_get?(_1) } || line.size
         *riders, carrier = line.shift(count)
-        carrier.riders = riders unless riders.empty?
-        carrier.table = table
-        table[key] = line
+        carrier.riders = riders
+        carrier.held = false
+        @lines[slot] = line
         carrier
       end
 
-      # The time of an operation has run out while it waited.
+      # The time of an operation has run out while it waited or rode.
       def withdraw(operation, error)
-        line = @tables[operation.fields[:collection] || ""][operation.fields[:key]]
-        index = line.index(operation) if line.is_a?(Array)
-        return unless index
-
+        line = @lines[operation.slot]
+        index = line.index(operation) or return
         line.delete_at(index)
         refuse(line.slice!(index..), error) if operation.write?
+      end
+
+      def fail_line(slot, line, error)
+        bar(slot, error) if error.outcome_unknown?
+        refuse(line, error)
       end
 
       def refuse(operations, cause)
@@ -91,11 +87,11 @@ module Rasputin
         nil
       end
 
-      def bar(table, key, cause)
-        table[key] = Failure.unmet("the operation was not executed, because an earlier write of " \
-                                   "its key has an unknown outcome; use a new pipeline: " \
-                                   "#{cause.message}")
-        return if (@barred_bytes += BARRED_KEY_BYTES + key.bytesize) <= BARRED_BYTES_MAX
+      def bar(slot, cause)
+        @lines[slot] = Failure.unmet("the operation was not executed, because an earlier write " \
+                                     "of its key has an unknown outcome; use a new pipeline: " \
+                                     "#{cause.message}")
+        return if (@barred += 1) <= BARRED_MAX
 
         @bar_of_all = Failure.unmet("the operation was not executed, because too many writes " \
                                     "have an unknown outcome; use a new pipeline: #{cause.message}")

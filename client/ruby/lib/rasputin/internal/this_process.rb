@@ -19,7 +19,7 @@ module Rasputin
           # In this order, threads that find the page empty together write the same mark.
           former = @latest
           found = @page[0]
-          found.zero? ? @latest = @page[0] = (former % 127) + 1 : found
+          found >= 1 ? found : @latest = @page[0] = (former % 127) + 1
         end
 
         private
