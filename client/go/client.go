@@ -129,12 +129,12 @@ func NewWithOptions(config Config, options ClientOptions) (*Client, error) {
 }
 
 // Close first closes the pipelines and producers of the client, which waits for their results, and
-// gives its recorders five seconds. It returns the first failure of a pipeline or a producer that no
-// call has returned, and prefers an unknown outcome.
+// gives its recorders five seconds. It returns the first failure of a pipeline or a producer that
+// no call has returned, and prefers an unknown outcome.
 //
 // It then ends all calls and iterators, stops renewing leases, and waits for its goroutines. Other
-// writes that are under way get an unknown outcome, and later calls fail with [ErrClosed]. Close may
-// be called more than once.
+// writes that are under way get an unknown outcome, and later calls fail with [ErrClosed]. Close
+// may be called more than once.
 func (c *Client) Close() (first error) {
 	c.spawning.Lock()
 	c.closing = true

@@ -193,7 +193,8 @@ func (f *follower[R]) leave(ctx context.Context, broke *failure, left time.Durat
 	return nil
 }
 
-// finish lets the node end a call whose last response has come, which a cancellation would overtake.
+// finish lets the node end a call whose last response has come, which a cancellation would
+// overtake.
 func (f *follower[R]) finish() {
 	f.within(f.silence, f.read)
 	f.close()

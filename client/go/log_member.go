@@ -72,9 +72,9 @@ func (l *Log) Member(stream, group string, options ...Option) *Member {
 		processing: s.processing}
 }
 
-// Next marks the former delivery as processed, and waits for the next one. If the program has passed
-// that delivery's position to a transaction, a commit or [Log.SetPosition], only that call moves the
-// group, so the records come again if it has failed.
+// Next marks the former delivery as processed, and waits for the next one. If the program has
+// passed that delivery's position to a transaction, a commit or [Log.SetPosition], only that call
+// moves the group, so the records come again if it has failed.
 func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	if err := cmp.Or(m.err, m.tenant.client.ended(ctx)); err != nil {
 		return Delivery{}, err

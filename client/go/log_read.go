@@ -59,8 +59,8 @@ func FromTime(t time.Time) Option {
 }
 
 // FromEnd begins a read of a log behind its newest record. The call waits for that offset, so each
-// record that is appended after its return is read. If that fails, the error is the iterator's first
-// item. A further loop over the iterator goes on where the former one was left.
+// record that is appended after its return is read. If that fails, the error is the iterator's
+// first item. A further loop over the iterator goes on where the former one was left.
 func FromEnd() Option {
 	return readLogOption("FromEnd", nil, func(r *logv1.ReadRequest) {
 		r.Start = &logv1.ReadRequest_FromEnd{FromEnd: true}
@@ -106,8 +106,8 @@ func (l *Log) Read(ctx context.Context, stream string, partition int,
 		&logv1.ReadRequest{Stream: []byte(stream), Partition: uint32(partition)})
 }
 
-// ReadAll is [Log.Read] for all partitions of a stream, each in its order. Without [WithFollow] they
-// come one after another. [WithLimit] counts them together. It refuses [OnStart], and also
+// ReadAll is [Log.Read] for all partitions of a stream, each in its order. Without [WithFollow]
+// they come one after another. [WithLimit] counts them together. It refuses [OnStart], and also
 // [FromOffset] if the stream has several partitions.
 func (l *Log) ReadAll(ctx context.Context, stream string,
 	options ...Option) iter.Seq2[StoredRecord, error] {

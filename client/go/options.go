@@ -205,7 +205,8 @@ func WithLease(id LeaseID) Option {
 }
 
 // WithKeepExpiry lets a key that exists keep its expiry and its lease. [WithTTL] then applies only
-// if the write creates the key. It excludes [WithLease], and a batch refuses it.
+// if the write creates the key. Without that, [Client.Set] refuses an absent key with
+// [ErrFailedPrecondition]. It excludes [WithLease], and a batch refuses it.
 func WithKeepExpiry() Option { return Option{name: "WithKeepExpiry", kind: keepExpiryOption} }
 
 // WithQuorum waits for a quorum even in a collection that allows early answers.
@@ -238,7 +239,7 @@ func WithPageSize(count int) Option {
 // for it. Such a scan can show a part of a transaction.
 func WithEachPage() Option { return Option{name: "WithEachPage", kind: eachPageOption} }
 
-// WithSnapshot keeps the version of a scan readable for a minute after its end, for [At] and
+// WithSnapshot keeps the version of a scan readable for ten minutes after its end, for [At] and
 // [After]. Unless version is nil, the scan stores it there before its first entry, also if it finds
 // none.
 func WithSnapshot(version *Version) Option {

@@ -25,7 +25,8 @@ const (
 //
 // Operations on one key run in the order of the program, one at a time, and those on different keys
 // in any order. If a write fails, what waits behind it fails with [ErrFailedPrecondition]. After a
-// write with an unknown outcome, so do all later operations on its key.
+// write with an unknown outcome, so do all later operations on its key. The timeout of an operation
+// that waits begins anew with each success ahead of it.
 //
 // Its methods copy their arguments and return at once, unless 4,096 operations or 16 MiB have no
 // result. Then they wait. It is safe for concurrent use, and must be closed.
@@ -202,8 +203,8 @@ func (p *Pipeline) start(ctx context.Context, op *pipelineOp, s *settings, refus
 		close(op.done)
 		return
 	}
-	op.target = s.target(op.key)
-	op.ctx, op.attempts = ctx, beginAttempts(ctx, time.Now(), p.client.deliveryTimeout(s))
+	op.target, op.timeout = s.target(op.key), p.client.deliveryTimeout(s)
+	op.ctx, op.attempts = ctx, beginAttempts(ctx, time.Now(), op.timeout)
 	if len(p.queue.byID) == 0 {
 		notify(p.busy)
 	}

@@ -5,6 +5,7 @@ package rasputin
 
 import (
 	"bytes"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -65,7 +66,10 @@ func (o *keyOrder) join(op *pipelineOp, collection string) error {
 		if last.ended() {
 			return behindFailure(last.err)
 		}
-		last.behind, op.ahead = op, last
+		if last.lineMoved == nil {
+			last.lineMoved = new(time.Time)
+		}
+		last.behind, op.ahead, op.lineMoved = op, last, last.lineMoved
 	}
 	table.latest[op.key], op.table = op, table
 	return nil
@@ -98,11 +102,23 @@ func (p *Pipeline) leaveLine(op *pipelineOp, failedWrite *Error) {
 	case behind == nil:
 		table.latest[op.key], ahead.behind = ahead, nil
 	case ahead == nil:
+		if op.err == nil {
+			*op.lineMoved = time.Now()
+		}
+		behind.renewTimeout()
 		behind.ahead = nil
 		p.queue.enqueue(behind)
 		notify(p.sendable)
 	default:
 		ahead.behind, behind.ahead = behind, ahead
+	}
+}
+
+// renewTimeout lets the timeout of a waiting operation begin with the last success ahead of it, so
+// that the length of a line fails none.
+func (op *pipelineOp) renewTimeout() {
+	if op.ahead != nil && op.lineMoved.Add(op.timeout).After(op.attempts.deadline) {
+		op.attempts = beginAttempts(op.ctx, *op.lineMoved, op.timeout)
 	}
 }
 

@@ -43,6 +43,8 @@ type pipelineOp struct {
 
 	table           *keyTable // It is set while the operation stands in the line of its key.
 	ahead, behind   *pipelineOp
+	lineMoved       *time.Time // All of a line share the time of its last success.
+	timeout         time.Duration
 	lastIDAtSending uint64
 
 	awaited atomic.Bool // The program has asked for the result before it was there.
@@ -244,6 +246,7 @@ func (p *Pipeline) sweep() bool {
 		if op.stream != nil && now.Sub(op.sentAt) > limit {
 			op.stream.giveUp(nodeSilent(limit))
 		}
+		op.renewTimeout()
 		switch {
 		case op.ended():
 		case op.ctx.Err() == context.Canceled:

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -102,4 +103,13 @@ func TestAPipelineRefusesTheOptionsOfCalls(t *testing.T) {
 	p := connect(t, fakeNode{}).Pipeline(InCollection("other"))
 	p.Set(background, "k", nil)
 	checkIs(t, p.Close(), ErrInvalidArgument)
+}
+
+func TestALineThatMovesOutlastsTheTimeoutOfItsOperations(t *testing.T) {
+	p := connect(t, fakeNode{kvv1.KvService_Pipeline_FullMethodName: pipelined(
+		func(*kvv1.SetRequest) bool { time.Sleep(50 * time.Millisecond); return true })}).Pipeline()
+	for range 70 {
+		p.Set(background, "k", nil, WithTimeout(3*time.Second))
+	}
+	check(t, p.Close())
 }

@@ -1,4 +1,5 @@
-// This file reads intervals of keys as one stream, which goes on at another node after a break [L-8].
+// This file reads intervals of keys as one stream, which goes on at another node after a break
+// [L-8].
 
 package rasputin
 

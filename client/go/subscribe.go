@@ -46,9 +46,9 @@ type ChangeBatch struct {
 // It fails when no node has served it for the timeout, or with [ErrHistoryGone]. It takes
 // [InCollection], [After], [WithKeysOnly] and [WithOrderByKey].
 //
-// Without [After], it waits for the first batch, so each write after its return is delivered. If that
-// fails, the error is the iterator's first item. A further loop over such an iterator goes on where
-// the former one was left, and begins anew only after [ErrHistoryGone].
+// Without [After], it waits for the first batch, so each write after its return is delivered. If
+// that fails, the error is the iterator's first item. A further loop over such an iterator goes on
+// where the former one was left, and begins anew only after [ErrHistoryGone].
 func (c *Client) Subscribe(ctx context.Context, interval Interval,
 	options ...Option) iter.Seq2[ChangeBatch, error] {
 	s, err := c.settings(options, "Subscribe",
