@@ -127,7 +127,7 @@ def an_update_changes_only_the_named_options(s):
 @scenario
 def an_update_deletes_data_only_if_the_program_allows_that(s):
     def retention():
-        return int(s.call("get_collection", **log).options.retention_ms)
+        return int(s.call("get_collection", **log).options["retention_ms"])
 
     log, shorter = dict(collection=s.prefix[:-1].decode()), dict(retention_ms=3600000)
     s.call("create_collection", type="log", options=dict(retention_ms=86400000), **log)
