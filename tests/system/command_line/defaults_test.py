@@ -42,8 +42,8 @@ class DefaultsTest(unittest.TestCase):
                 ("events", "--retention 1ms", "instead of ever, .* 1000 of 1000 records"),
                 ("events", "--retention 30d", " 0 of 1000 records"),
                 ("events", "--retention-bytes 1", "instead of all, .* 1000 of 1000 records"),
-                ("events", "--history 7m", "deleted values for 7m instead of 7d"),
-                ("series", "--levels 10s:6h:1,5m:7d:2,1h:400h:4", "instead of 400d, .* 1 series")):
+                ("events", "--history 7m", "deleted values for 7m instead of 168h"),
+                ("series", "--levels 10s:6h:1,5m:7d:2,1h:400h:4", "400h instead of .* 1 series")):
             before = self.cli(f"collection describe {name}")
             self.assertRegex(self.cli(f"collection update {name} {flag}", 2), words + ".* --yes")
             self.assertEqual(self.cli(f"collection describe {name}"), before)
