@@ -113,8 +113,9 @@ static void take_a_signal_after(void (*first_use)(rasputin_client*)) {
   pthread_sigmask(SIG_SETMASK, &signals, NULL);
   rasputin_client* client = new_client(200);
   first_use(client);
+  const rasputin_put_options empty = {.allow_empty = true};
   CHECK_CODE(RASPUTIN_CODE_UNAVAILABLE,
-             rasputin_object_put_from(client, "files", key, check_mask, NULL, NULL, NULL));
+             rasputin_object_put_from(client, "files", key, check_mask, NULL, &empty, NULL));
   check_mask(NULL, NULL, 0, &(size_t){0});
   check_other_threads();
   sigaddset(&signals, SIGTERM);
