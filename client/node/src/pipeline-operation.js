@@ -81,6 +81,8 @@ class PipelineOperation {
   behind;
   /** This get takes the answer to the one ahead. */
   rides = false;
+  /** An operation ahead has succeeded at this time, unless it is 0. */
+  advancedAt = 0;
 
   /**
    * @param {number} id rises with each operation of the pipeline.
@@ -104,6 +106,17 @@ class PipelineOperation {
       this.resolve = resolve;
       this.reject = reject;
     });
+  }
+
+  /**
+   * Lets the timeout begin anew, so that a busy key does not time out while it advances.
+   * @param {number} time is that of a success ahead.
+   */
+  advance(time) {
+    if (time <= this.advancedAt) return;
+    this.advancedAt = time;
+    const { repeats } = this;
+    if (repeats) repeats.deadline = Math.max(repeats.deadline, time + this.timeoutMs);
   }
 }
 

@@ -273,7 +273,9 @@ class PipelineSender {
    * @param {number} now
    */
   #inspect(operation, now) {
-    const { stream, repeats } = operation;
+    const { stream, repeats, ahead } = operation;
+    // The one ahead has a lower id, so it was inspected before.
+    if (ahead) operation.advance(ahead.advancedAt);
     if (stream && now >= operation.sentAt + this.#caller.attemptMs) {
       stream.break(Failure.ofSilence());
     } else if (stream && now >= repeats.deadline) {

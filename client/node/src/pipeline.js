@@ -250,6 +250,7 @@ class Pipeline {
         this.#ended(rider);
       }
     }
+    operation.behind?.advance(performance.now());
     this.#ended(operation);
   }
 

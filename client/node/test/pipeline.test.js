@@ -155,3 +155,14 @@ test('gets that share a request have their own buffers and signals', async (t) =
   one.value.fill(0);
   assert.deepEqual([one.version, other.version, other.value[0]], [2n, 2n, 1]);
 });
+
+test('a busy key outlasts the timeout while it advances', async (t) => {
+  const now = performance.now.bind(performance);
+  let answers = 0;
+  t.mock.method(performance, 'now', () => now() + answers * 10_000);
+  const serve = answerEach(() => ({ set: { version: ++answers } }));
+  const patient = { timeoutMs: 60_000, attemptTimeoutMs: 60_000 };
+  const pipeline = (await connect(t, { 'kv/Pipeline': serve }, patient)).pipeline();
+  for (let i = 0; i < 10; i++) pipeline.set('k', 'v');
+  await pipeline.close();
+});

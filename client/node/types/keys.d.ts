@@ -218,7 +218,8 @@ export interface PipelineOptions extends CallOptions {
 /**
  * Carries many operations on one stream, far faster than single calls. Operations on one key keep
  * their order. If a write fails, those that wait behind it give a `FailedPreconditionError`. After
- * an unknown outcome, so do all later ones on its key.
+ * an unknown outcome, so do all later ones on its key. The timeout of one that waits begins anew
+ * with each success ahead of it.
  *
  * You need not keep their promises. If some fail that nobody has awaited, the next `flush` or
  * `close` rejects with the first error and the number of further ones. An unknown outcome comes

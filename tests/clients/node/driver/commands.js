@@ -271,6 +271,7 @@ function settingsOf(c) {
   const durability = c.options?.durability?.replace('DURABILITY_', '').toLowerCase();
   return {
     ...pick.call(c),
+    partitions: c.partitions,
     ...c.options,
     durability,
     type: c.type,
