@@ -193,12 +193,13 @@ TEST_F(ProgramTest, AScanThatBreaksOffIsNoValidJsonAndSaysHowToGoOn) {
       RunWith(DeadAddress(), {"--timeout", "100ms", "--output", "json", "kv", "scan"});
   EXPECT_EQ(nowhere.code, 3);
   EXPECT_FALSE(Json::accept(nowhere.out)) << nowhere.out;
-  for (const char* key : {"a", "b", "c"}) server_.Put(key, "v");
   const FakeFailure damaged = Failure(15, v1::ERROR_REASON_DATA_LOSS);
   for (const char* output : {"json", "table"}) {
-    server_.BreakScanAfter(2);
-    server_.FailAfterBreak(damaged);
-    const Outcome broken = Rasputin({"--output", output, "kv", "scan"});
+    FakeServer server;
+    for (const char* key : {"a", "b", "c"}) server.Put(key, "v");
+    server.BreakScanAfter(2);
+    server.FailAfterBreak(damaged);
+    const Outcome broken = RunWith(server.address(), {"--output", output, "kv", "scan"});
     EXPECT_EQ(broken.code, 4);
     EXPECT_FALSE(Json::accept(broken.out)) << broken.out;
     EXPECT_THAT(broken.out, HasSubstr("b"));

@@ -122,6 +122,8 @@ class KeyspaceTest(harness.Test):
         self.first.put(b"a/0", b"new")
         follower.terminate()
         self.ends(follower)
+        counted = self.cluster.run("etcd", "delete", "first", "a/1", "--dry-run")
+        self.assertEqual(counted, {"keys": 11})
         self.cluster.fails(2, "delete 11 keys of keyspace first", "etcd", "delete", "first", "a/1")
         self.assertEqual(self.cluster.run("etcd", "delete", "first", "a/1", "--yes")["deleted"], 11)
         seen = self.first.put(b"b")

@@ -139,6 +139,10 @@ class RightsTest(unittest.TestCase):
             result = self.json(f"{me} bench --collection few --keys 100 --operations get {flags} "
                                "--outstanding 4 --warmup 0 --seconds 0.1")["results"][0]
             self.assertEqual((result["errors"], result["rounds"][0]["ranges"]), (0, 2))
+        reader = self.user("few-reader", "read:few/bench-")
+        refused = self.cli(f"{reader} bench --collection few --keys 100 --operations set "
+                           "--skip-load --outstanding 4 --warmup 0 --seconds 1", 4)
+        self.assertIn("all operations of a loop have failed", refused.stderr)
 
     def test_a_token_is_made_only_if_it_can_be_kept(self):
         me = self.user("keeper")
