@@ -68,7 +68,7 @@ class Worker:
 
     def step(self):
         random.choice((self._single, self._single, self._several, self._scan, self._count_by_cas,
-                       self._count_by_transaction, self._append))()
+                       self._count_by_transaction, self._append, self._keep_order))()
 
     def lose_an_answer(self, cluster):
         """Appends through a proxy that drops the first answer, and connects to the nodes again."""
@@ -112,6 +112,16 @@ class Worker:
         op, field = random.choice((("batch", "operations"), ("pipeline", "operations"),
                                    ("parallel", "commands")))
         self._record(commands, lambda: self._driver.call(op, **{field: commands}))
+
+    def _keep_order(self):
+        """No other worker has this key, so the order of the program decides each result [L-38]."""
+        key = self._subject.prefix + b"order/%d" % self._number
+        first, second = (b"%d" % next(self._subject.values) for _ in range(2))
+        results = list(map(result_of, self._driver.call("pipeline", operations=[
+            dict(op="get", key=key), dict(op="set", key=key, value=first),
+            dict(op="set", key=key, value=second), dict(op="get", key=key),
+            dict(op="delete", key=key)])))
+        same([entry and entry.value for entry in (results[0], results[3])], [None, second])
 
     def _scan(self):
         def ask():

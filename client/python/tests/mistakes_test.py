@@ -104,6 +104,11 @@ def test_a_consumed_source_stores_no_empty_object(client):
         assert client.objects("files").put("name", source, allow_empty=True)
 
 
+def test_the_null_device_is_no_empty_file(client):
+    with open(os.devnull, "rb") as source, pytest.raises(rasputin.FailedPreconditionError):
+        client.objects("files").put("name", source)
+
+
 def test_an_empty_source_stores_an_empty_object(client):
     for source in (b"", "", io.BytesIO()):
         assert client.objects("files").put("name", source)

@@ -11,6 +11,14 @@ from rasputin.errors import FailedPreconditionError
 _CHUNK_BYTES = 1 << 20
 
 
+def is_device(source: Any) -> bool:
+    """Tells whether a source is such as /dev/null, which can seek but is no empty file."""
+    try:
+        return stat.S_ISCHR(os.fstat(source.fileno()).st_mode)
+    except (AttributeError, OSError, TypeError, ValueError):
+        return False
+
+
 class SourceFile:
     """Reads a file up to its initial length, and fails at the end if those bytes have changed."""
 

@@ -13,7 +13,7 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._failure import Closed
 from rasputin._protocol import Message, Method
-from rasputin._source_file import SourceFile
+from rasputin._source_file import SourceFile, is_device
 from rasputin.aio import _runtime as runtime
 from rasputin.aio._bookmark import Bookmark
 from rasputin.aio._caller import Caller
@@ -59,7 +59,6 @@ async def put(
     if isinstance(source, str | bytes | bytearray | memoryview):
         source, allow_empty = [source], True
     async with Bookmark(source) as bookmark:
-        allow_empty |= bookmark.is_at_beginning()
         response = await _put(caller, request, source, bookmark, timeout, allow_empty)
         bookmark.moved &= not response.success
         return response
@@ -78,7 +77,7 @@ async def _put(
     bookmark.moved = True
     head = await reader.read(_SMALL_BYTES_MAX + 1)
     bookmark.moved = bool(head)
-    if not head and not allow_empty:
+    if not (head or allow_empty) and (not bookmark.is_at_beginning() or is_device(source)):
         raise FailedPreconditionError(
             "the source is already at its end, and nothing was stored; seek to its start or make "
             "it anew, or pass allow_empty for an empty object"

@@ -78,7 +78,8 @@ class KeyCalls:
             expires_after: The key expires after this time.
             lease: The key is deleted when this lease ends.
             keep_expiry: An existing key keeps its expiry and its lease. `expires_after` then
-                applies only to a new key.
+                applies only to a new key. Without it, an absent key raises
+                `FailedPreconditionError`.
             quorum: Waits for a quorum also in a collection that allows early answers.
             idempotency_key: Your own name for this write, of up to 256 bytes. For 24 hours, a
                 repeat from any process changes nothing and gets the first answer. Another write
@@ -152,7 +153,7 @@ class KeyCalls:
         They come in the order of their keys, and at most `limit` of them. With `reverse` they
         descend from the end. They show one moment, whose old values the cluster keeps for as long
         as the scan is open. With `each_page` or `staleness`, each page has a moment of its own
-        instead. `snapshot` keeps the scan's `version` readable for a minute after its end, for
+        instead. `snapshot` keeps the scan's `version` readable for ten minutes after its end, for
         `subscribe`. The timeout applies to each page. The other options are as for `get`.
         """
         if snapshot and (at is not None or staleness or at_least_version):

@@ -14,7 +14,7 @@ from rasputin import _arguments as arguments
 from rasputin import _protocol as protocol
 from rasputin._failure import Closed
 from rasputin._protocol import Message, Method
-from rasputin._source_file import SourceFile
+from rasputin._source_file import SourceFile, is_device
 from rasputin.blocking import _runtime as runtime
 from rasputin.blocking._bookmark import Bookmark
 from rasputin.blocking._caller import Caller
@@ -60,7 +60,6 @@ def put(
     if isinstance(source, str | bytes | bytearray | memoryview):
         source, allow_empty = [source], True
     with Bookmark(source) as bookmark:
-        allow_empty |= bookmark.is_at_beginning()
         response = _put(caller, request, source, bookmark, timeout, allow_empty)
         bookmark.moved &= not response.success
         return response
@@ -79,7 +78,7 @@ def _put(
     bookmark.moved = True
     head = reader.read(_SMALL_BYTES_MAX + 1)
     bookmark.moved = bool(head)
-    if not head and not allow_empty:
+    if not (head or allow_empty) and (not bookmark.is_at_beginning() or is_device(source)):
         raise FailedPreconditionError(
             "the source is already at its end, and nothing was stored; seek to its start or make "
             "it anew, or pass allow_empty for an empty object"
