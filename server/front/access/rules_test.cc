@@ -58,7 +58,7 @@ const Fields kJudged = {
     {"DeleteRequest", "collection key request_id idempotency_key"},
     {"ScanRequest",
      "collection start end consistency limit keys_only page_rows_max page_bytes_max at "
-     "staleness_max_ms snapshot at_least_version reverse prefix"},
+     "staleness_max_ms snapshot at_least_version reverse prefix each_page"},
     {"BatchRequest", "collection request_id consistency operations durability"},
     {"BatchOperation", "get set cas delete position"},
     {"GetOperation", "key"},
@@ -172,7 +172,7 @@ const Fields kJudged = {
     {"ForgetBackupRequest", "name"},
     {"ListCollectionsRequest", "after_id"},
     {"GetCollectionRequest", "name"},
-    {"UpdateCollectionRequest", "name options basis"},
+    {"UpdateCollectionRequest", "name options basis allow_deletion"},
     {"DropCollectionRequest", "name"},
     {"ListHoldsRequest", "name"},
     {"EndHoldsRequest", "name"},

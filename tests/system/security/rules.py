@@ -23,11 +23,11 @@ OK_OR_VOID = ("OK", "NOT_FOUND", "ALREADY_EXISTS", "FAILED_PRECONDITION", "INVAL
 # These fields have no bearing on rights. Every other field must be set in some case.
 NEUTRAL_FIELDS = {
     "RequestId": "acked_below",
-    "UpdateCollectionRequest": "basis",
+    "UpdateCollectionRequest": "basis allow_deletion",
     "LogPosition": "partition next_offset claim expected_offset",
     "Cell": "labels time_ms histogram level",
     "ScanRequest": "consistency page_rows_max page_bytes_max at staleness_max_ms snapshot "
-                   "at_least_version page_token reverse",
+                   "at_least_version page_token reverse each_page",
     "GetRequest": "at staleness_max_ms at_least_version offset length version page_token",
     "SetRequest": "expires_after_ms durability keep_expiry idempotency_key",
     "SetOperation": "expires_after_ms keep_expiry",
