@@ -331,6 +331,23 @@ TEST_F(HistoryTest, ACancelledScanIsNotRenewed) {
   EXPECT_FALSE(Keeps(kLeft, scan_.pages.at(0).read_version()));
 }
 
+TEST_F(HistoryTest, ASlowReaderCanResumeMinutesAfterItsScanBroke) {
+  StartScan(0);
+  Pass(seconds(10));
+  cluster_.front(2).Cancel(scan_.id);
+  Pass(minutes(9));
+  EXPECT_TRUE(Keeps(kLeft, scan_.pages.at(0).read_version()));
+  Pass(minutes(3));
+  EXPECT_FALSE(Keeps(kLeft, scan_.pages.at(0).read_version()));
+}
+
+TEST_F(HistoryTest, AScanWhoseSnapshotFindsNoRoomNamesTheWayOut) {
+  answers_[Operation::kClose].outcome = range::Outcome::kOverloaded;
+  kv::v1::ScanRequest request;
+  request.set_page_rows_max(1);
+  ExpectError(cluster_.Call(2, Rpc::kKvScan, request), StatusCode::kResourceExhausted, "each_page");
+}
+
 TEST_F(HistoryTest, ASnapshotCannotBeProlongedForEver) {
   const uint64_t version = Snapshot();
   for (int minute = 0; minute < 120; ++minute) {

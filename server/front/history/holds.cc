@@ -482,10 +482,10 @@ void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
         "or a full disk has ended it";
   } else {
     why = absl::StrCat("it is kept for ", SecondsText(history_.snapshot_hold),
-                       " after a snapshot or a broken scan, and for ",
+                       " after a snapshot or a short scan, and for ",
                        SecondsText(history_.subscription_hold),
-                       " after a subscriber has left, unless an operator or a lack of disk space "
-                       "ends that, and none is older than its collection");
+                       " after a subscriber has left or a long scan broke, unless an operator or a "
+                       "lack of disk space ends that, and none is older than its collection");
   }
   answer->response.message =
       absl::StrCat("the history at version ", version, ", ", SecondsText(AgeOf(now, version)),

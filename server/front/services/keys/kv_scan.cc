@@ -26,6 +26,8 @@ constexpr Duration kScanSilenceMax = std::chrono::milliseconds(100);
 constexpr Duration kGatheringMax = std::chrono::milliseconds(500);
 // A client that has missed the last pages notices that within its attempt timeout of 3 s.
 constexpr Duration kKeptAfterLastPage = std::chrono::seconds(6);
+// A program that wants only the first rows has left by this time.
+constexpr Duration kShortScanMax = std::chrono::seconds(3);
 
 Instant WithinQuarter(Instant now, Duration wait, Instant deadline) {
   return now + (std::clamp(deadline, now, now + 4 * wait) - now) / 4;
@@ -91,11 +93,19 @@ Task<CallResult> KvScan::Run() {
   NewHold();
   if (keeps_snapshot) hold_->LingerFor(Duration::max());
   const RangeAnswer taken = co_await TakeSnapshot();
-  if (!taken.ok()) co_return ToCallResult(taken, *router_);
+  if (!taken.ok()) {
+    CallResult refusal = ToCallResult(taken, *router_);
+    if (!keeps_snapshot && refusal.code == absl::StatusCode::kResourceExhausted)
+      refusal.message.insert(0, "a long scan needs a snapshot, unless it has each_page: ");
+    co_return refusal;
+  }
   const CallResult result = co_await SendPages();
   // Old values make each write more expensive.
-  if (!keeps_snapshot && result.code == absl::StatusCode::kOk)
-    hold_->LingerFor(std::min(kKeptAfterLastPage, options_->history.snapshot_hold));
+  if (result.code == absl::StatusCode::kOk) {
+    hold_->LingerFor(keeps_snapshot
+                         ? Duration::max()
+                         : std::min(kKeptAfterLastPage, options_->history.snapshot_hold));
+  }
   co_return result;
 }
 
@@ -209,7 +219,9 @@ Task<CallResult> KvScan::SendPages() {
     if (!piece->last) HoldRest(/*is_slow=*/!ready);
     // The hold lasts until the last page has left, because a break until then needs it.
     if (!ready && (!piece->last || hold_.has_value())) co_await AwaitClient();
-    if (piece->last) co_return CallResult();
+    if (!piece->last) continue;
+    if (hold_.has_value()) hold_->LingerFor(options_->history.snapshot_hold);
+    co_return CallResult();
   }
 }
 
@@ -310,6 +322,14 @@ void KvScan::NewHold() {
   hold_.emplace(holds_, HoldFor::kScan, std::move(rest),
                 std::max(history.subscription_hold, history.snapshot_hold));
   hold_->LingerFor(history.snapshot_hold);
+  holding_.Spawn(PrepareForLateResume());
+}
+
+// The reader also notices a break late. Each stop of a node makes one, and so does the age of a
+// connection with TLS.
+Task<> KvScan::PrepareForLateResume() {
+  co_await Sleep(kShortScanMax);
+  if (hold_.has_value()) hold_->LingerFor(Duration::max());
 }
 
 Instant KvScan::DeadlineOfStep() const {

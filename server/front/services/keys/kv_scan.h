@@ -64,6 +64,7 @@ class KvScan : public FrontContext {
   // Begins to hold the rest of the scan at its version, if that is needed.
   void HoldRest(bool is_slow);
   void NewHold();
+  Task<> PrepareForLateResume();
   Instant DeadlineOfStep() const;
   Task<> TakeHoldMeanwhile();
 
