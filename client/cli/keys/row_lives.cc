@@ -3,15 +3,23 @@
 #include "client/cli/keys/row_lives.h"
 
 #include "absl/strings/numbers.h"
+#include "absl/strings/str_replace.h"
 #include "client/versions.h"
 
 namespace rasputin::client {
 namespace {
 
-// These lie in 2001 and 2286. Seconds, milliseconds and microseconds since 1970 are below them, and
-// nanoseconds above.
+// These lie in 2001 and 2191. Seconds, milliseconds and microseconds since 1970 are below them, and
+// nanoseconds and the ticks of .NET above.
 constexpr uint64_t kExportedExpiryMin = VersionAtMs(1'000'000'000'000);
-constexpr uint64_t kExportedExpiryMax = VersionAtMs(10'000'000'000'000);
+constexpr uint64_t kExportedExpiryMax = VersionAtMs(7'000'000'000'000);
+
+// Also takes the forms that spreadsheets and data frames give to numbers, like 1,18E+17 or 7.0.
+bool LiesBetween(const std::string& field, uint64_t min, uint64_t max) {
+  double number = 0;
+  return !field.empty() && absl::SimpleAtod(absl::StrReplaceAll(field, {{",", "."}}), &number) &&
+         number >= static_cast<double>(min) && number <= static_cast<double>(max);
+}
 
 }  // namespace
 
@@ -19,24 +27,26 @@ absl::StatusOr<RowLife> RowLives::Judge(const InputRow& row) const {
   // In the files of other programs, fields with these names may hold anything.
   const bool is_export = row.is_of_export || options_.demands_lives;
   const auto is_set = [](const std::string& field) { return !field.empty() && field != "0"; };
-  uint64_t lease_id = 0;
   uint64_t expires = 0;
-  const bool leased =
-      is_set(row.lease_id) && (row.is_of_export || ((is_export || options_.knows_leases) &&
-                                                    absl::SimpleAtoi(row.lease_id, &lease_id)));
+  const bool may_be_export = is_export || options_.knows_leases;
+  const bool leased = (row.is_of_export && is_set(row.lease_id)) ||
+                      (may_be_export && LiesBetween(row.lease_id, 1, UINT64_MAX));
+  const bool had_expiry =
+      (is_export && is_set(row.expires)) ||
+      (may_be_export && LiesBetween(row.expires, kExportedExpiryMin, kExportedExpiryMax));
   const bool expiring = absl::SimpleAtoi(row.expires, &expires) && expires >= kExportedExpiryMin &&
                         expires <= kExportedExpiryMax;
   RowLife life;
   life.is_left_for_lease = leased && !options_.writes_leased;
   if (life.is_left_for_lease) return life;
   if (!options_.keeps_expiry) {
-    life.loses_expiry = expiring || (is_export && is_set(row.expires));
+    life.loses_expiry = expiring || had_expiry;
   } else if (expiring) {
     const uint64_t now_ms = clock_(row.key);
     life.has_expired = MsOfVersion(expires) <= now_ms;
     if (life.has_expired) return life;
     life.expires_after_ms = MsOfVersion(expires) - now_ms;
-  } else if (is_export && is_set(row.expires)) {
+  } else if (had_expiry) {
     return absl::InvalidArgumentError(
         "its field 'expires' is not a version as `kv export` writes it, which is the milliseconds "
         "since 1970 times 65536; if a spreadsheet has changed it, export with --format "

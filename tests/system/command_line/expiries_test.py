@@ -67,6 +67,10 @@ class ExpiriesTest(unittest.TestCase):
         self.cli("kv import --keep-expiry", older, 2)
         rounded = f"{header},expires,lease_id\nrounded,7,1,,,1.17928E+17,\n"
         self.assertIn("spreadsheet", self.cli("kv import", rounded, 1).stderr)
+        for text, words in (("key;value;expires\nrounded;1;1,17928E+17\n", "spreadsheet"),
+                            ('{"key":"rounded","value":"1","expires":1.17928e17}', "spreadsheet"),
+                            ('{"key":"rounded","value":"1","lease_id":7.0}', "lease")):
+            self.assertIn(words, self.cli("kv import", text, 1).stderr)
         self.cli("kv get rounded", code=1)
 
     def test_repeated_keys_are_named_and_their_last_row_wins(self):
@@ -91,7 +95,8 @@ class ExpiriesTest(unittest.TestCase):
         self.cli("kv import --key-column flat --value=json", "flat,lease_id\nflat-1,17\n")
 
     def test_an_expiry_of_another_program_is_never_guessed(self):
-        for expires in (1900000000, 1900000000000, 1900000000000000000, "2030-01-01"):
+        for expires in (1900000000, 1900000000000, 1900000000000000000, 640000000000000000,
+                        "2030-01-01"):
             text = json.dumps({"key": "foreign", "value": "1", "expires": expires})
             self.assertEqual(self.cli("kv import", text).stderr, "")
             self.assertIn("not a version", self.cli("kv import --keep-expiry", text, 1).stderr)
