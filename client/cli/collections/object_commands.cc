@@ -33,6 +33,7 @@
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"
+#include "client/cli/context/question.h"
 #include "client/cli/context/time_flags.h"
 #include "client/objects.h"
 #include "client/output/output.h"
@@ -416,6 +417,9 @@ int ObjectRm(const Context& context) {
   std::vector<std::string> names;
   while (names.size() < context.line.operands().size())
     names.push_back(arguments.Name(names.size()));
+  const bool has_empty = std::find(names.begin(), names.end(), "") != names.end();
+  arguments.Check(
+      CheckAll(context, has_empty && context.line.Has("recursive"), "objects of the collection"));
   const bool is_tree = names.size() > 1 || arguments.AsksForTree();
   TreeOperands operands;
   if (is_tree) operands = arguments.Tree(names, "", {"expect-version"});

@@ -29,6 +29,16 @@ std::string CountedIfKnown(const absl::StatusOr<uint64_t>& count, const std::str
   return count.ok() ? Counted(*count, noun) : absl::StrCat("the ", noun, "s");
 }
 
+absl::Status CheckAll(const Context& context, bool has_empty_operand, const std::string& things) {
+  if (context.line.Has("all") && !has_empty_operand)
+    return absl::InvalidArgumentError(
+        "--all belongs to the operand '': give that, or leave it out");
+  if (!has_empty_operand || context.line.Has("all") || context.line.Has("dry-run"))
+    return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("an empty operand stands for all ", things, ": add --all if you mean that"));
+}
+
 std::optional<int> Confirm(const Context& context, const std::function<Loss()>& measure) {
   if (context.line.Has("yes")) return std::nullopt;
   const Loss loss = measure();

@@ -30,6 +30,10 @@ inline bool MayAsk(const Context& context) {
 // Returns "20 keys", or "the keys" if they could not be counted.
 std::string CountedIfKnown(const absl::StatusOr<uint64_t>& count, const std::string& noun);
 
+// Demands --all exactly if an operand is empty, and so stands for all of `things`. An unset
+// variable looks the same, and a script has --yes in any case.
+absl::Status CheckAll(const Context& context, bool has_empty_operand, const std::string& things);
+
 // Returns nothing if the command may go on, and otherwise its exit code. `measure` may take long,
 // so it is not called if the user has given --yes.
 std::optional<int> Confirm(const Context& context, const std::function<Loss()>& measure);

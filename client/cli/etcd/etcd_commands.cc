@@ -91,6 +91,8 @@ int EtcdExport(const Context& context) {
 int EtcdDelete(const Context& context) {
   const auto prefix = BytesOf(context.line.Operand(1), context.hex(), "the prefix");
   if (!prefix.ok()) return context.FailUsage(prefix.status());
+  const absl::Status meant = CheckAll(context, prefix->empty(), "keys of the keyspace");
+  if (!meant.ok()) return context.FailUsage(meant);
   const backup::KeyspaceClient target(context.options, context.line.Operand(0));
   if (context.line.Has("dry-run")) {
     const absl::StatusOr<uint64_t> count = CountKeyspacePrefix(context, target, *prefix);

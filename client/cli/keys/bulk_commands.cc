@@ -339,6 +339,11 @@ int KvDelPrefix(const Context& context) {
         absl::InvalidArgumentError("the prefix is empty, so it matches every key; `rasputin "
                                    "collection drop` removes a collection with all its keys"));
   }
+  // An unset variable would otherwise choose the collection `default`.
+  if (context.line.Text("collection").empty()) {
+    return context.FailUsage(absl::InvalidArgumentError(
+        "the name of the collection is empty: give one, like orders or default"));
+  }
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
   if (!request.ok()) return context.FailUsage(request.status());
   request->set_keys_only(true);

@@ -186,9 +186,8 @@ std::vector<CommandRow> ObjectCommands() {
       {"object rm",
        "NAME...",
        "Removes objects. With --recursive it counts them, asks on a terminal, and otherwise needs "
-       "--yes; the NAME '' then stands for all. Exit code 1 if one is missing, or has another "
-       "version.",
-       {collection, hex, recursive, parallel, dry_run, expect, kYes}},
+       "--yes. Exit code 1 if one is missing, or has another version.",
+       {collection, hex, recursive, parallel, dry_run, expect, kYes, kAll}},
       {"object ls",
        "[PREFIX]",
        "Lists objects in order, with their sizes and the times of their writes. Columns are "

@@ -290,7 +290,7 @@ std::vector<CommandRow> EtcdCommands() {
        "NAME PREFIX",
        "Deletes all keys of a keyspace that begin with a prefix. It takes many small revisions, so "
        "it delays no writer. It counts them, asks on a terminal, and otherwise needs --yes.",
-       {kHex, {"dry-run", "", "", "Only counts the keys."}, kYes}},
+       {kHex, {"dry-run", "", "", "Only counts the keys."}, kYes, kAll}},
   };
 }
 

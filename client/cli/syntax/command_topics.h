@@ -21,6 +21,7 @@ inline const FlagRow kIdempotencyKey = {
     "first answer."};
 inline const FlagRow kYes = {"yes", "", "",
                              "Goes on without asking. Without a terminal, it is needed."};
+inline const FlagRow kAll = {"all", "", "", "Lets the operand '' stand for everything."};
 inline const FlagRow kAt = {
     "at", "VERSION", "",
     "Reads the state at a version, or at a time like 2026-03-01T12:00:00Z, 2026-03-01 or -5m."};

@@ -19,6 +19,7 @@ constexpr FlagPair kNeededFlags[] = {
     {"bench", "etcd-certs-dir", "etcd"},
     {"kv del", "dry-run", "prefix"},
     {"kv del", "yes", "prefix"},
+    {"object rm", "all", "recursive"},
     {"object rm", "yes", "recursive"},
 };
 

@@ -124,6 +124,7 @@ class KeyspaceTest(harness.Test):
         self.ends(follower)
         counted = self.cluster.run("etcd", "delete", "first", "a/1", "--dry-run")
         self.assertEqual(counted, {"keys": 11})
+        self.cluster.fails(2, "add --all", "etcd", "delete", "first", "", "--yes")
         self.cluster.fails(2, "delete 11 keys of keyspace first", "etcd", "delete", "first", "a/1")
         self.assertEqual(self.cluster.run("etcd", "delete", "first", "a/1", "--yes")["deleted"], 11)
         seen = self.first.put(b"b")

@@ -110,7 +110,8 @@ class FolderTest(TreeCase):
                 (("get", "x", "y", "@a"), 2, "a folder"), (("get", "d", "-r"), 2, "a folder"),
                 (("get", "d", "-", "-r"), 2, "a folder"), (("get", "d", "@a", "-r"), 2, "Not a"),
                 (("get", "d", "@x/"), 1, "--recursive"), (("rm", "d"), 1, "--recursive"),
-                (("get", "x", "@x", "-r"), 1, "no such"), (("rm", "", "-r"), 2, "--yes")):
+                (("get", "x", "@x", "-r"), 1, "no such"), (("rm", "", "-r", "--yes"), 2, "--all"),
+                (("rm", "d", "-r", "--yes", "--all"), 2, "--all")):
             self.assertIn(text, self.cli(*words, code=code), words)
         self.cli("put", "x/", "@d", "-r", "--dry-run")
         self.cli("get", "d", "@x", "-r", "--dry-run")
@@ -126,7 +127,7 @@ class FolderTest(TreeCase):
         self.assertEqual(self.cli("rm", "t", "-r", "--yes"), "4 objects removed\n")
         self.assertIn("'no': no such", self.cli("rm", "u/", "no", "t0", code=1))
         self.assertEqual(self.names(), ["t-1/a", "u/a"])
-        self.cli("rm", "", "-r", "--yes")
+        self.cli("rm", "", "-r", "--yes", "--all")
         self.assertEqual(self.names(), [])
 
     def test_a_folder_is_listed_once_and_only_while_it_holds_an_object(self):

@@ -51,6 +51,9 @@ class DefaultsTest(unittest.TestCase):
         self.cli("collection update events --retention 60d --history 8d")
         self.cli("collection update events --retention 0")
 
+    def test_an_unset_variable_does_not_choose_the_default_collection(self):
+        self.assertIn("is empty", self.cli("kv del --prefix row --collection '' --yes", 2))
+
     def test_a_terminal_asks_instead(self):
         self.cli("collection create asked --type log")
         for command in ("collection update asked --retention 1h", "collection end-holds asked",
