@@ -55,6 +55,7 @@ rasputin_add_unit(route FOLDER client/route
           client/route/hosts/shared_aliases.cc)
 rasputin_add_unit(identity FOLDER client/identity
   WITHOUT authority certificate certificate_report certificate_tree secret_file)
+rasputin_add_unit(authority SOURCES api/text/hex.cc client/identity/authority.cc)
 rasputin_add_unit(certificate SOURCES client/identity/certificate.cc)
 rasputin_add_unit(secret_file SOURCES api/base/files/durable_file.cc client/identity/secret_file.cc)
 rasputin_add_unit(tls FOLDER client/tls)

@@ -56,7 +56,8 @@ static const char* run(void (*program)(void)) {
 static void pass_on(void* context, rasputin_severity severity, const char* line) {
   (void)context;
   (void)severity;
-  if (strstr(line, "program ends") != NULL) CHECK(write(warnings[1], line, strlen(line)) > 0);
+  if (strstr(line, "program ends") == NULL && strstr(line, "nobody has read") == NULL) return;
+  CHECK(write(warnings[1], line, strlen(line)) > 0);
 }
 
 static rasputin_client* new_telling_client(int64_t timeout_ms) {
