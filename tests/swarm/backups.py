@@ -112,7 +112,7 @@ class FollowedBackup:
         self._expect_code(self._follower.kill(), -signal.SIGKILL)
 
     def check(self) -> int:
-        """Restores the newest tenant to a random moment, which it returns."""
+        """Returns a random moment. An upgraded cluster restores the newest tenant to it."""
         cluster, dice, marks = self._cluster, self._scene.dice, self._follower.marks
         try:
             saved = cluster.read("verify-backup", *self.words, seconds=120)
@@ -123,6 +123,9 @@ class FollowedBackup:
         expect(first <= max(marks[0].version, prunable) and marks[-1].version <= last,
                f"the restore points from {first} to {last} lack some that were printed")
         at = max(first, dice.choice(list(self._writes.values())) - dice.randrange(2))
+        if not cluster.is_upgraded:
+            cluster.record.say("the restore is left out, since the last release refuses it")
+            return at
         tenant, copy = self._tenants[-1], f"{self._scene.name}-copy"
         self._tenants.append(copy)
         cluster.insist("restore", *self.words, f"--at={at}", "--collection", tenant, "--into", copy,

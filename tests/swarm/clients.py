@@ -1,5 +1,6 @@
 """Calls the cluster through the real libraries, by their drivers in tests/clients."""
 
+import os
 import types
 from typing import Any, Iterator, Optional, Sequence
 
@@ -11,6 +12,9 @@ from tests.swarm.cluster import CALL_SECONDS, Cluster
 
 DRIVERS = {"cpp": "c++", "c": "c", "go": "go-newest", "java": "java-oldest", "node": "node-newest",
            "python": "python-aio-newest", "ruby": "ruby"}
+# The loads of Python then use this wrong variant of tests/clients/python/variants.py.
+if VARIANT := os.environ.get("RASPUTIN_VARIANT"):
+    DRIVERS["python"] = f"variant-{VARIANT}"
 
 
 class Closed(Exception):

@@ -45,6 +45,7 @@ class Cluster(Machines):
         # Whoever takes a replica or a disk away holds this until the cluster is whole again.
         self.redundancy = threading.Lock()
         self.may_lack_history = shape.has_small_disks  # Full disks and operators may end holds.
+        self.is_upgraded = not shape.mixed  # No node of the last release can answer any more.
         self.has_true_clocks = True  # No time of day has been wrong so far.
         self.environment: Optional[dict[str, str]] = None  # With it, commands find the S3 server.
         self._harm: dict[int, tuple[Sequence[int], Sequence[str]]] = {}

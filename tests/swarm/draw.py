@@ -11,6 +11,7 @@ from tests.swarm.load import Load
 from tests.swarm.operations import OPERATIONS
 from tests.swarm.options import draw_options
 from tests.swarm.order_load import Orders
+from tests.swarm.pipeline_load import Pipelines
 from tests.swarm.plan import STORES_MAX, Event, Plan, Shape, Work
 from tests.swarm.run_load import Runs
 from tests.swarm.scene import Kind
@@ -20,7 +21,7 @@ LOADS: dict[str, type[Load]] = {
     "locks": key_loads.Locks, "backlog": key_loads.Backlog, "log": collection_loads.Log,
     "objects": collection_loads.Objects, "series": collection_loads.Series,
     "etcd": collection_loads.Etcd, "orders": Orders, "stale": key_loads.Stale,
-    "samples": collection_loads.Samples, "runs": Runs}
+    "samples": collection_loads.Samples, "runs": Runs, "pipelines": Pipelines}
 
 _SECONDS, _SHORT_SECONDS = 150, 14
 _LASTING_SECONDS = 58  # This is enough for a handover, 30 s of suffering, and the samples.
@@ -64,7 +65,8 @@ def _with_stores(dice: random.Random, shape: Shape) -> Shape:
 
 def _loads(dice: random.Random, shape: Shape, is_short: bool,
            numbers: Iterator[int]) -> Iterator[Work]:
-    names = dice.sample(list(LOADS), len(LOADS) if is_short else dice.randint(1, 3))
+    fitting = [name for name, load in LOADS.items() if not (shape.mixed and load.needs_new_nodes)]
+    names = dice.sample(fitting, len(fitting) if is_short else dice.randint(1, 3))
     # The first load may be heavy. On small disks, it fills them.
     rate = 100_000 if is_short else dice.choice((100_000, 1_500_000, 9_000_000 // shape.nodes))
     if shape.has_small_disks:
@@ -72,7 +74,8 @@ def _loads(dice: random.Random, shape: Shape, is_short: bool,
                    20_000_000, 1, 0, {"type": "kv", "replicas": "3"})
         rate = 100_000
     elif rate > 100_000:
-        names.insert(0, dice.choice(("crowd", "crowd", "backlog")))
+        names.insert(0, dice.choice([one for one in ("crowd", "crowd", "backlog")
+                                     if one in fitting]))
     for name in names:
         load = LOADS[name]
         sizes = [one for one in load.value_bytes if one <= 100 * rate and

@@ -85,6 +85,10 @@ class DrawTest(unittest.TestCase):
         self.assertEqual({work.options.get("prefer-leaders", "none") for work in WORKS},
                          {"none", "zone=z0", "zone=z1", "zone=z2"})
 
+    def test_a_mixed_cluster_gets_no_load_that_the_last_release_refuses(self):
+        self.assertEqual({work.kind for plan in PLANS if plan.shape.mixed for work in plan.loads},
+                         {name for name, load in LOADS.items() if not load.needs_new_nodes})
+
     def test_up_to_two_faults_overlap(self):
         self.assertEqual({sum(other.at <= one.at <= other.at + other.seconds
                               for other in plan.faults)

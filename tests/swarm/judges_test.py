@@ -15,9 +15,10 @@ from tests.swarm import judges
 from tests.swarm.collection_loads import Places
 from tests.swarm.history import History
 from tests.swarm.key_loads import Past, transfers_in
+from tests.swarm.pipeline_load import ProgramOrder
 from tests.swarm.plan import Event, Plan, Shape
 from tests.swarm.record import META, PULSE, Exit, Range, Record, Sample, Step, Stream
-from tests.swarm.run_load import check_runs
+from tests.swarm.run_load import check_count, check_runs, check_scan, check_version, state_of
 from tests.swarm.tally import Tally
 
 SHAPE = Shape(6, 3, 1, False, 512, 8192, False, [3, 5], [])
@@ -41,6 +42,10 @@ def failing(record, plan=PLAN):
 
 def voters(collection, *stores):
     return Range(7, collection, stores[0], dict.fromkeys(stores, "voter"))
+
+
+def rows_of(state):
+    return [{"key": key, "value": value} for key, value in sorted(state.items())]
 
 
 class ClusterTest(unittest.TestCase):
@@ -182,13 +187,34 @@ class DataTest(unittest.TestCase):
     def test_each_run_must_see_one_state(self):
         steps = [{"op": "get", "key": b"0000/index"}, {"op": "sleep"},
                  {"op": "get", "key": b"0400/row"}, {"op": "scan"}]
-        rows = [{"key": b"0000/index", "value": b"index 3"},
-                {"key": b"0800/row", "value": b"row 3"}]
+        rows = rows_of(state_of(3))
         last = [b"index 3", None, rows]
         check_runs(steps, [b"index 1", b"index 2", b"row 2", *last])
         for first in ([b"index 2", None], [b"index 2", b"row 4"], [b"index 1", None, rows],
                       [b"index 3", None, rows[:1]], [None]):
             self.assertRaisesRegex(Wrong, "a run has read", check_runs, steps, first + last)
+
+    def test_a_scan_and_a_count_must_see_one_state(self):
+        state, rows = state_of(3), rows_of(state_of(3))
+        check_scan(rows)
+        check_scan(rows[::-1], reverse=True)
+        check_count(len(rows))
+        twice = rows_of(state_of(2) | state)
+        never = [row for row in rows if row["key"] != b"0800/row"]
+        for wrong in (twice, never, rows_of(state | {b"0800/row": b"row 5"}), rows[1:], []):
+            self.assertRaisesRegex(Wrong, "no single state", check_scan, wrong)
+        for wrong in (rows + rows[-1:], rows[::-1]):
+            self.assertRaisesRegex(Wrong, "repeats or swaps", check_scan, wrong)
+        for wrong in (twice, never):
+            self.assertRaisesRegex(Wrong, "a count gives", check_count, len(wrong))
+
+    def test_the_version_of_a_reader_must_show_what_it_has_read(self):
+        get, rows = {"op": "get", "key": b"0400/row"}, rows_of(state_of(3))
+        for steps, reads in (([get], [None]), ([get, {"op": "scan"}], [None, rows])):
+            check_version(steps, reads, rows)
+            self.assertRaisesRegex(Wrong, "its version shows", check_version, steps, reads,
+                                   rows_of(state_of(2)))
+        self.assertRaises(Wrong, check_version, [{"op": "scan"}], [rows], rows_of(state_of(1)))
 
     def test_a_stale_read_must_keep_its_bound(self):
         past = Past()
@@ -207,6 +233,61 @@ class DataTest(unittest.TestCase):
         history.check(file)
         history.note(get, Fields(ok=None), 5, 6)
         self.assertRaisesRegex(Wrong, "violation", history.check, file)
+
+
+ONE, TWO = value_of(1, 8), value_of(2, 8)
+SET_TWO, GET, DELETE = {"op": "set", "value": TWO}, {"op": "get"}, {"op": "delete"}
+SWAP = {"op": "cas", "expected_value": ONE, "value": TWO}
+UNKNOWN = Fields(error=Fields(code="UNAVAILABLE", outcome_unknown=True))
+REFUSED = Fields(error=Fields(code="RESOURCE_EXHAUSTED"))
+BEHIND = Fields(error=Fields(code="FAILED_PRECONDITION", reason="FAILED_PRECONDITION"))
+
+
+def ok(**result):
+    return Fields(ok=result or None)
+
+
+def replayed(*pairs):
+    """Judges a pipeline that sets a key to ONE, and goes on with these commands and answers."""
+    order, pairs = ProgramOrder(), [({"op": "set", "value": ONE}, ok(version=1)), *pairs]
+    order.check([{"key": b"k", **command} for command, _ in pairs], [one for _, one in pairs])
+    return order
+
+
+class PipelineTest(unittest.TestCase):
+    def test_each_result_must_follow_from_the_order_of_the_program(self):
+        replayed((GET, ok(value=ONE)), (SWAP, ok(success=True)), (SWAP, ok(value=TWO)),
+                 (DELETE, ok(previous_value=TWO)), (GET, ok()))
+        for pairs, complaint in (
+                ([(GET, ok())], "found write 0 instead of 1"),
+                ([(GET, ok(value=TWO)), (SET_TWO, ok())], "found write 2 instead of 1"),
+                ([(DELETE, ok(found=False))], "found write 0 instead of 1"),
+                ([(SWAP, ok(success=False))], "has failed"),
+                ([(DELETE, ok(value_omitted=True)), (SWAP, ok(success=True))], "has succeeded")):
+            self.assertRaisesRegex(Wrong, complaint, replayed, *pairs)
+
+    def test_only_a_failed_write_fails_what_follows(self):
+        replayed((SET_TWO, REFUSED), (DELETE, BEHIND), (GET, ok(value=ONE)))
+        for first in ((GET, REFUSED), (SET_TWO, ok())):
+            self.assertRaisesRegex(Wrong, "no failed write", replayed, first, (GET, BEHIND))
+
+    def test_nothing_is_sent_behind_an_unknown_outcome(self):
+        for later in ((GET, ok(value=ONE)), (DELETE, UNKNOWN)):
+            self.assertRaisesRegex(Wrong, "behind an unknown", replayed, (SET_TWO, UNKNOWN), later)
+
+    def test_a_key_ends_with_its_last_write_or_an_unknown_one(self):
+        for pairs, right in (([(SET_TWO, ok())], [TWO]), ([(SET_TWO, REFUSED)], [ONE]),
+                             ([(SET_TWO, UNKNOWN), (DELETE, BEHIND)], [ONE, TWO]),
+                             ([(DELETE, UNKNOWN)], [ONE, None]),
+                             ([(SET_TWO, ok()), ({**SWAP, "value": ONE}, UNKNOWN)], [TWO])):
+            order = replayed(*pairs)
+            for value in (ONE, TWO, None):
+                rows = {b"k": value} if value else {}
+                if value in right:
+                    order.check_all(rows)
+                else:
+                    self.assertRaisesRegex(Wrong, "ends with", order.check_all, rows)
+        self.assertRaises(Wrong, replayed().check_all, {b"k": ONE, b"other": ONE})
 
 
 if __name__ == "__main__":

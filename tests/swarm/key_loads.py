@@ -309,7 +309,7 @@ class Backlog(Load):
     With `keys` chunks, or when an import fails beside a full disk, it deletes the older half.
     """
 
-    shunned_options = ("durability", "history")
+    shunned_options, needs_new_nodes = ("durability", "history"), True
     clients, keys, value_bytes = (1,), (8, 40, 400), (100, 3000, 3000, 70_000)
 
     def prepare(self, client: Client) -> None:

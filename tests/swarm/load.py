@@ -24,6 +24,7 @@ class Load:
     type = "kv"
     writers = 1
     has_reader = False
+    needs_new_nodes = False  # The last release refuses its calls, so no mixed cluster gets it.
     step_seconds_min = 0.5
     shunned_options: tuple[str, ...] = ()
     # The load has a collection for each of these. It creates those whose suffix begins with a dot.

@@ -179,7 +179,10 @@ def hold_history(scene: Scene) -> None:
 
 def update(scene: Scene) -> None:
     cluster, load = scene.cluster, scene.dice.choice(scene.loads)
-    options = draw_options(scene.dice, cluster.shape, load.type, False, load.shunned_options)
+    # These may need allow_deletion, which the last release does not know.
+    deleting = () if cluster.is_upgraded else ("history", "retention", "retention-bytes")
+    options = draw_options(scene.dice, cluster.shape, load.type, False,
+                           load.shunned_options + deleting)
     load.options.update(options)
     with cluster.record.judging(scene.name):
         cluster.insist("collection update", load.collection, "--yes", *flags_of(options))
@@ -322,6 +325,7 @@ def upgrade(scene: Scene) -> None:
         _restart_with(scene, node, TODAY)
     if scene.event.level:
         cluster.ask("cluster upgrade", "--finish")
+        cluster.is_upgraded = True
     elif old:
         _restart_with(scene, scene.node, released())
 

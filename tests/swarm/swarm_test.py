@@ -9,7 +9,7 @@ from tests.swarm import swarm
 from tests.swarm.draw import LOADS, draw
 from tests.system.partition.network import NoRight
 
-SEED = 7058
+SEED = 28519
 
 
 class SwarmTest(unittest.TestCase):
