@@ -272,7 +272,7 @@ TEST_F(HistoryTest, AScanLastsWhileItIsUsedUntilTheGreatestAge) {
     Pass(minutes(5));
     TakePage();
   }
-  EXPECT_EQ(passed, 125);
+  EXPECT_EQ(passed, 130);  // The last renewal covers ten minutes.
   ExpectError(scan_, StatusCode::kOutOfRange, "7200 s (--history-age-max-seconds)");
 }
 

@@ -531,8 +531,11 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
                                  bounded ? range::UserKey(range.end_key()) : absl::string_view(),
                                  request.body, engine_));
     }
-    case kv::Operation::kTxnRead:
-      return FromKv(kv::TxnRead(scope, request.body, engine_));
+    case kv::Operation::kTxnRead: {
+      kv::RangeScope with_floor = scope;
+      with_floor.floor = (next_version_ - 1) << 16;
+      return FromKv(kv::TxnRead(with_floor, request.body, engine_));
+    }
     case kv::Operation::kPrepare:
       return Refusal("a fake range keeps no locks");
     case kv::Operation::kSurvey:

@@ -95,7 +95,7 @@ Task<CallResult> KvScan::Run() {
   const RangeAnswer taken = co_await TakeSnapshot();
   if (!taken.ok()) {
     CallResult refusal = ToCallResult(taken, *router_);
-    if (!keeps_snapshot && refusal.code == absl::StatusCode::kResourceExhausted)
+    if (!keeps_snapshot)
       refusal.message.insert(0, "a long scan needs a snapshot, unless it has each_page: ");
     co_return refusal;
   }
