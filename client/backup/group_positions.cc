@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -46,9 +48,10 @@ void GroupPositions::NoteBaseline(const std::string& stream, uint32_t partition,
   }
 }
 
-absl::Status GroupPositions::SetBaselines(Log* log, const std::string& collection) {
+absl::Status GroupPositions::SetBaselines(Log* log, const std::string& collection,
+                                          const Offsets& baselines) {
   std::vector<const Offsets::value_type*> all;
-  for (const auto& one : baselines_) all.push_back(&one);
+  for (const auto& one : baselines) all.push_back(&one);
   return InParallel(all.size(), kPositionThreads, [&](size_t i) {
     log::v1::SetPositionRequest request = RequestForGroup(collection, all[i]->first);
     request.set_baseline(all[i]->second);
@@ -56,10 +59,44 @@ absl::Status GroupPositions::SetBaselines(Log* log, const std::string& collectio
   });
 }
 
+// Their first position would make them begin at the ends, behind the restored records. That still
+// covers the partitions which are left out here.
+absl::Status GroupPositions::BeginOldGroups(Log* log, const std::string& collection) const {
+  std::set<std::pair<std::string, std::string>> groups;
+  for (const auto& [place, offset] : offsets_) {
+    if (offset != 0) groups.emplace(std::get<0>(place), std::get<2>(place));
+  }
+  for (const auto& [place, offset] : baselines_)
+    groups.erase({std::get<0>(place), std::get<2>(place)});
+  const std::vector<std::pair<std::string, std::string>> all(groups.begin(), groups.end());
+  return InParallel(all.size(), kPositionThreads, [&](size_t i) {
+    const auto& [stream, group] = all[i];
+    log::v1::DescribeRequest request;
+    request.set_collection(collection);
+    request.set_stream(stream);
+    request.set_group(group);
+    const auto described = log->Describe(request);
+    if (!described.ok()) return described.status();
+    Offsets missing;
+    for (const log::v1::Partition& one : described->partitions()) {
+      const auto saved = offsets_.find({stream, one.partition(), group});
+      if (saved == offsets_.end() || saved->second == 0)
+        missing[{stream, one.partition(), group}] = one.oldest_offset();
+    }
+    for (const log::v1::Baseline& one : described->baselines())
+      missing.erase({stream, one.partition(), group});
+    const absl::Status status = SetBaselines(log, collection, missing);
+    // A cluster that cannot store baselines yet makes the same ones when its upgrade is finished.
+    const bool is_old = absl::IsFailedPrecondition(status) || absl::IsInvalidArgument(status);
+    return is_old ? absl::OkStatus() : status;
+  });
+}
+
 absl::Status GroupPositions::Set(Log* log, const std::string& collection, bool is_live) {
   const std::lock_guard<std::mutex> lock(mutex_);
   // [C-61]
-  if (absl::Status status = SetBaselines(log, collection); !status.ok()) return status;
+  if (absl::Status status = SetBaselines(log, collection, baselines_); !status.ok()) return status;
+  if (absl::Status status = BeginOldGroups(log, collection); !status.ok()) return status;
   std::vector<const Offsets::value_type*> all;
   for (const auto& one : offsets_) {
     if (one.second != 0) all.push_back(&one);

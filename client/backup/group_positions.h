@@ -31,7 +31,10 @@ class GroupPositions {
   // The key has stream, partition and group.
   using Offsets = std::map<std::tuple<std::string, uint32_t, std::string>, uint64_t>;
 
-  absl::Status SetBaselines(Log* log, const std::string& collection);
+  static absl::Status SetBaselines(Log* log, const std::string& collection,
+                                   const Offsets& baselines);
+  // Sets the baselines of the groups that were saved without any.
+  absl::Status BeginOldGroups(Log* log, const std::string& collection) const;
 
   std::mutex mutex_;
   Offsets offsets_;

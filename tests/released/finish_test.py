@@ -18,6 +18,7 @@ import unittest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import nodes
+from tests.harness.callers import Caller, insist
 from tests.harness.programs import (NEWEST_CLUSTER_VERSION, RELEASE, RELEASED_CLUSTER_VERSION,
                                     TODAY, released)
 from tests.harness.waiting import until
@@ -206,6 +207,30 @@ class MixedTest(ClusterTest):
         self.start(self.old)
         self.state([OLD, OLD, OLD])
         self.assertEqual(self.do("kv get key")["value"], "value")
+
+    def test_a_group_of_the_old_program_hides_no_record_and_is_owed_those_of_its_backup(self):
+        def old(command):
+            done = self.cluster.run(self.old, ["--timeout", "60s"] + command.split())
+            self.assertEqual(done.returncode, 0, done.stderr)
+
+        self.start(self.old)
+        old("cluster init")
+        old("collection create events --type log --partitions 2")
+        for partition in 0, 1:
+            old(f"log append s record --collection events --partition {partition}")
+        old("log set-position s 1 --collection events --partition 0 --group g")
+        old(f"backup {self.cluster.folder}/saved --collection events")
+        self.start(TODAY, [0], HOLD)  # So an old node leads the log.
+        first, *_ = insist([Caller(self.cluster.endpoint(0))], "LogService/Read", 10,
+                           collection="events", stream=b"s", all_partitions=True)
+        self.assertEqual([place.next_offset for place in first.places], [0, 0])
+        restore = f"restore {self.cluster.folder}/saved --collection events --into "
+        self.do(restore + "early")
+        self.start(TODAY, [1, 2])
+        self.finish()
+        self.do(restore + "late")
+        self.do("log trim s --collection late --partition 1 --before 1")
+        self.assertIn(b"lost 1 unread", self.call("log describe s --collection late").stderr)
 
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
         self.unpack()

@@ -50,15 +50,13 @@ Request RequestFor(const LogLedger& ledger) {
 // Checks the responses of a read in one partition as they come.
 class LogReading {
  public:
-  // With `waits`, the partition is one of several.
-  LogReading(LogLedger* ledger, const log::v1::ReadRequest& request, bool waits = false)
+  LogReading(LogLedger* ledger, const log::v1::ReadRequest& request)
       : ledger_(ledger),
         request_(request),
         newest_(request.at() == 0 && request.staleness_max_ms() == 0),
         oldest_(newest_ ? ledger->oldest : 0),
         end_(newest_ ? ledger->end : 0),
-        start_moves_(request.has_from_group() ||
-                     (waits && !request.has_from_offset() && !request.from_end())) {}
+        start_moves_(request.has_from_group()) {}
 
   bool is_done() const { return next_ == until_; }
 
@@ -74,8 +72,7 @@ class LogReading {
       start_moves_ = false;
       if (*next_ > end_) ledger_->stage->Hit("log: a follower got a new record");
     }
-    const bool may_skip = request_.skip_trimmed() || (start_moves_ && page.next_offset() <= end_) ||
-                          (start_moves_ && request_.has_from_group());
+    const bool may_skip = request_.skip_trimmed() || start_moves_;
     if (may_skip && page.batches().empty() && page.next_offset() > *next_) {
       next_ = page.next_offset();
       OnSkip();
@@ -147,7 +144,7 @@ class StreamReading {
     request_.set_all_partitions(true);
     log::v1::ReadRequest each = request_;
     each.clear_limit();
-    for (LogLedger* ledger : ledgers) parts_.emplace_back(ledger, each, ledgers.size() > 1);
+    for (LogLedger* ledger : ledgers) parts_.emplace_back(ledger, each);
   }
 
   const log::v1::ReadRequest& request() const { return request_; }

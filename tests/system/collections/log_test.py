@@ -11,6 +11,8 @@ import tempfile
 import time
 import zlib
 
+import grpc
+
 from tests.harness import network
 from tests.harness.callers import PROTOS, request_of
 from tests.harness.waiting import until
@@ -207,6 +209,42 @@ class LogTest(cluster.ClusterCase):
         for unused in 1023, 499, 500, 8:
             self.append(b"first", partition=unused)
             self.assertEqual(next(partitions), unused)
+
+    def stall_and_trim(self, **fields):
+        """Begins a read of 12 partitions, and trims the others while it stands in the first."""
+        for _ in range(24):
+            self.append(bytes(1 << 20))
+        for partition in range(1, 12):
+            for _ in range(2):
+                self.append(bytes(200_000), partition=partition)
+        channel = self.enterContext(grpc.insecure_channel(
+            self.cluster.endpoint(0), [("grpc.http2.bdp_probe", 0)]))
+        request = request_of("LogService/Read", **self.place, all_partitions=True, **fields)
+        stream = channel.unary_stream(
+            "/rasputin.log.v1.LogService/Read", type(request).SerializeToString,
+            PROTOS.message("rasputin.log.v1.ReadResponse").FromString)(request, timeout=120)
+        first = next(stream)
+        for partition in range(8 if fields else 1, 12):
+            self.call("Trim", partition=partition, before=2)
+        return first, stream
+
+    def test_retention_takes_no_record_from_a_partition_that_waits_for_its_turn(self):
+        self.use_new_collection("kept", partitions=12, retention_ms=86_400_000)
+        first, stream = self.stall_and_trim()
+        self.assertEqual(len(values(stream)), 24 + 11 * 2)
+        rest = self.read(all_partitions=True, places=list(first.places), history=first.history,
+                         limit=27)
+        self.assertEqual(len(rest), 27)
+
+    def test_a_trim_that_overtakes_a_waiting_partition_ends_the_read(self):
+        self.use_new_collection("overtaken", partitions=12)
+        with self.assertRaisesRegex(grpc.RpcError, "offset 0 of partition 8 is trimmed"):
+            values(self.stall_and_trim(limit=100)[1])
+
+    def test_a_member_that_stays_at_0_keeps_the_baseline(self):
+        claim = self.call("Claim", group="g", lease_id=self.lease()).claim
+        self.assertTrue(self.call("SetPosition", group="g", claim=claim, expected_offset=0).success)
+        self.assertEqual(len(self.baselines()), PARTITIONS)
 
     def baselines(self):
         return [one.offset for one in self.call("Describe", group="g").baselines]

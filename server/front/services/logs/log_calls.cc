@@ -35,7 +35,7 @@ CallResult TrimResult(const LogHead& head) {
 }  // namespace
 
 LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-                   Coordinator* coordinator, LeaseRanges* leases, const Holds* holds)
+                   Coordinator* coordinator, LeaseRanges* leases, Holds* holds)
     : FrontPart(context),
       items_(items),
       holds_(holds),

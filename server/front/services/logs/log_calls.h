@@ -29,7 +29,7 @@ namespace rasputin::server {
 class LogCalls : public FrontPart {
  public:
   LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-           Coordinator* coordinator, LeaseRanges* leases, const Holds* holds);
+           Coordinator* coordinator, LeaseRanges* leases, Holds* holds);
 
   Task<CallResult> Trim(OpenCall open);
   Task<CallResult> Describe(OpenCall open);

@@ -28,6 +28,13 @@ constexpr size_t kTimeSearchesAtOnce = 16;
 
 bool IsRefusal(const CallResult& result) { return result.code != absl::StatusCode::kOk; }
 
+bool OutlastsRetention(const log::v1::ReadRequest& read,
+                       const type::v1::CollectionOptions& options) {
+  const bool has_retention = options.retention_ms() != 0 || options.retention_bytes() != 0;
+  return has_retention && read.all_partitions() && options.partitions() > 1 &&
+         !read.skip_trimmed() && read.at() == 0;
+}
+
 }  // namespace
 
 LogLanes::LogLanes(const FrontContext& context, LogRanges* ranges, const LogCall& call,
@@ -37,6 +44,7 @@ LogLanes::LogLanes(const FrontContext& context, LogRanges* ranges, const LogCall
       collection_(call.collection),
       deadline_(call.deadline),
       request_(*request),
+      outlasts_retention_(OutlastsRetention(*request, call.options)),
       lanes_(request->all_partitions() ? call.options.partitions() : 1) {
   uint32_t partition = request->partition();
   for (Lane& lane : lanes_) {
@@ -95,6 +103,23 @@ Task<CallResult> LogLanes::FindStarts() {
   co_return failure;
 }
 
+bool LogLanes::NeedsHold() const {
+  if (!outlasts_retention_) return false;
+  uint64_t ahead = 0;
+  for (const Lane& lane : lanes_) {
+    if (!lane.has_records()) continue;
+    if (lane.next < lane.first_oldest || (lane.next == lane.first_oldest && ahead > 0)) return true;
+    ahead += lane.end - lane.next;
+    if (!request_.follow() && request_.limit() != 0 && ahead >= request_.limit()) break;
+  }
+  return false;
+}
+
+bool LogLanes::HasFirstRecords() const {
+  return std::ranges::any_of(
+      lanes_, [](const Lane& lane) { return lane.next < std::min(lane.first_end, lane.until); });
+}
+
 CallResult LogLanes::Start(Lane* lane, const Rows& rows) const {
   const uint64_t oldest = rows.bounds.oldest_offset();
   const uint64_t end = rows.bounds.end_offset();
@@ -105,6 +130,8 @@ CallResult LogLanes::Start(Lane* lane, const Rows& rows) const {
     return Refuse(*lane, offset, head);
   };
   lane->until = request_.follow() ? kv::kLogTailOffset : end;
+  lane->first_oldest = oldest;
+  lane->first_end = end;
   lane->skips_before = 0;
   uint64_t offset = oldest;
   if (!request_.places().empty()) {
@@ -116,17 +143,17 @@ CallResult LogLanes::Start(Lane* lane, const Rows& rows) const {
     offset = request_.from_offset();
   } else if (request_.from_end()) {
     offset = end;
-  } else if (rows.position != 0) {
+  } else if (request_.has_from_group() && rows.position != 0) {
+    // A range of cluster version 15 describes all groups even if only heads are asked for.
     offset = rows.position;
   } else if (request_.has_from_group()) {  // [C-60]
     lane->skips_before = rows.baseline.value_or(end);
     offset = std::min(oldest, lane->skips_before);
-  } else if (size() > 1) {
-    // Retention would otherwise end most reads while a partition waits for its turn.
-    lane->skips_before = end;
   }
   if (offset > end) return refuse(offset);
-  if (offset < std::min(oldest, lane->until)) {
+  // The hold of the broken call may still keep the records, which their page will show.
+  const bool may_be_held = outlasts_retention_ && !request_.places().empty();
+  if (offset < std::min(oldest, lane->until) && !may_be_held) {
     if (!request_.skip_trimmed()) return refuse(offset);
     offset = std::min(oldest, lane->until);
   }
@@ -194,7 +221,7 @@ Task<RefusalOr<LogAnswer>> LogLanes::NextPage(Lane* lane, uint64_t records, uint
   const uint64_t high = lane->next + std::min(records, lane->until - lane->next);
   LogRead read = LogRanges::NewRead(LogRead::KIND_PAGE, PlaceOf(*lane), lane->next, high);
   read.set_size_bytes(size_bytes);
-  read.set_with_trimmed(request_.at() != 0);
+  read.set_with_trimmed(request_.at() != 0 || outlasts_retention_);
   read.set_any_state(lane->next < lane->end);
   while (true) {
     RefusalOr<LogAnswer> page = co_await Ask(lane, read);

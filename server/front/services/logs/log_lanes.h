@@ -28,11 +28,13 @@ class LogLanes : FrontContext {
 
     uint32_t partition = 0;
     uint64_t next = 0;
+    uint64_t first_oldest = 0;  // These were the bounds of the partition when the call began.
+    uint64_t first_end = 0;
     uint64_t until = 0;         // The read ends at this offset.
     uint64_t end = 0;           // The partition has reached this offset.
     uint64_t floor = 0;         // It had got no further at this version.
     uint64_t version = 0;       // The offsets were valid at this version [T-40].
-    uint64_t skips_before = 0;  // The start moves up to this offset if a trim overtakes it.
+    uint64_t skips_before = 0;  // A group is owed no record below this offset [C-60].
   };
 
   // `request` must outlive the object. The client's offsets were valid at `version`, or that is 0.
@@ -50,6 +52,10 @@ class LogLanes : FrontContext {
 
   // Sets all fields of all lanes.
   Task<CallResult> FindStarts();
+  // [C-63] Returns whether retention would soon overtake a lane that waits for its turn.
+  bool NeedsHold() const;
+  // Returns whether records are left that were there when the call began.
+  bool HasFirstRecords() const;
   // Reads at most so many records from the lane's next offset on. An empty page has the newest
   // head.
   Task<RefusalOr<LogAnswer>> NextPage(Lane* lane, uint64_t records, uint64_t size_bytes);
@@ -79,6 +85,8 @@ class LogLanes : FrontContext {
   const uint64_t collection_;
   const Instant deadline_;
   const log::v1::ReadRequest& request_;
+  // [C-63] The read takes trimmed records for as long as their rows are there.
+  const bool outlasts_retention_;
   std::vector<Lane> lanes_;  // With several, the index is the partition.
 };
 

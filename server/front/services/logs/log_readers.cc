@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,8 @@ constexpr uint32_t kLogPagesAtOnce = 8;
 constexpr size_t kLanesPerRead = 16;
 // The idle partitions of a call are read about so often in each idle period, all together.
 constexpr size_t kIdleReadsPerPeriod = 8;
+// The first response waits at most this long for a hold, well within a client's attempt.
+constexpr Duration kHoldWaitMax = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -60,16 +63,20 @@ class LogReaders::Reader : FrontContext {
 
   Task<CallResult> Run() {
     failure_ = co_await lanes_.FindStarts();
+    if (!HasFailed() && lanes_.NeedsHold()) failure_ = co_await HoldRecords();
     if (HasFailed()) co_return failure_;
     SendFirst();
     Schedule(0, lanes_.size());
     while (left_ > 0 && !HasFailed()) {
       if (!request_.follow() && due_.empty() && fetches_.empty()) break;
       if (held_) {
+        if (hold_.has_value()) hold_->SetStalled(now(), true);
         co_await calls_->AwaitResume(id_);
+        if (hold_.has_value()) hold_->SetStalled(now(), false);
         held_ = false;
         continue;
       }
+      if (hold_.has_value() && !lanes_.HasFirstRecords()) hold_.reset();
       BeginFetches();
       if (const auto fetch = NextFetched(); fetch != fetches_.end()) {
         Deliver(fetch);
@@ -114,6 +121,21 @@ class LogReaders::Reader : FrontContext {
   void Fail(CallResult failure) {
     if (!HasFailed()) failure_ = std::move(failure);
     news_.NotifyAll();
+  }
+
+  // [C-63] Without the hold the read goes on too, and fails if a trim overtakes it.
+  Task<CallResult> HoldRecords() {
+    const bool resumes = !request_.places().empty();
+    const auto count = static_cast<uint32_t>(lanes_.size());
+    std::vector<CollectionInterval> stream = {
+        {collection_, kv::LogPartitionKey(request_.stream(), 0),
+         kv::LogPartitionEnd(kv::LogPartitionKey(request_.stream(), count - 1))}};
+    hold_.emplace(all_->holds_, HoldFor::kScan, std::move(stream), options_->history.snapshot_hold);
+    const uint64_t from = resumes ? std::min(history_.version, store_->ClockVersion(now())) : 0;
+    const AnswerOr<uint64_t> taken = co_await hold_->Take(from, now().boot + kHoldWaitMax);
+    if (!taken.ok()) hold_.reset();
+    if (resumes) co_return CallResult();
+    co_return co_await lanes_.FindStarts();  // A trim may have come before the hold.
   }
 
   // Queues or watches the lanes [first, end). Neighbours that were never used share one watch.
@@ -206,8 +228,10 @@ class LogReaders::Reader : FrontContext {
   // only if trimmed records are skipped, or if an idle client is due one.
   void PassEmptyPage(Lane* lane, const storage::v1::LogHead& head) {
     if (const uint64_t kept = std::min(head.oldest().offset(), lane->until); lane->next < kept) {
-      if (!request_.skip_trimmed() && kept > lane->skips_before)
-        return Fail(lanes_.Refuse(*lane, std::max(lane->next, lane->skips_before), head));
+      // Skipped offsets count against a limit, so the read would seem to have reached the end.
+      const uint64_t owed = request_.limit() == 0 ? lane->skips_before : 0;
+      if (!request_.skip_trimmed() && kept > owed)
+        return Fail(lanes_.Refuse(*lane, std::max(lane->next, owed), head));
       return Advance(lane, std::min(kept - lane->next, left_), absl::Cord());
     }
     if (lane->next < lane->end) {
@@ -265,6 +289,7 @@ class LogReaders::Reader : FrontContext {
   // A lane that is not finished is in one of these lists, or is watched.
   std::list<Lane*> due_;
   Fetches fetches_;
+  std::optional<Holds::Hold> hold_;
   CallResult failure_;
   Instant sent_at_;
   bool held_ = false;  // The client has not yet taken what was sent.

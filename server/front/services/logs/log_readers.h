@@ -18,7 +18,7 @@ class Holds;
 
 class LogReaders : public FrontPart {
  public:
-  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges, const Holds* holds)
+  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges, Holds* holds)
       : FrontPart(context), items_(items), ranges_(ranges), holds_(holds) {}
 
   // The call need not have a deadline.
@@ -31,7 +31,7 @@ class LogReaders : public FrontPart {
 
   Items* const items_;
   LogRanges* const ranges_;
-  const Holds* const holds_;
+  Holds* const holds_;
   std::map<CallId, const Reader*> readers_;
   size_t load_ = 0;  // A read of many partitions counts as several.
 };
