@@ -8,6 +8,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"os"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -106,6 +107,14 @@ func TestAUsedSourceStoresNoEmptyObject(t *testing.T) {
 		check(t, errorOf(objects.Put(background, "b", source, WithAllowEmpty())))
 	}
 	check(t, errorOf(objects.PutBytes(background, "c", nil)))
+	device, err := os.Open(os.DevNull)
+	check(t, err)
+	defer device.Close()
+	checkIs(t, errorOf(objects.Put(background, "d", device)), ErrFailedPrecondition)
+	empty, err := os.Create(t.TempDir() + "/empty")
+	check(t, err)
+	defer empty.Close()
+	check(t, errorOf(objects.Put(background, "e", empty)))
 }
 
 func TestACacheIsEmptyWhileItIsRefusedAndThenRecovers(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -55,7 +56,7 @@ func (o *Objects) PutBytes(ctx context.Context, name string, data []byte, option
 // [WithMetadata], [WithTTL] and [WithAllowEmpty].
 //
 // A source that gives no byte, such as a file that was written but not rewound, is refused with
-// [ErrFailedPrecondition], unless it is an [io.Seeker] of the size 0.
+// [ErrFailedPrecondition], unless it is a regular file or another [io.Seeker] of the size 0.
 //
 // An *os.File above the limit is refused at once, and one that grows gives its initial length. Any
 // other change meanwhile gives [ErrFailedPrecondition].
@@ -101,8 +102,14 @@ func (o *Objects) Put(ctx context.Context, name string, source io.Reader, option
 	return putResultOf(&response), err
 }
 
-// isEmptySeeker tells a source without content from one that is at its end [L-27].
+// isEmptySeeker tells a source without content from one that is at its end [L-27]. A device such as
+// /dev/null can seek too, and is the input of a program that was given none.
 func isEmptySeeker(source io.Reader) bool {
+	if file, isFile := source.(*os.File); isFile {
+		if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+			return false
+		}
+	}
 	seeker, seeks := source.(io.Seeker)
 	if !seeks {
 		return false
