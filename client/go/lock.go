@@ -92,7 +92,8 @@ func (l *Lock) watch() {
 	c, ctx := l.lease.client, l.lease.held
 	for ; c.ended(ctx) == nil; c.sleep(ctx, outagePause) {
 		for entry, err := range c.Watch(ctx, l.guard.Key, InCollection(l.guard.Collection)) {
-			if refusesForGood(err) {
+			// Credentials may be renewed late. The renewals meet that too, so the lease decides.
+			if refusesForGood(err) && !errors.Is(err, ErrUnauthenticated) {
 				l.lease.giveUp(newError(codes.FailedPrecondition, ReasonFailedPrecondition,
 					"the cluster refuses to watch the lock; stop what the lock protects: %v", err))
 				return

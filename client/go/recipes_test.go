@@ -5,12 +5,16 @@ package rasputin
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"testing"
+
+	"google.golang.org/grpc/codes"
 
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 	leasev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/lease/v1"
 	lockv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/lock/v1"
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
+	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
 func TestACacheFreesWhatHasExpiredButNotWhatWasRenewed(t *testing.T) {
@@ -50,6 +54,28 @@ func TestTheContextOfALockEndsWhenItsKeyHasAnotherVersion(t *testing.T) {
 	check(t, err)
 	<-lock.Context().Done()
 	checkIs(t, lock.Err(), ErrFailedPrecondition)
+}
+
+func TestALockOutlastsCredentialsThatAreRenewedLate(t *testing.T) {
+	var refused, asked atomic.Bool
+	lock, err := connect(t, fakeNode{
+		leasev1.LeaseService_Grant_FullMethodName: always[leasev1.GrantRequest](
+			&leasev1.GrantResponse{LeaseId: 1}),
+		lockv1.LockService_Acquire_FullMethodName: always[lockv1.AcquireRequest](
+			&lockv1.AcquireResponse{Acquired: true, Token: 5}),
+		kvv1.KvService_Get_FullMethodName: unary(
+			func(context.Context, *kvv1.GetRequest) (*kvv1.GetResponse, error) {
+				if !refused.Swap(true) {
+					return nil, refusal(codes.Unauthenticated,
+						rasputinv1.ErrorReason_ERROR_REASON_UNAUTHENTICATED)
+				}
+				asked.Store(true)
+				return &kvv1.GetResponse{Found: true, Version: 5}, nil
+			}),
+	}).Lock(background, "k", WithTTL(100*tenantTTL))
+	check(t, err)
+	eventually(t, "the next get", func() bool { return asked.Load() || lock.Err() != nil })
+	check(t, lock.Err())
 }
 
 func TestAMemberDropsItsDeliveriesAndMarksWithItsLease(t *testing.T) {
