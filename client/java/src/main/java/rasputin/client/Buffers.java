@@ -1,4 +1,4 @@
-// What the producers, pipelines and recorders of one client still have to send [L-28].
+// What the producers, pipelines, recorders and futures of a client have yet to send [L-28].
 
 package rasputin.client;
 
@@ -26,7 +26,8 @@ final class Buffers {
 
   private final System.Logger logger;
   private final Thread hook = Threads.daemon("exit", this::finishAtExit);
-  private boolean mayHook = true;
+  private final AsyncWrites writes = new AsyncWrites();
+  private volatile boolean mayHook = true;
 
   Buffers(System.Logger logger) {
     this.logger = logger;
@@ -44,12 +45,28 @@ final class Buffers {
     }
   }
 
-  /** Returns the first of two errors, with the other as a suppressed one. Each may be null. */
-  static RasputinException joined(RasputinException first, RasputinException second) {
-    if (first != null && second != null) {
-      first.addSuppressed(second);
+  /** Returns the single writes, for which the end of the program then waits. */
+  AsyncWrites watchedWrites() {
+    if (mayHook) {
+      hookIn();
     }
-    return first == null ? second : first;
+    return writes;
+  }
+
+  /**
+   * Returns the first of two errors, with the other as a suppressed one. Each may be null. An
+   * unknown outcome goes before a refusal [L-39].
+   */
+  static RasputinException joined(RasputinException first, RasputinException second) {
+    if (first == null || second == null) {
+      return first == null ? second : first;
+    }
+    if (second.outcomeUnknown() && !first.outcomeUnknown()
+        && !(first instanceof RasputinException.Cancelled)) {
+      return joined(second, first);
+    }
+    first.addSuppressed(second);
+    return first;
   }
 
   /** Closes all, and returns their first failure that no call has reported, or null [L-16]. */
@@ -72,6 +89,13 @@ final class Buffers {
       pipelines.remove(pipeline);
       error = joined(error, pipeline.unread.take());
     }
+    writes.finishBy(deadline);
+    long unwatched = writes.countOpen(future -> !future.read && !future.isGivenUp());
+    if (unwatched > 0) {
+      error = joined(error, Failure.bare(Code.CANCELLED, "the client was closed while " + unwatched
+          + " asynchronous writes were unconfirmed").toException(true));
+    }
+    error = joined(error, writes.unread.take());
     long last = ending ? deadline : System.nanoTime() + GRACE_NANOS;
     recorders.forEach(recorder -> recorder.closeBy(last));
     return error;
@@ -104,6 +128,9 @@ final class Buffers {
       long count = pipeline.finishBy(deadline) + pipeline.unread.count();
       warnOf(count, "operations of a pipeline", pipeline.unread.peek());
     }
+    writes.finishBy(deadline);
+    warnOf(writes.countOpen(future -> !future.isGivenUp()) + writes.unread.count(),
+        "asynchronous writes", writes.unread.peek());
     for (Recorder recorder : recorders) {
       warnOf(recorder.finishBy(deadline), "values of a recorder", null);
     }
@@ -111,8 +138,9 @@ final class Buffers {
 
   private void warnOf(long count, String what, RasputinException unread) {
     if (count > 0) {
-      warn("Rasputin has not confirmed " + count + " " + what + ", and the program ends; close it "
-          + "first, and check the outcome" + (unread == null ? "" : ": " + unread.getMessage()));
+      warn("Rasputin has not confirmed " + count + " " + what + ", and the program ends; close "
+          + "the client first, and check the outcome"
+          + (unread == null ? "" : ": " + unread.getMessage()));
     }
   }
 

@@ -95,33 +95,73 @@ record Caller(Cluster cluster, String collection, long timeout, long deliveryTim
 
   /** Starts some work, and returns the user's future for it. All errors go into that future. */
   <T> CompletableFuture<T> async(Supplier<Work<T>> start) {
-    Work<T> work;
-    try {
-      work = start.get();
-    } catch (RasputinException e) {
-      return CompletableFuture.failedFuture(e);
-    }
-    UserFuture<T> future = new UserFuture<>(() -> work.abort(Failure.CANCELLED));
-    work.whenComplete((value, error) -> future.deliver(cluster.threads, value, error));
-    return future;
+    return async(null, start);
+  }
+
+  /** Does the same for a write, whose failure is reported even if nobody reads the future. */
+  <T> CompletableFuture<T> asyncWrite(Supplier<Work<T>> start) {
+    return async(cluster.buffers.watchedWrites(), start);
   }
 
   /** Runs blocking code on a thread of the client. Cancelling the future interrupts it. */
   <T> CompletableFuture<T> onThread(Callable<T> code) {
-    return onThreadWith(future -> code.call());
+    return onThread(null, future -> code.call());
   }
 
-  /** Does the same for code that needs its own future. */
-  <T> CompletableFuture<T> onThreadWith(Task<T> code) {
-    AtomicReference<Future<?>> running = new AtomicReference<>();
-    UserFuture<T> future = new UserFuture<>(() -> running.get().cancel(true));
-    running.set(cluster.threads.submit(() -> {
-      try {
-        future.deliver(cluster.threads, code.call(future), null);
-      } catch (Exception | Error e) {
-        future.deliver(cluster.threads, null, e);
+  /** Does the same for code that writes. */
+  <T> CompletableFuture<T> writeOnThread(Task<T> code) {
+    return onThread(cluster.buffers.watchedWrites(), code);
+  }
+
+  /** The writes are null for a read. */
+  private <T> CompletableFuture<T> async(AsyncWrites writes, Supplier<Work<T>> start) {
+    Work<T> work;
+    try {
+      work = start.get();
+    } catch (RasputinException e) {
+      WatchedFuture<T> refused = newFuture(writes, () -> {});
+      if (writes != null) {
+        writes.end(refused, e);
       }
-    }));
+      refused.completeExceptionally(e);
+      return refused;
+    }
+    WatchedFuture<T> future = newFuture(writes, () -> work.abort(Failure.CANCELLED));
+    work.whenComplete((value, error) -> end(writes, future, value, error));
     return future;
+  }
+
+  private <T> CompletableFuture<T> onThread(AsyncWrites writes, Task<T> code) {
+    AtomicReference<Runnable> abort = new AtomicReference<>();
+    WatchedFuture<T> future = newFuture(writes, () -> abort.get().run());
+    Future<?> running = cluster.threads.submit(() -> {
+      try {
+        end(writes, future, code.call(future), null);
+      } catch (Exception | Error e) {
+        end(writes, future, null, e);
+      }
+    });
+    abort.set(() -> {
+      running.cancel(true);
+      if (writes != null) {
+        writes.end(future, null); // The code may never run.
+      }
+    });
+    return future;
+  }
+
+  private <T> WatchedFuture<T> newFuture(AsyncWrites writes, Runnable abort) {
+    WatchedFuture<T> future = new WatchedFuture<>(abort, writes == null ? null : writes.unread);
+    if (writes != null) {
+      writes.begin(future, this);
+    }
+    return future;
+  }
+
+  private <T> void end(AsyncWrites writes, WatchedFuture<T> future, T value, Throwable error) {
+    if (writes != null) {
+      writes.end(future, error);
+    }
+    future.deliver(cluster.threads, value, error);
   }
 }

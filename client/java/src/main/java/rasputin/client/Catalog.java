@@ -226,12 +226,12 @@ public final class Catalog {
     /** Starts {@link Catalog#create(String, CollectionType, CollectionOptions)}. */
     public CompletableFuture<Void> create(
         String name, CollectionType type, CollectionOptions options) {
-      return caller.async(() -> startCreate(name, type, options));
+      return caller.asyncWrite(() -> startCreate(name, type, options));
     }
 
     /** Starts {@link Catalog#createLog}. */
     public CompletableFuture<Void> createLog(String name, int partitions) {
-      return caller.async(() -> startCreateLog(name, partitions));
+      return caller.asyncWrite(() -> startCreateLog(name, partitions));
     }
 
     /** Starts {@link Catalog#get}. */
@@ -247,18 +247,18 @@ public final class Catalog {
     /** Starts {@link Catalog#update(String, UnaryOperator)} on a thread of the client. */
     public CompletableFuture<CollectionInfo> update(
         String name, UnaryOperator<CollectionOptions> change) {
-      return caller.onThread(() -> Catalog.this.update(name, change));
+      return caller.writeOnThread(future -> Catalog.this.update(name, change));
     }
 
     /** Starts {@link Catalog#updateAllowingDeletion} on a thread of the client. */
     public CompletableFuture<CollectionInfo> updateAllowingDeletion(
         String name, UnaryOperator<CollectionOptions> change) {
-      return caller.onThread(() -> Catalog.this.updateAllowingDeletion(name, change));
+      return caller.writeOnThread(future -> Catalog.this.updateAllowingDeletion(name, change));
     }
 
     /** Starts {@link Catalog#drop}. */
     public CompletableFuture<Void> drop(String name) {
-      return caller.async(() -> startDrop(name));
+      return caller.asyncWrite(() -> startDrop(name));
     }
   }
 }

@@ -232,7 +232,9 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
 
     @Override
     public <R> CompletableFuture<R> execute(Operation<R> operation) {
-      return caller.async(() -> start(operation));
+      return operation.writes()
+          ? caller.asyncWrite(() -> start(operation))
+          : caller.async(() -> start(operation));
     }
 
     /** Starts {@link KeyCollection#add(String, long)}. */
@@ -247,28 +249,28 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
 
     /** Starts {@link KeyCollection#deleteRange} on a thread of the client. */
     public CompletableFuture<Long> deleteRange(KeyRange range) {
-      return caller.onThread(() -> KeyCollection.this.deleteRange(range));
+      return caller.writeOnThread(future -> KeyCollection.this.deleteRange(range));
     }
 
     /** Starts {@link KeyCollection#batch}. */
     public CompletableFuture<Results> batch(List<? extends Operation<?>> operations) {
-      return caller.async(() -> BatchCall.start(caller, operations));
+      return caller.asyncWrite(() -> BatchCall.start(caller, operations));
     }
 
     /** Starts {@link KeyCollection#commit}. */
     public CompletableFuture<CommitResult> commit(Commit commit) {
-      return caller.async(() -> commit.start(caller));
+      return caller.asyncWrite(() -> commit.start(caller));
     }
 
     /** Starts {@link KeyCollection#inTransaction} on a thread of the client. */
     public <T> CompletableFuture<T> inTransaction(Transaction.Body<T, ?> body) {
-      return caller.onThread(() -> KeyCollection.this.inTransaction(body));
+      return caller.writeOnThread(future -> KeyCollection.this.inTransaction(body));
     }
 
     /** Does the same with options. */
     public <T> CompletableFuture<T> inTransaction(
         TransactionOptions options, Transaction.Body<T, ?> body) {
-      return caller.onThread(() -> KeyCollection.this.inTransaction(options, body));
+      return caller.writeOnThread(future -> KeyCollection.this.inTransaction(options, body));
     }
 
     /** Starts {@link KeyCollection#snapshot(Snapshot)}. */

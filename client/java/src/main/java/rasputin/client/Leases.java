@@ -145,7 +145,7 @@ public final class Leases {
 
     /** Starts {@link Leases#revoke}. */
     public CompletableFuture<Void> revoke(long id) {
-      return caller.async(() -> startRevoke(id));
+      return caller.asyncWrite(() -> startRevoke(id));
     }
 
     /** Starts {@link Leases#describe}. */

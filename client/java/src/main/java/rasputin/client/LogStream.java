@@ -138,17 +138,17 @@ public final class LogStream {
 
     /** Starts {@link LogStream#append(List, AppendOptions)}. */
     public CompletableFuture<AppendResult> append(List<LogRecord> records, AppendOptions options) {
-      return caller.async(() -> calls.append(records, options));
+      return caller.asyncWrite(() -> calls.append(records, options));
     }
 
     /** Starts {@link LogStream#trim}. */
     public CompletableFuture<Long> trim(int partition, long before) {
-      return caller.async(() -> calls.trim(partition, before, false));
+      return caller.asyncWrite(() -> calls.trim(partition, before, false));
     }
 
     /** Starts {@link LogStream#trimBeyondEnd}. */
     public CompletableFuture<Long> trimBeyondEnd(int partition, long before) {
-      return caller.async(() -> calls.trim(partition, before, true));
+      return caller.asyncWrite(() -> calls.trim(partition, before, true));
     }
 
     /** Starts {@link LogStream#describe}. */
@@ -163,7 +163,7 @@ public final class LogStream {
 
     /** Starts {@link LogStream#setPosition}. */
     public CompletableFuture<PositionResult> setPosition(GroupPosition position) {
-      return caller.async(() -> calls.setPosition(position));
+      return caller.asyncWrite(() -> calls.setPosition(position));
     }
 
     /** Starts {@link LogStream#join}. */
@@ -178,7 +178,7 @@ public final class LogStream {
 
     /** Starts {@link LogStream#release}. */
     public CompletableFuture<Void> release(String group, int partition, long claim) {
-      return caller.async(() -> calls.release(group, partition, claim));
+      return caller.asyncWrite(() -> calls.release(group, partition, claim));
     }
   }
 }

@@ -76,8 +76,9 @@ public final class ObjectCollection {
    * file or an array back there. Any other stream that it has read gives {@link
    * Reason#FAILED_PRECONDITION} from then on, unless the program has evidently moved it back.
    *
-   * <p>A stream that gives no byte is refused in the same way, unless it is a plain one of an empty
-   * file or array, or the options have {@link PutOptions#allowEmpty}.
+   * <p>A stream that gives no byte is refused in the same way, unless it is a {@code
+   * FileInputStream} of an empty file or a {@code ByteArrayInputStream} of an empty array, or the
+   * options have {@link PutOptions#allowEmpty}.
    *
    * @throws IOException The source has thrown this, and nothing was written.
    */
@@ -258,19 +259,19 @@ public final class ObjectCollection {
     /** Starts {@link ObjectCollection#put(Bytes, Bytes, PutOptions)}. */
     public CompletableFuture<PutResult> put(Bytes name, Bytes data, PutOptions options) {
       return data.size() <= Upload.SMALL_BYTES_MAX
-          ? caller.async(() -> new Upload(caller, name, options).putSmall(data.raw))
+          ? caller.asyncWrite(() -> new Upload(caller, name, options).putSmall(data.raw))
           : put(name, data.raw.newInput(), options);
     }
 
     /** Starts {@link ObjectCollection#put(Bytes, InputStream, PutOptions)} on another thread. */
     public CompletableFuture<PutResult> put(Bytes name, InputStream source, PutOptions options) {
-      return caller.onThreadWith(
+      return caller.writeOnThread(
           future -> Source.put(new Upload(caller, name, options), source, future::promise));
     }
 
     /** Starts {@link ObjectCollection#putFile(Bytes, Path, PutOptions)} on another thread. */
     public CompletableFuture<PutResult> putFile(Bytes name, Path file, PutOptions options) {
-      return caller.onThread(() -> ObjectCollection.this.putFile(name, file, options));
+      return caller.writeOnThread(future -> ObjectCollection.this.putFile(name, file, options));
     }
 
     /** Starts {@link ObjectCollection#get(Bytes)}. */
@@ -295,12 +296,12 @@ public final class ObjectCollection {
 
     /** Starts {@link ObjectCollection#delete(Bytes)}. */
     public CompletableFuture<Boolean> delete(Bytes name) {
-      return caller.async(() -> startDelete(name, 0));
+      return caller.asyncWrite(() -> startDelete(name, 0));
     }
 
     /** Starts {@link ObjectCollection#delete(Bytes, long)}. */
     public CompletableFuture<Boolean> delete(Bytes name, long version) {
-      return caller.async(() -> startDelete(name, Limits.positive("the version", version)));
+      return caller.asyncWrite(() -> startDelete(name, Limits.positive("the version", version)));
     }
   }
 }

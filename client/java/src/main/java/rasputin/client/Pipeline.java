@@ -89,7 +89,7 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   /** Returns false after an interrupt. */
   private boolean awaitAll() {
     try {
-      for (PipelineFuture<?> future : queue.unfinished()) {
+      for (WatchedFuture<?> future : queue.unfinished()) {
         future.awaitQuietly();
       }
       return true;

@@ -33,7 +33,7 @@ final class PipelineQueue implements Cluster.Abortable {
   PipelineStream connecting;
 
   final Cluster cluster;
-  final UnreadErrors unread = new UnreadErrors();
+  final UnreadErrors unread = new UnreadErrors("operations of the pipeline");
 
   private final Caller caller;
   /** This is null in an unordered pipeline. */
@@ -44,7 +44,7 @@ final class PipelineQueue implements Cluster.Abortable {
   private final Deque<PipelineTask<?>> again = new ArrayDeque<>();
   private final Deque<PipelineTask<?>> fresh = new ArrayDeque<>();
   /** These futures have their results, but may not have been completed yet. */
-  private final Deque<PipelineFuture<?>> delivering = new ArrayDeque<>();
+  private final Deque<WatchedFuture<?>> delivering = new ArrayDeque<>();
   private final ReentrantLock lock = new ReentrantLock();
   private final java.util.concurrent.locks.Condition room = lock.newCondition();
   private final java.util.concurrent.locks.Condition work = lock.newCondition();
@@ -101,8 +101,8 @@ final class PipelineQueue implements Cluster.Abortable {
     }
   }
 
-  List<PipelineFuture<?>> unfinished() {
-    List<PipelineFuture<?>> futures = new ArrayList<>();
+  List<WatchedFuture<?>> unfinished() {
+    List<WatchedFuture<?>> futures = new ArrayList<>();
     locked(() -> {
       futures.addAll(delivering);
       open.values().forEach(task -> futures.add(task.future));
@@ -138,8 +138,11 @@ final class PipelineQueue implements Cluster.Abortable {
       if (!task.done) {
         noteEnd(task, Failure.CANCELLED);
         finish(task);
+        RasputinException error = task.repeats.error();
+        if (!task.future.isGivenUp()) {
+          unread.add(task.future, error);
+        }
         if (order != null) {
-          RasputinException error = task.repeats.error();
           if (error.outcomeUnknown()) {
             failBehind(task, error);
           }
@@ -355,7 +358,7 @@ final class PipelineQueue implements Cluster.Abortable {
 
   /** Returns the future of an operation that does not begin. */
   private <R> CompletableFuture<R> refuse(RasputinException error) {
-    PipelineFuture<R> future = new PipelineFuture<>(() -> {}, unread);
+    WatchedFuture<R> future = new WatchedFuture<>(() -> {}, unread);
     unread.add(future, error);
     future.completeExceptionally(error);
     // If the pipeline is closed, its client must report the error.

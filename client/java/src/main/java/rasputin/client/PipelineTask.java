@@ -12,7 +12,7 @@ final class PipelineTask<R> {
   final int bytes;
   final Repeats repeats;
   final long timeout;
-  final PipelineFuture<R> future;
+  final WatchedFuture<R> future;
 
   /** A write gets this when it is first sent, and keeps it. */
   RequestId requestId;
@@ -39,7 +39,7 @@ final class PipelineTask<R> {
     this.timeout = timeout;
     group = id;
     repeats = new Repeats(queue.cluster, operation.writes(), timeout);
-    future = new PipelineFuture<>(() -> queue.cancel(this), queue.unread);
+    future = new WatchedFuture<>(() -> queue.cancel(this), queue.unread);
   }
 
   void succeed(Threads threads, KvProto.PipelineResult result) {

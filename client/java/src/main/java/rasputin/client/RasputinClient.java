@@ -73,12 +73,13 @@ public final class RasputinClient extends KeyCollection implements AutoCloseable
 
   /**
    * Closes the producers and pipelines, which waits for their results, and gives recorders five
-   * seconds. It then ends all calls, cursors and threads, and later calls fail at once. Leases are
-   * no longer renewed, but not revoked. Closing again does nothing. An interrupt ends the wait, and
-   * a shutdown hook waits for five seconds in all.
+   * seconds. It also waits for asynchronous writes up to their timeout, unless a thread is in their
+   * {@code join} or {@code get}. It then ends all calls, cursors and threads, and later calls fail
+   * at once. Leases are no longer renewed, but not revoked. Closing again does nothing. An
+   * interrupt ends the wait, and a shutdown hook waits for five seconds in all.
    *
-   * @throws RasputinException A producer or a pipeline has failed, and no call has reported that.
-   *     The client is closed all the same.
+   * @throws RasputinException A producer, a pipeline or an asynchronous write has failed, and the
+   *     program has not learnt of that. The client is closed all the same.
    */
   @Override
   public void close() {

@@ -105,7 +105,10 @@ final class Source extends InputStream {
     }
   }
 
-  /** Tells whether the stream has no byte behind its position, and none before it either. */
+  /**
+   * Tells whether the stream has no byte behind its position, and none before it either. The stream
+   * of a channel cannot tell, because an empty file behaves there just like an empty pipe.
+   */
   private boolean isKnownEmpty() {
     if (available != 0) {
       return false;
@@ -115,9 +118,7 @@ final class Source extends InputStream {
         stream.reset();
         return stream.skip(Integer.MAX_VALUE) == 0;
       }
-      return stream.getClass().getName().equals(OF_CHANNEL)
-          ? stream.skip(stream.skip(-1) == 0 ? 0 : 1) == 0
-          : file.isEmpty();
+      return file.isEmpty();
     } catch (IOException e) {
       return false; // A pipe cannot seek.
     }

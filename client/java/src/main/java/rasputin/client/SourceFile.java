@@ -59,8 +59,14 @@ final class SourceFile {
   }
 
   /** Tells whether the source is a file without any byte. */
-  boolean isEmpty() {
-    return channel != null && length == 0;
+  boolean isEmpty() throws IOException {
+    if (channel == null || length != 0 || path != null) {
+      return path != null && length == 0;
+    }
+    // A device such as /dev/null has the size 0 too, but stays at the position 0.
+    boolean moves = channel.position(1).position() == 1;
+    channel.position(position);
+    return moves;
   }
 
   /** Returns how many of the wanted bytes may follow those that were read. */

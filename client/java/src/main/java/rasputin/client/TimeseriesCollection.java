@@ -181,7 +181,7 @@ public final class TimeseriesCollection {
     /** Starts {@link TimeseriesCollection#record(List, RecordOptions)}. */
     public CompletableFuture<RecordResult> record(
         List<Measurement> measurements, RecordOptions options) {
-      return caller.async(() -> startRecord(measurements, options));
+      return caller.asyncWrite(() -> startRecord(measurements, options));
     }
 
     /** Starts {@link TimeseriesCollection#query}. */
@@ -201,7 +201,7 @@ public final class TimeseriesCollection {
 
     /** Starts {@link TimeseriesCollection#deleteSeries}. */
     public CompletableFuture<DeletedSeries> deleteSeries(SeriesDeletion which) {
-      return caller.async(() -> startDelete(which));
+      return caller.asyncWrite(() -> startDelete(which));
     }
 
     /** Starts {@link TimeseriesCollection#listMetrics}. */

@@ -1,4 +1,4 @@
-// The errors of a pipeline that the program has not seen [L-39].
+// The errors in futures that the program has not seen [L-39].
 
 package rasputin.client;
 
@@ -11,7 +11,7 @@ final class UnreadErrors {
 
   /** The unread errors of one kind since the last report. */
   static final class Tally {
-    private final Set<PipelineFuture<?>> kept = new LinkedHashSet<>();
+    private final Set<WatchedFuture<?>> kept = new LinkedHashSet<>();
     private long count;
     /** This stands for those that were not kept. */
     private RasputinException spare;
@@ -21,11 +21,17 @@ final class UnreadErrors {
     }
   }
 
+  private final String what;
   private Tally unknown = new Tally();
   private Tally known = new Tally();
 
+  /** Takes the words for the things that fail. */
+  UnreadErrors(String what) {
+    this.what = what;
+  }
+
   /** Notes the error of an operation, before its future gets it. */
-  synchronized void add(PipelineFuture<?> future, RasputinException error) {
+  synchronized void add(WatchedFuture<?> future, RasputinException error) {
     future.error = error;
     if (future.read) {
       return;
@@ -40,7 +46,7 @@ final class UnreadErrors {
     }
   }
 
-  synchronized void remove(PipelineFuture<?> future) {
+  synchronized void remove(WatchedFuture<?> future) {
     if (future.tally != null) {
       future.tally.count--;
       future.tally.kept.remove(future);
@@ -62,7 +68,7 @@ final class UnreadErrors {
     }
     String further = count() == 1
         ? ""
-        : "; " + (count() - 1) + " further operations of the pipeline have failed";
+        : "; " + (count() - 1) + " further " + what + " have failed";
     return (unknown.count > 0 ? unknown : known).first().copy(further);
   }
 

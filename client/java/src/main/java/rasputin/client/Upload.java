@@ -78,8 +78,8 @@ final class Upload {
       file.checkUnchanged(crc);
       if (first.length == 0 && !knownEmpty && !allowsEmpty) {
         throw Failure.of(Code.FAILED_PRECONDITION, Reason.FAILED_PRECONDITION, "the source gives "
-            + "no byte, and nothing was stored; open it anew or move it back, or pass allowEmpty")
-            .toException();
+            + "no byte, and nothing was stored; open it anew or move it back, use putFile for a "
+            + "file that may be empty, or pass allowEmpty").toException();
       }
       return caller.await(() -> putSmall(UnsafeByteOperations.unsafeWrap(first)));
     }

@@ -5,7 +5,7 @@ package rasputin.client;
 import java.util.concurrent.CompletableFuture;
 
 /** A future that ends its call when the user cancels it, or when {@code orTimeout} strikes. */
-sealed class UserFuture<T> extends CompletableFuture<T> permits PipelineFuture {
+sealed class UserFuture<T> extends CompletableFuture<T> permits WatchedFuture {
   private final Runnable abort;
   /** At most one of these two is ever set. */
   private T promised;

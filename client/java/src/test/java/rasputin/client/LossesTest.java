@@ -14,6 +14,8 @@ import java.io.ByteArrayInputStream;
 import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.channels.Channels;
+import java.nio.channels.Pipe;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -22,6 +24,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterEach;
@@ -121,12 +124,60 @@ class LossesTest {
     }
     Path empty = Files.createFile(folder.resolve("empty"));
     for (InputStream source : List.of(new FileInputStream(empty.toFile()),
-        Files.newInputStream(empty), new ByteArrayInputStream(new byte[0]))) {
+        new ByteArrayInputStream(new byte[0]))) {
       try (source) {
         files.put("name", source);
       }
     }
+    files.putFile(NAME, empty, PutOptions.defaults());
     assertEquals(List.of("", "", ""), sent);
+  }
+
+  @Test
+  void anEmptyPipeOrDeviceGivesNoEmptyObject() throws IOException {
+    failConditions();
+    Pipe pipe = Pipe.open();
+    pipe.sink().close();
+    Path device = Path.of("/dev/null");
+    for (InputStream source : List.of(Channels.newInputStream(pipe.source()),
+        new FileInputStream(device.toFile()), Files.newInputStream(device))) {
+      try (source) {
+        assertThrows(RasputinException.FailedPrecondition.class, () -> files.put("name", source));
+      }
+    }
+    assertThrows(RasputinException.FailedPrecondition.class,
+        () -> files.putFile(NAME, device, PutOptions.defaults()));
+    assertEquals(List.of(), sent);
+  }
+
+  @Test
+  void closingWaitsForAsynchronousWritesAndThrowsTheirUnreadErrors() {
+    node.stream("KvService/Set", KvProto.SetRequest.parser(), (request, call) ->
+        CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS)
+            .execute(() -> FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND)));
+    client.async().set("unread", "v");
+    client.async().set("read", "v").exceptionally(error -> null);
+    client.async().set("cancelled", "v").cancel(true);
+    client.async().get("");
+    CompletableFuture.completedFuture("").thenCompose(key -> client.async().set(key, "v"));
+    String message = assertThrows(RasputinException.NotFound.class, client::close).getMessage();
+    assertFalse(message.contains("further"), message);
+  }
+
+  @Test
+  void closingGivesUpOnAnAsynchronousPutWhoseSourceHangs() throws IOException {
+    Pipe pipe = Pipe.open();
+    client.objects("files").withTimeout(Duration.ofMillis(1)).async()
+        .put(NAME, Channels.newInputStream(pipe.source()), PutOptions.defaults());
+    assertThrows(RasputinException.OutcomeUnknown.class, client::close);
+    pipe.sink().close();
+  }
+
+  @Test
+  void closingReportsAnUnknownOutcomeBeforeTheRefusalOfAnotherSender() {
+    client.pipeline().set("", "v");
+    client.withTimeout(Duration.ofSeconds(1)).async().set("k", "v");
+    assertThrows(RasputinException.OutcomeUnknown.class, client::close);
   }
 
   @Test
@@ -211,7 +262,8 @@ class LossesTest {
   @Test
   void theEndOfAProgramCountsWhatIsRefusedOrUnanswered() throws Exception {
     String said = run("exit");
-    for (String part : List.of(" 1 records", " 2 operations", " 3 values", "lost 1 values")) {
+    for (String part : List.of(" 1 records", " 2 operations", " 3 values", "lost 1 values",
+        " 1 asynchronous writes")) {
       assertTrue(said.contains(part), said);
     }
   }
@@ -281,6 +333,7 @@ class LossesTest {
       client.logs("l").stream("s").producer().send(LogRecord.of("r"));
       Pipeline pipeline = client.pipeline();
       List.of("a", "b").forEach(key -> pipeline.set(key, "v"));
+      client.async().set("c", "v");
       Recorder.Series series = client.timeseries("m").recorder().series("metric");
       List.of(1.0, 2.0, 3.0, Double.NaN).forEach(series::add);
       if (arguments[1].equals("close")) {

@@ -15,6 +15,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -60,6 +61,28 @@ class PipelineTest {
     String message = assertThrows(RasputinException.NotFound.class, pipeline::flush).getMessage();
     assertTrue(message.contains("; 1 further"), message);
     pipeline.close();
+  }
+
+  @Test
+  void aTimerDoesNotReadTheError() throws InterruptedException {
+    pipeline.set("a", "v").orTimeout(1, TimeUnit.HOURS);
+    answer(1, Reason.NOT_FOUND);
+    assertThrows(RasputinException.NotFound.class, pipeline::flush);
+    pipeline.set("b", "v").orTimeout(1, TimeUnit.MILLISECONDS);
+    assertThrows(RasputinException.class, pipeline::close);
+  }
+
+  @Test
+  void theReaderOfAComposedFutureReadsTheInnerError() throws InterruptedException {
+    var read = pipeline.set("a", "v").thenCompose(result -> pipeline.set("", "v"));
+    var unread = pipeline.set("b", "v").thenCompose(result -> pipeline.set("", "v"));
+    answer(2, null);
+    while (!read.isDone() || !unread.isDone()) {
+      Thread.sleep(1);
+    }
+    errorOf(read);
+    var error = assertThrows(RasputinException.InvalidArgument.class, pipeline::close);
+    assertFalse(error.getMessage().contains("further"), error.getMessage());
   }
 
   @Test

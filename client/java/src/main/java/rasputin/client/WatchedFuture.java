@@ -1,7 +1,10 @@
-// The futures of a pipeline, which notice whether their errors are read [L-39].
+// Futures that notice whether their errors are read [L-39].
 
 package rasputin.client;
 
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
@@ -13,27 +16,36 @@ import java.util.function.BiFunction;
 import java.util.function.Function;
 
 /**
- * The future of an operation, or one that is derived from it. A callback such as that of {@code
- * thenAccept} never sees the error, so only a reader of its derived future counts.
+ * The future of a call or an operation, or one that is derived from it. A callback such as that of
+ * {@code thenAccept} never sees the error, so only a reader of its derived future counts.
  */
-final class PipelineFuture<T> extends UserFuture<T> {
+final class WatchedFuture<T> extends UserFuture<T> {
   /** Each writer of these two then reads the other, so one of them notices both. */
   volatile boolean read;
   volatile RasputinException error;
   /** The error counts here, unless this is null. The lock of the unread errors guards it. */
   UnreadErrors.Tally tally;
+  /** A thread waits for the outcome. Only closing looks at this, again and again. */
+  boolean awaited;
 
+  /** This is null if the error need not be read. */
   private final UnreadErrors unread;
   /** This is the future of the operation. */
-  private final PipelineFuture<?> origin;
+  private final WatchedFuture<?> origin;
+  /** The errors of these go to futures that are derived from this one. Its monitor guards it. */
+  private volatile Deque<WatchedFuture<?>> composed;
+  private boolean isComposed;
+  private boolean hasTimer;
+  /** This thread is setting a timer, whose callback does not read the error. */
+  private Thread timing;
 
-  PipelineFuture(Runnable abort, UnreadErrors unread) {
+  WatchedFuture(Runnable abort, UnreadErrors unread) {
     super(abort);
     this.unread = unread;
     origin = this;
   }
 
-  private PipelineFuture(PipelineFuture<?> origin) {
+  private WatchedFuture(WatchedFuture<?> origin) {
     super(() -> {});
     unread = origin.unread;
     this.origin = origin;
@@ -48,13 +60,56 @@ final class PipelineFuture<T> extends UserFuture<T> {
     }
   }
 
+  /** Tells whether the program has ended the future itself, and so knows of that. */
+  boolean isGivenUp() {
+    return hasTimer ? isCancelled() : isDone();
+  }
+
+  @Override
+  public CompletableFuture<T> orTimeout(long time, TimeUnit unit) {
+    return withTimer(() -> super.orTimeout(time, unit));
+  }
+
+  @Override
+  public CompletableFuture<T> completeOnTimeout(T value, long time, TimeUnit unit) {
+    return withTimer(() -> super.completeOnTimeout(value, time, unit));
+  }
+
+  @Override
+  public <U> CompletableFuture<U> thenCompose(
+      Function<? super T, ? extends CompletionStage<U>> next) {
+    return super.thenCompose(composing(next));
+  }
+
+  @Override
+  public <U> CompletableFuture<U> thenComposeAsync(
+      Function<? super T, ? extends CompletionStage<U>> next) {
+    return super.thenComposeAsync(composing(next));
+  }
+
+  @Override
+  public <U> CompletableFuture<U> thenComposeAsync(
+      Function<? super T, ? extends CompletionStage<U>> next, Executor executor) {
+    return super.thenComposeAsync(composing(next), executor);
+  }
+
+  /** Another stage calls this when it takes the outcome over, after which no reader is seen. */
+  @Override
+  public CompletableFuture<T> toCompletableFuture() {
+    if (!isComposed) {
+      noteRead();
+    }
+    return this;
+  }
+
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
-    return new PipelineFuture<>(origin);
+    return new WatchedFuture<>(origin);
   }
 
   @Override
   public T get() throws InterruptedException, ExecutionException {
+    origin.awaited = true;
     noteRead();
     return super.get();
   }
@@ -72,6 +127,7 @@ final class PipelineFuture<T> extends UserFuture<T> {
 
   @Override
   public T join() {
+    origin.awaited = true;
     noteRead();
     return super.join();
   }
@@ -114,7 +170,9 @@ final class PipelineFuture<T> extends UserFuture<T> {
   @Override
   public CompletableFuture<T> whenComplete(
       BiConsumer<? super T, ? super Throwable> callback) {
-    noteRead();
+    if (timing != Thread.currentThread()) {
+      noteRead();
+    }
     return super.whenComplete(callback);
   }
 
@@ -174,10 +232,65 @@ final class PipelineFuture<T> extends UserFuture<T> {
     return super.exceptionallyComposeAsync(callback, executor);
   }
 
+  private CompletableFuture<T> withTimer(Runnable setTimer) {
+    hasTimer = true;
+    timing = Thread.currentThread();
+    try {
+      setTimer.run();
+    } finally {
+      timing = null;
+    }
+    return this;
+  }
+
+  private <U> Function<T, CompletionStage<U>> composing(
+      Function<? super T, ? extends CompletionStage<U>> next) {
+    Objects.requireNonNull(next);
+    return value -> {
+      CompletionStage<U> stage = next.apply(value);
+      if (stage instanceof WatchedFuture<?> inner) {
+        origin.compose(inner);
+      }
+      return stage;
+    };
+  }
+
+  private void compose(WatchedFuture<?> inner) {
+    inner.isComposed = true;
+    synchronized (this) {
+      if (composed == null) {
+        composed = new ArrayDeque<>(1);
+      }
+      while (!composed.isEmpty() && composed.peek().hasSucceeded()) {
+        composed.remove();
+      }
+      composed.add(inner);
+    }
+    if (read) {
+      noteRead();
+    }
+  }
+
+  private boolean hasSucceeded() {
+    return isDone() && !super.isCompletedExceptionally();
+  }
+
+  /** It uses no recursion, because a loop of a program may compose any number of futures. */
   private void noteRead() {
-    origin.read = true;
-    if (origin.error != null) {
-      unread.remove(origin);
+    Deque<WatchedFuture<?>> rest = null;
+    for (WatchedFuture<?> next = this; next != null; next = rest == null ? null : rest.poll()) {
+      WatchedFuture<?> first = next.origin;
+      first.read = true;
+      if (first.error != null) {
+        first.unread.remove(first);
+      }
+      if (first.composed != null) {
+        rest = rest == null ? new ArrayDeque<>() : rest;
+        synchronized (first) {
+          rest.addAll(first.composed);
+          first.composed.clear();
+        }
+      }
     }
   }
 }
