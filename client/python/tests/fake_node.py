@@ -1,7 +1,8 @@
 """A node for the unit tests. It runs as a process of its own, so that tests can fork.
 
 It stores nothing, and its scans and subscriptions have no end. It never answers for the key "hang".
-Its pipelines refuse keys that begin with "refuse", and lose those that begin with "lose".
+Its pipelines refuse keys that begin with "refuse", lose those that begin with "lose", and take a
+tenth of a second for the key "slow".
 The version of a set is its client id, and that of a get is the counter that the key names.
 A lookup knows only a key that is an address, and names that as the leader.
 """
@@ -11,6 +12,7 @@ import concurrent.futures
 import itertools
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -100,6 +102,8 @@ def _poll(request: Any, context: Any) -> Iterator[dict[str, Any]]:
 
 
 def _outcome(write: Any) -> dict[str, Any]:
+    if write.key == b"slow":
+        time.sleep(0.1)
     if write.key.startswith(b"refuse"):
         return {"error": {"code": 8, "message": "full", "detail": {"reason": 21}}}
     if write.key.startswith(b"lose"):

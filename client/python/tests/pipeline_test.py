@@ -76,6 +76,24 @@ def test_a_write_that_times_out_in_line_fails_those_behind_it(client):
         assert first.exception().outcome_unknown
 
 
+def test_the_length_of_a_line_times_no_operation_out(client):
+    with client.pipeline(timeout=2) as pipeline:
+        futures = [pipeline.set("slow", "") for _ in range(25)]
+    assert all(future.result() for future in futures)
+
+
+def test_refusals_for_a_barred_key_let_the_event_loop_run(endpoint):
+    async def main():
+        async with rasputin.aio.Client(endpoint) as client, client.pipeline() as pipeline:
+            await asyncio.gather(await pipeline.set("lose", ""), return_exceptions=True)
+            futures = [await pipeline.set("lose", "") for _ in range(5000)]
+            was_done = futures[0].done()
+            await asyncio.gather(*futures, return_exceptions=True)
+        assert was_done
+
+    asyncio.run(main())
+
+
 def test_a_callback_cannot_wait_for_its_own_pipeline(client):
     errors = concurrent.futures.Future()
 

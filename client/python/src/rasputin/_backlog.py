@@ -52,7 +52,7 @@ class Lane:
 
 
 class Operation(Attempts):
-    """A call in a pipeline. A get without options has its key in the place of a request.
+    """A call in a pipeline. A get without options of reading has no request.
 
     To make a message for it, measure that and copy it would cost more than the rest of sending.
     """
@@ -61,28 +61,41 @@ class Operation(Attempts):
     repeat_at = math.inf
     # It was sent last in this lane, or waits for its key to enter it.
     lane: Lane | None = None
-    # These wait for the key while this operation has it, in the order of the program.
-    behind: collections.deque["Operation"] | None = None
-    # It began to wait for its key at this time.
-    queued_at = 0.0
+    # The last operation ahead of it on its key succeeded at this time.
+    moved_at = 0.0
 
     def __init__(
-        self, rotation: Rotation, timeout: float, kind: str, request: Message | bytes, future: Any
+        self,
+        rotation: Rotation,
+        timeout: float,
+        kind: str,
+        collection: str,
+        key: bytes,
+        request: Message | None,
+        future: Any,
     ) -> None:
         Attempts.__init__(self, rotation, timeout, kind != "get")
         self.kind = kind
+        self.collection = collection
+        self.key = key
+        self.place: Place = (collection, key) if collection and collection != "default" else key
         self.request: Any = request
-        self.place: Place
-        if isinstance(request, bytes):
-            size, self.place = len(request), request
-        else:
-            size, name = request.ByteSize(), request.collection
-            self.place = (name, request.key) if name and name != "default" else request.key
+        size = len(collection) + len(key) if request is None else request.ByteSize()
         self.size: int = size + _ENVELOPE_BYTES
         self.future = future
         self.id = 0
         self.done = False
+        # These wait for the key while this operation has it, in the order of the program.
+        self.behind: collections.deque[Operation] | None = None
+        # It waits for its key, and its timeout counts from this time.
+        self.queued_at = 0.0
         self.sent_at = 0.0
+
+    def renew_timeout(self, moved_at: float) -> None:
+        """Counts the time from a success ahead of it, so that the length of a line fails none."""
+        if moved_at > self.queued_at:
+            self.deadline += moved_at - self.queued_at
+            self.queued_at = moved_at
 
     def is_owed(self) -> bool:
         """Tells whether a stream owes the result."""
@@ -101,7 +114,7 @@ def _not_executed(cause: object) -> FailedPreconditionError:
     )
 
 
-def _is_same_get(operation: Operation, request: Message | bytes) -> bool:
+def _is_same_get(operation: Operation, request: Message | None) -> bool:
     return type(operation.request) is type(request) and bool(operation.request == request)
 
 
@@ -135,8 +148,9 @@ class Backlog:
         self.connecting = False
 
     def has_room(self) -> bool:
-        """Tells whether a further operation may start."""
-        return self._count < _OPEN_OPERATIONS_MAX and self._bytes < _OPEN_BYTES_MAX
+        """Tells whether a further operation may start. A refused one counts until it is settled."""
+        count = self._count + len(self.outcomes)
+        return count < _OPEN_OPERATIONS_MAX and self._bytes < _OPEN_BYTES_MAX
 
     def has_work(self, lane: Lane) -> bool:
         """Tells whether there is something to send."""
@@ -149,7 +163,7 @@ class Backlog:
         if holders is not None and (place in holders or self._barred):
             if self._barred and (refusal := self._refusal(place)):
                 operation.id = self.last_id = self.last_id + 1
-                operation.done, self.open[operation.id] = True, operation
+                operation.done, operation.request, self.open[operation.id] = True, None, operation
                 self.outcomes.append((operation, refusal))
                 self.next_check = min(self.next_check, time.monotonic())
                 return False
@@ -197,14 +211,24 @@ class Backlog:
             if count and size + queue[0].size > _MESSAGE_BYTES_MAX:
                 break
             operation = queue.popleft()
-            if not self._may_send(operation, lane, now):
+            if operation.done:
+                continue
+            if (
+                operation.deadline - now < operation.attempt_min
+                or (operation.write and not operation.may_use(lane.identity))
+                or operation.future.cancelled()
+            ):
+                self._end(operation, operation.error())
                 continue
             request, step = operation.request, add()
             step.id = operation.id
             if queue is not ready:
                 operation.sequence = self._numbering.begin(request.request_id, 1, issued_at_ms)
-            if type(request) is bytes:
-                step.get.key = request
+            if request is None:
+                get = step.get
+                get.key = operation.key
+                if operation.collection:
+                    get.collection = operation.collection
             else:
                 getattr(step, operation.kind).CopyFrom(request)
             operation.sent_at, operation.lane = now, lane
@@ -217,30 +241,21 @@ class Backlog:
         self.next_check = min(self.next_check, now + self._attempt_timeout)
         return message
 
-    def _may_send(self, operation: Operation, lane: Lane, now: float) -> bool:
-        if operation.done:
-            return False
-        if (
-            operation.deadline - now < operation.attempt_min
-            or not operation.may_use(lane.identity)
-            or operation.future.cancelled()
-        ):
-            self._end(operation, operation.error())
-            return False
-        return True
-
     def take_response(self, lane: Lane, response: Message, blame: Blame) -> None:
         """Ends or repeats the operations that a PipelineResponse answers."""
         for result in response.results:
             operation = lane.sent.pop(result.id, None)
             if operation is None or operation.done:
                 continue
-            kind, request = operation.kind, operation.request
+            kind = operation.kind
             if result.HasField(kind):
-                if type(request) is bytes:
-                    self._end(operation, _kv_messages.entry(request, result.get))
+                if kind == "get":
+                    outcome: object = _kv_messages.entry(operation.key, result.get)
+                elif kind == "set":
+                    outcome = _kv_messages.set_result(result.set)
                 else:
-                    self._end(operation, _kv_messages.operation_result(kind, request, result))
+                    outcome = _kv_messages.operation_result(kind, operation.request, result)
+                self._end(operation, outcome)
                 continue
             failure = _failure.of_operation(result.error)
             if lane is not self.home:
@@ -293,6 +308,8 @@ class Backlog:
         for operation in self.open.values():
             if operation.done:
                 continue
+            if operation.queued_at and self._holders:
+                operation.renew_timeout(self._holders[operation.place].moved_at)
             if operation.deadline <= now:
                 if (lane := operation.lane) is not None and operation.is_owed():
                     operation.note(_failure.silence(now - operation.sent_at), lane.identity)
@@ -314,19 +331,24 @@ class Backlog:
         """Ends all operations, with an error that is not their own or because of a close."""
         for operation in self.open.values():
             if not operation.done:
-                unknown = operation.unknown or (operation.write and operation.is_owed())
-                closed = Closed().error(unknown=unknown)
-                self._end(operation, closed if unknown or error is None else error)
+                operation.unknown |= operation.write and operation.is_owed()
+                closed = Closed().error(unknown=operation.unknown)
+                self._end(operation, closed if operation.unknown or error is None else error)
 
-    def _end(self, operation: Operation, outcome: object) -> None:
+    def _end(self, operation: Operation, outcome: object, has_place: bool = True) -> None:
         holders = self._holders
-        if holders is None:
-            self._settle(operation, outcome)
-        elif operation.queued_at or operation.behind or operation.unknown:
-            self._give_up_place(holders, operation, outcome)
-        else:
+        if holders is not None and has_place:
+            if operation.queued_at or operation.behind or (operation.write and operation.unknown):
+                self._give_up_place(holders, operation, outcome)
+                return
             del holders[operation.place]
-            self._settle(operation, outcome)
+        operation.done = True
+        operation.request = None
+        self._count -= 1
+        self._bytes -= operation.size
+        if operation.write and operation.sequence:
+            self._numbering.end(operation.sequence, 1)
+        self.outcomes.append((operation, outcome))
 
     def _give_up_place(
         self, holders: dict[Place, Operation], operation: Operation, outcome: object
@@ -335,7 +357,7 @@ class Backlog:
         place, request = operation.place, operation.request
         holder = holders[place]
         line = holder.behind or collections.deque()
-        self._settle(operation, outcome)
+        self._end(operation, outcome, has_place=False)
         first = 0 if holder is operation else line.index(operation)
         if holder is not operation:
             del line[first]
@@ -347,7 +369,7 @@ class Backlog:
             and (unknown or not operation.future.cancelled())
         ):
             for later in reversed([line.pop() for _ in range(len(line) - first)]):
-                self._settle(later, _not_executed(outcome))
+                self._end(later, _not_executed(outcome), has_place=False)
         if holder is not operation:
             return
         if isinstance(outcome, OutcomeUnknownError):
@@ -355,17 +377,19 @@ class Backlog:
         # A get may share an answer only if its request has left after the get began.
         if not operation.write and not _is_own_trouble(outcome):
             while line and _is_same_get(line[0], request) and line[0].queued_at < operation.sent_at:
-                self._settle(
-                    line.popleft(),
-                    copy.copy(outcome) if isinstance(outcome, Exception) else outcome,
-                )
+                shared = copy.copy(outcome) if isinstance(outcome, Exception) else outcome
+                self._end(line.popleft(), shared, has_place=False)
         if not line:
             del holders[place]
             return
         following = holders[place] = line.popleft()
-        following.behind, following.queued_at = line, 0.0
         if isinstance(outcome, Exception):
             following.failure_ahead = operation.last or operation.failure_ahead
+            following.moved_at = operation.moved_at
+        else:
+            following.moved_at = time.monotonic()
+        following.renew_timeout(following.moved_at)
+        following.behind, following.queued_at = line, 0.0
         lane = following.lane
         lane = self.home if lane is None or lane.closed else lane
         (lane.unnumbered if following.write else lane.ready).append(following)
@@ -375,12 +399,3 @@ class Backlog:
             key = place if isinstance(place, bytes) else place[1]
             self._barred[place] = copy.copy(error)
             self._barred_bytes += len(key) + len(error.message) + _BARRED_KEY_BYTES
-
-    def _settle(self, operation: Operation, outcome: object) -> None:
-        operation.done = True
-        operation.request = None
-        self._count -= 1
-        self._bytes -= operation.size
-        if operation.sequence:
-            self._numbering.end(operation.sequence, 1)
-        self.outcomes.append((operation, outcome))

@@ -8,12 +8,12 @@ import weakref
 from rasputin._arguments import as_bytes
 from rasputin.operations import SetPosition
 
-_Claim = tuple[str, bytes, str, int | None, int | None]
+_Claim = tuple[str, bytes, str, int, int | None]
 
 
 def _claim_of(position: SetPosition) -> _Claim:
     stream = as_bytes(position.stream)
-    return position.collection, stream, position.group, position.partition, position.claim
+    return position.collection, stream, position.group, position.partition or 0, position.claim
 
 
 class InHand:

@@ -67,22 +67,25 @@ def _checked_function(function: Callable[..., Any]) -> Callable[..., Any]:
                 by_place.append((slice(place, end), name, by_name[name]))
 
     def check(arguments: tuple[object, ...], options: dict[str, object]) -> None:
-        for places, name, kinds in by_place:
-            for given in arguments[places]:
-                if type(given) not in kinds:
-                    _check(name, given, kinds)
-        for name, given in options.items():
-            if name in by_name and type(given) not in by_name[name]:
-                _check(name, given, by_name[name])
+        if by_place:
+            for places, name, kinds in by_place:
+                for given in arguments[places]:
+                    if type(given) not in kinds:
+                        _check(name, given, kinds)
+        for name in options:
+            if name in by_name and type(options[name]) not in by_name[name]:
+                _check(name, options[name], by_name[name])
 
     def call(*arguments: object, **options: object) -> Any:
-        if options or by_place:
-            check(arguments, options)
+        if not (options or by_place):
+            return function(*arguments)
+        check(arguments, options)
         return function(*arguments, **options)
 
     async def coroutine(*arguments: object, **options: object) -> Any:
-        if options or by_place:
-            check(arguments, options)
+        if not (options or by_place):
+            return await function(*arguments)
+        check(arguments, options)
         return await function(*arguments, **options)
 
     is_coroutine = function.__code__.co_flags & inspect.CO_COROUTINE

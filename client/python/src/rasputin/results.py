@@ -57,7 +57,7 @@ _set_key, _set_value, _set_version, _set_expires, _set_lease = (
 )
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True, slots=True, init=False)
 class SetResult:
     """A key was written.
 
@@ -68,6 +68,15 @@ class SetResult:
 
     version: int
     early: bool = False
+
+    def __init__(self, version: int, early: bool = False) -> None:
+        _set_written_version(self, version)
+        _set_early(self, early)
+
+
+_set_written_version, _set_early = (
+    getattr(SetResult, field.name).__set__ for field in fields(SetResult)
+)
 
 
 @dataclass(frozen=True, slots=True)

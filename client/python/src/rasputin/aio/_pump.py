@@ -68,7 +68,7 @@ class Pump:
         self._reported = 0
 
     def offer(
-        self, kind: str, request: Message | bytes, timeout: Duration | None
+        self, kind: str, name: str, key: bytes, request: Message | None, timeout: Duration | None
     ) -> runtime.Future[Any] | None:
         """Starts an Operation and returns its future, or returns None if there is no room."""
         backlog = self._backlog
@@ -86,15 +86,14 @@ class Pump:
             rotation = self._caller.nodes.rotation
             lane, work, leaders = backlog.home, self._work, self._caller.leaders
             if leaders is not None:
-                link = (
-                    leaders.find("", request)
-                    if type(request) is bytes
-                    else leaders.find_for(request)
-                )
+                is_plain = request is None or kind != "get"
+                link = leaders.find(name, key) if is_plain else leaders.find_for(request)
                 if link and (leg := self._to_leaders.get(link) or self._open_leg(leaders, link)):
                     lane, work = leg.lane, leg.work
             try:
-                if backlog.add(Operation(rotation, seconds, kind, request, future), lane):
+                if backlog.add(
+                    Operation(rotation, seconds, kind, name, key, request, future), lane
+                ):
                     work.notify_all()
             except BaseException:
                 # A signal must not leave the operation with a sleeping worker.
@@ -114,10 +113,10 @@ class Pump:
             raise Closed().error()
 
     async def submit(
-        self, kind: str, request: Message | bytes, timeout: Duration | None
+        self, kind: str, name: str, key: bytes, request: Message | None, timeout: Duration | None
     ) -> runtime.Future[Any]:
         """Starts an operation once there is room, and returns its future."""
-        while (future := self.offer(kind, request, timeout)) is None:
+        while (future := self.offer(kind, name, key, request, timeout)) is None:
             with self._lock:
                 await self._progress.wait_for(lambda: self._backlog.has_room() or self.scope.ended)
         return future

@@ -22,7 +22,8 @@ class Pipeline:
 
     The operations on one key take effect in the order of the program, unless the pipeline is
     `unordered`. If a write fails, those that wait behind it fail with `FailedPreconditionError`.
-    After an `OutcomeUnknownError`, so do all later operations on that key.
+    After an `OutcomeUnknownError`, so do all later operations on that key. The timeout of an
+    operation that waits begins anew with each success ahead of it.
 
     `flush` and `close` raise an error that the program has not read from its future. As a context
     manager, the pipeline is closed at the end of the block, but does not wait if the block was
@@ -46,14 +47,14 @@ class Pipeline:
         timeout: Duration | None = None,
     ) -> Future[Entry | None]:
         """Starts to read a key."""
-        key = arguments.key(key)
-        if at is None and not (staleness or read_index or at_least_version or collection):
-            return self._pump.offer("get", key, timeout) or await self._pump.submit(
-                "get", key, timeout
-            )
-        request = protocol.GET.request(collection=collection, key=key)
-        messages.set_read_options(request, at, staleness, read_index, at_least_version)
-        return await self._pump.submit("get", request, timeout)
+        key, request = arguments.key(key), None
+        is_plain = at is None and not (staleness or read_index or at_least_version)
+        # Only a message tells at once whether any other name can be encoded.
+        if not (is_plain and collection.isascii()):
+            request = protocol.GET.request(collection=collection, key=key)
+            messages.set_read_options(request, at, staleness, read_index, at_least_version)
+        future = self._pump.offer("get", collection, key, request, timeout)
+        return future or await self._pump.submit("get", collection, key, request, timeout)
 
     async def set(
         self,
@@ -69,9 +70,8 @@ class Pipeline:
         """Starts to write a key."""
         fields = messages.set_fields(key, value, expires_after, lease)
         request = messages.set_request(fields, collection, quorum)
-        return self._pump.offer("set", request, timeout) or await self._pump.submit(
-            "set", request, timeout
-        )
+        future = self._pump.offer("set", collection, fields["key"], request, timeout)
+        return future or await self._pump.submit("set", collection, fields["key"], request, timeout)
 
     async def compare_and_set(
         self,
@@ -90,14 +90,15 @@ class Pipeline:
         fields = messages.set_fields(key, value, expires_after, lease)
         messages.cas_fields(fields, expected_value, expected_version, expected_absent)
         request = protocol.CAS.request(collection=collection, **fields)
-        return await self._pump.submit("cas", request, timeout)
+        return await self._pump.submit("cas", collection, fields["key"], request, timeout)
 
     async def delete(
         self, key: Data, *, collection: str = "", timeout: Duration | None = None
     ) -> Future[DeleteResult]:
         """Starts to remove a key."""
-        request = protocol.DELETE.request(collection=collection, key=arguments.key(key))
-        return await self._pump.submit("delete", request, timeout)
+        key = arguments.key(key)
+        request = protocol.DELETE.request(collection=collection, key=key)
+        return await self._pump.submit("delete", collection, key, request, timeout)
 
     async def flush(self) -> None:
         """Waits for the operations that have started, and raises an error that nobody has read.

@@ -172,6 +172,8 @@ class _Future(concurrent.futures.Future[Any]):
     is_unread = True
 
     def result(self, timeout: float | None = None) -> Any:
+        if self._state == "FINISHED" and self._exception is None:
+            return self._result
         return self._ask(Future.result, timeout)
 
     def exception(self, timeout: float | None = None) -> Any:

@@ -23,7 +23,8 @@ class Pipeline:
 
     The operations on one key take effect in the order of the program, unless the pipeline is
     `unordered`. If a write fails, those that wait behind it fail with `FailedPreconditionError`.
-    After an `OutcomeUnknownError`, so do all later operations on that key.
+    After an `OutcomeUnknownError`, so do all later operations on that key. The timeout of an
+    operation that waits begins anew with each success ahead of it.
 
     `flush` and `close` raise an error that the program has not read from its future. As a context
     manager, the pipeline is closed at the end of the block, but does not wait if the block was
@@ -47,12 +48,14 @@ class Pipeline:
         timeout: Duration | None = None,
     ) -> Future[Entry | None]:
         """Starts to read a key."""
-        key = arguments.key(key)
-        if at is None and not (staleness or read_index or at_least_version or collection):
-            return self._pump.offer("get", key, timeout) or self._pump.submit("get", key, timeout)
-        request = protocol.GET.request(collection=collection, key=key)
-        messages.set_read_options(request, at, staleness, read_index, at_least_version)
-        return self._pump.submit("get", request, timeout)
+        key, request = arguments.key(key), None
+        is_plain = at is None and not (staleness or read_index or at_least_version)
+        # Only a message tells at once whether any other name can be encoded.
+        if not (is_plain and collection.isascii()):
+            request = protocol.GET.request(collection=collection, key=key)
+            messages.set_read_options(request, at, staleness, read_index, at_least_version)
+        future = self._pump.offer("get", collection, key, request, timeout)
+        return future or self._pump.submit("get", collection, key, request, timeout)
 
     def set(
         self,
@@ -68,9 +71,8 @@ class Pipeline:
         """Starts to write a key."""
         fields = messages.set_fields(key, value, expires_after, lease)
         request = messages.set_request(fields, collection, quorum)
-        return self._pump.offer("set", request, timeout) or self._pump.submit(
-            "set", request, timeout
-        )
+        future = self._pump.offer("set", collection, fields["key"], request, timeout)
+        return future or self._pump.submit("set", collection, fields["key"], request, timeout)
 
     def compare_and_set(
         self,
@@ -89,14 +91,15 @@ class Pipeline:
         fields = messages.set_fields(key, value, expires_after, lease)
         messages.cas_fields(fields, expected_value, expected_version, expected_absent)
         request = protocol.CAS.request(collection=collection, **fields)
-        return self._pump.submit("cas", request, timeout)
+        return self._pump.submit("cas", collection, fields["key"], request, timeout)
 
     def delete(
         self, key: Data, *, collection: str = "", timeout: Duration | None = None
     ) -> Future[DeleteResult]:
         """Starts to remove a key."""
-        request = protocol.DELETE.request(collection=collection, key=arguments.key(key))
-        return self._pump.submit("delete", request, timeout)
+        key = arguments.key(key)
+        request = protocol.DELETE.request(collection=collection, key=key)
+        return self._pump.submit("delete", collection, key, request, timeout)
 
     def flush(self) -> None:
         """Waits for the operations that have started, and raises an error that nobody has read.
