@@ -155,6 +155,8 @@ test('a record that was read may be appended, but a new one names no partition',
     'log/Append': answer(() => ({ success: true })),
   });
   const logs = client.logs('l');
-  assert.ok((await logs.append('copy', await logs.read('s', { partition: 0 }).toArray())).success);
+  const [record] = await logs.read('s', { partition: 0 }).toArray();
+  const changed = { ...record, value: 'text', headers: [...record.headers, ['tries', '1']] };
+  assert.ok((await logs.append('copy', [record, changed, { ...record, key: undefined }])).success);
   await assert.rejects(logs.append('s', [{ value: 'v', partition: 1 }]), /not take partition/);
 });

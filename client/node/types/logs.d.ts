@@ -13,7 +13,7 @@ export interface NewRecord {
   headers?: Iterable<readonly [Bytes, Bytes]> | undefined;
 }
 
-/** A record that was read. If it is appended again, its key, value and headers are copied. */
+/** A record that was read. */
 export interface LogRecord {
   partition: number;
   offset: bigint;
@@ -25,6 +25,9 @@ export interface LogRecord {
   /** This is the time of the append, in milliseconds since 1970. */
   timeMs: number;
 }
+
+/** A record that was read, perhaps with changes. Its key, value and headers are appended. */
+export interface CopiedRecord extends NewRecord, Omit<LogRecord, keyof NewRecord> {}
 
 /** The options of an append. */
 export interface AppendOptions extends CallOptions, Durability, Idempotent {
@@ -131,7 +134,7 @@ export interface Producer extends AsyncDisposable {
    */
   readonly unconfirmed?: Pick<LogRecord, 'key' | 'value' | 'headers'>[];
   /** Takes a record of up to 1 MiB. It resolves once less than 16 MiB have no answer. */
-  send(record: NewRecord | LogRecord): Promise<void>;
+  send(record: NewRecord | CopiedRecord): Promise<void>;
   /** Waits until the records that were sent so far are appended. */
   flush(): Promise<void>;
   /** Refuses new records, and flushes. */
@@ -168,7 +171,7 @@ export interface Logs {
   /** Adds 1 to 1,024 records to the end of one partition, all or none. */
   append(
     stream: Bytes,
-    records: Iterable<NewRecord | LogRecord>,
+    records: Iterable<NewRecord | CopiedRecord>,
     options?: AppendOptions,
   ): Promise<AppendResult>;
   /** Makes a producer. The timeout applies to each of its calls, and the signal to all. */

@@ -10,7 +10,7 @@ import type {
   PartialEntry,
   SetResult,
 } from './keys';
-import type { LogRecord, NewPosition, NewRecord } from './logs';
+import type { CopiedRecord, NewPosition, NewRecord } from './logs';
 
 /** A key has this value or this version, or it is absent or present. */
 export type Comparison = InCollection & { key: Bytes } & (
@@ -45,7 +45,7 @@ export interface LogPosition extends NewPosition {
 export interface LogAppend {
   collection: string;
   stream: Bytes;
-  records: Iterable<NewRecord | LogRecord>;
+  records: Iterable<NewRecord | CopiedRecord>;
   /** By default each record goes to the partition of its key, or to 0 without one. */
   partition?: number | undefined;
 }
@@ -136,7 +136,7 @@ export interface FullTransaction extends Transaction {
   append(
     collection: string,
     stream: Bytes,
-    records: Iterable<NewRecord | LogRecord>,
+    records: Iterable<NewRecord | CopiedRecord>,
     options?: Pick<LogAppend, 'partition'>,
   ): void;
 }
