@@ -57,11 +57,14 @@ class KeyOrder {
   /**
    * Puts an operation behind the others of its key, or throws if that is barred.
    * @param {Operation} operation
+   * @param {string | Uint8Array} given is the key as the program has passed it.
    */
-  enter(operation) {
+  enter(operation, given) {
     const { collection, key } = operation.request;
-    // No key has the separator, because it is no byte.
-    const name = key.latin1Slice();
+    // A text with one byte for each character is its own name.
+    const isName = typeof given === 'string' && given.length === key.length;
+    const name = isName ? given : key.latin1Slice();
+    // No name has the separator, because it is no byte.
     const place = !collection || collection === 'default' ? name : `${collection}\u0100${name}`;
     if (this.#barredBytes > 0) this.#checkNotBarred(place);
     const ahead = this.#last.get(place);

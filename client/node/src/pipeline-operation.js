@@ -53,6 +53,8 @@ class PipelineOperation {
   /** @type {(error: unknown) => void} */
   reject = ignore;
   ended = false;
+  /** The operation goes out as soon as a stream takes it. */
+  ready = false;
   /**
    * It is set once the operation is within the window, where its timeout runs.
    * @type {Repeats | undefined}

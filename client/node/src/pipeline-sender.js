@@ -34,8 +34,11 @@ class PipelineSender {
    * @type {Set<Admitted>}
    */
   open = new Set();
-  /** @type {Set<Admitted>} */
-  #ready = new Set();
+  /**
+   * This has all operations that are `ready`, and until the next sending some that were.
+   * @type {Admitted[]}
+   */
+  #ready = [];
   #ids = new RequestIds();
   /**
    * This stream leads to the endpoints. It takes all repeats, and what no leader takes [L-17].
@@ -72,21 +75,22 @@ class PipelineSender {
   }
 
   /**
-   * Sends an open operation that no longer waits for another.
+   * Sends an open operation that no longer waits for another, or for its repeat.
    * @param {Admitted} operation
    */
   release(operation) {
-    this.#ready.add(operation);
+    operation.ready = true;
+    this.#ready.push(operation);
     this.#sendSoon();
   }
 
   /** @param {Admitted} operation */
   remove(operation) {
     this.open.delete(operation);
-    this.#ready.delete(operation);
+    operation.ready = false;
     operation.stream?.forget(operation);
     operation.request.requestId?.end();
-    if (this.#ready.size > 0) this.#sendSoon();
+    if (this.#ready.length > 0) this.#sendSoon();
     if (this.open.size === 0) this.#wakeBy(this.#sentAt + IDLE_MAX_MS);
   }
 
@@ -112,6 +116,10 @@ class PipelineSender {
     });
   }
 
+  #stillReady() {
+    return this.#ready.filter((operation) => operation.ready);
+  }
+
   #sendReady() {
     const now = performance.now();
     /** @type {Map<PipelineStream, {operations: Admitted[], bytes: number}>} */
@@ -119,6 +127,7 @@ class PipelineSender {
     /** @type {PipelineStream | null | undefined} It is null if there is none for now. */
     let usual = this.#connecting ? null : undefined;
     for (const operation of this.#ready) {
+      if (!operation.ready) continue;
       const needsId = operation.write && !operation.request.requestId;
       if (needsId && !this.#ids.hasRoom()) continue;
       let stream = this.#leaderStream(operation);
@@ -140,10 +149,11 @@ class PipelineSender {
         messages.set(stream, message);
       }
       if (needsId) operation.request.requestId = this.#ids.begin();
-      this.#ready.delete(operation);
+      operation.ready = false;
       message.operations.push(operation);
       message.bytes += operation.bytes;
     }
+    this.#ready = this.#stillReady();
     for (const [stream, { operations }] of messages) this.#send(stream, operations, now);
   }
 
@@ -213,7 +223,7 @@ class PipelineSender {
       this.#stream = this.#openStream(/** @type {OpenRoute} */ (route));
     } catch (error) {
       // An interceptor has thrown, and no caller is on the stack.
-      for (const operation of [...this.#ready]) this.#ends.reject(operation, error);
+      for (const operation of this.#stillReady()) this.#ends.reject(operation, error);
     }
     return this.#stream;
   }
@@ -228,7 +238,7 @@ class PipelineSender {
       await this.#caller.cluster.connect(route, NODE_SHARE * leftMs, this.#scope);
     } catch (failure) {
       if (!(failure instanceof Failure)) return;
-      for (const operation of [...this.#ready]) this.#failed(operation, route, failure);
+      for (const operation of this.#stillReady()) this.#failed(operation, route, failure);
     } finally {
       this.#connecting = false;
       this.#sendSoon();
@@ -243,7 +253,7 @@ class PipelineSender {
   #failed(operation, route, failure) {
     const wait = this.#caller.cluster.afterFailure(operation.repeats, route, failure);
     if (wait === undefined) return this.#ends.reject(operation, operation.repeats.error());
-    this.#ready.delete(operation);
+    operation.ready = false;
     operation.repeatAt = performance.now() + wait;
     this.#wakeBy(operation.repeatAt);
   }
@@ -285,8 +295,7 @@ class PipelineSender {
       this.#ends.reject(operation, repeats.error());
     } else if (operation.repeatAt !== 0 && now >= operation.repeatAt) {
       operation.repeatAt = 0;
-      this.#ready.add(operation);
-      this.#sendSoon();
+      this.release(operation);
     }
     if (operation.ended) return Infinity;
     const due = operation.stream ? operation.sentAt + this.#caller.attemptMs : operation.repeatAt;

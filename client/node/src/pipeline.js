@@ -91,22 +91,22 @@ class Pipeline {
 
   /** @type {api.Pipeline['get']} */
   get(key, options = {}) {
-    return this.#start(GET, options, () => getRequest(key, options));
+    return this.#start(GET, key, options, () => getRequest(key, options));
   }
 
   /** @type {api.Pipeline['set']} */
   set(key, value, options = {}) {
-    return this.#start(SET, options, () => setRequest(key, value, options));
+    return this.#start(SET, key, options, () => setRequest(key, value, options));
   }
 
   /** @type {api.Pipeline['compareAndSet']} */
   compareAndSet(key, value, options) {
-    return this.#start(CAS, options, () => casRequest(key, value, options));
+    return this.#start(CAS, key, options, () => casRequest(key, value, options));
   }
 
   /** @type {api.Pipeline['delete']} */
   delete(key, options = {}) {
-    return this.#start(DELETE, options, () => keyRequest(key, options));
+    return this.#start(DELETE, key, options, () => keyRequest(key, options));
   }
 
   async ready() {
@@ -189,11 +189,12 @@ class Pipeline {
   /**
    * @template T
    * @param {Kind<T>} kind
+   * @param {api.Bytes} key
    * @param {api.CallOptions & api.Idempotent} options
    * @param {() => Message} requestOf
    * @returns {Promise<T>}
    */
-  #start(kind, options, requestOf) {
+  #start(kind, key, options, requestOf) {
     try {
       this.#checkOpen();
       if (options.idempotencyKey !== undefined) {
@@ -204,7 +205,7 @@ class Pipeline {
       const { signal } = options;
       if (signal?.aborted) throw signal.reason;
       const operation = new PipelineOperation(++this.#lastId, kind, request, timeoutMs);
-      this.#order?.enter(operation);
+      this.#order?.enter(operation, key);
       operation.signal = signal;
       if (signal) operation.detach = onAbort(signal, () => this.#cancel(operation, signal.reason));
       if (++this.#unfinished === 1) this.#noteWork();

@@ -41,6 +41,14 @@ test('a pipeline that is never flushed keeps a bounded number of errors', async 
   await assert.rejects(pipeline.close(), InvalidArgumentError);
 });
 
+test('a key keeps its order whether it is given as text or as bytes', async (t) => {
+  const pipeline = (await connect(t, { 'kv/Pipeline': answerEach(() => DENIED) })).pipeline();
+  const keys = ['a', Buffer.from('a'), 'é', Buffer.from('é'), Buffer.from('é', 'latin1')];
+  const ends = await Promise.allSettled(keys.map((key) => pipeline.delete(key)));
+  const waited = ends.map(({ reason }) => reason.code === 'FAILED_PRECONDITION');
+  assert.deepEqual(waited, [false, true, false, true, false]);
+});
+
 test('a failure that was handled does not come out again', async (t) => {
   const pipeline = (await connect(t, { 'kv/Pipeline': denyBad })).pipeline();
   await assert.rejects(pipeline.set('bad', 'v'), PermissionDeniedError);
