@@ -96,6 +96,7 @@ module Rasputin
     def kv_pipeline(request, call)
       results = request.operations.map do |one|
         hang_if_told(one[one.operation.name].key, call)
+        sleep 0.05 if one.set&.value == "slow"
         @counts["pipelined"] += 1
         error = ERRORS[one.set&.value || one.get&.key]
         error ? { id: one.id, error: } : { id: one.id, one.operation => {} }

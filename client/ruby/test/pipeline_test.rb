@@ -52,6 +52,15 @@ module Rasputin
       assert_equal [OutcomeUnknownError, ClosedError], [first, before].map { _1.error.class }
     end
 
+    def test_a_busy_key_outlasts_the_timeout_while_it_advances
+      @client.pipeline do |pipeline|
+        pipeline.get("k").value
+        writes = Array.new(30) { pipeline.set("k", "slow", timeout: 1) }
+        reads = Array.new(2) { pipeline.get("k", timeout: 1) }
+        assert_empty (writes + reads).filter_map(&:error)
+      end
+    end
+
     def test_unread_errors_beyond_those_that_are_kept_still_count
       unread = Internal::UnreadErrors.new
       owners = Array.new(5000) { Internal::UnreadErrors::Owner.new }

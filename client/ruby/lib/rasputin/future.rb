@@ -17,8 +17,12 @@ module Rasputin
       @done = false
     end
 
-    # @return [Boolean] whether the result or the error is there
-    def done? = @done
+    # @!method done?
+    #   @return [Boolean] whether the result or the error is there
+    # A pipeline asks several times for each operation, and a reader is faster than a method.
+    attr_reader :done
+    alias done? done
+    remove_method :done
 
     # Waits for the operation, which ends at the latest with its own timeout.
     # @param timeout [Numeric, nil] the most seconds to wait here

@@ -45,6 +45,17 @@ module Rasputin
   #   @return [Boolean] whether only the leader has the write so far, as some collections allow
   class SetResult < Value
     fields :version, :early?
+
+    # @api private
+    # Unlike +new+, it needs no Hash for the keywords.
+    def self.of(version, early) = allocate.fill(version, early)
+
+    # @api private
+    def fill(version, early)
+      @version = version
+      @early = early
+      freeze
+    end
   end
 
   # The result of a compare-and-set.

@@ -9,7 +9,8 @@ module Rasputin
     # Ruby itself refuses unknown keywords and further arguments, so options within options are
     # passed on as keywords too [L-41].
     module Arguments
-      TAKEN_AS_BYTES = [Encoding::UTF_8, Encoding::BINARY, Encoding::US_ASCII].freeze
+      TAKEN_AS_BYTES = [Encoding::UTF_8, Encoding::BINARY, Encoding::US_ASCII]
+                       .to_h { [_1, true] }.compare_by_identity.freeze
       UINT32_MAX = (1 << 32) - 1
       UINT64_MAX = (1 << 64) - 1
 
@@ -27,7 +28,7 @@ module Rasputin
       # key, and would damage a binary file that was read under such a locale. It refuses nil.
       def bytes(given, name)
         string = String.try_convert(given) || wrong_type(name, "a String", given)
-        return string.b if TAKEN_AS_BYTES.include?(string.encoding) || string.ascii_only?
+        return string.b if TAKEN_AS_BYTES.key?(string.encoding) || string.ascii_only?
 
         refuse("#{name} has the encoding #{string.encoding}; pass string.encode(\"UTF-8\") for " \
                "its text, or string.b for its bytes")

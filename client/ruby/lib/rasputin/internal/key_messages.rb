@@ -44,9 +44,7 @@ module Rasputin
                  row[:expires]&.nonzero?, row[:lease_id]&.nonzero?)
       end
 
-      def set(response)
-        SetResult.new(version: response[:version] || 0, early: response[:early] || false)
-      end
+      def set(response) = SetResult.of(response[:version] || 0, response[:early] || false)
 
       def cas(response)
         found = response[:found] || false

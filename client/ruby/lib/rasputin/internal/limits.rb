@@ -17,7 +17,7 @@ module Rasputin
 
       def key(bytes)
         Arguments.refuse("the key has 0 bytes, but needs 1 to #{KEY_BYTES}") if bytes.empty?
-        at_most(bytes, KEY_BYTES, "key")
+        bytes.bytesize <= KEY_BYTES ? bytes : at_most(bytes, KEY_BYTES, "key")
       end
 
       def bound(bytes) = at_most(bytes, KEY_BYTES, "bound of the interval")

@@ -35,7 +35,7 @@ module Rasputin
       ensure
         @scope.cancel
         @intake.shut
-        @intake.take(0)
+        start_timeouts(@intake.take(0).first)
         @order = nil
         end_all(Failure.closed(sent: true))
         @intake.remove(@intake.open_operations)
@@ -74,10 +74,18 @@ module Rasputin
         send_next(lane, now) if lane.stream.writable? && !lane.send_at
       end
 
+      # Reading the clock for each operation would cost a few per cent.
+      def start_timeouts(operations)
+        now = Clock.now
+        @next_expiry = operations.map { |one| one.start(now) }.push(@next_expiry).min
+      end
+
       def accept(operations)
-        @next_expiry = [@next_expiry, *operations.map(&:deadline)].min
+        start_timeouts(operations)
         @order&.hold_back(operations)
-        @leaders ? operations.each { |one| route(one) } : @home.queue.add(operations)
+        return @home.queue.add(operations) unless @leaders
+
+        operations.each { |one| route(one) }
       end
 
       def route(operation)
@@ -239,7 +247,8 @@ module Rasputin
       end
 
       def expire(now)
-        late, rest = @intake.open_operations.reject(&:done?).partition { |one| one.deadline <= now }
+        open = @intake.open_operations.reject(&:done?).each { |one| @order.renew(one) if one.held }
+        late, rest = open.partition { |one| one.deadline <= now }
         late.each { |operation| give_up(operation) }
         @lanes.each_value { |lane| lane.queue.drop_done } unless late.empty?
         @next_expiry = [rest.map(&:deadline).min || Float::INFINITY, now + EXPIRY_STEP].max

@@ -17,7 +17,7 @@ module Rasputin
         @to_users = ConditionVariable.new
         @to_engine = ConditionVariable.new
         @awaited = {}.compare_by_identity
-        @open = {}
+        @open = {}.compare_by_identity
         @fresh = []
         @events = []
         @last_id = @bytes = @fresh_bytes = 0
@@ -41,7 +41,8 @@ module Rasputin
 
           @interrupted = nil
           @to_engine.signal if @fresh.empty?
-          @fresh_bytes += operation.admit(@last_id += 1)
+          operation.id = @last_id += 1
+          @fresh_bytes += operation.bytes
           @fresh << operation
         end
       end

@@ -4,12 +4,13 @@
 
 module Rasputin
   module Internal
-    # The intake gives it its id and deadline. From then on only the engine's thread uses it.
+    # The intake gives it its id. From then on only the engine's thread uses it.
     class PipelineOperation
       # This covers the request id, the other numbers and the framing.
       OVERHEAD_BYTES = 64
 
-      attr_reader :kind, :fields, :timeout, :future, :bytes, :id, :deadline, :slot
+      attr_reader :kind, :fields, :timeout, :future, :bytes, :deadline, :slot
+      attr_accessor :id
       # The attempts are nil until one has failed. While the operation is sent, its result is due at
       # that time. After a failure, its repeat is.
       attr_accessor :attempts, :due
@@ -30,12 +31,10 @@ module Rasputin
         @id = @deadline = @attempts = @due = @held = @riders = nil
       end
 
-      # Returns the bytes.
-      def admit(id)
-        @id = id
-        @deadline = Clock.now + @timeout
-        @bytes
-      end
+      # Returns the deadline.
+      def start(now) = @deadline = now + @timeout
+
+      def renew(time) = @deadline = [@deadline, time + @timeout].max
 
       def write? = @kind != :get
 

@@ -17,7 +17,8 @@ module Rasputin
       # The block ends an operation that is not sent, and takes it with its outcome.
       def initialize(&settle)
         @settle = settle
-        @lines = {}
+        @lines = {}.compare_by_identity
+        @succeeded_at = {}
         @barred = 0
         @bar_of_all = nil
       end
@@ -36,19 +37,34 @@ module Rasputin
         return withdraw(operation, error) if operation.held
 
         line = @lines.delete(operation.slot)
-        operation.riders&.each { |rider| @settle.call(rider, error ? error.dup : outcome) }
-        return fail_line(operation.slot, line, error) if error && operation.write?
+        end_turn(operation, line, outcome, error) if error || !NOBODY.equal?(line)
+      end
 
-        advance(operation.slot, line) unless line.empty?
+      # Lets the timeout of a held operation count from the last success of its key, so that a busy
+      # key does not time out while it advances.
+      def renew(operation)
+        time = @succeeded_at[operation.slot]
+        operation.renew(time) if time
       end
 
       private
+
+      def end_turn(operation, line, outcome, error)
+        slot = operation.slot
+        earlier = @succeeded_at.delete(slot)
+        operation.riders&.each { |rider| @settle.call(rider, error ? error.dup : outcome) }
+        return fail_line(slot, line, error) if error && operation.write?
+        return if line.empty?
+
+        @succeeded_at[slot] = error ? earlier : Clock.now
+        advance(slot, line).tap { |carrier| renew(carrier) }
+      end
 
       def queue(operation, line)
         if line.is_a?(Failure)
           @settle.call(operation, line.to_error)
         else
-          line = @lines[operation.slot] = [] if line.empty?
+          line = @lines[operation.slot] = [] if NOBODY.equal?(line)
           line << operation
           operation.held = true
         end

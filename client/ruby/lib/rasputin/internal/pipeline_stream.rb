@@ -29,7 +29,7 @@ module Rasputin
         @identity = attempt.identity
         @intake = intake
         @patience = patience
-        @owed = {}
+        @owed = {}.compare_by_identity
         @written_at = 0
         @writing = @leaving = @served = false
         @call = attempt.stream(Api::KV[:pipeline])

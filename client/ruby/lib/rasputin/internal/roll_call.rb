@@ -38,7 +38,7 @@ module Rasputin
       end
 
       # It is false while the endpoints differ, or their answers are still awaited.
-      def calm? = !@mixed && !awaits_others?
+      def calm? = !@mixed && (@open < 1 || !awaits_others?)
 
       # Tells whether a request may go to the address without #admit.
       def admits?(address) = @endpoints.addresses.one? || (@answers[address]&.cluster && calm?)

@@ -14,15 +14,20 @@ module Rasputin
       class << self
         # Returns a number that the child of a fork does not share with its parent.
         def mark
-          return Process.pid unless @page
+          return Process.pid unless PAGE
 
-          # In this order, threads that find the page empty together write the same mark.
-          former = @latest
-          found = @page[0]
-          found >= 1 ? found : @latest = @page[0] = (former % 127) + 1
+          found = PAGE[0]
+          found >= 1 ? found : first_mark
         end
 
         private
+
+        # In this order, threads that find the page empty together write the same mark.
+        def first_mark
+          former = @latest
+          found = PAGE[0]
+          found >= 1 ? found : @latest = PAGE[0] = (former % 127) + 1
+        end
 
         # An emulator may accept any advice without following it.
         def wiped_page
@@ -45,7 +50,7 @@ module Rasputin
       end
 
       @latest = 0
-      @page = wiped_page
+      PAGE = wiped_page
       mark
     end
   end
