@@ -143,8 +143,11 @@ func (p *Pipeline) spawn(work func()) error {
 func (p *Pipeline) Get(ctx context.Context, key string, options ...Option) *Future[Entry] {
 	s, err := p.client.settings(options, "Get", readOptions)
 	f := newFuture[Entry](key, 0)
-	f.op.request = &kvv1.PipelineOperation{
-		Operation: &kvv1.PipelineOperation_Get{Get: s.getRequest(key)}}
+	var both struct { // One allocation is cheaper than two.
+		request kvv1.PipelineOperation
+		get     kvv1.PipelineOperation_Get
+	}
+	f.op.request, both.request.Operation, both.get.Get = &both.request, &both.get, s.getRequest(key)
 	p.start(ctx, &f.op, &s, cmp.Or(err, checkKey(key)))
 	return f
 }

@@ -5,6 +5,7 @@ package rasputin
 
 import (
 	"bytes"
+	"hash/maphash"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -12,46 +13,37 @@ import (
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
 )
 
-const (
-	// The table of a collection without operations is kept unless there are more than so many.
-	idleTablesMax = 16
-	// A barred key needs about so much memory beside its bytes.
-	barOverheadBytes = 512
-)
+// A barred key needs about so much memory beside its bytes.
+const barOverheadBytes = 512
 
-// A keyTable has the latest operation of each key in use. The open operations on a key form a line,
-// of which only the first is ever queued. A write with an unknown outcome stays in the table after
-// its end, and bars its key.
-type keyTable struct {
-	collection string
-	latest     map[string]*pipelineOp
-}
+var keySeed = maphash.MakeSeed()
 
-// keyOrder has a table for each collection. Its zero value is ready.
+// keyOrder is a hash table of the latest operation on each key in use. The open operations on a key
+// form a line, of which only the first is ever queued. A write with an unknown outcome stays in the
+// table after its end, and bars its key. The zero value is ready.
+//
+// A map would hash each key three times, which costs a twentieth of a whole operation.
 type keyOrder struct {
-	tables      map[string]*keyTable
-	recent      *keyTable
+	buckets     []*pipelineOp
 	barredBytes int
 }
 
-func (o *keyOrder) table(collection string) *keyTable {
-	if o.recent != nil && o.recent.collection == collection {
-		return o.recent
+// latestOn returns the link in a bucket that leads to the latest operation on this one's key. If
+// there is none, that is the nil at the bucket's end.
+func latestOn(bucket **pipelineOp, op *pipelineOp) **pipelineOp {
+	link := bucket
+	for *link != nil && ((*link).key != op.key || (*link).collection != op.collection) {
+		link = &(*link).inBucket
 	}
-	if o.recent = o.tables[collection]; o.recent != nil {
-		return o.recent
+	return link
+}
+
+// takeOver makes the operation the latest on its key, in the place of any other.
+func (op *pipelineOp) takeOver(link **pipelineOp) {
+	if former := *link; former != nil && former != op {
+		op.inBucket, former.inBucket = former.inBucket, nil
 	}
-	if o.tables == nil {
-		o.tables = map[string]*keyTable{}
-	}
-	for name, table := range o.tables {
-		if len(table.latest) == 0 && len(o.tables) > idleTablesMax {
-			delete(o.tables, name)
-		}
-	}
-	o.recent = &keyTable{collection, map[string]*pipelineOp{}}
-	o.tables[collection] = o.recent
-	return o.recent
+	*link = op
 }
 
 // join puts the operation at the end of its key's line, unless the key is barred.
@@ -61,8 +53,13 @@ func (o *keyOrder) join(op *pipelineOp, collection string) error {
 			"this pipeline have an unknown outcome, so the operation was not executed; close the "+
 			"pipeline, read their keys, and make a new one")
 	}
-	table := o.table(fullName(collection))
-	if last := table.latest[op.key]; last != nil {
+	if o.buckets == nil {
+		o.buckets = make([]*pipelineOp, openOpsMax)
+	}
+	op.collection = fullName(collection)
+	bucket := &o.buckets[maphash.String(keySeed, op.key)%openOpsMax]
+	link := latestOn(bucket, op)
+	if last := *link; last != nil {
 		if last.ended() {
 			return behindFailure(last.err)
 		}
@@ -71,7 +68,8 @@ func (o *keyOrder) join(op *pipelineOp, collection string) error {
 		}
 		last.behind, op.ahead, op.lineMoved = op, last, last.lineMoved
 	}
-	table.latest[op.key], op.table = op, table
+	op.bucket = bucket
+	op.takeOver(link)
 	return nil
 }
 
@@ -87,20 +85,22 @@ func (p *Pipeline) leaveLine(op *pipelineOp, failedWrite *Error) {
 		refusal, next := behindFailure(failedWrite), op.behind
 		for op.behind = nil; next != nil; {
 			waiting := next
-			next, waiting.table, waiting.ahead, waiting.behind = waiting.behind, nil, nil, nil
+			next, waiting.bucket, waiting.ahead, waiting.behind = waiting.behind, nil, nil, nil
 			p.finish(waiting, refusal)
 		}
 	}
-	table, ahead, behind := op.table, op.ahead, op.behind
-	op.table, op.ahead, op.behind = nil, nil, nil
+	link, ahead, behind := latestOn(op.bucket, op), op.ahead, op.behind
+	op.bucket, op.ahead, op.behind = nil, nil, nil
 	switch {
 	case failedWrite != nil && failedWrite.OutcomeUnknown: // It was sent, so none is ahead.
-		table.latest[op.key] = op
+		op.takeOver(link)
 		p.order.barredBytes += len(op.key) + barOverheadBytes
 	case ahead == nil && behind == nil:
-		delete(table.latest, op.key)
+		latest := *link // After a failure, that is one of those that were behind it.
+		*link, latest.inBucket = latest.inBucket, nil
 	case behind == nil:
-		table.latest[op.key], ahead.behind = ahead, nil
+		ahead.takeOver(link)
+		ahead.behind = nil
 	case ahead == nil:
 		if op.err == nil {
 			*op.lineMoved = time.Now()

@@ -41,7 +41,9 @@ type pipelineOp struct {
 	sentAt    time.Time
 	restUntil time.Time
 
-	table           *keyTable // It is set while the operation stands in the line of its key.
+	collection      string
+	bucket          **pipelineOp // It is set while the operation stands in the line of its key.
+	inBucket        *pipelineOp  // This is the latest operation on another key with the same hash.
 	ahead, behind   *pipelineOp
 	lineMoved       *time.Time // All of a line share the time of its last success.
 	timeout         time.Duration
@@ -171,7 +173,7 @@ func (p *Pipeline) finish(op *pipelineOp, err *Error) {
 	op.request, op.requestID, op.ctx = nil, nil, nil
 	p.queue.open--
 	p.queue.bytes -= op.bytes
-	if op.table != nil {
+	if op.bucket != nil {
 		p.leaveLine(op, failedWrite)
 	}
 	close(op.done)

@@ -3,7 +3,10 @@
 package rasputin
 
 import (
+	"cmp"
 	"context"
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	kvv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/kv/v1"
+	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
 	rasputinv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/v1"
 )
 
@@ -75,7 +79,7 @@ func TestACancelledGetLeavesItsLineButACancelledWriteEndsIt(t *testing.T) {
 	for _, future := range []*Future[SetResult]{first, second, later} {
 		check(t, errorOf(future.Result()))
 	}
-	if check(t, p.Close()); len(p.order.recent.latest) > 0 {
+	if check(t, p.Close()); cmp.Or(p.order.buckets...) != nil {
 		t.Error("the pipeline has kept a key without operations")
 	}
 }
@@ -103,6 +107,28 @@ func TestAPipelineRefusesTheOptionsOfCalls(t *testing.T) {
 	p := connect(t, fakeNode{}).Pipeline(InCollection("other"))
 	p.Set(background, "k", nil)
 	checkIs(t, p.Close(), ErrInvalidArgument)
+}
+
+func TestKeysInOneBucketKeepTheirOwnLines(t *testing.T) {
+	p, want := &Pipeline{}, map[string][]*pipelineOp{}
+	for step := range 5000 { // One key in many collections has one hash.
+		name := strconv.Itoa(rand.IntN(8))
+		line, op := want[name], &pipelineOp{pipeline: p, key: "k", ctx: background,
+			request: &kvv1.PipelineOperation{}, done: make(chan struct{})}
+		if len(line) == 0 || step%2 == 0 {
+			check(t, p.order.join(op, name))
+			if want[name] = append(line, op); len(line) > 0 && op.ahead != line[len(line)-1] ||
+				len(line) == 0 && op.ahead != nil {
+				t.Fatal("an operation has joined the wrong line")
+			}
+		} else if i := rand.IntN(len(line)); step%3 == 0 {
+			line[i].requestID, want[name] = new(*typev1.RequestId), line[:i]
+			p.finish(line[i], timeoutError())
+		} else {
+			p.finish(line[i], nil)
+			want[name] = slices.Delete(line, i, i+1)
+		}
+	}
 }
 
 func TestALineThatMovesOutlastsTheTimeoutOfItsOperations(t *testing.T) {
