@@ -5,6 +5,7 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -117,7 +118,10 @@ rasputin_error* rasputin_client_finish(rasputin_client* client) noexcept {
   std::vector<OwnedError> failures = clients.senders.Finish();
   clients.closed.Cancel();
   if (failures.empty()) return nullptr;
-  OwnedError first = std::move(failures.front());
+  // A refusal would say that nothing was written [L-39].
+  const auto unknown = std::find_if(failures.begin(), failures.end(),
+                                    [](const OwnedError& one) { return one->outcome_unknown; });
+  OwnedError first = std::move(unknown == failures.end() ? failures.front() : *unknown);
   for (const OwnedError& other : failures) clients.Warn(kFailureAtClosing, other);
   return first.release();
 }

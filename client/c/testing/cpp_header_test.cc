@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdio>
 #include <fstream>
 #include <future>
 #include <optional>
@@ -94,6 +95,27 @@ void AStreamAtItsEndIsNoEmptyObject() {
   CHECK(files.PutFrom("name", used).error().code == Code::kFailedPrecondition);
   CHECK(files.PutFrom("name", empty).error().code == Code::kUnavailable);
   CHECK(files.Put("name", "").error().code == Code::kUnavailable);
+  std::ifstream device("/dev/null");
+  CHECK(files.PutFrom("name", device).error().code == Code::kFailedPrecondition);
+  std::FILE* const temporary = std::tmpfile();
+  std::ifstream empty_file("/proc/self/fd/" + std::to_string(fileno(temporary)));
+  CHECK(files.PutFrom("name", empty_file).error().code == Code::kUnavailable);
+  std::fclose(temporary);
+}
+
+void FinishingReportsAnUnknownOutcomeBeforeARefusal() {
+  const Client client = NewClient();
+  rasputin_pipeline* pipelines[2];
+  for (const bool unknown : {false, true}) {
+    CHECK_OK(rasputin_pipeline_new(client.native_handle(), nullptr, &pipelines[unknown]));
+    rasputin_error error{};
+    error.code = RASPUTIN_CODE_UNAVAILABLE;
+    error.message = "";
+    error.outcome_unknown = unknown;
+    rasputin_pipeline_keep_error(pipelines[unknown], &error);
+  }
+  CHECK(client.Finish().error().outcome_unknown);
+  for (rasputin_pipeline* pipeline : pipelines) rasputin_pipeline_free(pipeline);
 }
 
 void AFunctionsErrorComesOutAsItIs() {
@@ -176,6 +198,7 @@ int main() {
   rasputin::EachOperationOfAPipelineGetsItsResult();
   rasputin::APipelineReportsEachErrorThatNobodyHasReadOnce();
   rasputin::AStreamAtItsEndIsNoEmptyObject();
+  rasputin::FinishingReportsAnUnknownOutcomeBeforeARefusal();
   rasputin::AFunctionsErrorComesOutAsItIs();
   rasputin::AFileThatIsNotOpenIsNoEmptyObject();
   rasputin::AFailedPutLeavesItsStreamWhereItWas();

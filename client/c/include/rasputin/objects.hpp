@@ -158,6 +158,7 @@ class Objects {
                    "the stream has been read to its end; clear and rewind it",
                    Reason::kInvalidArgument};
     }
+    bool checks_device = use.is_at_beginning() && !options.allow_empty;
     const auto read = [&](char* buffer, std::size_t capacity) -> Result<std::size_t> {
       // A short read sets `failbit`, for which the stream may have been told to throw.
       const std::ios::iostate throws = input.exceptions();
@@ -167,6 +168,12 @@ class Objects {
       if (input.eof()) input.clear(input.rdstate() & ~std::ios::failbit);
       input.exceptions(throws);
       if (input.fail()) return Error{Code::kAborted, "the stream cannot be read"};
+      if (std::exchange(checks_device, false) && input.gcount() == 0 && use.IsDevice()) {
+        return Error{Code::kFailedPrecondition,
+                     "the stream is a device that gave no byte, so nothing was stored; set "
+                     "`allow_empty` to store an empty object",
+                     Reason::kFailedPrecondition};
+      }
       return static_cast<std::size_t>(input.gcount());
     };
     PutOptions wanted = options;

@@ -239,11 +239,17 @@ class Pipeline {
 
   template <typename T>
   Receiver<T> Promise(Future<T>* future) const {
-    const auto promise = std::make_shared<std::promise<Result<T>>>();
+    struct Shared : detail::UnreadError {
+      using UnreadError::UnreadError;
+      std::promise<Result<T>> promise;
+    };
+    auto shared = std::make_shared<Shared>(handle_);
+    std::promise<Result<T>>* const promise = &shared->promise;
     static_cast<std::future<Result<T>>&>(*future) = promise->get_future();
-    future->unread_ = std::make_shared<detail::UnreadError>(handle_);
+    future->unread_ = shared;
+    // The receiver keeps the promise alive. A function with a plain pointer needs no allocation.
     return {[promise](Result<T> result) { promise->set_value(std::move(result)); },
-            future->unread_};
+            std::move(shared)};
   }
 
   std::shared_ptr<rasputin_pipeline> handle_;

@@ -39,6 +39,13 @@ class StreamUse {
                  Reason::kFailedPrecondition};
   }
   bool is_at_beginning() const { return start_ == 0; }
+  // Asks an input that has given no byte at its beginning. A device such as /dev/null seems to
+  // seek, but stays at 0. An empty file moves, and an empty string refuses to.
+  bool IsDevice() const {
+    const bool stays = Seek(1, std::ios::beg) == 0;
+    Seek(0, std::ios::beg);
+    return stays;
+  }
   void NoteUse() { used_ = true; }
   void NoteCompletion() { completed_ = true; }
 
