@@ -66,7 +66,14 @@ def test_each_public_call_checks_its_arguments(folder):
         for name, method in inspect.getmembers(kind, inspect.isfunction):
             takes = inspect.signature(method).parameters.keys() - {"self", "key", "value"}
             if takes and not name.startswith("_"):
+                method = getattr(method, "check", method)
                 assert method.__code__.co_filename.endswith("_signatures.py"), (kind, name)
+
+
+@pytest.mark.parametrize("option", rasputin.blocking.Pipeline.get.__kwdefaults__)
+def test_a_pipelined_get_checks_each_option(client, option):
+    with client.pipeline() as pipeline, pytest.raises(TypeError, match=f"{option} must be"):
+        pipeline.get("key", **{option: b""})
 
 
 def test_an_empty_end_does_not_widen_an_interval(client):

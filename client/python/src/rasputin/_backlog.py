@@ -248,12 +248,13 @@ class Backlog:
             if operation is None or operation.done:
                 continue
             kind = operation.kind
-            if result.HasField(kind):
-                if kind == "get":
-                    outcome: object = _kv_messages.entry(operation.key, result.get)
-                elif kind == "set":
+            outcome: object = None
+            if kind == "get":
+                outcome = _kv_messages.entry(operation.key, result.get)
+            if outcome is not None or result.HasField(kind):
+                if kind == "set":
                     outcome = _kv_messages.set_result(result.set)
-                else:
+                elif kind != "get":
                     outcome = _kv_messages.operation_result(kind, operation.request, result)
                 self._end(operation, outcome)
                 continue

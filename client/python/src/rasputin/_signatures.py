@@ -92,10 +92,22 @@ def _checked_function(function: Callable[..., Any]) -> Callable[..., Any]:
     return functools.wraps(function)(coroutine if is_coroutine else call) if by_name else function
 
 
+def checks_itself(method: T) -> T:
+    """Spares a hot method the wrapper. It calls `check_options` unless they are the usual ones."""
+    function: Any = method
+    function.check = _checked_function(functools.wraps(function)(lambda **_: None))
+    return method
+
+
+def check_options(method: Any, **options: object) -> None:
+    """Checks the options of a method that has `checks_itself`."""
+    method.check(**options)
+
+
 def checked(cls: type[T]) -> type[T]:
     """Lets the public methods of a class refuse arguments of the wrong type."""
     for name, member in list(vars(cls).items()):
-        if inspect.isfunction(member) and not name.startswith("_"):
+        if inspect.isfunction(member) and not (name.startswith("_") or hasattr(member, "check")):
             setattr(cls, name, _checked_function(member))
     return cls
 

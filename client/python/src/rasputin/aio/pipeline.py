@@ -6,7 +6,7 @@ from rasputin import _arguments as arguments
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
 from rasputin._arguments import Data, Duration, LeaseOrId
-from rasputin._signatures import checked
+from rasputin._signatures import check_options, checked, checks_itself
 from rasputin.aio._pump import Pump
 from rasputin.aio._runtime import Future
 from rasputin.results import CompareAndSetResult, DeleteResult, Entry, SetResult
@@ -35,6 +35,7 @@ class Pipeline:
     def __init__(self, pump: Pump) -> None:
         self._pump = pump
 
+    @checks_itself
     async def get(
         self,
         key: Data,
@@ -48,9 +49,23 @@ class Pipeline:
     ) -> Future[Entry | None]:
         """Starts to read a key."""
         key, request = arguments.key(key), None
-        is_plain = at is None and not (staleness or read_index or at_least_version)
-        # Only a message tells at once whether any other name can be encoded.
-        if not (is_plain and collection.isascii()):
+        # Only a message tells at once whether a name beyond ASCII can be encoded.
+        if not (
+            at is staleness is at_least_version is None
+            and read_index is False
+            and (timeout is None or type(timeout) in (int, float))
+            and type(collection) is str
+            and collection.isascii()
+        ):
+            check_options(
+                Pipeline.get,
+                collection=collection,
+                at=at,
+                staleness=staleness,
+                read_index=read_index,
+                at_least_version=at_least_version,
+                timeout=timeout,
+            )
             request = protocol.GET.request(collection=collection, key=key)
             messages.set_read_options(request, at, staleness, read_index, at_least_version)
         future = self._pump.offer("get", collection, key, request, timeout)
