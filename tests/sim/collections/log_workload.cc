@@ -556,6 +556,8 @@ class LogClients final : public Workload {
         for (const log::v1::Delivery& delivery : polled.deliveries()) {
           NoteClaim(ledger->stream, kStoppedGroup, /*is_known=*/true);
           LogLedger* const own = PartitionsOf(ledger->stream).at(delivery.progress().partition());
+          own->Require(!delivery.batches().empty(), "a delivery has no records");
+          if (delivery.batches().empty()) continue;
           uint64_t& skipped_to = own->debts[kStoppedGroup].skipped_to;
           skipped_to = std::max(skipped_to, delivery.batches(0).first_offset());
         }
