@@ -266,6 +266,7 @@ TEST_P(CredentialsTest, ARefusalIsDefiniteUnlessAnEarlierAnswerWasLost) {
   EXPECT_EQ(RefusalAt(server_.address()), "refused by the test");
   server_.FailNext({grpc::UNAVAILABLE, "the connection broke"});
   EXPECT_TRUE(OutcomeIsUnknown(Set()));
+  set_.set_key("another");  // A pipeline has barred the first key [L-38].
 
   const grpc::Status denied = Refusal(grpc::PERMISSION_DENIED, v1::ERROR_REASON_PERMISSION_DENIED);
   if (GetParam()) server_.FailNext(denied);  // The end of a stream denies no single operation.
@@ -295,6 +296,7 @@ TEST_P(CredentialsTest, RepeatsAnUnansweredWriteOnlyWithTheSameToken) {
   server_.AdmitOnly(Token('b'));
   EXPECT_TRUE(OutcomeIsUnknown(Set()));
   EXPECT_EQ(server_.sets, 1);
+  set_.set_key("another");  // A pipeline has barred the first key [L-38].
   EXPECT_EQ(Set(), absl::OkStatus());
 }
 

@@ -203,7 +203,7 @@ TEST_F(ConsoleTest, AHugeValueIsCutAndThePageGoesOnBehindIt) {
   const Asked asked = Browse("view=keys&name=61ff");
   kv::v1::ScanRequest request;
   ASSERT_TRUE(request.ParseFromString(calls_.at(0).request));
-  EXPECT_EQ(api::MessageText(request), R"(start: "a\377" end: "b" limit: 26)");
+  EXPECT_EQ(api::MessageText(request), R"(start: "a\377" end: "b" limit: 26 each_page: true)");
   kv::v1::ScanResponse page;
   page.add_rows()->set_key("a\xff<");
   page.mutable_rows(0)->mutable_value()->assign(1 << 20, '<');
