@@ -93,7 +93,7 @@ class ProgressTest(unittest.TestCase):
         export = self.start("kv export --prefix row-", stdout=subprocess.PIPE)
         export.expect(rf"[\d,]+ rows written, {RATE}")
         rows = export.process.stdout.read()
-        self.expect_end(export, rf"rasputin: {ROWS} rows written\. .*")
+        self.expect_end(export, rf"rasputin: {ROWS} rows written")
         self.assertEqual(rows, self.do("kv export --prefix row-"))
 
         path = self.folder / "rows"

@@ -140,7 +140,7 @@ class Caller:
             await self.nodes.close()
             await scope.close()
             self.senders.clear()
-        for failure in failures[block_error is None :]:
+        for failure in failures[1:] if block_error is None else failures:
             logger.warning("closing a Rasputin client has found a failure: %s", failure)
         if failures and block_error is None:
             raise failures[0]

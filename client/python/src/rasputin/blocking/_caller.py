@@ -141,7 +141,7 @@ class Caller:
             self.nodes.close()
             scope.close()
             self.senders.clear()
-        for failure in failures[block_error is None :]:
+        for failure in failures[1:] if block_error is None else failures:
             logger.warning("closing a Rasputin client has found a failure: %s", failure)
         if failures and block_error is None:
             raise failures[0]
