@@ -140,7 +140,8 @@ class LogTest(cluster.ClusterCase):
         until(lambda: self.read(skip_trimmed=True) == [b"new"], "the trim by age")
         for letter in b"x", b"y", b"z":
             self.append(letter * 1000)
-        until(lambda: self.read(skip_trimmed=True) == [b"y" * 1000, b"z" * 1000], "the other trim")
+        until(lambda: self.read(skip_trimmed=True) == [b"y" * 1000, b"z" * 1000],
+              lambda: f"the trim by size: {self.call('Describe')}")
 
     def test_wrong_requests_name_their_cause(self):
         full = [dict(value=b"x" * 1024)] * 1024
