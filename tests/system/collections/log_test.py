@@ -230,7 +230,7 @@ class LogTest(cluster.ClusterCase):
         return first, stream
 
     def test_retention_takes_no_record_from_a_partition_that_waits_for_its_turn(self):
-        self.use_new_collection("kept", partitions=12, retention_ms=86_400_000)
+        self.use_new_collection("held", partitions=12, retention_ms=86_400_000)
         first, stream = self.stall_and_trim()
         self.assertEqual(len(values(stream)), 24 + 11 * 2)
         rest = self.read(all_partitions=True, places=list(first.places), history=first.history,
