@@ -21,6 +21,8 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr char kTitle[] = "rasputin-backup";
+constexpr char kByteOrderMark[] = "\xef\xbb\xbf";
+constexpr uint64_t kFirstFormatWithCommits = 6;
 
 // `words` stands behind the title of `text`.
 absl::StatusOr<Manifest> DecodeBody(absl::string_view text, Words words, Codec* codec,
@@ -70,8 +72,9 @@ absl::Status CheckFormat(uint64_t format) {
 }
 
 bool HasEarlierFormat(absl::string_view bytes) {
-  return !absl::StrContains(bytes.substr(0, bytes.find('\n')),
-                            absl::StrCat(kTitle, " ", kBackupFormat));
+  uint64_t format = 0;
+  Words(absl::StripPrefix(bytes, kByteOrderMark)).Read(kTitle, &format);
+  return format < kFirstFormatWithCommits;
 }
 
 absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, Codec* codec,
@@ -81,7 +84,7 @@ absl::StatusOr<Manifest> DecodeManifest(absl::string_view bytes, Codec* codec,
   }
   // An editor or a transfer as text may have added these.
   const std::string text =
-      absl::StrReplaceAll(absl::StripPrefix(bytes, "\xef\xbb\xbf"), {{"\r\n", "\n"}});
+      absl::StrReplaceAll(absl::StripPrefix(bytes, kByteOrderMark), {{"\r\n", "\n"}});
   const absl::string_view lines = absl::string_view(text).substr(0, text.rfind("checksum "));
   Words tail(absl::string_view(text).substr(lines.size()));
   uint32_t checksum = 0;

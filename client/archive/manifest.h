@@ -23,7 +23,7 @@ using archive::v1::Piece;
 using archive::v1::SavedCollection;
 
 // This program writes this format, and reads all up to it.
-inline constexpr uint64_t kBackupFormat = 6;
+inline constexpr uint64_t kBackupFormat = 7;
 inline constexpr char kManifestName[] = "MANIFEST";
 // Without a manifest, this file shows a backup that was interrupted.
 inline constexpr char kDraftName[] = "MANIFEST.unfinished";

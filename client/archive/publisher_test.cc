@@ -124,6 +124,12 @@ TEST_F(PublisherTest, TheFirstManifestReplacesOneOfAnEarlierFormat) {
   EXPECT_EQ(LastMark(), 2u);
 }
 
+TEST(BackupFormat, HasCommitsFromSixOn) {
+  EXPECT_TRUE(HasEarlierFormat("rasputin-backup 5\n"));
+  EXPECT_FALSE(HasEarlierFormat("rasputin-backup 6\n"));
+  EXPECT_FALSE(HasEarlierFormat("\xef\xbb\xbfrasputin-backup 7\r\n"));
+}
+
 TEST_F(PublisherTest, CommitsStayFewAndSmall) {
   const auto writer = Start();
   for (uint64_t mark = 1; mark <= 250; ++mark) ASSERT_TRUE(writer->Publish(ManifestAt(mark)).ok());

@@ -89,7 +89,6 @@ class LogCopier final : public ItemCopier {
     request.set_at(at);
     const auto described = log_.Describe(request);
     if (!described.ok()) return described.status();
-    // These come first, because a program that knows no baselines takes them for trims to 0.
     for (const log::v1::Baseline& baseline : described->baselines()) {
       Event event;
       event.set_partition(baseline.partition());

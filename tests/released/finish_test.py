@@ -12,6 +12,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -231,6 +232,29 @@ class MixedTest(ClusterTest):
         self.do(restore + "late")
         self.do("log trim s --collection late --partition 1 --before 1")
         self.assertIn(b"lost 1 unread", self.call("log describe s --collection late").stderr)
+
+    def test_the_old_command_line_refuses_a_backup_that_todays_has_written_or_continued(self):
+        def follow(programs, folder):
+            with nodes.spawn([programs.rasputin, "--endpoints", self.cluster.endpoint(0), "backup",
+                              folder, "--follow"], stdout=subprocess.PIPE) as follower:
+                follower.stdout.readline()
+                follower.terminate()
+            self.assertEqual(follower.returncode, 0)
+
+        self.start(TODAY)
+        self.do("cluster init")
+        self.do("kv set key value")
+        new, continued = (f"{self.cluster.folder}/{name}" for name in ("new", "continued"))
+        self.do("backup " + new)
+        follow(self.old, continued)
+        follow(TODAY, continued)
+        for folder in new, continued:
+            for words in (["restore", folder, "--collection=default", "--into=copy"],
+                          ["backup", folder, "--follow"]):
+                done = self.cluster.run(self.old, words)
+                self.assertEqual(done.returncode, 4, done.stderr)
+                self.assertIn(b"use a newer rasputin", done.stderr)
+            self.do("verify-backup " + folder)
 
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
         self.unpack()

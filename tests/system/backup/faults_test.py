@@ -133,7 +133,7 @@ class FaultsTest(Test):
 
         manifest = self.backup / "MANIFEST"
         text = manifest.read_bytes()
-        newer = text[:text.rindex(b"checksum")].replace(b"backup 6", b"backup 7")
+        newer = text[:text.rindex(b"checksum")].replace(b"backup 7", b"backup 8")
         manifest.write_bytes(newer + b"checksum %d\n" % zlib.crc32(newer))
         empty.fails(4, "use a newer rasputin", "restore", self.backup)
         manifest.write_bytes(text.decode().encode("utf-16"))
