@@ -24,6 +24,9 @@ struct Cluster {
         timeseries(options),
         backups(options) {}
 
+  // Gives FAILED_PRECONDITION if a node is too old to finish a restore. It changes nothing.
+  absl::Status CheckNodesForRestore();
+
   Client client;
   Admin admin;
   Log log;

@@ -586,7 +586,7 @@ absl::Status Fill(const ClientOptions& cluster, const BackupReader& reader,
   if (!mark.ok()) return mark.status();
   result->mark = *mark;
   Cluster clients(cluster);
-  if (absl::Status recent = clients.backups.CheckClusterVersion(); !recent.ok()) return recent;
+  if (absl::Status recent = clients.CheckNodesForRestore(); !recent.ok()) return recent;
   const auto state = clients.admin.GetStatus();
   if (!state.ok()) return state.status();
   if (absl::Status fits = CheckLossFits(state->cluster_id(), manifest, *loss, *mark); !fits.ok())

@@ -99,7 +99,7 @@ class Restorer {
 
   absl::Status Run() {
     const auto inspect = [this](size_t i) { return targets_[i]->Inspect(); };
-    absl::Status status = cluster_.backups.CheckClusterVersion();
+    absl::Status status = cluster_.CheckNodesForRestore();
     if (status.ok()) status = ForEach(inspect);
     if (status.ok()) status = Check();
     // Checking the files may have taken long, and has shown whether a keyspace gets users.

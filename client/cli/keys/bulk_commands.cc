@@ -24,6 +24,7 @@
 #include "client/cli/keys/row_input.h"
 #include "client/cli/keys/row_lives.h"
 #include "client/cli/keys/row_output.h"
+#include "client/status.h"
 #include "client/versions.h"
 
 namespace rasputin::client {
@@ -38,6 +39,8 @@ BulkOptions BulkOptionsOf(const Context& context) {
 // Repeating a command does not help against a lack of rights.
 std::string AdviceAfter(const absl::Status& status) {
   const bool barred = absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status);
+  if (absl::StrContains(status.message(), kUpgradeAdvice))
+    return "upgrade all nodes, and then run the same command again";
   return absl::StrCat(barred ? "once you have access, " : "", "run the same command again");
 }
 
