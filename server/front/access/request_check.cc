@@ -276,7 +276,8 @@ absl::Status Check::Commit() {
     return parsed.collections[client::CollectionOf(key)].name;
   };
   const storage::v1::Transaction& transaction = *parsed.transaction;
-  for (const storage::v1::TxnComparison& one : transaction.comparisons()) {
+  for (int i = 0; i < parsed.given_comparisons; ++i) {
+    const storage::v1::TxnComparison& one = transaction.comparisons(i);
     const absl::string_view key = client::UserKeyOf(one.key());
     absl::Status status =
         one.has_interval()

@@ -76,7 +76,9 @@ void Runs::DrawFunction(Run* run) {
     const std::string key = Stage::Key(0, "counter");
     run->steps = {Span::Of(key)};
     run->decide = [key, keeps = random_.Chance(0.5)](const Run::Rows& rows) {
-      return std::vector<Write>{{key, absl::StrCat(BalanceOf(rows.at(key)) + 1), 0, 0, keeps}};
+      const Fact& row = rows.at(key);
+      return std::vector<Write>{
+          {key, absl::StrCat(BalanceOf(row) + 1), 0, 0, keeps && row.present}};
     };
   } else {
     // One commit often writes the keys of one kind in several groups.

@@ -16,6 +16,8 @@ namespace {
 
 // No adds bridge this distance, so each set of a counter has a value of its own.
 constexpr uint64_t kCounterStep = 1'000'000;
+// A set that keeps the expiry needs one for a missing key [L-34]. This outlasts every run.
+constexpr uint64_t kLastingMs = 1'000'000'000;
 
 }  // namespace
 
@@ -49,6 +51,7 @@ Write Rushes::WriteOf(const std::string& key) {
     write.amount = random_.Between(1, 9);
   } else {
     write.keeps_expiry = random_.Chance(0.4);
+    if (write.keeps_expiry && write.ttl_ms == 0) write.ttl_ms = kLastingMs;
   }
   return write;
 }
@@ -96,6 +99,7 @@ void Rushes::AddLeasedKey(int group, Plan* plan) {
   Write write{Stage::Key(group, "leased"), ""};
   write.keeps_expiry = random_.Chance(0.5);
   if (write.keeps_expiry) {
+    write.ttl_ms = kLastingMs;
     plan->operations.gets.push_back(write.key);
   } else {
     write.lease_id = leases_->latest();

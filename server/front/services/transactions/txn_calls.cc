@@ -3,6 +3,7 @@
 #include "server/front/services/transactions/txn_calls.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -66,15 +67,7 @@ std::string EncodeCommit(const txn::v1::CommitRequest& commit, const CommitField
 bool RewriteSetAsCommit(const CommitFields& more, absl::Cord* request) {
   kv::v1::SetRequest set;
   if (!set.ParseFromString(std::string(*request))) return false;
-  txn::v1::CommitRequest commit = CommitOfWrite(set, more.keep_expiry);
-  // A session that has just expired would otherwise come back for ever.
-  if (more.keep_expiry && set.expires_after_ms() == 0) {
-    txn::v1::Comparison* condition = commit.add_comparisons();
-    condition->set_collection(set.collection());
-    condition->set_key(set.key());
-    condition->set_present(true);
-  }
-  *request = EncodeCommit(commit, more);
+  *request = EncodeCommit(CommitOfWrite(set, more.keep_expiry), more);
   return true;
 }
 
@@ -162,6 +155,33 @@ const storage::v1::TxnComparison* FailedIn(const storage::v1::Transaction& trans
   return &transaction.comparisons(static_cast<int>(failed));
 }
 
+// `end` is the position behind the comparisons that the parser has added for `keep_expiry`.
+bool LacksKeptKey(const TxnRequest& request, int end, const RangeAnswer& answer) {
+  using Response = txn::v1::CommitResponse;
+  if (end == request.given_comparisons || !answer.ok()) return false;
+  const absl::Cord& response = answer.response.body;
+  const uint64_t failed = NumberInResponse(response, Response::kFailedComparisonFieldNumber);
+  return NumberInResponse(response, Response::kSuccessFieldNumber) == 0 &&
+         failed >= static_cast<uint64_t>(request.given_comparisons) &&
+         failed < static_cast<uint64_t>(end);
+}
+
+// Keeps the client's comparisons, and the gets that answer their failure.
+std::shared_ptr<storage::v1::Transaction> GivenComparisonsOf(const TxnRequest& request) {
+  auto check = std::make_shared<storage::v1::Transaction>();
+  for (int i = 0; i < request.given_comparisons; ++i)
+    *check->add_comparisons() = request.transaction->comparisons(i);
+  *check->mutable_otherwise() = request.transaction->otherwise();
+  return check;
+}
+
+CallResult RefuseWithoutKeptKey() {
+  return RefusePrecondition(
+      "the key of a set with keep_expiry does not exist or has expired, so it has no expiry to "
+      "keep, and nothing was written: also give the time to live of a new key, or set it without "
+      "keep_expiry");
+}
+
 const TxnRequest::Collection* CollectionOfKey(const TxnRequest& request, const std::string& key) {
   for (const TxnRequest::Collection& collection : request.collections) {
     if (collection.id == client::CollectionOf(key)) return &collection;
@@ -231,6 +251,7 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const Key
   const RefusalOr<bool> ordered_by_time = co_await FindCollections(&request, call.deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   storage::v1::Transaction* const transaction = request.transaction.get();
+  const int parsed_comparisons = transaction->comparisons_size();
   LeaveWaitersOut(transaction);
   const auto appended = PlaceAppends(options_->logs.pack_bytes, &request);
   if (!appended.ok()) co_return RefuseInvalid(appended.status());
@@ -252,7 +273,16 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const Key
       request.has_summary || transaction->comparisons_size() + request.interval_rows >=
                                  options_->transactions.summary_reads_min;
   if (request.within_run) commit.run = &run;
-  const RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  if (LacksKeptKey(request, parsed_comparisons, answer)) {
+    if (request.given_comparisons == 0) co_return RefuseWithoutKeptKey();
+    // The ranges name any comparison that fails. One of the client's goes first, because the next
+    // run of a transaction may not set this key at all.
+    CommitCall check{GivenComparisonsOf(request), std::nullopt, call.deadline, turn.number() != 0};
+    answer = co_await coordinator_->Commit(std::move(check));
+    if (answer.ok() && FailedIn(*transaction, answer.response.body) == nullptr)
+      co_return RefuseWithoutKeptKey();
+  }
   CallResult result = ToCallResult(answer, *router_);
   if (!answer.ok()) co_return result;
   const storage::v1::TxnComparison* failed = FailedIn(*transaction, result.body);
@@ -274,14 +304,6 @@ Task<CallResult> TxnCalls::Set(OpenCall call, CommitFields more) {
     co_return RefuseInvalid(absl::InvalidArgumentError("the request is not an encoded SetRequest"));
   CallResult result = co_await Commit(std::move(call));
   if (result.code != absl::StatusCode::kOk) co_return result;
-  txn::v1::CommitResponse commit;
-  if (more.keep_expiry && commit.ParseFromString(std::string(result.body)) && !commit.success()) {
-    co_return RefuseCall(absl::StatusCode::kFailedPrecondition,
-                         rasputin::v1::ERROR_REASON_FAILED_PRECONDITION,
-                         "the key does not exist or has expired, so it has no expiry to keep, and "
-                         "nothing was written: also give the time to live of a new key, or set it "
-                         "without keep_expiry");
-  }
   kv::v1::SetResponse response;
   response.set_version(VersionIn(result.body));
   result.body = response.SerializeAsString();

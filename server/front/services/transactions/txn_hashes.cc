@@ -58,8 +58,9 @@ void HashAppends(const TxnRequest& request, Hash* hash) {
 uint32_t FingerprintOfCommit(const TxnRequest& request) {
   const storage::v1::Transaction& transaction = *request.transaction;
   kv::Fingerprint hash;
-  hash.Add(request.idempotency_key).Add(static_cast<uint64_t>(transaction.comparisons_size()));
-  for (const storage::v1::TxnComparison& comparison : transaction.comparisons()) {
+  hash.Add(request.idempotency_key).Add(static_cast<uint64_t>(request.given_comparisons));
+  for (int i = 0; i < request.given_comparisons; ++i) {
+    const storage::v1::TxnComparison& comparison = transaction.comparisons(i);
     HashKey(request, comparison.key(), &hash);
     hash.Add(static_cast<uint64_t>(comparison.expected_case()) * 2 + (comparison.exists() ? 1 : 0));
     hash.Add(comparison.version()).Add(comparison.value());

@@ -134,6 +134,7 @@ class Parser {
     CheckWrittenOnce(transaction.otherwise(), "otherwise");
     if (!positions_.empty()) AddPositions(&transaction);
     CheckKeys();
+    RequireKeptKeys(&transaction);
     CheckRun(transaction);
     if (!request_->idempotency_key.empty()) CheckKeyed(transaction);
     return status_;
@@ -396,6 +397,36 @@ class Parser {
     }
     Limit(keys_.size(), kKeysMax, "the transaction", "different keys and intervals");
     Limit(bytes, kKeyBytesMax, "the transaction", "bytes of keys");
+  }
+
+  static bool NeedsItsKey(const TxnOperation& operation) {
+    return operation.keeps_expiry() && operation.expires_after_ms() == 0;
+  }
+
+  // [L-34] A session that has just expired would otherwise come back for ever.
+  void RequireKeptKeys(Transaction* transaction) {
+    request_->given_comparisons = transaction->comparisons_size();
+    const BranchSteps& operations = transaction->operations();
+    const BranchSteps& otherwise = transaction->otherwise();
+    Require(std::none_of(otherwise.begin(), otherwise.end(), NeedsItsKey),
+            "a set in `otherwise` has keep_expiry, and would make a missing key permanent: also "
+            "give the time to live of a new key");
+    if (std::none_of(operations.begin(), operations.end(), NeedsItsKey)) return;
+    std::set<absl::string_view> present;
+    for (const TxnComparison& one : transaction->comparisons()) {
+      if (one.has_value() || one.has_version() || one.exists()) present.insert(one.key());
+    }
+    for (const TxnOperation& operation : operations) {
+      if (!NeedsItsKey(operation) || present.contains(operation.key())) continue;
+      TxnComparison* const added = transaction->add_comparisons();
+      added->set_key(operation.key());
+      added->set_exists(true);
+    }
+    // A missing key would run `otherwise`, although the client's comparisons hold.
+    Require(transaction->comparisons_size() == request_->given_comparisons ||
+                std::none_of(otherwise.begin(), otherwise.end(), kv::Writes),
+            "a set has keep_expiry in a commit that writes in `otherwise`: compare its key as "
+            "present, or also give the time to live of a new key");
   }
 
   // [T-97] A repeat runs `otherwise`.
