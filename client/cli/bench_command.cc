@@ -238,6 +238,26 @@ absl::StatusOr<std::vector<BenchRow>> RunShown(const Context& context,
   return rows;
 }
 
+// Errors can be a result of the measurement, but a loop without any success has measured nothing.
+int JudgeErrors(const Context& context, const std::vector<BenchRow>& rows) {
+  uint64_t errors = 0;
+  std::string first;
+  for (const BenchRow& row : rows) {
+    for (const Measurement& round : row.rounds) {
+      if (round.loop.operations == 0 && round.loop.errors != 0) {
+        context.Note("all operations of a loop have failed: " + round.loop.first_error);
+        return kRefused;
+      }
+      if (errors == 0) first = round.loop.first_error;
+      errors += round.loop.errors;
+    }
+  }
+  if (errors == 0 || context.line.Has("allow-errors")) return kDone;
+  context.Note(absl::StrCat(errors, " of the operations failed, which --allow-errors accepts; ",
+                            "the first error was: ", first));
+  return kRefused;
+}
+
 }  // namespace
 
 int Bench(const Context& given) {
@@ -274,16 +294,7 @@ int Bench(const Context& given) {
     context.Note(absl::StrCat("the result could not be written to ", path));
     return kRefused;
   }
-  // Some errors are a result of the measurement, but a loop without any success has measured
-  // nothing.
-  for (const BenchRow& row : *rows) {
-    for (const Measurement& round : row.rounds) {
-      if (round.loop.operations != 0 || round.loop.errors == 0) continue;
-      context.Note("all operations of a loop have failed: " + round.loop.first_error);
-      return kRefused;
-    }
-  }
-  return kDone;
+  return JudgeErrors(context, *rows);
 }
 
 }  // namespace rasputin::client

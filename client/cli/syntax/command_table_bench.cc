@@ -56,6 +56,8 @@ CommandRow BenchCommand() {
        {"pids", "NAME=PID,...", "",
         "Processes whose CPU is counted, instead of those found by their ports; names of etcd's "
         "begin with etcd. A node's main process stands for all its stores."},
+       {"allow-errors", "", "",
+        "Exits with 0 although some operations fail, for a measurement under faults or overload."},
        {"result", "PATH", "", "Also writes the result as JSON to a file."}}};
 }
 
