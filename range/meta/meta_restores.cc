@@ -92,6 +92,13 @@ absl::StatusOr<kv::Outcome> CreateClosed(const backup::v1::CreateClosedCollectio
   if (!found.ok()) return found.status();
   if (!found->has_value() || (*found)->dropping()) return CreateCollection(wanted, next_id, batch);
   const Collection& old = **found;
+  // Its surviving rows may be the only copy. Nothing of a keyspace survives.
+  if (old.has_loss() && old.type() != type::v1::COLLECTION_TYPE_ETCD) {
+    return Refusal(kv::OutcomeCode::kFailedPrecondition,
+                   absl::StrCat("the collection '", old.name(),
+                                "' has lost some ranges, and replacing it would destroy the "
+                                "others: use `rasputin restore --lost`, or drop it first"));
+  }
   if (old.closed_by() == command.token()) return DoneWith(old);
   // A client may have written if the seal was lifted since the caller looked, even for a moment.
   const bool stayed_sealed = old.seal() % 2 == 1 && old.seal() == command.seal();
