@@ -21,7 +21,7 @@ type LogPosition struct {
 	Partition int
 	// Group is the name of the group.
 	Group string
-	// NextOffset is where the group reads on. With 0 the position is removed.
+	// NextOffset is where the group reads on. 0 means the oldest record.
 	NextOffset uint64
 	// Claim is the number that the partition's claim must have. With 0 it must be free.
 	Claim uint64

@@ -10,6 +10,7 @@
 #include <functional>
 #include <initializer_list>
 #include <istream>
+#include <limits>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -376,7 +377,7 @@ absl::Status ReadAsMember(const ClientOptions& options, const ReadRequest& reque
   const auto handler = [printer](LogDelivery* delivery) {
     const uint64_t next = printer->Print(delivery->position.partition(), delivery->records);
     delivery->position.set_next_offset(next);
-    // If nothing was written, nothing is stored: the position 0 would remove the baseline.
+    // If nothing was written, nothing is stored: the position 0 would be a rewind.
     delivery->committed = next == delivery->records.batches(0).first_offset();
     return absl::OkStatus();
   };
@@ -420,7 +421,7 @@ int SkipTrimmed(const Context& context, log::v1::SetPositionRequest request, Log
   return success ? kDone : kNo;
 }
 
-// Removes the positions and baselines of a group.
+// [C-61] Removes the positions and baselines of a group.
 int RemoveGroup(const Context& context, log::v1::SetPositionRequest request, Log* log) {
   auto describe = LogFlags(context).NewRequest<log::v1::DescribeRequest>();
   describe.set_group(request.group());
@@ -430,6 +431,11 @@ int RemoveGroup(const Context& context, log::v1::SetPositionRequest request, Log
   for (const auto& one : stream->positions()) partitions.insert(one.partition());
   for (const auto& one : stream->baselines()) partitions.insert(one.partition());
   bool success = stream->claims().empty();
+  if (context.line.Has("partition")) {
+    std::erase_if(partitions, [&](uint32_t one) { return one != request.partition(); });
+    success = true;
+  }
+  request.set_baseline(std::numeric_limits<uint64_t>::max());
   uint64_t removed = 0;
   for (auto partition = partitions.begin(); success && partition != partitions.end(); ++partition) {
     request.set_partition(*partition);
@@ -611,19 +617,15 @@ int LogSetPosition(const Context& context) {
   request.set_partition(flags.Partition());
   request.set_group(flags.Group());
   const bool skips = context.line.Has("skip-trimmed");
-  flags.Require(skips != (context.line.operands().size() > 1),
-                "give either OFFSET or --skip-trimmed");
-  flags.Require(!skips || !request.group().empty(), "flag --group needs a name");
-  if (!skips) request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
-  const bool removes_all = context.line.Has("all-partitions");
-  flags.Require(!removes_all || (!skips && request.next_offset() == 0 && !request.group().empty() &&
-                                 !context.line.Has("partition")),
-                "flag --all-partitions removes a group: give its name, the OFFSET 0, and no "
-                "--partition");
+  const bool has_offset = context.line.operands().size() > 1;
+  flags.Require(flags.Count({"skip-trimmed", "remove"}) == (has_offset ? 0 : 1),
+                "give either OFFSET or --skip-trimmed or --remove");
+  flags.Require(has_offset || !request.group().empty(), "flag --group needs a name");
+  if (has_offset) request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
   if (!flags.status().ok()) return context.FailUsage(flags.status());
   Log log(context.options);
   if (skips) return SkipTrimmed(context, request, &log);
-  if (removes_all) return RemoveGroup(context, request, &log);
+  if (!has_offset) return RemoveGroup(context, request, &log);
   if (const std::optional<int> code = RequirePartition(context, &log)) return *code;
   if (request.next_offset() != 0) {
     auto used = UsedPartitions(context, &log);
@@ -642,6 +644,11 @@ int LogSetPosition(const Context& context) {
   if (!response.ok()) return context.Fail(response.status(), true);
   context.Write({{"success", response->success()}, {"position", response->next_offset()}},
                 absl::StrCat("position ", response->next_offset(), "\n"));
+  if (response->success() && request.next_offset() == 0) {
+    NoteLosses(context, [&](const GroupStanding& one) {
+      return one.group == request.group() && one.partition == request.partition();
+    });
+  }
   if (response->success()) return kDone;
   context.Note(
       "nothing was changed, because a member of the group reads this partition: stop it first");

@@ -123,12 +123,13 @@ std::vector<CommandRow> LogCommands() {
       {"log ls", "[PREFIX]", "Lists the streams. In JSON, each line is one object.", {collection}},
       {"log set-position",
        "STREAM [OFFSET]",
-       "Sets the offset at which a group continues reading; 0 removes its position. Exit code 1 "
-       "while a member reads the partition, or if it ends before that offset.",
+       "Sets the offset at which a group continues reading; 0 means the oldest record. Exit code "
+       "1 while a member reads the partition, or if it ends before that offset.",
        {collection,
         partition,
-        {"all-partitions", "", "", "With OFFSET 0: removes the group from the whole stream."},
         {"group", "NAME", "", "Group of readers."},
+        {"remove", "", "",
+         "Instead of OFFSET: removes the group from the whole stream, or from --partition."},
         {"skip-trimmed", "", "",
          "Instead of OFFSET: goes on at the oldest record in all partitions in which the group has "
          "lost records."}}},

@@ -58,16 +58,6 @@ void AddLogPosition(uint64_t collection, const txn::v1::LogPosition& position,
       expected->set_value(kv::EncodeLogOffset(position.expected_offset()));
     }
   }
-  // A member that has processed nothing yet names 0 too, and stays owed its records.
-  const bool stays =
-      position.claim() != 0 && position.has_expected_offset() && position.expected_offset() == 0;
-  if (position.next_offset() == 0 && !stays) {
-    // [C-61] Below the version of baselines the row is absent, and any program can delete that.
-    TxnOperation* forget = transaction->add_operations();
-    forget->set_kind(TxnOperation::KIND_DELETE);
-    forget->set_key(kv::LogGroupKey(partition, position.group(), kv::LogRow::kBaseline));
-    forget->set_hidden(true);
-  }
   TxnOperation* write = transaction->add_operations();
   write->set_kind(position.next_offset() == 0 ? TxnOperation::KIND_DELETE : TxnOperation::KIND_SET);
   write->set_key(key);

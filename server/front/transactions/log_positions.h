@@ -18,14 +18,15 @@ namespace rasputin::server {
 
 // Offsets stay far below the one that marks the tail of a partition.
 inline constexpr uint64_t kLogOffsetMax = uint64_t{1} << 62;
+// [C-61] A SetPositionRequest with this baseline removes the group from its partition.
+inline constexpr uint64_t kRemovingBaseline = ~uint64_t{0};
 
 absl::Status CheckGroupName(absl::string_view group);
 absl::Status CheckPartition(uint32_t partition, uint32_t partition_count);
 
 // Adds the condition that the claim with this full key has `number`, or is absent if that is 0.
 void CompareClaim(std::string key, uint64_t number, storage::v1::Transaction* transaction);
-// Adds one or two comparisons, and one or two hidden writes, of which the position's is the last.
-// `collection` is the id that begins their keys.
+// Adds one or two comparisons, and a hidden write. `collection` is the id that begins their keys.
 void AddLogPosition(uint64_t collection, const txn::v1::LogPosition& position,
                     storage::v1::Transaction* transaction);
 

@@ -194,8 +194,7 @@ constexpr ProblemKind kProblemTable[] = {
                     "rasputin top")}},
     {"requirement-unmet",
      ProblemKind::kWarning,
-     "A collection does not lie on stores with the labels of its --require. If its creation has "
-     "failed for this reason, repeat it once the stores are there.",
+     "A collection does not lie on stores with the labels of its --require.",
      {GeneralAdvice(
          "If too few stores have the labels, start nodes with that --locality, or use `rasputin "
          "collection update NAME --require`. The cluster then moves the replicas by itself.",
@@ -285,6 +284,14 @@ constexpr ProblemKind kProblemTable[] = {
                     "and for some minutes for a backup, unless you run `rasputin collection "
                     "end-holds NAME`. This command shows the names:",
                     "rasputin collection ls")}},
+    {"creation-stuck",
+     ProblemKind::kWarning,
+     "A collection has been in creation for more than 30 s, and serves nothing. The cluster keeps "
+     "trying to finish it.",
+     {GeneralAdvice("Start the nodes that are down. To learn the obstacle, repeat `rasputin "
+                    "collection create NAME`. To give up, drop the collection. This command shows "
+                    "the names:",
+                    "rasputin collection ls")}},
     {"collection-over-quota",
      ProblemKind::kWarning,
      "A collection's [quota](cluster.md#quotas) refuses writes that add data.",
@@ -348,8 +355,7 @@ constexpr ProblemKind kProblemTable[] = {
      "A consumer group has unread records that have used 80% of their retention.",
      {GeneralAdvice("Start more members, or raise the retention with `rasputin collection update "
                     "NAME` and --retention or --retention-bytes. For a group that nobody needs, "
-                    "remove it with `rasputin log set-position STREAM 0 --group GROUP "
-                    "--all-partitions`.")}},
+                    "remove it with `rasputin log set-position STREAM --group GROUP --remove`.")}},
     {"log-stream-lopsided",
      ProblemKind::kWarning,
      "One partition of a stream is trimmed for its size while the others are empty, so the stream "

@@ -268,8 +268,22 @@ class LogTest(cluster.ClusterCase):
         self.assertEqual(self.cli("set-position", "--group", "g", "--skip-trimmed"),
                          b"skipped 2 trimmed records\n")
         self.assertEqual(self.cli("read", "--group", "g", "--at-most-once"), b"c\n")
-        self.cli("set-position", 0, "--group", "g", "--all-partitions")
+        self.cli("set-position", "--group", "g", "--remove", "--partition", 1)
+        self.assertEqual(self.baselines(), [0, 2, 0])
+        self.cli("set-position", "--group", "g", "--remove")
         self.assertEqual(self.baselines(), [])
+
+    def test_a_rewound_group_is_owed_the_records_from_the_oldest_on(self):
+        self.append(b"a", b"b", b"c", b"d")
+        self.call("SetPosition", group="g", next_offset=4)
+        self.call("Trim", before=1)
+        self.assertEqual(self.cli("set-position", 0, "--group", "g"), b"position 0\n")
+        self.assertEqual(self.read(from_group="g"), [b"b", b"c", b"d"])
+        self.call("Trim", before=2)
+        self.call("SetPosition", group="g")
+        self.cluster.call("TxnService/Commit", request_id=self.cluster.request_id(),
+                          positions=[dict(**self.place, group="g")])
+        self.assert_refused("OUT_OF_RANGE", "offset 1 ", "Read", from_group="g")
 
     def test_a_group_that_only_commits_is_owed_all_records_that_are_left(self):
         for partition in 0, 3:
@@ -346,8 +360,8 @@ class LogTest(cluster.ClusterCase):
         next(stream)
         self.append(b"a", b"b", partition=2)
         self.call("Trim", partition=2, before=1)
-        for offset in 2, 0:
-            self.call("SetPosition", partition=2, group="g", next_offset=offset)
+        for fields in dict(next_offset=2), dict(baseline=2**64 - 1):
+            self.call("SetPosition", partition=2, group="g", **fields)
         changes = (change for page in stream for change in page.changes)
         batch, trim, *begun, position = (PROTOS.message("rasputin.log.v1.Event").FromString(
             next(changes).value) for _ in range(3 + PARTITIONS))

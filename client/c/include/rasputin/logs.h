@@ -192,7 +192,7 @@ typedef struct rasputin_log_position {
   rasputin_stream stream;
   uint32_t partition;
   rasputin_bytes group;
-  // The group reads on at this offset. 0 removes the position.
+  // The group reads on at this offset. 0 means the oldest record.
   uint64_t next_offset;
   // The partition's claim must have this number. With 0 it must be free.
   uint64_t claim;

@@ -110,7 +110,7 @@ class SetPosition:
         collection: The collection of the log.
         stream: The name of the stream.
         group: The name of the group.
-        next_offset: The group reads on at this offset. 0 removes the position.
+        next_offset: The group reads on at this offset. 0 means the oldest record.
         partition: The partition. Only a stream with a single one needs none.
         claim: The partition's claim must have this number. With None it must be free.
         expected_offset: The position must be this one. With 0 there must be none.

@@ -154,7 +154,7 @@ module Rasputin
       end
     end
 
-    # Notes the offset at which a group reads on. The offset 0 removes the position.
+    # Notes the offset at which a group reads on. The offset 0 means the oldest record.
     # @param partition [Integer, nil] see {#trim}
     # @param claim [Integer, nil] the number of the partition's claim; without it, it must be free
     # @param expected_offset [Integer, nil] the position that the group must have, or 0 for none

@@ -142,13 +142,40 @@ Task<CallResult> LogGroups::SetBaseline(const LogCall* call,
   co_return OkResult(response);
 }
 
+Task<CallResult> LogGroups::AddRewind(const LogCall* call,
+                                      const log::v1::SetPositionRequest* request,
+                                      Transaction* transaction) {
+  const LogPartition partition{call->collection,
+                               kv::LogPartitionKey(request->stream(), request->partition())};
+  storage::v1::LogRead read = LogRanges::NewRead(storage::v1::LogRead::KIND_HEAD, partition);
+  read.set_group(request->group());
+  const LogAnswer rows = co_await ranges_->Read(call->collection, std::move(read), call->deadline);
+  if (!rows.ok()) co_return ToCallResult(rows.range, *router_);
+  uint64_t offset = rows.result.head().oldest().offset();
+  // A rewind must not hide records that the group has lost.
+  if (rows.result.next_offset() != 0) {
+    offset = std::min(offset, rows.result.next_offset());
+  } else if (rows.result.baseline_successor() != 0) {
+    offset = std::min(offset, rows.result.baseline_successor() - 1);
+  }
+  TxnOperation& set = *transaction->add_operations();
+  set = GroupOperation(TxnOperation::KIND_SET, KeyOf(*call, *request, LogRow::kBaseline));
+  set.set_value(kv::EncodeLogOffset(offset));
+  set.set_hidden(true);
+  co_return CallResult();
+}
+
 Task<CallResult> LogGroups::SetPosition(OpenCall open) {
   log::v1::SetPositionRequest request;
   const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
   if (!call.ok()) co_return call.refusal;
-  if (request.has_baseline()) co_return co_await SetBaseline(&*call, &request);
+  const bool removes = request.baseline() == kRemovingBaseline;
+  if (request.has_baseline() && !removes) co_return co_await SetBaseline(&*call, &request);
+  // A member that has processed nothing yet names 0 too, and expects that.
+  const bool stays = request.has_expected_offset() && request.expected_offset() == 0;
+  const bool rewinds = request.next_offset() == 0 && !removes && !stays && StoresBaselines();
   // A claim, or an earlier position, has begun the group.
-  if (request.next_offset() != 0 && request.claim() == 0 && request.expected_offset() == 0) {
+  if (rewinds || (!removes && request.claim() == 0 && request.expected_offset() == 0)) {
     const CallResult begun = co_await BeginIfNew(&*call, &request);
     if (begun.code != absl::StatusCode::kOk) co_return begun;
   }
@@ -161,10 +188,17 @@ Task<CallResult> LogGroups::SetPosition(OpenCall open) {
   if (request.has_expected_offset()) position.set_expected_offset(request.expected_offset());
   Transaction transaction;
   AddLogPosition(call->collection, position, &transaction);
-  if (request.next_offset() == 0) {
-    TxnOperation& forget = *transaction.add_operations();
-    forget = GroupOperation(TxnOperation::KIND_DELETE, KeyOf(*call, request, LogRow::kSuspicion));
-    forget.set_hidden(true);
+  const auto forget = [&](LogRow row) {
+    TxnOperation& step = *transaction.add_operations();
+    step = GroupOperation(TxnOperation::KIND_DELETE, KeyOf(*call, request, row));
+    step.set_hidden(true);
+  };
+  if (request.next_offset() == 0) forget(LogRow::kSuspicion);
+  // [C-61] Below the version of baselines the row is absent, and any program can delete that.
+  if (removes) forget(LogRow::kBaseline);
+  if (rewinds) {
+    const CallResult added = co_await AddRewind(&*call, &request, &transaction);
+    if (added.code != absl::StatusCode::kOk) co_return added;
   }
   OtherwiseGetRows(*call, request, &transaction);
   const RefusalOr<CommitResponse> commit = co_await Commit(*call, std::move(transaction));

@@ -65,6 +65,9 @@ class LogGroups : public FrontPart {
   template <typename Request>
   Task<CallResult> BeginIfNew(const LogCall* call, const Request* request);
   Task<CallResult> SetBaseline(const LogCall* call, const log::v1::SetPositionRequest* request);
+  // [C-61] Adds the write of the baseline that goes with the position 0.
+  Task<CallResult> AddRewind(const LogCall* call, const log::v1::SetPositionRequest* request,
+                             storage::v1::Transaction* transaction);
   Task<RefusalOr<txn::v1::CommitResponse>> Commit(LogCall call,
                                                   storage::v1::Transaction transaction);
   // The result has no body.

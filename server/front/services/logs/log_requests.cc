@@ -100,7 +100,7 @@ absl::Status CheckLogRequest(const log::v1::SetPositionRequest& set, uint32_t pa
       CheckGroupName(set.group()),
       Require(!set.has_baseline() || !has_position,
               "a baseline comes alone: leave out next_offset, claim and expected_offset"),
-      Require(set.baseline() <= kLogOffsetMax,
+      Require(set.baseline() <= kLogOffsetMax || set.baseline() == kRemovingBaseline,
               absl::StrCat("baseline is ", set.baseline(), "; the limit is ", kLogOffsetMax)),
   });
 }

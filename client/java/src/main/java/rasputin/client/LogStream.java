@@ -97,7 +97,7 @@ public final class LogStream {
     return caller.await(() -> calls.describe(options));
   }
 
-  /** Returns a position at which a group reads on, without setting it. 0 removes the position. */
+  /** Returns a position at which a group reads on, without setting it. 0 is the oldest record. */
   public GroupPosition position(String group, int partition, long nextOffset) {
     return new GroupPosition(LogProto.SetPositionRequest.newBuilder()
         .setCollection(caller.collection())
