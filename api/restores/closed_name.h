@@ -22,6 +22,17 @@ inline std::string ServedName(const type::v1::Collection& collection) {
   return collection.closed_by() == 0 ? collection.name() : NameWithId(collection);
 }
 
+// Returns whether a swap has taken a damaged collection out of service.
+inline bool IsSetAside(const type::v1::Collection& collection) {
+  return collection.has_loss() && collection.loss().name() != collection.name();
+}
+
+// Returns whether the collection waits for a restore of its lost ranges, or for an operator who
+// accepts their loss.
+inline bool IsDamaged(const type::v1::Collection& collection) {
+  return collection.has_loss() && !collection.dropping() && !IsSetAside(collection);
+}
+
 // The name of the client leases begins with an `@`, and keeps it.
 inline absl::string_view NameWithoutId(absl::string_view name) {
   return name.substr(0, name.find('@', 1));

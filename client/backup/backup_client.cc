@@ -110,13 +110,12 @@ absl::StatusOr<bool> BackupClient::Forget(const std::string& name) const {
   return response->found();
 }
 
-absl::StatusOr<uint64_t> BackupClient::Seal(const type::v1::Collection& collection) const {
+absl::StatusOr<service::SealCollectionResponse> BackupClient::Seal(
+    const type::v1::Collection& collection) const {
   service::SealCollectionRequest request;
   request.set_name(collection.name());
   request.set_id(collection.id());
-  const auto response = CallBackups(*caller_, &BackupStub::SealCollection, request, PlanOfChange());
-  if (!response.ok()) return response.status();
-  return response->seal();
+  return CallBackups(*caller_, &BackupStub::SealCollection, request, PlanOfChange());
 }
 
 absl::StatusOr<type::v1::Collection> BackupClient::CreateClosed(
@@ -132,6 +131,21 @@ absl::Status BackupClient::Open(const std::vector<type::v1::Collection>& collect
   service::OpenCollectionsRequest request;
   for (const type::v1::Collection& one : collections) request.add_names(api::NameWithId(one));
   return CallBackups(*caller_, &BackupStub::OpenCollections, request, PlanOfChange()).status();
+}
+
+absl::StatusOr<service::AcceptLossResponse> BackupClient::AcceptLoss(
+    const type::v1::Collection& collection, bool dry_run) const {
+  service::AcceptLossRequest request;
+  request.set_name(collection.name());
+  request.set_id(collection.id());
+  request.set_dry_run(dry_run);
+  return CallBackups(*caller_, &BackupStub::AcceptLoss, request,
+                     dry_run ? CallPlan() : PlanOfChange());
+}
+
+absl::StatusOr<service::SwapCollectionsResponse> BackupClient::Swap(
+    const service::SwapCollectionsRequest& request) const {
+  return CallBackups(*caller_, &BackupStub::SwapCollections, request, PlanOfChange());
 }
 
 absl::StatusOr<service::AppendBatchesResponse> BackupClient::AppendBatches(

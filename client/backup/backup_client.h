@@ -39,12 +39,17 @@ class BackupClient {
   // Returns whether the cluster knew the backup.
   absl::StatusOr<bool> Forget(const std::string& name) const;
 
-  // These are the calls of a restore [T-92]. Seal returns the name of the seal.
-  absl::StatusOr<uint64_t> Seal(const type::v1::Collection& collection) const;
+  // These are the calls of a restore [T-92].
+  absl::StatusOr<service::SealCollectionResponse> Seal(
+      const type::v1::Collection& collection) const;
   // Chooses the token itself.
   absl::StatusOr<type::v1::Collection> CreateClosed(
       service::CreateClosedCollectionRequest request) const;
   absl::Status Open(const std::vector<type::v1::Collection>& collections) const;
+  absl::StatusOr<service::AcceptLossResponse> AcceptLoss(const type::v1::Collection& collection,
+                                                         bool dry_run) const;
+  absl::StatusOr<service::SwapCollectionsResponse> Swap(
+      const service::SwapCollectionsRequest& request) const;
   absl::StatusOr<service::AppendBatchesResponse> AppendBatches(
       const service::AppendBatchesRequest& request) const;
 

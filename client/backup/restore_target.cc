@@ -160,9 +160,9 @@ absl::StatusOr<std::string> RestoreTarget::ReadUnfinishedKey() const {
 absl::Status RestoreTarget::Seal() {
   if (!IsOpen() || KeepsUsers()) return absl::OkStatus();
   collection_.set_sealed(true);  // A call that fails may have begun to seal it.
-  const absl::StatusOr<uint64_t> seal = cluster_->backups.Seal(collection_);
+  const auto seal = cluster_->backups.Seal(collection_);
   if (!seal.ok()) return seal.status();
-  collection_.set_seal(*seal);
+  collection_.set_seal(seal->seal());
   return CheckEmpty();
 }
 
