@@ -15,6 +15,9 @@ import (
 // The cluster remembers so many numbers of a client.
 const numbersRemembered = 1024
 
+// After a longer pause between two writes, the process may be a clone of a memory snapshot.
+const writePauseMaxMs = 5000
+
 // An idWindow is one client id with its numbers.
 type idWindow struct {
 	clientID uint64
@@ -29,12 +32,19 @@ func (w *idWindow) room() int { return numbersRemembered - int(w.next-w.lowest) 
 type requestIDs struct {
 	mu      sync.Mutex
 	windows []*idWindow
+	lastMs  int64 // The last write began then, by the wall clock.
 }
 
 // begin takes so many numbers of the first client id with room, and draws one if none has any.
+// After a pause, it drops all ids. Open writes keep theirs in their requests.
 func (r *requestIDs) begin(count int, now time.Time) *typev1.RequestId {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	nowMs := now.UnixMilli()
+	if max(nowMs-r.lastMs, r.lastMs-nowMs) > writePauseMaxMs {
+		r.windows = nil
+	}
+	r.lastMs = nowMs
 	i := slices.IndexFunc(r.windows, func(w *idWindow) bool { return w.room() >= count })
 	if i < 0 {
 		i = len(r.windows)
@@ -42,7 +52,7 @@ func (r *requestIDs) begin(count int, now time.Time) *typev1.RequestId {
 	}
 	w := r.windows[i]
 	id := &typev1.RequestId{ClientId: w.clientID, Sequence: w.next, AckedBelow: w.lowest,
-		IssuedAtMs: uint64(now.UnixMilli())}
+		IssuedAtMs: uint64(nowMs)}
 	w.open[w.next%numbersRemembered] = true
 	w.next += uint64(count)
 	return id

@@ -79,6 +79,7 @@ func TestRequestIDsFollowTheirSteps(t *testing.T) {
 		Name  string
 		Steps []struct {
 			Begin      int
+			AtMs       int64 `json:"at_ms"`
 			End        *int
 			Sequence   uint64
 			AckedBelow uint64 `json:"acked_below"`
@@ -93,7 +94,7 @@ func TestRequestIDsFollowTheirSteps(t *testing.T) {
 				ids.end(begun[*step.End])
 				continue
 			}
-			id := ids.begin(step.Begin, time.Now())
+			id := ids.begin(step.Begin, time.UnixMilli(step.AtMs))
 			begun[i] = id
 			if !slices.Contains(drawn, id.ClientId) {
 				drawn = append(drawn, id.ClientId)
@@ -108,10 +109,10 @@ func TestRequestIDsFollowTheirSteps(t *testing.T) {
 
 func TestAStuckWriteCostsOneFurtherIDUntilItEnds(t *testing.T) {
 	var ids requestIDs
-	stuck := ids.begin(1, time.Now())
+	stuck := ids.begin(1, time.UnixMilli(1))
 	drawn := map[uint64]bool{}
 	for i := 0; i < 5000; i++ {
-		id := ids.begin(1, time.Now())
+		id := ids.begin(1, time.UnixMilli(1))
 		drawn[id.ClientId] = true
 		ids.end(id)
 	}
@@ -119,7 +120,7 @@ func TestAStuckWriteCostsOneFurtherIDUntilItEnds(t *testing.T) {
 		t.Errorf("got %d ids, want 2", len(drawn))
 	}
 	ids.end(stuck)
-	if id := ids.begin(1, time.Now()); id.ClientId != stuck.ClientId || id.Sequence != 1025 {
+	if id := ids.begin(1, time.UnixMilli(1)); id.ClientId != stuck.ClientId || id.Sequence != 1025 {
 		t.Errorf("got %v after the end of %v", id, stuck)
 	}
 }

@@ -20,6 +20,13 @@ inline uint64_t NowMs() {
                                    .count());
 }
 
+// [L-3] Tells whether two writes lie so far apart that the process may have become a clone of a
+// memory snapshot between them. The times are those of NowMs.
+inline bool IsWritePause(uint64_t last_ms, uint64_t now_ms) {
+  constexpr uint64_t kPauseMsMax = 5000;
+  return (now_ms > last_ms ? now_ms - last_ms : last_ms - now_ms) > kPauseMsMax;
+}
+
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_INTERNAL_REQUEST_STAMP_H_

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "client/internal/fork_count.h"
+#include "client/internal/request_stamp.h"
 
 namespace rasputin::client {
 namespace {
@@ -35,6 +36,7 @@ struct Session::State {
   const uint64_t forks = ForkCount();
   std::mutex mutex;
   std::vector<IdWindow> windows;
+  uint64_t last_ms = 0;  // The last request began then.
 };
 
 Session::Session(NewClientId new_client_id)
@@ -55,6 +57,8 @@ Session::State& Session::StateOfThisProcess() {
 type::v1::RequestId Session::Begin(uint64_t operations, uint64_t now_ms) {
   State& state = StateOfThisProcess();
   const std::lock_guard<std::mutex> lock(state.mutex);
+  if (IsWritePause(state.last_ms, now_ms)) state.windows.clear();
+  state.last_ms = now_ms;
   auto window = std::find_if(state.windows.begin(), state.windows.end(),
                              [&](const IdWindow& one) { return one.HasRoomFor(operations); });
   if (window == state.windows.end()) window = state.windows.insert(window, {new_client_id_()});

@@ -2,8 +2,8 @@
 //
 // Servers remember only a window of sequence numbers for each client id, and keep it for minutes.
 // So the session keeps all its ids. A request takes the first one whose unanswered requests stay in
-// the window, and a new one only if there is none [L-3]. So the first request draws the first id.
-// The child of a fork starts afresh [L-4]. Thread-safe.
+// the window, and a new one only if there is none [L-3]. It drops them all after a pause, which a
+// memory snapshot may have caused, and in the child of a fork [L-4]. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_INTERNAL_SESSION_H_
 #define RASPUTIN_CLIENT_INTERNAL_SESSION_H_

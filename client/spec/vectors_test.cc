@@ -105,7 +105,7 @@ TEST(Vectors, RequestIdsFollowTheirSteps) {
         session.Done(ids.at(step["end"].get<size_t>()));
         continue;
       }
-      id = session.Begin(step["begin"].get<uint64_t>(), 0);
+      id = session.Begin(step["begin"].get<uint64_t>(), step.value("at_ms", uint64_t{0}));
       EXPECT_EQ(id.sequence(), step["sequence"].get<uint64_t>());
       EXPECT_EQ(id.acked_below(), step["acked_below"].get<uint64_t>());
       EXPECT_EQ(id.client_id() - 1, step["ids_before"].get<uint64_t>());

@@ -2,7 +2,8 @@
 //
 // A range remembers 1,024 consecutive sequences of each client id [H-17], and keeps their rows for
 // minutes. So the pool draws a new client id only when all that it has are full, and uses them
-// again. It never has more client ids than writes were open at once. Not thread-safe.
+// again. It never has more sessions than writes were open at once. After a pause, their sequences
+// go on under new client ids [L-3]. Not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_STREAMS_SESSION_POOL_H_
 #define RASPUTIN_CLIENT_STREAMS_SESSION_POOL_H_
@@ -30,13 +31,14 @@ class SessionPool {
 
  private:
   struct Sequences {
-    uint64_t client_id = 0;
+    uint64_t client_id = 0;    // While it is 0, the next write draws it.
     uint64_t lowest_open = 1;  // This equals `next` if none is open.
     uint64_t next = 1;
     std::bitset<kSequencesMax> open;  // Sequence s has bit s mod kSequencesMax.
   };
 
   std::vector<Sequences> sessions_;
+  uint64_t last_ms_ = 0;  // The last write began then.
 };
 
 }  // namespace rasputin::client

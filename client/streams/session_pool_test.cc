@@ -33,6 +33,26 @@ TEST(SessionPool, NeverOverrunsAnOpenWriteAndUsesItsClientIdsAgain) {
   EXPECT_NE(pool.WithRoomFor(1024), first);
 }
 
+TEST(SessionPool, DrawsNewClientIdsAfterAPauseInEitherDirection) {
+  SessionPool pool;
+  std::set<uint64_t> clients;
+  const auto clients_after_writes_at = [&](uint64_t now_ms) {
+    for (int i = 0; i < 2000; ++i) {
+      type::v1::RequestId id;
+      pool.Begin(pool.WithRoomFor(1), now_ms, &id);
+      clients.insert(id.client_id());
+    }
+    for (uint64_t sequence = 1; sequence <= SessionPool::kSequencesMax; ++sequence) {
+      for (const size_t session : {0, 1}) pool.Done(session, sequence);
+    }
+    return clients.size();
+  };
+  EXPECT_EQ(clients_after_writes_at(0), 2u);
+  EXPECT_EQ(clients_after_writes_at(5000), 2u);
+  EXPECT_EQ(clients_after_writes_at(10001), 4u);
+  EXPECT_EQ(clients_after_writes_at(5000), 6u);
+}
+
 }  // namespace
 
 }  // namespace rasputin::client

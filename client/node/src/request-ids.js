@@ -7,6 +7,8 @@ const { toLong } = require('./wire');
 
 // The cluster remembers so many requests of each client id.
 const WINDOW = 1024;
+// After a longer pause between two writes, the process may be a clone of a memory snapshot.
+const PAUSE_MS_MAX = 5000;
 
 /**
  * Asks the kernel, because clones of a memory snapshot share the state of `randomBytes`. That
@@ -66,12 +68,13 @@ class RequestId {
   /**
    * @param {Session} session
    * @param {number} count
+   * @param {number} nowMs
    */
-  constructor(session, count) {
+  constructor(session, count, nowMs) {
     this.clientId = session.clientId;
     this.sequence = session.next;
     this.ackedBelow = session.lowest;
-    this.issuedAtMs = Date.now();
+    this.issuedAtMs = nowMs;
     this.#session = session;
     this.#count = count;
     session.next += count;
@@ -85,10 +88,11 @@ class RequestId {
 
 class RequestIds {
   /**
-   * The first is drawn at the first write.
+   * A pause drops them all. Open writes keep theirs.
    * @type {Session[]}
    */
   #sessions = [];
+  #lastMs = 0;
 
   /** Says whether a write of so many numbers can do without a further client id. */
   hasRoom(count = 1) {
@@ -96,12 +100,15 @@ class RequestIds {
   }
 
   begin(count = 1) {
+    const nowMs = Date.now();
+    if (Math.abs(nowMs - this.#lastMs) > PAUSE_MS_MAX) this.#sessions = [];
+    this.#lastMs = nowMs;
     let session = this.#sessions.find((each) => each.hasRoom(count));
     if (!session) {
       session = new Session();
       this.#sessions.push(session);
     }
-    return new RequestId(session, count);
+    return new RequestId(session, count, nowMs);
   }
 }
 

@@ -41,7 +41,9 @@ test('waits lie within their bounds', () => {
   }
 });
 
-test('request ids count up and acknowledge only what has ended', () => {
+test('request ids count up and acknowledge only what has ended', (t) => {
+  let nowMs = 0;
+  t.mock.method(Date, 'now', () => nowMs);
   for (const { name, steps } of casesOf('request_ids')) {
     const ids = new RequestIds();
     const begun = [];
@@ -51,6 +53,7 @@ test('request ids count up and acknowledge only what has ended', () => {
         begun[step.end].end();
         continue;
       }
+      nowMs = step.at_ms ?? 0;
       begun[index] = ids.begin(step.begin);
       const { sequence, ackedBelow, clientId } = begun[index];
       clients.add(toBigInt(clientId));

@@ -1,5 +1,7 @@
 """Tests [L-4] in programs of their own. The fake node answers a set with its client id."""
 
+import time
+
 import pytest
 
 import rasputin
@@ -131,3 +133,14 @@ def test_the_first_write_draws_the_id(monkeypatch, endpoint):
         client.get("key")
         monkeypatch.setattr("secrets.randbelow", lambda _: 41)
         assert client.set("key", "").version == pipeline.set("key", "").result().version == 42
+
+
+@pytest.mark.parametrize("jump_seconds", [60, -60])
+def test_a_restored_snapshot_draws_a_new_id(monkeypatch, endpoint, jump_seconds):
+    with rasputin.Client(endpoint) as client, client.pipeline() as pipeline:
+        assert client.set("key", "").version != pipeline.set("key", "").result().version
+        restored_ns = time.time_ns() + jump_seconds * 10**9
+        monkeypatch.setattr("time.time_ns", lambda: restored_ns)
+        for drawn in 41, 99:
+            monkeypatch.setattr("secrets.randbelow", lambda _, drawn=drawn: drawn)
+            assert client.set("key", "").version == pipeline.set("key", "").result().version == 42

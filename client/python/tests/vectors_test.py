@@ -39,7 +39,8 @@ def test_a_wait_stays_within_its_bounds(case):
 
 
 @cases("request_ids")
-def test_writes_get_their_numbers(case):
+def test_writes_get_their_numbers(monkeypatch, case):
+    monkeypatch.setattr("rasputin._request_ids.now_ms", lambda: step.get("at_ms", 0))
     ids, tickets, drawn = RequestIds(), {}, []
     for index, step in enumerate(case["steps"]):
         if "end" in step:

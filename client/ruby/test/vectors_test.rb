@@ -4,6 +4,7 @@
 
 require "json"
 require "minitest/autorun"
+require "minitest/mock"
 require "rasputin"
 
 module Rasputin
@@ -32,7 +33,7 @@ module Rasputin
         one[:steps].each_with_object([]) do |step, taken|
           next taken << ids.release(taken[step[:end]]).then { nil } if step[:end]
 
-          taken << ids.take(step[:begin], {})
+          taken << at_ms(step.fetch(:at_ms, 0)) { ids.take(step[:begin], {}) }
           drawn = taken.compact.map { |id| id[:client_id] }.uniq.index(taken.last[:client_id])
           assert_equal step.values_at(:sequence, :acked_below, :ids_before),
                        [*taken.last.values_at(:sequence, :acked_below), drawn], one[:name]
@@ -46,6 +47,16 @@ module Rasputin
       assert_equal 2, Array.new(5000) { ids.with(1) { |id| id[:client_id] } }.uniq.size
       ids.release(stuck)
       assert_equal [stuck[:client_id], 1025], ids.take(1, {}).values_at(:client_id, :sequence)
+    end
+
+    def test_a_pipeline_draws_a_new_id_after_a_pause
+      numbers = Internal::PipelineNumbers.new
+      write = Struct.new(:fields) { def done? = true }
+      ids = [0, 5000, 10_001, 5000].map do |now_ms|
+        at_ms(now_ms) { numbers.advance }
+        write.new({}).tap { |one| numbers.number(one) }.fields.dig(:request_id, :client_id)
+      end
+      assert_equal [0, 0, 2, 3], ids.map(&ids.method(:index))
     end
 
     # A closed client fails only after it has checked the request.
@@ -84,6 +95,8 @@ module Rasputin
     end
 
     private
+
+    def at_ms(now_ms, &block) = Internal::Clock.stub(:wall_ms, now_ms, &block)
 
     def cases(name)
       path = File.expand_path("../../spec/vectors/#{name}.json", __dir__)

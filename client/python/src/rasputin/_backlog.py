@@ -18,7 +18,7 @@ from rasputin._attempts import Attempts
 from rasputin._endpoints import Address, Rotation
 from rasputin._failure import Closed, Failure, NoConnection
 from rasputin._protocol import Message
-from rasputin._request_ids import Numbering, now_ms
+from rasputin._request_ids import PAUSE_MS_MAX, Numbering, now_ms
 from rasputin.errors import FailedPreconditionError, OutcomeUnknownError, RasputinError
 
 _MESSAGE_OPERATIONS_MAX = 256
@@ -134,6 +134,7 @@ class Backlog:
         self._barred_bytes = 0
         self._attempt_timeout = attempt_timeout
         self._numbering = Numbering()
+        self._last_message_ms = 0
         self._count = 0
         self._bytes = 0
         # This lane leads to the endpoints. Any other leads to a leader, and has no repeats [L-17].
@@ -201,6 +202,9 @@ class Backlog:
     def take_message(self, lane: Lane) -> Message:
         """Returns a PipelineRequest with what is ready. It may have no operations."""
         now, issued_at_ms = time.monotonic(), now_ms()
+        if abs(issued_at_ms - self._last_message_ms) > PAUSE_MS_MAX:
+            self._numbering.drop_id()
+        self._last_message_ms = issued_at_ms
         message = protocol.PIPELINE.request()
         add = message.operations.add
         count = size = 0

@@ -1,6 +1,6 @@
 """The numbers that make writes safe to repeat [L-3].
 
-A Numbering is one `client_id`, and is not thread-safe. RequestIds is, and keeps all that it draws.
+A Numbering is one `client_id`, and is not thread-safe. RequestIds is, and has several.
 """
 
 import secrets
@@ -10,6 +10,8 @@ import time
 from rasputin._protocol import Message
 
 _WINDOW = 1024
+# After a longer pause between two writes, the process may be a clone of a memory snapshot.
+PAUSE_MS_MAX = 5000
 
 
 def now_ms() -> int:
@@ -21,7 +23,7 @@ class Numbering:
     """One `client_id` with the writes that have not ended."""
 
     def __init__(self) -> None:
-        # The first write draws it, so that the clones of a memory snapshot differ.
+        # While it is 0, the next write draws it.
         self._client_id = 0
         self._next = 1
         self._lowest_open = 1
@@ -35,7 +37,7 @@ class Numbering:
     def begin(self, request_id: Message, count: int, issued_at_ms: int) -> int:
         """Fills the RequestId of a write that takes so many numbers, and returns the first."""
         sequence = self._next
-        if sequence == 1:
+        if not self._client_id:
             self._client_id = secrets.randbelow(2**64 - 1) + 1
         request_id.client_id = self._client_id
         request_id.sequence = sequence
@@ -43,6 +45,10 @@ class Numbering:
         request_id.issued_at_ms = issued_at_ms
         self._next += count
         return sequence
+
+    def drop_id(self) -> None:
+        """Lets the next write draw a new `client_id`, under which the numbers go on."""
+        self._client_id = 0
 
     def end(self, sequence: int, count: int) -> None:
         """Notes that a write will not be repeated."""
@@ -59,18 +65,23 @@ class RequestIds:
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._numberings = [Numbering()]
+        self._numberings: list[Numbering] = []
+        self._last_ms = 0
 
     def begin(self, request_id: Message, count: int) -> Ticket:
         """Fills the RequestId of a write that takes so many numbers. Pass the result to `end`."""
         with self._lock:
+            now = now_ms()
+            if not -PAUSE_MS_MAX <= now - self._last_ms <= PAUSE_MS_MAX:
+                self._numberings = []
+            self._last_ms = now
             for numbering in self._numberings:
                 if numbering.has_room(count):
                     break
             else:
                 numbering = Numbering()
                 self._numberings.append(numbering)
-            return numbering, numbering.begin(request_id, count, now_ms()), count
+            return numbering, numbering.begin(request_id, count, now), count
 
     def end(self, ticket: Ticket) -> None:
         """Notes that a write will not be repeated."""

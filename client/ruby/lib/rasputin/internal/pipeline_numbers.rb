@@ -14,10 +14,13 @@ module Rasputin
       end
 
       # Notes which writes have ended. It precedes the writes of each message.
+      # After a pause, the numbers go on under a new client id.
       def advance
         @unanswered.shift while @unanswered.first&.done?
         @acked_below = @unanswered.first&.sequence || @next
-        @issued_at_ms = Clock.wall_ms
+        now_ms = Clock.wall_ms
+        @client_id = nil if (now_ms - @issued_at_ms).abs > RequestIds::PAUSE_MS_MAX
+        @issued_at_ms = now_ms
       end
 
       # A write waits rather than leave the window of the oldest one without a result [L-11].

@@ -7,6 +7,8 @@ module Rasputin
     # The numbers of one client in one process. It is thread-safe.
     class RequestIds
       WINDOW = 1024
+      # After a longer pause between two writes, the process may be a clone of a memory snapshot.
+      PAUSE_MS_MAX = 5000
 
       # One client id, its next number, and the first numbers of its open writes.
       Numbering = Struct.new(:client_id, :upcoming, :pending) do
@@ -20,6 +22,7 @@ module Rasputin
       def initialize
         @lock = Mutex.new
         @numberings = []
+        @last_ms = 0
       end
 
       # Yields the fields of a RequestId with so many numbers, which are open while the block runs.
@@ -34,9 +37,10 @@ module Rasputin
       # Fills a Hash that the caller already holds, so that an interrupt cannot lose the number.
       def take(count, id)
         locked do
+          note_time
           one = @numberings.find { |numbering| numbering.room?(count) } || add_numbering
           id.update(client_id: one.client_id, sequence: one.upcoming, acked_below: one.oldest,
-                    issued_at_ms: Clock.wall_ms)
+                    issued_at_ms: @last_ms)
           one.upcoming += count
           one.pending << id[:sequence]
         end
@@ -53,6 +57,13 @@ module Rasputin
       private
 
       def locked(&block) = Thread.handle_interrupt(Workers::DEFERRED) { @lock.synchronize(&block) }
+
+      # A pause drops all client ids. Open writes keep theirs in their requests.
+      def note_time
+        now_ms = Clock.wall_ms
+        @numberings.clear if (now_ms - @last_ms).abs > PAUSE_MS_MAX
+        @last_ms = now_ms
+      end
 
       def add_numbering = (@numberings << Numbering.new(RequestIds.draw, 1, [])).last
     end

@@ -15,9 +15,12 @@ import rasputin.client.internal.RequestProto.RequestId;
 /** The ids of one client or pipeline. It is thread-safe. */
 final class Session {
   private static final int WINDOW = 1024;
+  /** After a longer pause between two writes, the process may be a clone of a memory snapshot. */
+  private static final long PAUSE_MILLIS_MAX = 5000;
 
-  /** This is empty until the first write, so that clones of a memory snapshot differ. */
   private final List<Window> windows = new ArrayList<>();
+  /** The last write began then, by the wall clock. */
+  private long lastMillis;
 
   /** One client id with its numbers. */
   private static final class Window {
@@ -38,7 +41,12 @@ final class Session {
     return windows.isEmpty() || windows.get(0).fits(numbers);
   }
 
+  /** After a pause, it drops all client ids. Open writes keep theirs in their requests. */
   synchronized RequestId begin(int numbers, long nowMillis) {
+    if (Math.abs(nowMillis - lastMillis) > PAUSE_MILLIS_MAX) {
+      windows.clear();
+    }
+    lastMillis = nowMillis;
     Window window = withRoomFor(numbers);
     long sequence = window.next;
     window.next += numbers;

@@ -94,7 +94,8 @@ class VectorsTest {
           ids.add(null);
           continue;
         }
-        RequestId id = session.begin(number(step, "begin"), 1);
+        int nowMillis = step.has("at_ms") ? number(step, "at_ms") : 0;
+        RequestId id = session.begin(number(step, "begin"), nowMillis);
         ids.add(id);
         if (!drawn.contains(id.getClientId())) {
           drawn.add(id.getClientId());
