@@ -23,6 +23,7 @@ final class Buffers {
   /** The program has not closed these, or has used them afterwards. */
   final Set<PipelineQueue> pipelines = ConcurrentHashMap.newKeySet();
   final Set<Recorder> recorders = ConcurrentHashMap.newKeySet();
+  final Continuations continuations = new Continuations();
 
   private final System.Logger logger;
   private final Thread hook = Threads.daemon("exit", this::finishAtExit);
@@ -73,6 +74,7 @@ final class Buffers {
   RasputinException finishAtClose() {
     boolean ending = isEnding();
     long deadline = System.nanoTime() + (ending ? GRACE_NANOS : Limits.FOREVER.toNanos());
+    continuations.finishBy(System.nanoTime() + Continuations.GRACE_NANOS, stage -> true);
     recorders.forEach(Recorder::startSending);
     producers.forEach(LogProducer::refuseFurther);
     pipelines.forEach(PipelineQueue::refuseFurther);
@@ -80,22 +82,26 @@ final class Buffers {
     RasputinException error = records == 0 ? null : Failure.bare(Code.CANCELLED,
         "the client was closed while " + records + " records of producers were unconfirmed")
         .toException(true);
+    pipelines.forEach(pipeline -> pipeline.finishBy(deadline));
+    writes.finishBy(deadline);
+    continuations.finishBy(
+        ending ? deadline : System.nanoTime() + Continuations.LAST_NANOS, stage -> true);
+    // This comes before the errors are taken, so that no stage can slip between the two.
+    RasputinException unfinished = continuations.giveUp(stage -> true, this);
     for (var failure = unreported.poll(); failure != null; failure = unreported.poll()) {
       error = joined(error, failure.copy());
     }
     for (PipelineQueue pipeline : pipelines) {
-      pipeline.finishBy(deadline);
       pipeline.abort(Failure.CLOSED);
       pipelines.remove(pipeline);
       error = joined(error, pipeline.unread.take());
     }
-    writes.finishBy(deadline);
     long unwatched = writes.countOpen(future -> !future.read && !future.isGivenUp());
     if (unwatched > 0) {
       error = joined(error, Failure.bare(Code.CANCELLED, "the client was closed while " + unwatched
           + " asynchronous writes were unconfirmed").toException(true));
     }
-    error = joined(error, writes.unread.take());
+    error = joined(joined(error, writes.unread.take()), unfinished);
     long last = ending ? deadline : System.nanoTime() + GRACE_NANOS;
     recorders.forEach(recorder -> recorder.closeBy(last));
     return error;
@@ -121,6 +127,9 @@ final class Buffers {
   private void finishAtExit() {
     long deadline = System.nanoTime() + GRACE_NANOS;
     recorders.forEach(Recorder::startSending);
+    // Any other stage may be the one that has called System.exit.
+    continuations.finishBy(deadline, stage -> stage.composes);
+    continuations.giveUp(stage -> stage.composes, this);
     for (LogProducer producer : producers) {
       warnOf(producer.finishBy(deadline), "records of a producer", null);
     }

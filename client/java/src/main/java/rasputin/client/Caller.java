@@ -151,7 +151,8 @@ record Caller(Cluster cluster, String collection, long timeout, long deliveryTim
   }
 
   private <T> WatchedFuture<T> newFuture(AsyncWrites writes, Runnable abort) {
-    WatchedFuture<T> future = new WatchedFuture<>(abort, writes == null ? null : writes.unread);
+    WatchedFuture<T> future = new WatchedFuture<>(
+        abort, writes == null ? null : writes.unread, cluster.buffers.continuations);
     if (writes != null) {
       writes.begin(future, this);
     }

@@ -5,6 +5,7 @@ package rasputin.client;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.function.Predicate;
 
 /**
  * Carries many operations on a stream to each leader, at a fraction of the cost of single calls.
@@ -62,25 +63,32 @@ public final class Pipeline implements AsyncOperations, AutoCloseable {
   }
 
   /**
-   * Refuses further operations, waits and throws like {@link #flush}, and ends the stream.
+   * Refuses further operations, waits and throws like {@link #flush}, and ends the stream. Before
+   * that, the continuations of its futures get five seconds, in which they may start operations.
    *
    * @throws RasputinException.Cancelled The thread was interrupted, which ends all operations.
    *     Some may have been executed, and each future has the outcome of its own.
    */
   @Override
   public void close() {
+    Buffers buffers = caller.cluster().buffers;
+    Predicate<WatchedFuture<?>> own = stage -> stage.reportsTo(queue.unread);
+    buffers.continuations.finishBy(System.nanoTime() + Continuations.GRACE_NANOS, own);
     queue.refuseFurther();
     boolean finished = awaitAll();
+    buffers.continuations.finishBy(System.nanoTime() + Continuations.LAST_NANOS, own);
+    RasputinException unfinished = finished ? buffers.continuations.giveUp(own, buffers) : null;
     if (!finished) {
       // In a pool that is shut down, nobody reads the exception.
-      caller.cluster().buffers.warn("Rasputin has not confirmed " + queue.unfinished().size()
+      buffers.warn("Rasputin has not confirmed " + queue.unfinished().size()
           + " operations of a pipeline, because an interrupt has ended its closing; check the "
           + "outcome in their futures");
     }
     queue.abort(Failure.CANCELLED);
-    caller.cluster().buffers.pipelines.remove(queue);
+    buffers.pipelines.remove(queue);
     RasputinException error = Buffers.joined(
         finished ? null : Failure.INTERRUPTED.toException(), queue.unread.take());
+    error = Buffers.joined(error, unfinished);
     if (error != null) {
       throw error;
     }

@@ -358,7 +358,7 @@ final class PipelineQueue implements Cluster.Abortable {
 
   /** Returns the future of an operation that does not begin. */
   private <R> CompletableFuture<R> refuse(RasputinException error) {
-    WatchedFuture<R> future = new WatchedFuture<>(() -> {}, unread);
+    WatchedFuture<R> future = new WatchedFuture<>(() -> {}, unread, cluster.buffers.continuations);
     unread.add(future, error);
     future.completeExceptionally(error);
     // If the pipeline is closed, its client must report the error.

@@ -39,7 +39,8 @@ final class PipelineTask<R> {
     this.timeout = timeout;
     group = id;
     repeats = new Repeats(queue.cluster, operation.writes(), timeout);
-    future = new WatchedFuture<>(() -> queue.cancel(this), queue.unread);
+    future = new WatchedFuture<>(
+        () -> queue.cancel(this), queue.unread, queue.cluster.buffers.continuations);
   }
 
   void succeed(Threads threads, KvProto.PipelineResult result) {

@@ -27,7 +27,10 @@ final class WatchedFuture<T> extends UserFuture<T> {
   UnreadErrors.Tally tally;
   /** A thread waits for the outcome. Only closing looks at this, again and again. */
   boolean awaited;
+  /** This is the result of a {@code thenCompose}. */
+  volatile boolean composes;
 
+  private final Continuations continuations;
   /** This is null if the error need not be read. */
   private final UnreadErrors unread;
   /** This is the future of the operation. */
@@ -39,14 +42,16 @@ final class WatchedFuture<T> extends UserFuture<T> {
   /** This thread is setting a timer, whose callback does not read the error. */
   private Thread timing;
 
-  WatchedFuture(Runnable abort, UnreadErrors unread) {
+  WatchedFuture(Runnable abort, UnreadErrors unread, Continuations continuations) {
     super(abort);
+    this.continuations = continuations;
     this.unread = unread;
     origin = this;
   }
 
   private WatchedFuture(WatchedFuture<?> origin) {
     super(() -> {});
+    continuations = origin.continuations;
     unread = origin.unread;
     this.origin = origin;
   }
@@ -65,6 +70,20 @@ final class WatchedFuture<T> extends UserFuture<T> {
     return hasTimer ? isCancelled() : isDone();
   }
 
+  boolean isChainRead() {
+    return origin.read;
+  }
+
+  /** Tells whether this is derived from an operation of the pipeline that has these errors. */
+  boolean reportsTo(UnreadErrors errors) {
+    return unread == errors;
+  }
+
+  /** Closing ends reads and waiting calls, unless more work follows and nobody would notice. */
+  boolean isWorthAwaiting() {
+    return unread != null || origin.isDone() || composes && !origin.read;
+  }
+
   @Override
   public CompletableFuture<T> orTimeout(long time, TimeUnit unit) {
     return withTimer(() -> super.orTimeout(time, unit));
@@ -78,19 +97,19 @@ final class WatchedFuture<T> extends UserFuture<T> {
   @Override
   public <U> CompletableFuture<U> thenCompose(
       Function<? super T, ? extends CompletionStage<U>> next) {
-    return super.thenCompose(composing(next));
+    return marked(super.thenCompose(composing(next)));
   }
 
   @Override
   public <U> CompletableFuture<U> thenComposeAsync(
       Function<? super T, ? extends CompletionStage<U>> next) {
-    return super.thenComposeAsync(composing(next));
+    return marked(super.thenComposeAsync(composing(next)));
   }
 
   @Override
   public <U> CompletableFuture<U> thenComposeAsync(
       Function<? super T, ? extends CompletionStage<U>> next, Executor executor) {
-    return super.thenComposeAsync(composing(next), executor);
+    return marked(super.thenComposeAsync(composing(next), executor));
   }
 
   /** Another stage calls this when it takes the outcome over, after which no reader is seen. */
@@ -104,7 +123,11 @@ final class WatchedFuture<T> extends UserFuture<T> {
 
   @Override
   public <U> CompletableFuture<U> newIncompleteFuture() {
-    return new WatchedFuture<>(origin);
+    WatchedFuture<U> stage = new WatchedFuture<>(origin);
+    if (timing != Thread.currentThread()) {
+      continuations.add(stage);
+    }
+    return stage;
   }
 
   @Override
@@ -241,6 +264,11 @@ final class WatchedFuture<T> extends UserFuture<T> {
       timing = null;
     }
     return this;
+  }
+
+  private static <U> CompletableFuture<U> marked(CompletableFuture<U> stage) {
+    ((WatchedFuture<U>) stage).composes = true;
+    return stage;
   }
 
   private <U> Function<T, CompletionStage<U>> composing(

@@ -165,6 +165,29 @@ class LossesTest {
   }
 
   @Test
+  void closingWaitsForAWriteThatFollowsARead() {
+    node.stream("KvService/Get", KvProto.GetRequest.parser(), (request, call) ->
+        CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS).execute(() -> {
+          call.sendMessage(KvProto.GetResponse.getDefaultInstance());
+          call.close(Status.OK, new Metadata());
+        }));
+    node.stream("KvService/Set", KvProto.SetRequest.parser(), (request, call) ->
+        FakeNode.refuse(call, Code.NOT_FOUND, Reason.NOT_FOUND));
+    client.async().get("k").thenCompose(entry -> client.async().set("k", "v"));
+    assertThrows(RasputinException.NotFound.class, client::close);
+  }
+
+  @Test
+  void closingFailsIfItGivesUpAComposedStage() {
+    node.stream("KvService/Get", KvProto.GetRequest.parser(), (request, call) -> {});
+    client.async().get("k").thenCompose(entry -> client.async().set("k", "v"));
+    Thread.currentThread().interrupt(); // This ends the wait at once.
+    var error = assertThrows(RasputinException.class, client::close);
+    assertTrue(Thread.interrupted());
+    assertTrue(error.getMessage().contains("1 continuations"), error.getMessage());
+  }
+
+  @Test
   void closingGivesUpOnAnAsynchronousPutWhoseSourceHangs() throws IOException {
     Pipe pipe = Pipe.open();
     client.objects("files").withTimeout(Duration.ofMillis(1)).async()

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -83,6 +84,24 @@ class PipelineTest {
     errorOf(read);
     var error = assertThrows(RasputinException.InvalidArgument.class, pipeline::close);
     assertFalse(error.getMessage().contains("further"), error.getMessage());
+  }
+
+  @Test
+  void closingWaitsForTheOperationsThatContinuationsStart() throws Exception {
+    Executor late = CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS);
+    var chain = pipeline.set("a", "v").thenComposeAsync(result -> pipeline.set("b", "v"), late)
+        .thenRunAsync(() -> pipeline.set("c", "v"), late);
+    var closing = CompletableFuture.runAsync(pipeline::close);
+    answer(3, null);
+    closing.get();
+    assertTrue(chain.isDone());
+  }
+
+  @Test
+  void aContinuationThatClosesDoesNotWaitForItself() throws Exception {
+    var closed = pipeline.set("a", "v").thenRun(pipeline::close).thenRun(client::close);
+    answer(1, null);
+    closed.get(Continuations.GRACE_NANOS, TimeUnit.NANOSECONDS);
   }
 
   @Test
