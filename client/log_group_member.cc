@@ -312,8 +312,8 @@ class GroupMember {
     if (!status.ok() || delivery->committed) return status;
     if (watch.FallsShortOf(delivery->position.next_offset())) {
       return UnmetConditionError(
-          "a handler has gone on after the commit of its position has failed, so its records will "
-          "be delivered again: join the group anew");
+          "a handler has gone on after a transaction or the commit of its position has failed, so "
+          "its records will be delivered again: join the group anew");
     }
     auto request = NewRequest<log::v1::SetPositionRequest>();
     request.set_partition(delivery->position.partition());

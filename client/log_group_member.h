@@ -54,7 +54,7 @@ struct LogDelivery {
   // The handler sets this if it has committed `position` itself (Transaction::SetPosition). Its
   // writes then happen exactly once. Otherwise the member sets the position after the handler, and
   // a crash in between has the records delivered again. If a commit with the position has failed,
-  // the member fails instead [L-16].
+  // or a transaction has met an outage, the member fails instead [L-16].
   bool committed = false;
   // With `isolate_failures`, so many members have ended with this one record in hand.
   uint32_t failures = 0;

@@ -66,8 +66,9 @@ class LogMember {
 
   // Marks the former delivery as processed, and waits for the next. If a commit or a transaction
   // has got the former one's position, only that moves the group, so the records come again if it
-  // has failed [L-16]. Returns false if `wait.until` came first, and may be called again then.
-  // OUT_OF_RANGE means that a position is trimmed.
+  // has failed. They also do after a transaction that has met an outage [L-16]. Returns false if
+  // `wait.until` came first, and may be called again then. OUT_OF_RANGE means that a position is
+  // trimmed.
   absl::StatusOr<bool> Next(Delivery* delivery, const WaitOptions& wait = {});
   // Reports what was marked, and leaves the group. The last delivery is not marked, so it comes
   // again unless its position was committed. After an error, marked ones may come again too.

@@ -444,6 +444,8 @@ class TransactionRunner {
         end_(usual_end_),
         backoff_(Pauses(), RandomId()) {}
 
+  Clock::time_point began() const { return began_; }
+
   absl::StatusOr<uint64_t> ReadSnapshot() {
     std::vector<std::string> names;
     for (const std::string& name : options_.collections) names.push_back(NameOf(name));
@@ -583,7 +585,10 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client, const TransactionOptions
         "only a read-only transaction names its collections; set `read_only`, or leave them out");
   }
   TransactionRunner runner(client, options, body);
-  return options.read_only ? runner.ReadSnapshot() : runner.RunUntilDone();
+  absl::StatusOr<uint64_t> version =
+      options.read_only ? runner.ReadSnapshot() : runner.RunUntilDone();
+  if (!version.ok()) PositionWatch::NoteFailedTransaction(runner.began(), version.status());
+  return version;
 }
 
 }  // namespace rasputin::client

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "client/internal/fork_count.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 
@@ -28,6 +29,21 @@ PositionWatch::~PositionWatch() {
   std::set<PositionWatch*>& equal = registry.watches[key_];
   equal.erase(this);
   if (equal.empty()) registry.watches.erase(key_);
+}
+
+void PositionWatch::NoteFailedTransaction(std::chrono::steady_clock::time_point began,
+                                          const absl::Status& status) {
+  if (!absl::IsUnavailable(status) && !absl::IsDeadlineExceeded(status) && !IsConflict(status) &&
+      ReasonOf(status) != v1::ERROR_REASON_OVERLOADED) {
+    return;
+  }
+  auto& registry = OfThisProcess<Registry>();
+  const std::lock_guard<std::mutex> lock(registry.mutex);
+  for (const auto& [key, equal] : registry.watches) {
+    for (PositionWatch* const watch : equal) {
+      if (watch->since_ <= began) watch->given_ = true;
+    }
+  }
 }
 
 PositionWatch::Key PositionWatch::KeyOf(const txn::v1::LogPosition& position) {

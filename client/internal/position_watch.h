@@ -1,4 +1,5 @@
-// Tells a member of a group whether the program has given a delivery's position to a commit [L-16].
+// Tells a member of a group whether the program has given a delivery's position to a commit, or
+// whether an outage may have kept it from that [L-16].
 //
 // A position is a plain value, and any client of the process may get it. So commits look for the
 // delivery by its stream, group, partition and claim. Thread-safe.
@@ -7,10 +8,12 @@
 #define RASPUTIN_CLIENT_INTERNAL_POSITION_WATCH_H_
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <tuple>
 
+#include "absl/status/status.h"
 #include "rasputin/txn/v1/txn.pb.h"
 
 namespace rasputin::client {
@@ -25,8 +28,11 @@ class PositionWatch {
 
   static void NoteGiven(const txn::v1::LogPosition& position) { Note(position, false); }
   static void NoteCommitted(const txn::v1::LogPosition& position) { Note(position, true); }
+  // After a failure that passes, the positions that were in hand at `began` count as given.
+  static void NoteFailedTransaction(std::chrono::steady_clock::time_point began,
+                                    const absl::Status& status);
 
-  // Returns whether a commit has got the position, but is not known to have set it to `offset`.
+  // Returns whether the position was given, but no commit is known to have set it to `offset`.
   // Setting it in another way would skip records whose effects may be missing.
   bool FallsShortOf(uint64_t offset) const { return given_ && committed_offset_ != offset; }
 
@@ -38,6 +44,7 @@ class PositionWatch {
   static void Note(const txn::v1::LogPosition& position, bool committed);
 
   const Key key_;
+  const std::chrono::steady_clock::time_point since_ = std::chrono::steady_clock::now();
   std::atomic<bool> given_{false};
   std::atomic<uint64_t> committed_offset_{0};
 };

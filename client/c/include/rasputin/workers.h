@@ -85,7 +85,8 @@ RASPUTIN_NODISCARD rasputin_error* rasputin_member_open(rasputin_client* client,
                                                         rasputin_member** member) RASPUTIN_NOEXCEPT;
 // Marks the former delivery as processed, waits for the next, and lends it until the next call. If
 // a commit or a transaction has got the former one's position, only that moves the group, so the
-// records come again if it has failed [L-16].
+// records come again if it has failed. They also do after a transaction that has met an outage
+// [L-16].
 RASPUTIN_NODISCARD rasputin_error* rasputin_member_next(
     rasputin_member* member, const rasputin_delivery** delivery) RASPUTIN_NOEXCEPT;
 // Reports what was marked, and leaves the group. The last delivery is not marked, so it comes again
