@@ -24,6 +24,7 @@
 #include "client/cli/keys/row_input.h"
 #include "client/cli/keys/row_lives.h"
 #include "client/cli/keys/row_output.h"
+#include "client/internal/socket_poller.h"
 #include "client/status.h"
 #include "client/versions.h"
 
@@ -288,6 +289,7 @@ int KvExport(const Context& context) {
     return output.Write(row);
   };
   uint64_t version = 0;
+  const SocketPoller poller;
   const absl::Status status = Client(context.options).Scan(*request, write, &version);
   output.End(status.ok());
   progress.End();

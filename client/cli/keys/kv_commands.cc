@@ -20,6 +20,7 @@
 #include "client/cli/context/time_flags.h"
 #include "client/cli/keys/bulk_commands.h"
 #include "client/cli/keys/row_output.h"
+#include "client/internal/socket_poller.h"
 
 namespace rasputin::client {
 namespace {
@@ -329,6 +330,7 @@ int KvScan(const Context& context) {
     return output.Write(row);
   };
   uint64_t version = 0;
+  const SocketPoller poller;
   const absl::Status status = Client(context.options).Scan(*request, write, &version);
   output.End(status.ok());
   NoteReadVersion(context, version);
