@@ -97,6 +97,7 @@ class RowParser final : public nlohmann::json_sax<Json> {
                                        : ". If its names are the keys, use `jq to_entries`"));
     }
     row->expires = std::move(expires_);
+    row->version = std::move(version_);
     row->lease_id = std::move(lease_id_);
     if (whole_row) row->value = object;
     if (!whole_row) status.Update(value_.Take(&row->value));
@@ -137,6 +138,7 @@ class RowParser final : public nlohmann::json_sax<Json> {
     key_.Offer(name_, text);
     value_.Offer(name_, text);
     if (text != nullptr && name_ == "expires") expires_ = *text;
+    if (text != nullptr && name_ == "version") version_ = *text;
     if (text != nullptr && name_ == "lease_id") lease_id_ = *text;
     return true;
   }
@@ -164,6 +166,7 @@ class RowParser final : public nlohmann::json_sax<Json> {
   RowField key_;
   RowField value_;
   std::string expires_;
+  std::string version_;
   std::string lease_id_;
   std::string name_;
   size_t depth_ = 0;

@@ -13,12 +13,34 @@ namespace {
 // nanoseconds and the ticks of .NET above.
 constexpr uint64_t kExportedExpiryMin = VersionAtMs(1'000'000'000'000);
 constexpr uint64_t kExportedExpiryMax = VersionAtMs(7'000'000'000'000);
+// No export has an earlier expiry than this one in 2020.
+constexpr uint64_t kSaneExpiryMsMin = 1'577'836'800'000;
+constexpr uint64_t kExpiryYearMs = uint64_t{36'525} * 24 * 36'000;
+constexpr uint64_t kExportedLifeMsMax = 100 * kExpiryYearMs;  // This is the limit of the nodes.
+// A FILETIME of Windows from 1990 to 2100 reads like a version from 2029 to 2046.
+constexpr uint64_t kForeignLifeMsMax = 2 * kExpiryYearMs;
 
 // Also takes the forms that spreadsheets and data frames give to numbers, like 1,18E+17 or 7.0.
 bool LiesBetween(const std::string& field, uint64_t min, uint64_t max) {
   double number = 0;
   return !field.empty() && absl::SimpleAtod(absl::StrReplaceAll(field, {{",", "."}}), &number) &&
          number >= static_cast<double>(min) && number <= static_cast<double>(max);
+}
+
+absl::Status CheckSaneExpiry(const InputRow& row, uint64_t expires_ms, uint64_t now_ms) {
+  if (expires_ms < kSaneExpiryMsMin || expires_ms > now_ms + kExportedLifeMsMax) {
+    return absl::InvalidArgumentError(
+        "its field 'expires' reads as a time before 2020 or over 100 years ahead, which no key "
+        "has; give the milliseconds since 1970 times 65536, or add --without-expiry to make the "
+        "keys permanent");
+  }
+  const bool is_exported =
+      row.is_of_export || LiesBetween(row.version, kExportedExpiryMin, kExportedExpiryMax);
+  if (is_exported || expires_ms <= now_ms + kForeignLifeMsMax) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "its field 'expires' reads as a time over two years ahead, as a FILETIME of Windows does, "
+      "and the row is not as `kv export` writes it; keep all fields of an export, or add "
+      "--without-expiry to make the keys permanent");
 }
 
 }  // namespace
@@ -43,6 +65,8 @@ absl::StatusOr<RowLife> RowLives::Judge(const InputRow& row) const {
     life.loses_expiry = expiring || had_expiry;
   } else if (expiring) {
     const uint64_t now_ms = clock_(row.key);
+    if (absl::Status sane = CheckSaneExpiry(row, MsOfVersion(expires), now_ms); !sane.ok())
+      return sane;
     life.has_expired = MsOfVersion(expires) <= now_ms;
     if (life.has_expired) return life;
     life.expires_after_ms = MsOfVersion(expires) - now_ms;
