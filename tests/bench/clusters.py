@@ -159,11 +159,14 @@ class Cluster(abc.ABC):
                               "json", *words, timeout=timeout))
 
     def bench(self, *flags: object, timeout: Optional[float] = 600) -> Json:
-        """Runs `rasputin bench`, and returns its JSON with "settings" and "results"."""
+        """Runs `rasputin bench`, and returns its JSON with "settings" and "results".
+
+        Each result counts its failed operations in "errors", which the caller must judge.
+        """
         pids = ",".join(f"{self.name}{node}={self._servers.pid(node)}"
                         for node in self._servers.running())
-        return dict(self.cli("bench", "--pids", pids, *self._bench_flags(), *flags,
-                             timeout=timeout))
+        return dict(self.cli("bench", "--allow-errors", "--pids", pids, *self._bench_flags(),
+                             *flags, timeout=timeout))
 
 
 class Rasputin(Cluster):

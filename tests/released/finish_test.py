@@ -256,6 +256,22 @@ class MixedTest(ClusterTest):
                 self.assertIn(b"use a newer rasputin", done.stderr)
             self.do("verify-backup " + folder)
 
+    def test_a_restore_changes_nothing_while_a_node_is_old(self):
+        self.start(self.old)
+        self.do("cluster init")
+        self.do("kv set key value")
+        self.do(f"backup {self.cluster.folder}/saved")
+        restore = f"restore {self.cluster.folder}/saved --collection default --into copy"
+        for known in ([OLD, OLD, OLD], [NEW, NEW, OLD]):
+            self.state(known)
+            done = self.call(restore)
+            self.assertEqual(done.returncode, 4, done.stderr)
+            self.assertIn(b"upgrade all nodes first", done.stderr)
+            self.assertNotIn(b"copy", self.call("collection list").stdout)
+            self.start(TODAY, [0, 1] if known[0] == OLD else [2])
+        self.state([NEW, NEW, NEW])
+        self.do(restore)
+
     def test_a_store_that_joins_an_old_cluster_can_go_back(self):
         self.unpack()
         shutil.rmtree(self.data(2))

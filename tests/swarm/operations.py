@@ -367,7 +367,7 @@ def bench(scene: Scene) -> None:
     with _collection(scene, "kv") as place:
         scene.cluster.ask("bench", place, "--operations=set,cas,txn", "--request-ids", "--warmup=0",
                           "--seconds=0.3", "--keys=2000", "--outstanding=1000",
-                          f"--connections={scene.event.level}")
+                          f"--connections={scene.event.level}", "--allow-errors")
 
 
 def look(scene: Scene) -> None:

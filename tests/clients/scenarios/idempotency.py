@@ -132,6 +132,17 @@ def a_write_can_keep_the_expiry(s):
 
 
 @scenario
+def a_missing_key_has_no_expiry_to_keep(s):
+    other, keep = s.prefix + b"other", put(s.key, **KEEP)
+    s.refused("FAILED_PRECONDITION", "commit", operations=[put(other), keep])
+    for read in (other, s.key):
+        s.refused("FAILED_PRECONDITION", "transaction", steps=[get(read), put(other), keep])
+    same((s.stored(s.key), s.stored(other)), (None, None))
+    s.call("transaction", steps=[put(s.key), put(s.key, b"2", **KEEP)])
+    same(s.stored(s.key), b"2")
+
+
+@scenario
 def a_transaction_keeps_the_expiry_that_its_own_writes_have_left(s):
     a, b, c, d, e = keys = [s.prefix + bytes([letter]) for letter in b"abcde"]
     before = {key: put_expiring(s, key) for key in (a, b, c, d)}

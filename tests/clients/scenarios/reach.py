@@ -58,7 +58,7 @@ def tour_transactions(s, lease):
 
 def tour_options_of_writes(s):
     write = dict(key=s.prefix + b"kept", value=b"1", keep_expiry=True)
-    s.call("cas", expected_absent=True, **write)
+    s.call("cas", expected_absent=True, **write, **idempotency.HOUR)
     s.call("set", **write)
     s.call("commit", operations=[dict(op="set", **write)])
     for _, command in idempotency.writes_of_each_kind(s):

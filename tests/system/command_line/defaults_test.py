@@ -8,6 +8,7 @@ import subprocess
 import unittest
 
 from tests.harness import network, servers
+from tests.harness.waiting import until
 from tests.system.command_line.terminal import Terminal
 
 
@@ -53,6 +54,32 @@ class DefaultsTest(unittest.TestCase):
 
     def test_an_unset_variable_does_not_choose_the_default_collection(self):
         self.assertIn("is empty", self.cli("kv del --prefix row --collection '' --yes", 2))
+
+    def test_a_benchmark_with_some_errors_fails(self):
+        self.cli("collection create half")
+        line = "bench --collection half --operations get --outstanding 4 --warmup 0 --seconds 0.3"
+        self.cli(line + " --keys 10")
+        self.assertIn("--allow-errors", self.cli(line + " --keys 20 --skip-load", 4))
+        self.cli(line + " --keys 20 --skip-load --allow-errors")
+
+    def test_an_export_reads_its_socket_while_its_output_is_full(self):
+        """Otherwise gRPC takes the link for a long one, and widens its window again and again."""
+        self.cli("collection create wide")
+        self.cli("kv import --collection wide",
+                 input="key,value\n" + "".join(f"{n},{'v' * 100_000}\n" for n in range(100)))
+        export = self.start("kv export --collection wide")
+        export.stdout.readline()
+        own = {link.readlink().name for link in pathlib.Path(f"/proc/{export.pid}/fd").iterdir()}
+        unread = []
+
+        def stays_empty():
+            rows = [line.split() for name in ("tcp", "tcp6")
+                    for table in pathlib.Path("/proc/net").glob(name)
+                    for line in table.read_text().splitlines()[1:]]
+            unread.append(sum(int(row[4].split(":")[1], 16) for row in rows
+                              if f"socket:[{row[9]}]" in own))
+            return unread[-5:] == [0] * 5
+        until(stays_empty)
 
     def test_a_terminal_asks_instead(self):
         self.cli("collection create asked --type log")

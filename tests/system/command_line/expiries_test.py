@@ -3,6 +3,7 @@
 
 import json
 import subprocess
+import time
 import unittest
 
 from tests.harness import network, servers
@@ -100,6 +101,25 @@ class ExpiriesTest(unittest.TestCase):
             text = json.dumps({"key": "foreign", "value": "1", "expires": expires})
             self.assertEqual(self.cli("kv import", text).stderr, "")
             self.assertIn("not a version", self.cli("kv import --keep-expiry", text, 1).stderr)
+
+    def test_a_time_that_no_expiry_has_is_refused(self):
+        self.create("sane")
+        now_ms = int(time.time() * 1000)
+        filetime = (now_ms + 11_644_473_600_000) * 10_000
+        for expires, cause in ((filetime, "FILETIME"), (10**17, "before 2020"),
+                               (4 * 10**17, "100 years")):
+            for text in (f"key,value,expires\nk,v,{expires}\n",
+                         json.dumps(dict(key="k", value="v", version=3, expires=expires))):
+                for flag in ("", "--keep-expiry"):
+                    self.assertIn(cause,
+                                  self.cli(f"kv import --collection sane {flag}", text, 1).stderr)
+        self.assertEqual(self.rows("sane"), {})
+        self.cli("kv import --collection sane --without-expiry", text)
+        self.cli("kv set --collection sane k v --ttl 3000d")
+        for form in ("jsonl", "csv", "spreadsheet"):
+            self.cli("kv import --collection sane",
+                     self.cli(f"kv export --collection sane --format {form}").stdout)
+            self.assertIn("expires", self.rows("sane")["k"])
 
     def test_an_import_stops_at_the_names_of_the_columns_in_another_order(self):
         self.create("glossary")

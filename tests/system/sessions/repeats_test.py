@@ -208,6 +208,33 @@ class RepeatsTest(Test):
         self.caller.ok("LeaseService/Revoke", lease_id=lease)
         until(lambda: not self.cluster.get(b"leased").found)
 
+    def test_no_commit_makes_a_missing_key_permanent_by_keeping_its_expiry(self):
+        self.create("other", "kv")
+        self.cluster.set(b"there")
+        keep = dict(set=dict(key=b"gone", keep_expiry=True))
+        for number, place in enumerate(("default", "other")):  # One range, and then two.
+            operations = [dict(collection=place, **ADD), keep]
+            holds = dict(collection=place, key=b"never", absent=True)
+            fails = dict(collection=place, key=b"never", present=True)
+            for more in ({}, dict(comparisons=[holds]), dict(idempotency_key=f"order {number}"),
+                         dict(comparisons=[dict(key=b"gone", absent=True)]),
+                         dict(request_id=request_id(7 + number), comparisons=[holds])):
+                for _ in range(2):
+                    self.refused("FAILED_PRECONDITION", "no expiry to keep", COMMIT,
+                                 operations=operations, **more)
+            lost = self.caller.ok(COMMIT, comparisons=[holds, fails], operations=operations,
+                                  otherwise=[dict(get=dict(key=b"there"))])
+            self.assertEqual((lost.success, lost.failed_comparison, lost.results[0].get.found),
+                             (False, 1, True))
+        self.refused("FAILED_PRECONDITION", "no expiry to keep", "KvService/Cas",
+                     expected_absent=True, **keep["set"])
+        for branches in (dict(otherwise=[keep]), dict(operations=[keep], otherwise=[ADD])):
+            self.refused("INVALID_ARGUMENT", "time to live of a new key", COMMIT, **branches)
+        self.assertEqual([self.cluster.get(key).found for key in (b"gone", b"count")], [False] * 2)
+        self.caller.ok(COMMIT, comparisons=[dict(key=b"gone", present=True)], operations=[keep],
+                       otherwise=[ADD])
+        self.assertTrue(self.cluster.get(b"count").found)
+
     def test_a_restore_neither_doubles_an_order_nor_skips_one(self):
         self.cluster.run("backup", self.folder / "early", f"--collection=default,{KEYS}")
         self.caller.ok(COMMIT, **order(0))
