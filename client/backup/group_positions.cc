@@ -92,7 +92,7 @@ absl::Status GroupPositions::BeginOldGroups(Log* log, const std::string& collect
   });
 }
 
-absl::Status GroupPositions::Set(Log* log, const std::string& collection, bool is_live) {
+absl::Status GroupPositions::Set(Log* log, const std::string& collection) {
   const std::lock_guard<std::mutex> lock(mutex_);
   // [C-61]
   if (absl::Status status = SetBaselines(log, collection, baselines_); !status.ok()) return status;
@@ -108,12 +108,9 @@ absl::Status GroupPositions::Set(Log* log, const std::string& collection, bool i
     const auto answer = log->SetPosition(request);
     if (!answer.ok() || answer->success() || answer->next_offset() == request.next_offset())
       return answer.status();
-    if (answer->next_offset() == 0 || !is_live) {
-      return absl::FailedPreconditionError(
-          "a reader has claimed a partition that is being restored; stop the readers of the "
-          "collection");
-    }
-    return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "a reader has claimed a partition that is being restored; stop the readers of the "
+        "collection");
   });
 }
 

@@ -1,6 +1,6 @@
 // Collects the saved positions and baselines of a log's groups, and sets the last of each.
 //
-// A position that a reader has committed meanwhile stays. The class is thread-safe.
+// The class is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_GROUP_POSITIONS_H_
 #define RASPUTIN_CLIENT_BACKUP_GROUP_POSITIONS_H_
@@ -24,8 +24,8 @@ class GroupPositions {
   // Without `offset`, the baseline was removed.
   void NoteBaseline(const std::string& stream, uint32_t partition, const std::string& group,
                     std::optional<uint64_t> offset);
-  // Unless the log `is_live`, it fails if a reader has committed a position.
-  absl::Status Set(Log* log, const std::string& collection, bool is_live);
+  // It fails if a reader has committed a position.
+  absl::Status Set(Log* log, const std::string& collection);
 
  private:
   // The key has stream, partition and group.

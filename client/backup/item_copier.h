@@ -63,12 +63,6 @@ class ItemCopier {
   // Returns whether Load restores the leases of its records.
   virtual bool KeepsLeases() const { return false; }
 
-  // Makes it leave the objects and positions that clients have written. Cells of time series then
-  // keep their points.
-  virtual void SpareLiveWrites() {}
-  // [C-57] Makes it leave the cells in which senders have recorded plain values. TakeNote then
-  // tells of them.
-  virtual void KeepRecorded() {}
   // [C-56] Makes a change of a cell keep the samples that it lacks.
   virtual void KeepSamples() {}
   // Makes all later calls use another name of the collection.
@@ -96,9 +90,11 @@ class ItemCopier {
   virtual absl::Status Drain(RecordLanes* /*lanes*/) { return absl::OkStatus(); }
   // Writes the next records of one lane. Doing that again over a partial result gives the same.
   virtual absl::Status Load(const NextRecord& next) = 0;
-  // Writes what Load has kept back, as far as `is_wanted` accepts its user key.
+  // Writes what Load has kept back.
+  virtual absl::Status LoadRest() { return absl::OkStatus(); }
+
+  // Chooses among the series of a collection by their keys.
   using KeyTest = std::function<bool(absl::string_view)>;
-  virtual absl::Status LoadRest(const KeyTest& /*is_wanted*/) { return absl::OkStatus(); }
 };
 
 // The cluster must outlive the copier.

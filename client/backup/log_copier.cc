@@ -49,8 +49,6 @@ class LogCopier final : public ItemCopier {
     return page->streams().empty();
   }
 
-  void SpareLiveWrites() override { is_live_ = true; }
-
   absl::Status Feed(Record* record, RecordLanes* lanes) override {
     return packer_.Add(*record, lanes);
   }
@@ -64,7 +62,7 @@ class LogCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
-  absl::Status LoadRest(const KeyTest&) override { return positions_.Set(&log_, name_, is_live_); }
+  absl::Status LoadRest() override { return positions_.Set(&log_, name_); }
 
  private:
   using AddEvent = std::function<absl::Status(const Event&)>;
@@ -147,7 +145,6 @@ class LogCopier final : public ItemCopier {
   Log& log_;
   LogPacker packer_;
   GroupPositions positions_;
-  bool is_live_ = false;
   std::string name_;
   std::string saved_stream_;  // All streams up to this one are saved.
   // The next offset of each partition of an unfinished stream.

@@ -43,7 +43,6 @@ class ObjectCopier final : public ItemCopier {
     return add(change);
   }
 
-  void SpareLiveWrites() override { is_live_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
 
   absl::StatusOr<bool> IsEmpty() override {
@@ -112,21 +111,6 @@ class ObjectCopier final : public ItemCopier {
     return objects_.Delete(request).status();
   }
 
-  // An object with the saved version has lost some of its bytes. Any other is a client's.
-  absl::Status SetCondition(const ObjectInfo& saved, object::v1::PutRequest* request) {
-    if (!is_live_) return absl::OkStatus();
-    object::v1::StatRequest stat;
-    stat.set_collection(name_);
-    stat.set_name(request->name());
-    const auto found = objects_.Stat(stat);
-    if (found.ok() && found->has_info() && found->info().version() == saved.version()) {
-      request->mutable_options()->set_expected_version(saved.version());
-    } else {
-      request->mutable_options()->set_expected_absent(true);
-    }
-    return found.status();
-  }
-
   // `*record` follows the head. Afterwards it is the first record behind the object's bytes.
   absl::Status Put(const Record& head, const NextRecord& next, std::optional<Record>* record) {
     ObjectInfo info;
@@ -138,7 +122,6 @@ class ObjectCopier final : public ItemCopier {
     request.set_size(info.size());
     if (info.has_attributes()) *request.mutable_options()->mutable_attributes() = info.attributes();
     request.mutable_options()->set_expires(head.expires());
-    if (absl::Status status = SetCondition(info, &request); !status.ok()) return status;
     uint64_t total = 0;
     size_t used = 0;
     bool broken_off = false;
@@ -164,15 +147,13 @@ class ObjectCopier final : public ItemCopier {
     if (broken_off && record->has_value() && (*record)->version() == head.version())
       return absl::OkStatus();
     if (!put.ok()) return put.status();
-    return !put->success() || put->crc32c() == info.crc32c() ? absl::OkStatus()
-                                                             : MalformedRecordError();
+    return put->crc32c() == info.crc32c() ? absl::OkStatus() : MalformedRecordError();
   }
 
   Objects& objects_;
   std::string name_;
   object::v1::GetRequest begun_;  // It asks for the rest of the last object.
   bool has_head_ = false;
-  bool is_live_ = false;
 };
 
 }  // namespace

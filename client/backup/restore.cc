@@ -26,7 +26,6 @@
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/legacy_samples.h"
-#include "client/backup/live_writes.h"
 #include "client/backup/restore_point.h"
 #include "client/backup/restore_target.h"
 #include "client/backup/retention_forecast.h"
@@ -47,6 +46,19 @@ constexpr uint64_t kRecordsPerReport = 256;
 
 uint32_t SlotOf(const type::v1::Collection& collection) {
   return collection.options().keyspace().slot_number();
+}
+
+// [T-29] The waiter of a lock is always left out, because it would keep its place in the queue for
+// ever. Its keys are those of kv/format/waiter_key.h, which never change.
+bool GoesWithLease(const Record& record, const RestoreOptions& options) {
+  const uint64_t lease = record.lease_id();
+  if (lease == 0 || !options.with_leased_keys) return lease != 0;
+  const size_t last_zero = record.key().rfind('\0');
+  if (last_zero == std::string::npos) return false;
+  const std::string end = record.key().substr(last_zero + 1);
+  return end == absl::StrCat("lease/", lease) ||
+         (end.starts_with("queue/") &&
+          end.ends_with(absl::StrCat(absl::Hex(~lease, absl::kZeroPad16))));
 }
 
 // What a restore has written to one collection.

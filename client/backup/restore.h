@@ -31,10 +31,6 @@ struct RestoreOptions {
   bool with_leases = false;              // Keyspaces keep their leases, and the keys of those.
   bool with_keyspace_users = true;
   bool with_options = true;
-  // It may replace a collection with kUnfinishedKey or such a note.
-  bool discards_unfinished = false;
-  // A fill goes on even where it cannot rule out that it undoes or repeats writes of clients.
-  bool senders_are_stopped = false;
   bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
   bool dry_run = false;        // Everything is checked, and nothing is changed.
   uint64_t now_ms = 0;         // The time for `on_aged`.

@@ -71,7 +71,7 @@ absl::Status RestoreTarget::Inspect() {
                      "drop it, or restore under another name with --collection and --into"));
   }
   absl::Status status = IsOpen() ? CheckEmpty() : absl::OkStatus();
-  if (status.ok() && IsOpen() && !is_discarded_) status = CheckNoHistory();
+  if (status.ok() && IsOpen()) status = CheckNoHistory();
   return status.ok() ? CheckLabels(&cluster_->admin, name_, FinalOptions()) : status;
 }
 
@@ -130,14 +130,11 @@ absl::Status RestoreTarget::CheckEmpty() {
         "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
         "collection, or restore it under another name with --collection and --into"));
   }
-  // The note of `restore --lost` names no backup, and stands in a collection that is in use.
-  is_discarded_ = options_.discards_unfinished && absl::StrContains(*note, " of ");
-  if (is_discarded_) return absl::OkStatus();
   return absl::FailedPreconditionError(
       absl::StrCat("the collection '", name_,
                    "' holds an unfinished restore that did not close it, so clients may have "
                    "written there, and a restore overwrites nothing; save what they wrote, and "
-                   "repeat the command with --discard-unfinished"));
+                   "drop the collection"));
 }
 
 absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {
@@ -313,9 +310,7 @@ absl::Status RestoreTarget::CheckCount(uint64_t least, uint64_t most) {
 }
 
 absl::StatusOr<uint64_t> RestoreTarget::Finish(uint64_t mark, uint64_t revision_min) {
-  absl::Status status = copier_ == nullptr
-                            ? absl::OkStatus()
-                            : copier_->LoadRest([](absl::string_view) { return true; });
+  absl::Status status = copier_ == nullptr ? absl::OkStatus() : copier_->LoadRest();
   if (status.ok()) status = SetOptions(FinalOptions());
   if (!status.ok()) return status;
   if (copier_ != nullptr) return copier_->EndLoad(mark, revision_min);

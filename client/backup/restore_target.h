@@ -50,7 +50,7 @@ class RestoreTarget {
  private:
   bool IsOpen() const { return collection_.ready() && collection_.closed_by() == 0; }
   bool KeepsUsers() const {
-    return IsOpen() && !is_discarded_ && copier_ != nullptr && copier_->KeepsUsers();
+    return IsOpen() && copier_ != nullptr && copier_->KeepsUsers();
   }
   absl::Status CheckEmpty();
   absl::Status CheckNoHistory() const;
@@ -69,7 +69,6 @@ class RestoreTarget {
   const std::string origin_;
   std::unique_ptr<ItemCopier> copier_;
   type::v1::Collection collection_;
-  bool is_discarded_ = false;  // It holds an unfinished restore, which the user has given up.
   bool is_begun_ = false;
   uint32_t slot_ = 0;  // A keyspace that does not exist asks for this slot number.
   bool was_async_ = false;

@@ -4,7 +4,6 @@
 // the journal (sample_journal.h).
 
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -72,21 +71,8 @@ class TimeseriesCopier final : public ItemCopier {
     return absl::OkStatus();
   }
 
-  void SpareLiveWrites() override { is_live_ = true; }
   void KeepSamples() override { keeps_samples_ = true; }
-  void KeepRecorded() override { keeps_recorded_ = true; }
   void Rename(const std::string& name) override { name_ = name; }
-
-  std::string TakeNote() override {
-    const std::lock_guard lock(mutex_);
-    if (refusals_ == 0) return "";
-    return absl::StrCat(std::exchange(refusals_, 0), " saved states of cells of ", name_,
-                        " are left out, such as ", refused_,
-                        ", because senders have written to these cells or repeated their totals "
-                        "since the loss; they may "
-                        "lack saved values or have them twice, so compare them with a copy made "
-                        "with --into");
-  }
 
   absl::StatusOr<bool> IsEmpty() override {
     for (std::string token;;) {
@@ -123,7 +109,7 @@ class TimeseriesCopier final : public ItemCopier {
     return cells.empty() ? absl::OkStatus() : Replace(std::move(cells));
   }
 
-  absl::Status LoadRest(const KeyTest& is_wanted) override {
+  absl::Status LoadRest() override {
     if (waiting_.empty()) return absl::OkStatus();
     const auto found = admin_.GetCollection(name_);
     if (!found.ok()) return found.status();
@@ -136,7 +122,7 @@ class TimeseriesCopier final : public ItemCopier {
     };
     const absl::Status status =
         waiting_.Drain([&](absl::string_view series, absl::Span<const api::Sample> samples) {
-          while (!samples.empty() && is_wanted(series)) {
+          while (!samples.empty()) {
             // Each part goes into one stored cell, or a small request could write millions of rows.
             const auto part = FirstBlock(samples, found->collection().options());
             samples.remove_prefix(part.size());
@@ -164,10 +150,8 @@ class TimeseriesCopier final : public ItemCopier {
   absl::Status Replace(Cells cells) {
     timeseries::v1::RecordRequest request;
     request.set_replace(true);
-    request.set_keep_recorded(keeps_recorded_);
     for (auto& [place, cell] : cells) {
-      if (((is_live_ || keeps_samples_) && HasPackedSamples(cell)) || (is_live_ && HasPoints(cell)))
-        request.set_keep_samples(true);
+      if (keeps_samples_ && HasPackedSamples(cell)) request.set_keep_samples(true);
       *request.add_cells() = std::move(cell);
     }
     return Send(std::move(request));
@@ -178,14 +162,7 @@ class TimeseriesCopier final : public ItemCopier {
     request.set_durability(type::v1::DURABILITY_QUORUM);
     const auto answer = timeseries_.Record(request);
     if (!answer.ok() || answer->refusals().empty()) return answer.status();
-    const timeseries::v1::Refusal& refusal = answer->refusals(0);
-    if (!request.keep_recorded() || refusal.cells().empty() ||
-        refusal.cells(0) >= static_cast<uint32_t>(request.cells_size()))
-      return absl::FailedPreconditionError(refusal.message());
-    const std::lock_guard lock(mutex_);
-    refusals_ += refusal.cells_size();
-    refused_ = CellText(request.cells(static_cast<int>(refusal.cells(0))));
-    return absl::OkStatus();
+    return absl::FailedPreconditionError(answer->refusals(0).message());
   }
 
   Admin& admin_;
@@ -193,12 +170,7 @@ class TimeseriesCopier final : public ItemCopier {
   std::string name_;
   std::string page_token_;
   WaitingSamples waiting_;
-  bool is_live_ = false;
   bool keeps_samples_ = false;
-  bool keeps_recorded_ = false;
-  std::mutex mutex_;  // It guards the next two.
-  uint64_t refusals_ = 0;
-  std::string refused_;  // It names a cell that a sender has written.
 };
 
 }  // namespace

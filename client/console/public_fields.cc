@@ -88,7 +88,7 @@ void AllowAnswers(FieldSet* fields) {
       "range store_id leader_store_id serving term committed_index applied_index last_index "
       "lease_left approximate_bytes members load operations decisions thresholds floor_version "
       "locks oldest_lock_version waiting_requests keeps_history oldest_version "
-      "history_retention_ms history_holds is_whole_since_loss",
+      "history_retention_ms history_holds",
       fields);
   Allow<MemberStatus>("replica_id store_id match_index bound supported needs_snapshot", fields);
 }

@@ -173,9 +173,6 @@ VersionSummary RangeData::Summarize() const {
   VersionSummary summary;
   summary.floor = scope_.floor;
   summary.horizon = window_.Horizon(scope_.floor);
-  const kv::HistoryStart start = window_.start();
-  summary.is_whole_since_loss = start.cause == kv::HistoryStart::Cause::kMadeAnew &&
-                                (start.pending() || removal_version_ <= start.version);
   summary.window_open = window_.IsOpen(scope_.floor);
   if (summary.window_open) {
     storage::v1::CloseResult state;

@@ -64,7 +64,6 @@ struct VersionSummary {
   uint64_t horizon = 0;
   uint64_t retention_ms = 0;
   uint64_t holds = 0;
-  bool is_whole_since_loss = false;  // The range was made anew, and has surely removed no row.
 };
 
 }  // namespace rasputin::range

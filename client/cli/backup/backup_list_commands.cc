@@ -4,17 +4,14 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32.h"
 #include "client/archive/manifest.h"
 #include "client/backup/backup_client.h"
-#include "client/backup/fill.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
-#include "client/cli/context/question.h"
 #include "client/cli/context/time_flags.h"
 
 namespace rasputin::client {
@@ -68,14 +65,6 @@ int BackupsForget(const Context& context) {
   if (name.empty() || !IsUtf8(name)) {
     return context.FailUsage(
         absl::InvalidArgumentError("NAME must be one that `rasputin backups ls` shows"));
-  }
-  if (backup::IsNoteOfFill(name)) {
-    const std::optional<int> refused = Confirm(context, [] {
-      return Loss{
-          "forget the note that keeps a repeat of that `restore --lost` from bringing deleted keys "
-          "back (delete its LOST.json first)"};
-    });
-    if (refused.has_value()) return *refused;
   }
   const auto found = backup::BackupClient(context.options).Forget(name);
   if (!found.ok()) return context.Fail(found.status(), /*mutation=*/true);

@@ -12,7 +12,6 @@
 #include "absl/strings/str_join.h"
 #include "api/restores/revision_rule.h"
 #include "client/backup/backup_client.h"
-#include "client/backup/fill.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_point.h"
 #include "client/cli/backup/backup_commands.h"
@@ -44,8 +43,7 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
       usage.Update(absl::InvalidArgumentError(absl::StrCat("leave out --", flag, " or --", other)));
     }
   };
-  excludes("lost",
-           {"into", "without-options", "without-retention", "revision-min", "discard-unfinished"});
+  excludes("lost", {"into", "without-options", "without-retention", "revision-min"});
   excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-leases",
                            "without-keyspace-users", "without-options", "without-retention"});
   const absl::StatusOr<uint64_t> revision_min =
@@ -53,8 +51,6 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
   usage.Update(revision_min.status());
   if (!usage.ok()) return usage;
   options->revision_min = *revision_min;
-  options->discards_unfinished = line.Has("discard-unfinished");
-  options->senders_are_stopped = line.Has("senders-stopped");
   options->at = *at;
   options->with_leased_keys = line.Has("with-leased-keys");
   options->with_leases = line.Has("with-leases");
@@ -136,9 +132,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
     progress->Show(done, total);
   };
   backup::Restored restored;
-  const absl::Status status =
-      fills ? backup::Fill(context.options, *reader, options, context.line.Text("lost"), &restored)
-            : backup::Restore(context.options, *reader, options, &restored);
+  const absl::Status status = backup::Restore(context.options, *reader, options, &restored);
   progress.reset();
   for (const std::string& sentence : restored.left_out) context.Note(sentence);
   if (!status.ok()) {

@@ -296,8 +296,8 @@ int CollectionUpdate(const Context& context) {
   if (context.line.Has("levels") &&
       absl::StartsWith(request.options().restore_note(), "restoring the ranges")) {
     return context.Fail(
-        absl::FailedPreconditionError("a roll-up during `restore --lost` would count values twice: "
-                                      "finish that, or give it up with `rasputin collection open`"),
+        absl::FailedPreconditionError("an unfinished `restore --lost` has paused the levels; give "
+                                      "it up with `rasputin collection open` first"),
         false);
   }
   // A restore has cleared these for its duration, and cannot see that they are now meant to be.

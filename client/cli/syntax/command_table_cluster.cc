@@ -217,7 +217,7 @@ std::vector<CommandRow> BackupListCommands() {
        "NAME",
        "Makes the cluster stop expecting a backup. Its files stay. A backup that still runs comes "
        "back with its next report.",
-       {{"yes", "", "", "Allows to forget the note that keeps `restore --lost` from a repeat."}}},
+       {}},
   };
 }
 

@@ -73,6 +73,8 @@ std::vector<std::pair<std::string, std::string>> AdviceRows() {
   const std::string roles = "use `rasputin user update` with --role or --remove";
   const std::string certs = "name a folder with ca.crt, tls.crt and tls.key with --certs-dir";
   return {
+      {"--senders-stopped", "leave it out, because `restore --lost` works in a closed collection"},
+      {"--discard-unfinished", "drop the collection with the unfinished restore instead"},
       {"compact", history},
       {"compaction", history},
       {"defrag", "space is freed by itself; `rasputin status` shows the disks"},

@@ -185,11 +185,6 @@ CommandRow RestoreCommand(const FlagRow& collections) {
        {"revision-min", "N", "0",
         "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
         "one in another cluster."},
-       {"discard-unfinished", "", "",
-        "Replaces an unfinished restore that was not closed, with all that clients wrote there."},
-       {"senders-stopped", "", "",
-        "Confirms that the clients of the collections are stopped. `--lost` asks for it where "
-        "it cannot rule out harm."},
        {"with-leases", "", "",
         "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
        {"without-keyspace-users", "", "",
@@ -199,9 +194,6 @@ CommandRow RestoreCommand(const FlagRow& collections) {
         "Keeps what has grown too old: nothing restored is trimmed, rolled up or expires."},
        {"with-rights", "", "", "Also restores users, roles and tokens. It needs the right admin."},
        {"only-rights", "", "", "Restores users, roles and tokens, and no collection."},
-       {"lost", "FILE", "",
-        "Fills only the ranges in this LOST.json of `rasputind recover`, in the live "
-        "collections."},
        {"dry-run", "", "",
         "Checks everything and says which data would be too old to keep, but changes nothing."}}};
 }

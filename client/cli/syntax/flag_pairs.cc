@@ -29,7 +29,6 @@ constexpr FlagPair kExcludedFlags[] = {
     {"kv del", "raw", "prefix"},
     {"kv import", "keep-expiry", "without-expiry"},
     {"kv import", "skip-leased", "with-leased-keys"},
-    {"restore", "discard-unfinished", "only-rights"},
     {"restore", "revision-min", "only-rights"},
 };
 

@@ -29,7 +29,6 @@ admin::v1::DescribeRangeResponse ReportReplica(StoreId store, const ReplicaSumma
   report.set_oldest_version(replica.versions.horizon);
   report.set_history_retention_ms(replica.versions.retention_ms);
   report.set_history_holds(replica.versions.holds);
-  report.set_is_whole_since_loss(replica.versions.is_whole_since_loss);
   for (const MemberSummary& member : replica.members) {
     admin::v1::MemberStatus* status = report.add_members();
     status->set_replica_id(member.replica_id);

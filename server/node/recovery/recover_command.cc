@@ -34,7 +34,7 @@
 #include "range/offline/recovery_plan.h"
 #include "range/startup/manifest.h"
 #include "server/node/recovery/audit_file.h"
-#include "server/node/recovery/loss_file.h"
+#include "server/node/recovery/lost_keys.h"
 #include "server/node/recovery/node_directories.h"
 #include "server/node/recovery/report_choice.h"
 #include "server/node/storage/owner_marks.h"
@@ -73,7 +73,7 @@ takes them all, and one report covers them. --lost-stores must name every store 
   lost-majority  Makes each range that has lost its majority live again with ONE replica: that of
                  the survivor whose log holds most. WRITES THAT WERE ACKNOWLEDGED AND ARE ONLY ON
                  THE LOST STORES ARE LOST. A range without any replica is made anew, EMPTY, and
-                 listed in DIR/LOST.json for `rasputin restore --lost`. Shows what it would do,
+                 its collection is closed until `rasputin restore --lost`. Shows what it would do,
                  unless the loss is accepted.
       --lost-stores=2,3    the stores that are gone for good; they must never run again
       --reports=F1,F2      reports of all survivors (the same files at each of them)
@@ -527,20 +527,30 @@ int Fail(const absl::Status& status, std::ostream* err) {
   return refused ? kRefused : kFailed;
 }
 
-absl::Status Operate(const Options& options, const RecoveryPlan& plan, const LossFile& loss,
-                     Opened* opened, std::ostream* out) {
+std::string BegunText(const Options& options, bool loses_ranges) {
+  return absl::StrCat(kRecoveryBegun, ": an operator called the stores ", Names(options.lost),
+                      " lost for good and accepted the loss of acknowledged writes",
+                      loses_ranges ? " and of whole ranges" : "");
+}
+
+// A later plan for the same lost stores may lack these ranges.
+bool HasMadeRangesAnew(const Options& options, const AuditFile& audit) {
+  return std::ranges::any_of(audit.Lines(), [&options](const std::string& line) {
+    return line.ends_with(BegunText(options, /*loses_ranges=*/true));
+  });
+}
+
+absl::Status Operate(const Options& options, const RecoveryPlan& plan, Opened* opened,
+                     std::ostream* out) {
   const AuditFile audit(opened->path);
   const auto note = [&audit](const std::string& text) {
     return audit.Append(ReadClocks().wall_us, text);
   };
-  absl::Status status =
-      note(absl::StrCat(kRecoveryBegun, ": an operator called the stores ", Names(options.lost),
-                        " lost for good and accepted the ", "loss of acknowledged writes"));
+  absl::Status status = note(BegunText(options, !plan.new_ranges.empty()));
   if (!status.ok()) return status;
   // First, so that no lost store that comes back is heard by what is recovered.
   status = range::Store::ForgetStores(opened->log.get(), options.lost);
   if (status.ok()) status = MarkOwner(*opened->directory, opened->store->manifest());
-  if (status.ok()) status = loss.Add(plan.new_ranges);
   if (!status.ok()) return status;
   range::RecoveryPlan agreed = plan;
   agreed.may_omit_repairs = options.repairs_by_hand;
@@ -556,12 +566,12 @@ int LostMajority(const Options& options, const NodePlan& plan, std::vector<Opene
                  std::ostream* out, std::ostream* err) {
   if (!plan.obstacle.empty()) return Fail(absl::FailedPreconditionError(plan.obstacle), err);
   const Opened& first = stores->front();
-  const LossFile loss(first.path, first.report.cluster_id(), options.lost);
   if (!plan.HasWork() && !plan.lags) {
     bool was_begun = false;
     for (const Opened& opened : *stores) {
       const AuditFile audit(opened.path);
-      if (!options.accepts_loss || !(audit.RecoveryUnfinished() || loss.HasRanges())) continue;
+      const bool is_known = audit.RecoveryUnfinished() || HasMadeRangesAnew(options, audit);
+      if (!options.accepts_loss || !is_known) continue;
       const absl::Status status = audit.Append(ReadClocks().wall_us, kRecoveryFinished);
       if (!status.ok()) return Fail(status, err);
       was_begun = true;
@@ -590,14 +600,14 @@ int LostMajority(const Options& options, const NodePlan& plan, std::vector<Opene
   for (Opened& opened : *stores) {
     if (stores->size() > 1)
       *out << "store " << opened.report.store_id() << " in " << opened.path << ":\n";
-    const absl::Status done = Operate(options, plan, loss, &opened, out);
+    const absl::Status done = Operate(options, plan, &opened, out);
     if (done.ok()) continue;
     *err << "rasputind recover: broken off, repeat the command"
          << (absl::IsResourceExhausted(done) ? " once its disk has 300 MiB free: " : ": ")
          << done.message() << "\n";
     return kFailed;
   }
-  if (!plan.new_ranges.empty()) loss.AdviseRestore(out);
+  if (!plan.new_ranges.empty()) AdviseOnLostRanges(out);
   *out << "\nDone; noted in " << first.path << "/" << kAuditFileName
        << ". Writes that were only on the stores " << Names(options.lost)
        << " are lost.\nNext: the same command at every other survivor; start the survivors; add "
