@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_API_RESTORES_CLOSED_NAME_H_
 #define RASPUTIN_API_RESTORES_CLOSED_NAME_H_
 
+#include <cstdint>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,9 @@ inline bool IsSetAside(const type::v1::Collection& collection) {
 inline bool IsDamaged(const type::v1::Collection& collection) {
   return collection.has_loss() && !collection.dropping() && !IsSetAside(collection);
 }
+
+// A recovery gives this name to a collection whose own is unknown, or belongs to another one.
+inline std::string RecoveredName(uint64_t id) { return absl::StrCat("recovered-", id); }
 
 // The name of the client leases begins with an `@`, and keeps it.
 inline absl::string_view NameWithoutId(absl::string_view name) {

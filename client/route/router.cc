@@ -110,6 +110,17 @@ std::vector<type::v1::Collection> Router::Collections() const {
 
 void Router::LearnCollection(const type::v1::Collection& collection) {
   CHECK(!collection.name().empty());
+  Standing standing = StandingOf(collection.id());
+  if (collection.fence() < standing.fence) return;
+  const bool closed = collection.closed_by() != 0;
+  if (collection.fence() != standing.fence || closed != standing.closed)
+    standing.since = ++renames_;
+  if (collection.fence() != 0 || closed) {
+    standings_[collection.id()] = {collection.fence(), closed, collection.loss().accepted(),
+                                   standing.since};
+  } else {
+    standings_.erase(collection.id());
+  }
   const std::string name = api::ServedName(collection);
   if (const std::string* former = CollectionName(collection.id());
       former != nullptr && *former != name)
@@ -144,6 +155,12 @@ void Router::ForgetCollections() {
   ++collections_changed_;
   collections_.clear();
   collection_names_.clear();
+  standings_.clear();  // A recovered meta range may have lower fences.
+}
+
+Router::Standing Router::StandingOf(uint64_t collection_id) const {
+  const auto it = standings_.find(collection_id);
+  return it == standings_.end() ? Standing() : it->second;
 }
 
 const type::v1::StoreDescriptor* Router::FindStore(uint64_t store_id) const {

@@ -63,10 +63,25 @@ class Router {
   void VisitCollections(const Visit& visit) const {
     for (const auto& [name, collection] : collections_) visit(collection);
   }
+  // Ignores a row from before a swap that is already known.
   void LearnCollection(const type::v1::Collection& collection);
   void ForgetCollection(absl::string_view name);
   void ForgetCollectionById(uint64_t collection_id);
   void ForgetCollections();
+
+  // What decides whether a node may use a range that is lost or fenced.
+  struct Standing {
+    uint64_t fence = 0;
+    bool closed = false;
+    bool loss_accepted = false;
+    uint64_t since = 0;  // The value of renames() when `fence` or `closed` last changed.
+  };
+  // Returns what was last learnt of the collection, even if its name has been forgotten since.
+  Standing StandingOf(uint64_t collection_id) const;
+  // Grows whenever a collection is found to be swapped, closed or opened.
+  uint64_t renames() const { return renames_; }
+  // Call this when the collection is dropped.
+  void ForgetStanding(uint64_t collection_id) { standings_.erase(collection_id); }
 
   // Null: not cached. Valid until the next LearnStore.
   const type::v1::StoreDescriptor* FindStore(uint64_t store_id) const;
@@ -97,6 +112,8 @@ class Router {
   std::map<uint64_t, std::string> collection_names_;  // By id.
   uint64_t collections_learnt_ = 0;
   uint64_t collections_changed_ = 0;
+  std::map<uint64_t, Standing> standings_;  // It leaves out those that have the default values.
+  uint64_t renames_ = 0;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
 };
 

@@ -108,6 +108,7 @@ constexpr OperationRow kRows[] = {
     {Operation::kThaw, Family::kMerges, {kWrite, kBarrier}},
     {Operation::kMergeEnd, Family::kMerges, {kWrite, kBarrier}},
     {Operation::kDropRange, Family::kMerges, {kWrite, kBarrier}},
+    {Operation::kFenceRange, Family::kMerges, {kWrite, kBarrier, kNeedsRows}},
 
     {Operation::kMetaRead, Family::kMeta, {}},
     {Operation::kMeta, Family::kMeta, {kWrite}},

@@ -79,7 +79,7 @@ enum class Operation : uint8_t {
   kSurvey = 11,   // The body is a SurveyRead.
   kSplit = 32,
   kMeta = 33,
-  // These are the steps of merging and dropping ranges (see storage.proto).
+  // These are the steps of merging, dropping and fencing ranges (see storage.proto).
   kMergeBegin = 34,
   kFreeze = 35,
   kMerge = 36,
@@ -87,6 +87,7 @@ enum class Operation : uint8_t {
   kThaw = 38,
   kMergeEnd = 39,
   kDropRange = 40,
+  kFenceRange = 41,
   // These compare the replicas of a range.
   kComparisonRead = 15,  // The body is a ComparisonRead.
   kHash = 44,            // The body is a HashCommand.

@@ -172,6 +172,8 @@ absl::StatusOr<Outcome> ApplyClose(const RangeScope& scope, const Command& comma
   if (close.end_before() != 0 || close.seal() != 0) scope.window->Edit();
   Window& window = *scope.window;
   const uint64_t floor = std::max(scope.floor, command.version);
+  if (close.renames())
+    window.SetStart(scope.range_id, {HistoryStart::Cause::kSwapped, floor}, batch);
   if (!window.empty() || close.hold().duration_ms() != 0 || close.retention().duration_ms() != 0) {
     ChangeWindow(scope, close, floor);
     absl::Status status = DeleteGarbage(scope, close.garbage(), window.Horizon(floor), batch);

@@ -25,6 +25,8 @@ const char* TextOfCause(HistoryStart::Cause cause) {
       return "a range was recovered from a lost majority since, and may have lost writes";
     case HistoryStart::Cause::kRewound:
       return "the versions of a range were taken back from the future since";
+    case HistoryStart::Cause::kSwapped:
+      return "the collection took part in a swap of names since";
     default:
       return "a range has lost all its replicas since, and was made anew";
   }
@@ -72,6 +74,10 @@ Outcome HistoryStart::Refuse(uint64_t position, uint64_t horizon) const {
 
 bool HistoryStart::IsRefusal(absl::string_view message) {
   return absl::StrContains(message, kOtherHistory);
+}
+
+bool HistoryStart::IsRefusalAfterLoss(absl::string_view message) {
+  return IsRefusal(message) && !absl::StrContains(message, TextOfCause(Cause::kSwapped));
 }
 
 }  // namespace rasputin::kv

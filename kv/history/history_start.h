@@ -26,6 +26,7 @@ struct HistoryStart {
     kRecovered = 2,  // The range went on from one survivor.
     kMadeAnew = 3,   // The range had lost all replicas.
     kRewound = 4,    // Its versions were taken back from the future [T-60].
+    kSwapped = 5,    // Its collection has changed its name.
   };
 
   static HistoryStart Pending(Cause cause) { return {cause, 0}; }
@@ -46,6 +47,8 @@ struct HistoryStart {
   Outcome Refuse(uint64_t position, uint64_t horizon) const;
   // Returns whether Refuse has worded this message.
   static bool IsRefusal(absl::string_view message);
+  // Returns whether it has done so for a cause that may have lost writes.
+  static bool IsRefusalAfterLoss(absl::string_view message);
 
   Cause cause = Cause::kNone;
   uint64_t version = 0;

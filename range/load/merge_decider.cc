@@ -159,6 +159,8 @@ std::string MergeObstacle(const RangeDescriptor& left, const RangeDescriptor& ri
     return "the ranges belong to two collections";
   }
   if (left.dropped() && !right.dropped()) return "the left range is of a dropped collection";
+  if (!right.dropped() && (left.lost_at() != 0 || right.lost_at() != 0))
+    return "one of the ranges has lost its data";
   // Whoever drops them has emptied the right one, and need not come back to it.
   if (left.collection_id() == right.collection_id() && right.dropped() && !left.dropped()) {
     return "the collection is being dropped, and the left range is still to be emptied";

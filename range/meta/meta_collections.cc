@@ -160,6 +160,11 @@ absl::StatusOr<std::optional<Collection>> LoadCollectionByName(const std::string
   return Load<Collection>(Row(absl::StrCat("c", **id)), batch);
 }
 
+absl::StatusOr<std::optional<Collection>> LoadCollection(uint64_t id,
+                                                         const kv::IndexedBatch& batch) {
+  return Load<Collection>(CollectionRow(id), batch);
+}
+
 absl::Status PutCollection(const Collection& collection, kv::IndexedBatch* batch) {
   batch->Put(CollectionRow(collection.id()), Serialize(collection));
   batch->Put(NameRow(View(collection.name())), CollectionPrefix(collection.id()));
@@ -245,14 +250,22 @@ absl::Status EnterMissedCollection(const Collection& collection, kv::IndexedBatc
       batch->ForEach(Row("c"), EndOfKind('c'), [&](absl::string_view, absl::string_view value) {
         status.Update(Parse(value, &others.emplace_back()));
       }));
-  status.Update(PutCollection(collection, batch));
   const uint32_t slot = collection.options().keyspace().slot_number();
+  for (const Collection& old : others) {
+    const bool loses_name = old.id() == collection.id() && old.name() != collection.name();
+    if (loses_name) batch->Delete(NameRow(View(old.name())));
+  }
+  status.Update(PutCollection(collection, batch));
   for (Collection& old : others) {
     if (old.id() == collection.id()) continue;
-    const bool has_name = old.id() < collection.id() && old.name() == collection.name();
+    const bool is_swap = collection.fence() != 0;
+    const bool has_name =
+        old.name() == collection.name() && (is_swap || old.id() < collection.id());
     const bool has_slot = slot != 0 && old.options().keyspace().slot_number() == slot;
     if (has_slot) old.mutable_options()->mutable_keyspace()->clear_slot_number();
-    if (has_name) {
+    if (has_name && is_swap) {
+      old.set_name(api::RecoveredName(old.id()));
+    } else if (has_name) {
       old.set_name(api::NameWithId(old));
       old.set_dropping(true);
     } else if (has_slot) {

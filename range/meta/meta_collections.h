@@ -59,9 +59,12 @@ absl::StatusOr<kv::Outcome> ReplaceCollection(type::v1::Collection old, type::v1
                                               uint64_t* next_id, kv::IndexedBatch* batch);
 
 // Writes a collection that only lost members of the meta range knew. An older one with its name
-// must have been dropped, and is dropped again as NAME@ID. An older one with its slot gets another.
+// must have been dropped, and is dropped again as NAME@ID. If a swap may have taken the name, the
+// other one is only renamed. An older one with its slot gets another.
 absl::Status EnterMissedCollection(const type::v1::Collection& collection, kv::IndexedBatch* batch);
 
+absl::StatusOr<std::optional<type::v1::Collection>> LoadCollection(uint64_t id,
+                                                                   const kv::IndexedBatch& batch);
 absl::StatusOr<std::optional<type::v1::Collection>> LoadCollectionByName(
     const std::string& name, const kv::IndexedBatch& batch);
 

@@ -2,6 +2,7 @@
 
 #include "range/meta/meta_directory.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -232,6 +233,19 @@ absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* batch
   }
   WriteRows(descriptor, batch);
   return NoteChange(kRange, descriptor.range_id(), /*gone=*/false, batch);
+}
+
+absl::StatusOr<uint64_t> LoadLostAt(uint64_t collection_id, const kv::IndexedBatch& batch) {
+  RangeDescriptor whole;
+  whole.set_start_key(CollectionPrefix(collection_id));
+  whole.set_end_key(CollectionPrefix(collection_id + 1));
+  const absl::StatusOr<std::vector<RangeDescriptor>> ranges = FindOverlapping(whole, batch);
+  if (!ranges.ok()) return ranges.status();
+  uint64_t lost_at = 0;
+  for (const RangeDescriptor& range : *ranges) {
+    if (range.collection_id() == collection_id) lost_at = std::max(lost_at, range.lost_at());
+  }
+  return lost_at;
 }
 
 absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* batch) {

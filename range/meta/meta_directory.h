@@ -28,6 +28,9 @@ inline constexpr uint64_t kGoneRangesKept = 1000;
 // absorbed and is deleted.
 absl::Status PutRange(const RangeDescriptor& descriptor, kv::IndexedBatch* batch);
 
+// Returns the highest `lost_at` among the collection's ranges, or 0.
+absl::StatusOr<uint64_t> LoadLostAt(uint64_t collection_id, const kv::IndexedBatch& batch);
+
 // Enters into the feed that a collection or a store was written or removed.
 absl::Status NoteCollection(uint64_t collection_id, kv::IndexedBatch* batch);
 absl::Status NoteStore(uint64_t store_id, kv::IndexedBatch* batch);

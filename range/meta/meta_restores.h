@@ -1,5 +1,5 @@
-// The commands that close and open collections [T-92], name the cluster's history [T-93], and
-// remember the revisions of keyspaces [E-16].
+// The commands that close, open and swap collections [T-92], name the cluster's
+// history [T-93], and remember the revisions of keyspaces [E-16].
 //
 // An error status means damage [H-18].
 
@@ -19,8 +19,13 @@ absl::StatusOr<kv::Outcome> ChangeSeal(const storage::v1::ChangeSeal& command,
                                        kv::IndexedBatch* batch);
 absl::StatusOr<kv::Outcome> CreateClosed(const backup::v1::CreateClosedCollectionRequest& command,
                                          uint64_t* next_id, kv::IndexedBatch* batch);
+// If a collection's loss is accepted, but its ranges are still marked, this opens nothing, and
+// answers with that collection.
 absl::StatusOr<kv::Outcome> OpenCollections(const backup::v1::OpenCollectionsRequest& command,
                                             kv::IndexedBatch* batch);
+// Answers with the collection.
+absl::StatusOr<kv::Outcome> NoteLoss(const storage::v1::NoteLoss& command, kv::IndexedBatch* batch);
+absl::StatusOr<kv::Outcome> EndSwap(const storage::v1::EndSwap& command, kv::IndexedBatch* batch);
 
 // Answers kFailedPrecondition if the backup has seen more than this cluster has.
 absl::StatusOr<kv::Outcome> ExtendHistory(const storage::v1::ExtendHistory& command,

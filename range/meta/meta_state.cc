@@ -379,6 +379,10 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
       return meta::OpenCollections(command.open_collections(), batch);
     case MetaCommand::kChangeSeal:
       return meta::ChangeSeal(command.change_seal(), batch);
+    case MetaCommand::kNoteLoss:
+      return meta::NoteLoss(command.note_loss(), batch);
+    case MetaCommand::kEndSwap:
+      return meta::EndSwap(command.end_swap(), batch);
     case MetaCommand::kExtendHistory:
       return meta::ExtendHistory(command.extend_history(), batch);
     case MetaCommand::kRaiseRevision:

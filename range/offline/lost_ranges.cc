@@ -79,6 +79,7 @@ class LossPlanner {
       generation_max_ = std::max(generation_max_, range.generation());
     }
     for (const Collection& one : directory_->collections()) collections_[one.id()] = &one;
+    for (const auto& [id, one] : missed.amended) collections_[id] = &one;
     for (const auto& [id, one] : missed.collections) collections_[id] = &one;
   }
 
@@ -215,7 +216,13 @@ class LossPlanner {
     const Collection& collection = *known->second;
     made->lost.set_collection(collection.name());
     if (kv::HasItems(collection.type())) range->set_collection_type(collection.type());
-    if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) EndLeases(made);
+    range->set_fence(collection.fence());
+    // Leases end instead, and a collection that was never ready has had no rows.
+    if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) {
+      EndLeases(made);
+    } else if (collection.ready()) {
+      range->set_lost_at(version_);
+    }
     if (const kv::TypeEntry* entry = kv::FindType(collection.type())) {
       entry->get().ListRowsAfterLoss(version_,
                                      [made](const std::string& key, const std::string& payload) {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <string>
 
-#include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
 #include "google/protobuf/util/message_differencer.h"
 #include "range/types/descriptor.h"
 
@@ -57,6 +57,9 @@ std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& d
     // If it stayed closed, a repeat of its restore would delete what clients have written.
     const bool has_opened = !row.ready() || row.closed_by() != seen.closed_by();
     Collection changed = has_opened && !may_be_newer.contains(row.id()) ? row : seen;
+    // Both sides of a swap take their new names, so that each name has one owner.
+    changed.set_name(seen.name());
+    changed.set_fence(std::max(row.fence(), seen.fence()));
     // Whatever else it keeps, it must not take the clients of another keyspace.
     if (const uint32_t slot = seen.options().keyspace().slot_number(); slot != 0)
       changed.mutable_options()->mutable_keyspace()->set_slot_number(slot);
@@ -106,7 +109,7 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     }
     Collection& nameless = missed.collections[range.collection_id()];
     nameless.set_id(range.collection_id());
-    nameless.set_name(absl::StrCat("recovered-", range.collection_id()));
+    nameless.set_name(api::RecoveredName(range.collection_id()));
     nameless.set_type(type::v1::COLLECTION_TYPE_KV);
     nameless.set_ready(true);
   }
@@ -123,11 +126,21 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     return true;
   });
   missed.amended = FindAmended(directory, newest, newest_rows, verdicts);
+  std::map<std::string, uint64_t> swapped_to;
+  for (const auto* entered : {&missed.amended, &missed.collections}) {
+    for (const auto& [id, row] : *entered) {
+      if (row.fence() != 0) swapped_to[row.name()] = id;
+    }
+  }
+  const auto name_afterwards = [&](const Collection& row) {
+    if (missed.amended.contains(row.id())) return missed.amended.at(row.id()).name();
+    return swapped_to.contains(row.name()) ? api::RecoveredName(row.id()) : row.name();
+  };
   for (const Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
     const bool is_unlisted = IsKnownTo(newest, directory, row) && !newest_rows.contains(row.id());
     if (is_unlisted || emptied.contains(row.id()) || has_successor(row.id()))
-      missed.seemingly_dropped.insert(row.name());
+      missed.seemingly_dropped.insert(name_afterwards(row));
   }
   // Such a name now means the successor.
   for (const auto& [id, row] : missed.collections) {

@@ -26,7 +26,7 @@ struct MissedRows {
   std::map<uint64_t, type::v1::StoreDescriptor> stores;
   // A collection of keys whose row no node has saved is called `recovered-ID`.
   std::map<uint64_t, type::v1::Collection> collections;
-  // These have since been opened, or have got other options.
+  // These have since been opened, closed or swapped, or have got other options.
   std::map<uint64_t, type::v1::Collection> amended;
   // These cannot be entered. An older or a dropped range has the keys of the first kind, and no
   // node has saved the row of the second.

@@ -24,7 +24,9 @@
 #include "range/offline/rehearsal.h"
 #include "range/offline/revived_rows.h"
 #include "range/replica/replica.h"
+#include "range/startup/manifest.h"
 #include "range/types/descriptor.h"
+#include "range/types/formats.h"
 #include "rasputin/storage/v1/lineage.pb.h"
 
 namespace rasputin::range {
@@ -339,6 +341,11 @@ absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::stri
   if (!staged.ok()) return staged.status();
   absl::Status status = (*staged)->Put(row, range.SerializeAsString());
   return status.ok() ? engine_->Ingest(staged->get()) : status;
+}
+
+absl::Status OfflineStore::RequireMarksOfLoss() {
+  if (manifest_.format() >= kFencesVersion) return absl::OkStatus();
+  return RecordVersions(directory_, kFencesVersion, VersionOrFirst(manifest_.cluster_version()));
 }
 
 absl::Status OfflineStore::Enter(const ReplicaReport& replica, const MissedRows& missed) {

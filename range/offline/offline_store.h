@@ -52,6 +52,9 @@ class OfflineStore {
   // Returns nullopt if this store has no replica of the range.
   absl::StatusOr<std::optional<storage::v1::ReplicaReport>> Find(RangeId range) const;
 
+  // Makes the store refuse programs that would let a lost range serve. It closes the way back
+  // of an upgrade that is not finished.
+  absl::Status RequireMarksOfLoss();
   // Adds the replica as a learner to each configuration in its log that would remove it.
   absl::Status KeepMember(const storage::v1::ReplicaReport& replica);
   // Applies the logs of these replicas up to the positions, with their splits and merges. The next

@@ -27,7 +27,9 @@ class PlanExecution {
 
   // Nothing is removed before the logs are applied, because a merge needs its right replica.
   absl::Status Run() {
-    absl::Status status = ForEachReplica(&PlanExecution::PrepareCommit);
+    absl::Status status;
+    if (!plan_->new_ranges.empty()) status = store_->RequireMarksOfLoss();
+    if (status.ok()) status = ForEachReplica(&PlanExecution::PrepareCommit);
     if (status.ok() && !commits_.empty()) status = store_->Commit(commits_);
     if (status.ok()) status = ForEachReplica(&PlanExecution::CheckIsAsPlanned);
     if (status.ok()) status = ForEachReplica(&PlanExecution::ReviveOrRemove);

@@ -41,6 +41,7 @@ void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContex
   RevokeReadPermit(replica);
   const consensus::Core& core = replica->group().core();
   const RangeDescriptor& descriptor = replica->descriptor();
+  if (descriptor.lost_at() != 0) return;
   const bool has_revisions = kv::TypeOf(replica->scope()).HasRevisions();
   std::optional<std::string> name;
   if (!has_revisions) name = CollectionNameIn(read, descriptor.collection_id());
@@ -59,6 +60,7 @@ void GrantReadPermit(const ClockReading& now, const Request& read, ReplicaContex
     permit->collection = *std::move(name);
   }
   permit->collection_id = descriptor.collection_id();
+  permit->fence = descriptor.fence();
   permit->start = std::string(replica->scope().start);
   permit->end = std::string(replica->scope().end);
   permit->granted_at = now;

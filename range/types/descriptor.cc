@@ -94,6 +94,8 @@ SplitDescriptors Split(const RangeDescriptor& parent, absl::string_view split_ke
   if (child_collection_id != parent.collection_id()) {
     out.right.clear_dropped();
     out.right.clear_replaced();
+    out.right.clear_lost_at();
+    out.right.clear_fence();
   }
   out.right.clear_vacant();
   return out;

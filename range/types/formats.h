@@ -18,6 +18,8 @@ inline constexpr uint32_t kOldestClusterVersion = 15;
 inline constexpr uint32_t kDownloadNotesVersion = 16;
 // Groups of readers have baselines [C-59].
 inline constexpr uint32_t kLogBaselinesVersion = 16;
+// Ranges can be marked as lost, and can be fenced.
+inline constexpr uint32_t kFencesVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.

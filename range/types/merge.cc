@@ -49,6 +49,11 @@ absl::Status CheckNeighbours(const RangeDescriptor& left, const RangeDescriptor&
     return absl::FailedPreconditionError(
         "the collection of the left range was dropped, that of the right one was not");
   }
+  // The mark says exactly which keys a restore must take from the backup.
+  if (!right.dropped() && (left.lost_at() != 0 || right.lost_at() != 0)) {
+    return absl::FailedPreconditionError(
+        "one of the ranges has lost its data: restore the collection, or open it first");
+  }
   if (!HasPlainVoters(left) || !HasPlainVoters(right)) {
     return absl::FailedPreconditionError(kMembersChange);
   }
@@ -132,6 +137,8 @@ absl::StatusOr<RangeDescriptor> AfterMerge(const RangeDescriptor& before,
   RangeDescriptor after = before;
   after.set_generation(std::max(before.generation(), right.generation()) + 1);
   after.set_end_key(right.end_key());
+  // Whoever has fenced the right range need not come back to its keys.
+  if (!right.dropped()) after.set_fence(std::max(before.fence(), right.fence()));
   after.clear_merge();
   return after;
 }
@@ -201,6 +208,20 @@ absl::StatusOr<RangeDescriptor> AfterDrop(const RangeDescriptor& before,
   RangeDescriptor after = Next(before);
   after.set_dropped(true);
   after.set_replaced(drop.replaced());
+  after.clear_lost_at();
+  after.clear_fence();
+  return after;
+}
+
+absl::StatusOr<RangeDescriptor> AfterFence(const RangeDescriptor& before,
+                                           const storage::v1::FenceRange& command) {
+  if (before.range_id() == kMetaRangeId || before.dropped())
+    return absl::FailedPreconditionError("the range holds no collection of users any more");
+  const bool is_accepted = before.lost_at() != 0 && before.lost_at() <= command.accepted();
+  if (!is_accepted && command.fence() <= before.fence()) return before;
+  RangeDescriptor after = Next(before);
+  after.set_fence(std::max(before.fence(), command.fence()));
+  if (is_accepted) after.clear_lost_at();
   return after;
 }
 
@@ -252,6 +273,8 @@ absl::StatusOr<RangeDescriptor> AfterMergeStep(const RangeDescriptor& before,
       return Decoded(before, body, &AfterEnd);
     case kv::Operation::kDropRange:
       return Decoded(before, body, &AfterDrop);
+    case kv::Operation::kFenceRange:
+      return Decoded(before, body, &AfterFence);
     default:
       return absl::InvalidArgumentError("not a step of a merge");
   }

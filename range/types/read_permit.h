@@ -56,6 +56,7 @@ struct ReadPermit {
   uint64_t generation = 0;
   std::string collection;  // The name under which a client has just read the range.
   uint64_t collection_id = 0;
+  uint64_t fence = 0;                      // See RangeDescriptor.
   std::optional<KeyspacePermit> keyspace;  // If it is set, `collection` is not.
   // These are user keys. An empty `end` is the end of the collection.
   std::string start;

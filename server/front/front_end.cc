@@ -18,7 +18,7 @@
 #include "server/front/autopilot/autopilot.h"
 #include "server/front/autopilot/backup_watch.h"
 #include "server/front/autopilot/decision_log.h"
-#include "server/front/autopilot/drop_watch.h"
+#include "server/front/autopilot/fence_watch.h"
 #include "server/front/autopilot/headroom_watch.h"
 #include "server/front/autopilot/placement_controller.h"
 #include "server/front/autopilot/quota_watch.h"
@@ -71,6 +71,7 @@
 #include "server/front/services/backups/backup_calls.h"
 #include "server/front/services/backups/backup_list_calls.h"
 #include "server/front/services/backups/seal_calls.h"
+#include "server/front/services/backups/swap_calls.h"
 #include "server/front/services/changes/change_calls.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
@@ -191,7 +192,9 @@ class FrontEnd::Impl {
   ChangeCalls change_calls{context, &holds, &order};
   BackupCalls backup_calls{context, &holds, &order};
   BackupListCalls backup_list_calls{context};
-  SealCalls seal_calls{context, &closer};
+  LeaseHolders lease_holders{context, &lease_ranges, &lease_sweeper};
+  SealCalls seal_calls{context, &closer, &lease_holders};
+  SwapCalls swap_calls{context, &lease_holders};
   LockCalls lock_calls{context, &items, &inner_calls, &lease_ranges};
   LogCalls log_calls{context, &items, &inner_calls, &upkeep, &coordinator, &lease_ranges, &holds};
   ObjectCalls object_calls{context, &items, &upkeep, &holds};
@@ -224,7 +227,8 @@ class FrontEnd::Impl {
 
   HeadroomWatch headroom{context};
   Autopilot autopilot{context, ports.decisions, &decisions, &splitter, &merger, &headroom};
-  DropWatch drop_watch{context, &dropper};
+  CollectionWatch collection_watch{context, &collection_calls, &dropper};
+  FenceWatch fence_watch{context, &follower};
   QuotaWatch quota_watch{context};
   BackupWatch backup_watch{context};
   SettingsKeeper settings_keeper{context, &settings};
@@ -318,8 +322,13 @@ void FrontEnd::OnRemoved(RangeId range) {
   for (FrontPart* part : impl_->parts) part->OnRemoved(range);
 }
 
-bool FrontEnd::AllowsDirectGets(uint64_t collection_id) const {
-  return !impl_->order.AppliesTo(collection_id);
+bool FrontEnd::AllowsDirectGets(const range::ReadPermit& permit) const {
+  if (impl_->order.AppliesTo(permit.collection_id)) return false;
+  if (permit.fence == 0) return true;
+  // The get that has earned the permit may have looked its name up before the swap.
+  const std::string name = permit.collection.empty() ? "default" : permit.collection;
+  const type::v1::Collection* named = impl_->router.FindCollection(name);
+  return named != nullptr && named->id() == permit.collection_id && named->fence() >= permit.fence;
 }
 
 void FrontEnd::LookForStores() { impl_->store_watch.ReadSoon(); }

@@ -16,6 +16,7 @@
 #include <memory>
 #include <vector>
 
+#include "range/types/read_permit.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "server/front/admission/front_counters.h"
@@ -76,7 +77,7 @@ class FrontEnd {
 
   // Returns whether gets of the collection may be answered without the front end. It may be called
   // within the store's turn.
-  bool AllowsDirectGets(uint64_t collection_id) const;
+  bool AllowsDirectGets(const range::ReadPermit& permit) const;
 
   // Has the list of stores read soon. Call it when an unknown store appears or a connection ends.
   void LookForStores();

@@ -23,6 +23,7 @@
 #include "server/front/services/backups/backup_calls.h"
 #include "server/front/services/backups/backup_list_calls.h"
 #include "server/front/services/backups/seal_calls.h"
+#include "server/front/services/backups/swap_calls.h"
 #include "server/front/services/changes/change_calls.h"
 #include "server/front/services/directory/directory_calls.h"
 #include "server/front/services/directory/directory_follow_calls.h"
@@ -127,6 +128,8 @@ constexpr RpcRow kRows[] = {
     Serve<&CollectionCalls::CreateClosed>(Rpc::kBackupCreateClosedCollection,
                                           {Demand::kRestore, Effect::kCluster}),
     Serve<&SealCalls::Open>(Rpc::kBackupOpenCollections, {Demand::kRestore, Effect::kCluster}),
+    Serve<&SealCalls::AcceptLoss>(Rpc::kBackupAcceptLoss, {Demand::kRestore, Effect::kCluster}),
+    Serve<&SwapCalls::Swap>(Rpc::kBackupSwapCollections, {Demand::kRestore, Effect::kCluster}),
     Serve<&SavedBatches::Append>(Rpc::kBackupAppendBatches, {Demand::kFillItem, Effect::kData}),
     // The front end keeps a caller without `operate` to his own leases.
     Serve<&ClientLeaseCalls::Grant>(Rpc::kLeaseGrant, {Demand::kClientLeases, Effect::kData}),

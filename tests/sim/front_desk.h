@@ -77,7 +77,7 @@ class FrontDesk : private server::PeerPort,
             Answered answered, Admitted caller, std::shared_ptr<FrontStream> stream,
             uint64_t keyspace, int turns);
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
-    if (front_.AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
+    if (front_.AllowsDirectGets(*permit)) permits_.OnPermit(permit);
   }
   // Inputs, taken at the next turn.
   void OnForward(int from, server::ForwardRequest request);

@@ -161,6 +161,8 @@ const Fields kJudged = {
     {"SealCollectionRequest", "name id"},
     {"CreateClosedCollectionRequest", "name type options token replaces seal"},
     {"OpenCollectionsRequest", "names"},
+    {"AcceptLossRequest", "name id dry_run"},
+    {"SwapCollectionsRequest", "names revoke_leases ends_restore"},
     {"AppendBatchesRequest", "collection stream partition expected_offset first_offset batches"},
     {"ReadJournalRequest", "collection collection_id after until with_series page_token"},
     {"Cursor", "collection collection_id after without_changes"},

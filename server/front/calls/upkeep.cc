@@ -60,7 +60,9 @@ Task<> Upkeep::Tend(RangeId range) {
     const Semaphore::Permit permit = co_await visits_.Acquire();
     const std::optional<ReplicaSummary> replica = FindLed(range);
     if (!replica.has_value()) break;
-    if (!replica->serving || replica->descriptor.has_frozen_by()) continue;
+    if (!replica->serving || replica->descriptor.has_frozen_by() ||
+        replica->descriptor.lost_at() != 0)
+      continue;
     const uint64_t id = replica->descriptor.collection_id();
     const std::tuple state(replica->term, replica->descriptor.generation(),
                            replica->versions.floor);
@@ -74,7 +76,8 @@ Task<> Upkeep::Tend(RangeId range) {
     // The permit is kept, because the reading could expire during a wait for the next one.
     if (!readings_.contains(id)) co_await reads_.Join(id, ReadCollection(id));
     const auto reading = readings_.find(id);
-    if (reading == readings_.end()) continue;
+    // A job would take what is lost for gone, and remove what belongs to it.
+    if (reading == readings_.end() || reading->second.has_loss()) continue;
     visited = state;
     visited_options = EncodeOptions(reading->second);
     const Job& job = jobs_.at(reading->second.type());

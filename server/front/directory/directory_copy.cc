@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/routing/fence_check.h"
 
 namespace rasputin::server {
 
@@ -33,8 +34,11 @@ void DirectoryCopy::Apply(const storage::v1::MetaQueryResult& changes) {
   size_t bytes = 0;
   for (const uint64_t id : changes.gone_range_ids()) {
     if (ranges_.erase(id) > 0) page.add_gone_range_ids(id);
+    marked_.erase(id);
   }
   for (const type::v1::RangeDescriptor& range : changes.ranges()) {
+    marked_.erase(range.range_id());
+    if (IsLostOrFenced(range)) marked_[range.range_id()] = range;
     std::string encoded = range.SerializeAsString();
     std::string& known = ranges_[range.range_id()];
     if (known == encoded) continue;

@@ -52,6 +52,8 @@ class DirectoryCopy {
   uint64_t version() const { return version_; }
   size_t RangeCount() const { return ranges_.size(); }
   const std::map<uint64_t, std::string>& encoded_ranges() const { return ranges_; }
+  // Returns the ranges that are lost or fenced.
+  const Ranges& marked_ranges() const { return marked_; }
 
   // Returns the page that leads from `version` to the next version, or null if it was forgotten.
   // `version` must be below version(). The pointer is valid until the next change.
@@ -68,6 +70,7 @@ class DirectoryCopy {
   bool loaded_ = false;
   uint64_t version_ = 0;
   std::map<uint64_t, std::string> ranges_;  // Maps ids to encoded descriptors.
+  Ranges marked_;
   std::map<uint64_t, type::v1::StoreDescriptor> stores_;
   std::deque<absl::Cord> deltas_;  // The last one leads to version_.
   size_t delta_bytes_ = 0;

@@ -161,6 +161,7 @@ void MetaClient::Learn(const storage::v1::MetaQueryResult& result) {
     unfinished_.erase(collection.id());
     if (collection.dropping()) {
       router_->ForgetCollectionById(collection.id());
+      router_->ForgetStanding(collection.id());
     } else if (collection.ready()) {
       router_->LearnCollection(collection);
     } else {
@@ -245,6 +246,12 @@ Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant 
     found.response =
         range::Refuse(Outcome::kNotFound,
                       absl::StrCat("the collection ", PrintableName(name), " is being dropped"));
+  } else if (name != api::ServedName(*found) && found->has_loss()) {
+    found.response = range::Refuse(
+        Outcome::kNotLeader,
+        absl::StrCat("the collection ", PrintableName(name),
+                     " is closed, because it has lost data: an operator must run `rasputin restore "
+                     "--lost`, or accept the loss; not executed"));
   } else if (name != api::ServedName(*found)) {
     found.response = range::Refuse(
         Outcome::kNotLeader, absl::StrCat("the collection ", PrintableName(name),

@@ -467,9 +467,11 @@ TEST_F(HistoryTest, CombinedSetsKeepTheirOwnTimesToLive) {
 
 TEST_F(HistoryTest, InRealTimeOrderEveryAnswerOfAnyNodeWaitsForItsVersion) {
   Snapshot();
-  EXPECT_TRUE(cluster_.front(3).AllowsDirectGets(2));
+  range::ReadPermit permit;
+  permit.collection_id = 2;
+  EXPECT_TRUE(cluster_.front(3).AllowsDirectGets(permit));
   ASSERT_TRUE(Update(0, true).ok());
-  EXPECT_FALSE(cluster_.front(3).AllowsDirectGets(2));
+  EXPECT_FALSE(cluster_.front(3).AllowsDirectGets(permit));
   const uint64_t version = Clock() + 5 * kMs;
   windows_[right_].ahead = 5 * kMs;
   kv::v1::BatchResponse results;

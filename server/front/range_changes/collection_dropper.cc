@@ -118,6 +118,7 @@ Task<RangeAnswer> CollectionDropper::RememberRevision(type::v1::Collection keysp
   read.operation = kv::Operation::kKeyspaceRead;
   read.first_key = client::KeyPrefix(keyspace.id());
   read.repeatable = true;
+  read.by_id = true;
   read.deadline = deadline;
   const auto found = co_await dispatcher_->Ask<storage::v1::KeyspaceAnswer>(std::move(read));
   if (IsNotExecuted(found.outcome())) co_return found;

@@ -10,6 +10,7 @@
 
 #include "client/route/full_key.h"
 #include "range/types/paced.h"
+#include "server/front/routing/fence_check.h"
 
 namespace rasputin::server {
 
@@ -23,6 +24,7 @@ namespace {
 // late, which would turn "not executed" into an unknown outcome.
 constexpr Duration kAttemptTimeMin = std::chrono::milliseconds(20);
 constexpr Duration kHeldUpPauseMin = std::chrono::milliseconds(1);
+constexpr Duration kFencedPause = std::chrono::milliseconds(10);
 constexpr Duration kLeaderPollMax = std::chrono::milliseconds(100);
 
 // Returns whether the store that answered has an older range at the key than the pinned one.
@@ -85,6 +87,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
                       const range::RangeDescriptor* located) {
   CHECK(call.deadline < Instant::max()) << "every request ends";
   const uint64_t id = ids_.Next();
+  call.renames = std::min(call.renames, router_->renames());
   PendingCall* pending = calls_.Add(id, std::move(call), std::move(done),
                                     client::Backoff(options_.retry, options_.seed ^ id));
   pending->began = now.boot;
@@ -137,6 +140,10 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
     return calls_.Finish(pending, std::move(split));
   }
   if (pending->call.wants_descriptor) pending->descriptor = *range;
+  if (IsLostOrFenced(*range)) {
+    if (std::optional<Response> refusal = RefuseByFence(pending->call, *range, *router_))
+      return OnFenced(now, pending, *range, *std::move(refusal));
+  }
   const StoreId store = chooser_.ForRange(now, pending->call, *range, &pending->route);
   if (!store.IsSet()) {
     Response none;
@@ -333,6 +340,21 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
     router_->Forget(pending->call.range.value());
   }
   OnFailure(now, pending, Failure::kRangeMismatch, better, std::move(response));
+}
+
+void Dispatcher::OnFenced(const ClockReading& now, PendingCall* pending,
+                          const range::RangeDescriptor& range, Response refusal) {
+  // The next call asks the meta range for the name, and for a mark that may be gone by now.
+  router_->ForgetCollectionById(range.collection_id());
+  if (range.lost_at() != 0 && !router_->StandingOf(range.collection_id()).closed)
+    router_->Forget(pending->call.range.value());
+  pending->unreachable = false;
+  pending->last_failure = std::move(refusal);
+  pending->state = PendingCall::State::kBackingOff;
+  // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
+  pending->call.patient_until = Instant::min();
+  pending->call.deadline = std::min(pending->call.deadline, now.boot + kFencedPause);
+  calls_.SetTimer(pending, pending->call.deadline);
 }
 
 // The store has waited already, or says how long to wait. So there is no backoff.

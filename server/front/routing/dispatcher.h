@@ -112,6 +112,8 @@ class Dispatcher {
   void OnNotLeader(const ClockReading& now, PendingCall* pending, StoreId from,
                    range::Response response);
   void OnMismatch(const ClockReading& now, PendingCall* pending, range::Response response);
+  void OnFenced(const ClockReading& now, PendingCall* pending, const range::RangeDescriptor& range,
+                range::Response refusal);
   // Handles kLocked and kClocksDiffer, which pass with time.
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,

@@ -34,6 +34,10 @@ struct RangeCall : range::RangeRequest {
   // If set, the call goes only to this range at this generation. A mismatch ends the call, unless
   // the store that answers has not yet reached that generation.
   std::optional<range::RangeDescriptor> pinned;
+  // The caller means the collection by its id, so a range that is lost or fenced takes the call.
+  bool by_id = false;
+  // Router::renames() when the caller looked the name up, unless he has done so just now.
+  uint64_t renames = UINT64_MAX;
   uint64_t staleness_max_ms = 0;  // It repeats the bound in the body of a get or a scan.
   uint64_t collection = 0;        // If not 0, the call goes only to ranges of this collection.
   // A store request goes to this store, through a relay if necessary. It is never retried.

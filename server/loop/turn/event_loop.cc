@@ -448,7 +448,7 @@ void EventLoop::OnCompared(RangeId range, const type::v1::RangeComparison& verdi
 }
 
 void EventLoop::OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) {
-  if (front_->AllowsDirectGets(permit->collection_id)) permits_.OnPermit(permit);
+  if (front_->AllowsDirectGets(*permit)) permits_.OnPermit(permit);
 }
 
 ClockReading EventLoop::Now() { return ReadClocks(); }

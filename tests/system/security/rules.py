@@ -44,6 +44,8 @@ NEUTRAL_FIELDS = {
     "WatchRequest": "history",
     "ReadChangesRequest": "until hold_ms wait_ms history",
     "SealCollectionRequest": "id",
+    "AcceptLossRequest": "id dry_run",
+    "SwapCollectionsRequest": "revoke_leases ends_restore",
     "CreateClosedCollectionRequest": "type options token replaces seal",
     "AppendBatchesRequest": "partition expected_offset first_offset batches",
     "ReadJournalRequest": "after until with_series page_token",
@@ -351,6 +353,10 @@ def _backup_cases():
                    ("FAILED_PRECONDITION",))
         yield Case("BackupService/OpenCollections", restores, dict(names=[name + "@0"]),
                    ("FAILED_PRECONDITION",))
+        yield Case("BackupService/AcceptLoss", restores, dict(name=name),
+                   ("FAILED_PRECONDITION", "NOT_FOUND"))
+        yield Case("BackupService/SwapCollections", restores, dict(names=[name + "@0"]),
+                   ("INVALID_ARGUMENT",))
         yield Case("BackupService/CreateClosedCollection", restores, dict(name=name),
                    ("INVALID_ARGUMENT",))
         yield Case("BackupService/AppendBatches", covers("write", name, b"s", b"s\0"),

@@ -62,7 +62,7 @@ backup::v1::CursorResult FailedCursor(const RangeAnswer& failure, const client::
   result.set_code(passes ? static_cast<int>(absl::StatusCode::kUnavailable) : status.code());
   result.set_message(status.message());
   result.set_disowned(failure.outcome() == range::Outcome::kHistoryGone &&
-                      kv::HistoryStart::IsRefusal(status.message()));
+                      kv::HistoryStart::IsRefusalAfterLoss(status.message()));
   return result;
 }
 

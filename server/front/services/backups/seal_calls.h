@@ -1,4 +1,4 @@
-// Serves SealCollection and OpenCollections of BackupService [T-92].
+// Serves SealCollection, AcceptLoss and OpenCollections of BackupService [T-92].
 //
 // The meta range counts the seals, and each range keeps the highest count that it has seen. So a
 // late command changes nothing, and a repeated call finishes an interrupted one. It is not
@@ -7,27 +7,41 @@
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_BACKUPS_SEAL_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_BACKUPS_SEAL_CALLS_H_
 
+#include <cstdint>
+
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/backups/lease_holders.h"
 
 namespace rasputin::server {
 
 class SealCalls : public FrontPart {
  public:
-  SealCalls(const FrontContext& context, RangeCloser* closer)
-      : FrontPart(context), closer_(closer) {}
+  SealCalls(const FrontContext& context, RangeCloser* closer, LeaseHolders* leases)
+      : FrontPart(context), closer_(closer), leases_(leases) {}
 
   Task<CallResult> Seal(OpenCall call, backup::v1::SealCollectionRequest request);
+  Task<CallResult> AcceptLoss(OpenCall call, backup::v1::AcceptLossRequest request);
   Task<CallResult> Open(OpenCall call, backup::v1::OpenCollectionsRequest request);
 
  private:
   // Brings the collection's count of seals to all its ranges.
   Task<RangeAnswer> TellRanges(type::v1::Collection collection, Instant deadline);
+  // Does that for a seal that the meta range has begun to lift, and then tells the meta range.
+  Task<RangeAnswer> LiftSeal(type::v1::Collection collection, Instant deadline);
+  // Asks every range, and removes the marks of losses up to the version `accepted`. Returns the
+  // ranges that stay marked. The directory is up to date then.
+  Task<AnswerOr<LeaseHolders::Ranges>> ListLost(uint64_t collection, uint64_t accepted,
+                                                Instant deadline);
+  // See storage.v1.NoteLoss.
+  Task<AnswerOr<type::v1::Collection>> NoteLoss(uint64_t collection, uint64_t accepted,
+                                                Instant deadline);
 
   RangeCloser* const closer_;
+  LeaseHolders* const leases_;
 };
 
 }  // namespace rasputin::server

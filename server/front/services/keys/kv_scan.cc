@@ -272,6 +272,7 @@ RangeCall KvScan::CallForPage(std::string full_key) const {
   if (without_waiters_) kv::AppendNumberField(kv::kWithoutWaitersField, 1, &body);
   call.body = absl::Cord(std::move(body));
   call.first_key = std::move(full_key);
+  call.renames = renames_;
   call.read_index = read_index_;
   call.repeatable = true;
   call.wants_descriptor = true;

@@ -74,6 +74,7 @@ class KvScan : public FrontContext {
   const CallId id_;
   const Instant deadline_;
   const uint64_t collection_;
+  const uint64_t renames_ = router_->renames();  // See RangeCall.
   const bool each_page_;
   kv::v1::ScanRequest request_;  // Its bounds and its limit describe what is left.
   const bool without_waiters_;
