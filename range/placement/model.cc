@@ -323,7 +323,8 @@ bool PlacementModel::HasSiblingVoter(const Range& range, uint32_t from, uint32_t
 bool PlacementModel::MayBalance(const Range& range, uint32_t from, uint32_t to) const {
   return stores_[from].active && stores_[to].steady && stores_[to].id != range.left &&
          !Holds(range.voters, to) && Takes(range, to, MoveCause::kBalance) &&
-         !HasSiblingVoter(range, from, to) && !LosesPreferredVoter(range, from, to);
+         !HasSiblingVoter(range, from, to) && !LosesPreferredVoter(range, from, to) &&
+         !TakesOnlyVoterAway(range, from, to);
 }
 
 Collisions PlacementModel::Spread(const Range& range, uint32_t from, uint32_t to) const {

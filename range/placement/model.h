@@ -117,6 +117,10 @@ class PlacementModel {
   bool Takes(const Range& range, uint32_t store, MoveCause cause) const;
   // Whether a sibling of `to` holds a voter of the range, other than the one at `from`.
   bool HasSiblingVoter(const Range& range, uint32_t from, uint32_t to) const;
+  // Whether the move would take the range's only voter to another node, which balance never does.
+  bool TakesOnlyVoterAway(const Range& range, uint32_t from, uint32_t to) const {
+    return range.voters.size() == 1 && stores_[from].node != stores_[to].node;
+  }
   // Whether both stores are in a state to move a replica of the range without need.
   bool MayBalance(const Range& range, uint32_t from, uint32_t to) const;
   // Spread of the range's voters with `from` (if any) replaced by `to` (if any).

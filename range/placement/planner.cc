@@ -79,6 +79,8 @@ class Planner {
   PlacementModel model_;
   const Lanes lanes_{model_};
   const CopysetMoves copyset_moves_{model_};
+  const bool has_only_voters_ = std::ranges::any_of(
+      model_.ranges(), [](const Range& range) { return range.voters.size() == 1; });
   PlacementPlan plan_;
   PlacementObstacles obstacles_;
   std::set<size_t> moving_whole_;  // The model counts these ranges as if they had arrived.
@@ -229,8 +231,10 @@ std::vector<uint32_t> Planner::UnevenStores(double (PlacementModel::*cost)(uint3
     if (one > 0) costs.emplace_back(-one, i);
   }
   std::sort(costs.begin(), costs.end());
-  // A preference can keep some stores uneven for good, and those must not hide the others.
-  if (costs.size() > kUnevenStoresMax && !model_.has_preferences()) costs.resize(kUnevenStoresMax);
+  // A preference or only voters can keep some stores uneven for good, and those must not hide the
+  // others.
+  if (costs.size() > kUnevenStoresMax && !model_.has_preferences() && !has_only_voters_)
+    costs.resize(kUnevenStoresMax);
   std::vector<uint32_t> stores;
   for (const auto& [negative, store] : costs) stores.push_back(store);
   return stores;
@@ -290,6 +294,7 @@ std::vector<Candidate> Planner::FindReplacements(uint32_t uneven) const {
       return;
     }
     if (model_.LosesPreferredVoter(range, from, to)) return;
+    if (model_.TakesOnlyVoterAway(range, from, to)) return;
     if (!model_.stores()[from].active || !MayHold(range, MoveCause::kBalance, from, to)) return;
     if (!model_.stores()[to].steady || model_.stores()[to].id == range.view->replica_left) return;
     const double gain = model_.HoldGain(range, from, to);

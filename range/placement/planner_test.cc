@@ -378,7 +378,8 @@ constexpr Case kChoices[] = {
     {"TheMetaRangeIsNotMovedForBalance",
      "store 1\nstore 2\nrange 1 1* 2\nrange 7 1* 2\nrange 8 1* 2\n", "lease 7 1->2 balance\n"},
     {"AReplicaDoesNotGoBack",
-     "store 1\nstore 2\ncollection 2 factor=1\nrange 5 1* replica_left=2\n"
+     "store 1 node=a1\nstore 2 node=a2\ncollection 2 factor=1\n"
+     "range 5 1* replica_left=2\n"
      "range 6 1* replica_left=2\nrange 7 1*\nrange 8 1* replica_left=2\n",
      "replace 7 1->2 balance\n"},
     {"ReplicasByNumber",
@@ -386,11 +387,13 @@ constexpr Case kChoices[] = {
      "range 8 1* 2 3\n",
      "replace 5 2->4 balance\nreplace 6 1->4 balance\n"},
     {"ReplicasByBytes",
-     "store 1\nstore 2\ncollection 2 factor=1\nrange 5 1* mib=900\nrange 6 1* mib=400\n"
+     "store 1 node=a1\nstore 2 node=a2\ncollection 2 factor=1\n"
+     "range 5 1* mib=900\nrange 6 1* mib=400\n"
      "range 7 2* mib=10\nrange 8 2* mib=10\n",
      "replace 6 1->2 balance\nreplace 7 2->1 balance\n"},
     {"ReplicasByLoad",
-     "store 1\nstore 2\ncollection 2 factor=1\nrange 5 1* rps=900\nrange 6 1* rps=400\n"
+     "store 1 node=a1\nstore 2 node=a2\ncollection 2 factor=1\n"
+     "range 5 1* rps=900\nrange 6 1* rps=400\n"
      "range 7 2* rps=10\nrange 8 2* rps=10\n",
      "replace 6 1->2 balance\nreplace 7 2->1 balance\n"},
     {"NoBalanceWhileSomethingIsBroken",
@@ -625,9 +628,28 @@ TEST(Relief, AStoreInUseKeepsItsLeadershipsFromOthersOnItsMachine) {
   EXPECT_EQ(PlanOfTwo("used=0 machine=1", "used=0 machine=1", ""), "lease 7 1->2 balance\n");
 }
 
+TEST(Balance, TakesNoOnlyReplicaToAnotherNode) {
+  const auto plan = [](const std::string& cluster) {
+    return PrintPlan(PlanPlacement(
+        ParseSnapshot(cluster + "range 5 1* mib=900\nrange 6 1* rps=900\nrange 7 1*\nrange 8 1*\n"),
+        PlacementRules()));
+  };
+  EXPECT_EQ(plan("store 1\nstore 2\n"), "");
+  EXPECT_EQ(plan("store 1\nstore 2\nstore 3\ncollection 2 factor=1\n"), "");
+  EXPECT_EQ(plan("store 1 used=1\nstore 2 used=0 spare=8\ncollection 2 factor=1\n"), "");
+  EXPECT_THAT(plan("store 1 node=a1\nstore 2 node=b1\nstore 3 node=a2\nstore 4 node=b2\n"),
+              testing::MatchesRegex("(replace . 1->3 balance( later)?\n)+"));
+  EXPECT_THAT(plan("store 1\nstore 2\nstore 3\n"), testing::StartsWith("add 5"));
+  EXPECT_THAT(plan("store 1 state=decommissioning\nstore 2\n"),
+              testing::StartsWith("replace 5 1->2 decommission"));
+  EXPECT_THAT(plan("store 1\nstore 2 zone=b\ncollection 2 require=zone:b\n"),
+              testing::StartsWith("replace 5 1->2 constraint"));
+}
+
 TEST(Balance, CopiesAKeyspaceOnlyIfNoOtherRangeWillDo) {
   PlacementSnapshot snapshot = ParseSnapshot(
-      "store 1\nstore 2\ncollection 2 factor=1\nrange 5 1*\nrange 6 1*\nrange 7 1*\nrange 8 1*\n");
+      "store 1 node=a1\nstore 2 node=a2\ncollection 2 factor=1\n"
+      "range 5 1*\nrange 6 1*\nrange 7 1*\nrange 8 1*\n");
   const auto first_moved = [&snapshot] {
     return PlanPlacement(snapshot, PlacementRules()).moves.at(0).range;
   };
