@@ -345,6 +345,15 @@ groups:
           description: Run `rasputin doctor` to see the backup and its error, and remove the cause.
           runbook: docs/operate/troubleshooting.md#backup-failing
 
+      - alert: RasputinCreationStuck
+        expr: max by (job) (rasputin_problem{id="creation-stuck"}) > 0
+        for: 15m
+        labels: {id: creation-stuck, severity: warning}
+        annotations:
+          summary: The creation of a collection of {{ $labels.job }} does not end.
+          description: Run `rasputin collection ls` to find it. Start its stores, or drop it.
+          runbook: docs/operate/troubleshooting.md#creation-stuck
+
       - alert: RasputinCollectionOverQuota
         expr: max by (job) (rasputin_problem{id="collection-over-quota"}) > 0
         for: 15m

@@ -57,7 +57,7 @@ class FoundingRun {
         random_(stage_.random),
         nemesis_(&cluster_, DrawFaults(), {}, cluster_.ClientEndpoint(0), random_.Fork(2)) {}
 
-  FoundingReport Go() {
+  FoundingReport Go(bool abandons) {
     cluster_.set_restart_after_failure(kSecond);
     cluster_.AddDescriptorListener([this](int, const range::RangeDescriptor& range, bool leads) {
       if (range.vacant()) vacant_.insert(range.range_id());
@@ -66,10 +66,12 @@ class FoundingRun {
     cluster_.Start();
     nemesis_.Start();
     Act();
+    if (abandons) Abandon(/*number=*/1);
     cluster_.RunFor(12 * kSecond);
     stage_.ending = true;
     nemesis_.StopAndHeal();
     stage_.Await([this] { return Unfinished(); });
+    if (abandons) AwaitAbandoned();
     stage_.Await([this] { return Unsettled(); });
     CreateWithBareMajority();
     FoundingReport report{"", stage_.totals};
@@ -149,6 +151,33 @@ class FoundingRun {
   void Create(FoundedCollection* one) {
     if (one->id != 0) return;
     CreateOnce(one, [this, one](bool) { stage_.After(kSecond, [this, one] { Create(one); }); });
+  }
+
+  // The call is made once, and its client has little patience.
+  void Abandon(int number) {
+    if (stage_.ending) return;
+    stage_.After(random_.ExponentialNs(400 * kMillisecond), [=, this] { Abandon(number + 1); });
+    admin::v1::CreateCollectionRequest request;
+    request.set_name(absl::StrCat("abandoned", number));
+    request.set_type(type::v1::COLLECTION_TYPE_KV);
+    stage_.Call(
+        Rpc::kCollectionCreateCollection, request, [](const Reply&) {},
+        random_.Between(1, 100) * kMillisecond);
+  }
+
+  void AwaitAbandoned() {
+    stage_.Insist("the rest of an abandoned creation", [this](const FrontStage::Tried& tried) {
+      const auto replied = [this, tried](const Reply& reply) {
+        if (!reply.ok()) return tried(false);
+        const auto listed = Parse<admin::v1::ListCollectionsResponse>(reply.body);
+        const bool all_ready =
+            std::all_of(listed.collections().begin(), listed.collections().end(),
+                        [](const auto& one) { return one.ready() || one.dropping(); });
+        stage_.totals["half made"] += !all_ready;
+        tried(all_ready);
+      };
+      stage_.Call(Rpc::kCollectionListCollections, admin::v1::ListCollectionsRequest(), replied);
+    });
   }
 
   void Write(FoundedCollection* one) {
@@ -266,6 +295,12 @@ class FoundingRun {
 
 }  // namespace
 
-FoundingReport RunFoundings(uint64_t seed, bool trace) { return FoundingRun(seed, trace).Go(); }
+FoundingReport RunFoundings(uint64_t seed, bool trace) {
+  return FoundingRun(seed, trace).Go(/*abandons=*/false);
+}
+
+FoundingReport RunAbandonedFoundings(uint64_t seed) {
+  return FoundingRun(seed, /*trace=*/false).Go(/*abandons=*/true);
+}
 
 }  // namespace rasputin::sim

@@ -20,6 +20,8 @@ struct FoundingReport {
 };
 
 FoundingReport RunFoundings(uint64_t seed, bool trace = false);
+// Clients also begin creations that they never repeat. None may stay half made.
+FoundingReport RunAbandonedFoundings(uint64_t seed);
 
 }  // namespace rasputin::sim
 

@@ -30,5 +30,15 @@ TEST(FoundingRun, ACollectionTakesWritesOnlyOnReplicasOfItsOwn) {
   }
 }
 
+TEST(FoundingRun, ACreationEndsThoughNobodyRepeatsIt) {
+  uint64_t half_made = 0;
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    FoundingReport report = RunAbandonedFoundings(seed);
+    EXPECT_EQ(report.violation, "") << "seed " << seed;
+    half_made += report.totals["half made"];
+  }
+  EXPECT_GT(half_made, 0u);
+}
+
 }  // namespace
 }  // namespace rasputin::sim

@@ -36,6 +36,7 @@ const TITLES = {
   'token-expires': () => 'a token must be replaced',
   'certificate-expires': () => 'a certificate must be replaced',
   'tls-folder-refused': () => 'new certificates are unusable',
+  'creation-stuck': () => 'the creation of a collection is stuck',
   'collection-over-quota': () => 'a collection is over its quota',
   'collection-near-quota': () => 'a collection is near its quota',
   'backup-failing': () => 'a backup fails',

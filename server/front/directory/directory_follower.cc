@@ -29,6 +29,10 @@ Duration WithJitter(Duration wait, uint64_t seed) {
 
 }  // namespace
 
+bool IsBeingCreated(const type::v1::Collection& collection) {
+  return !collection.ready() && !collection.dropping() && collection.closed_by() == 0;
+}
+
 DirectoryFollower::DirectoryFollower(const FrontContext& context)
     : FrontPart(context), copy_([this](uint64_t range_id) { return router_->Leader(range_id); }) {
   if (options_->directory_period > Duration::zero()) tasks_.Spawn(Follow());
@@ -59,6 +63,7 @@ Task<bool> DirectoryFollower::CatchUp() {
     query.set_limit(kRowsPerRead);
     auto result = co_await meta_->Query(std::move(query), now().boot + kReadDuration);
     if (!result.ok()) co_return false;
+    read_at_ = now().boot;
     const uint64_t last_change = result->last_change();
     if (result->everything()) {
       const bool reloaded = co_await Reload(std::move(*result));
@@ -72,7 +77,7 @@ Task<bool> DirectoryFollower::CatchUp() {
     for (const uint64_t id : result->gone_range_ids()) router_->Forget(id);
     copy_.Apply(*result);
     for (const type::v1::Collection& collection : result->collections()) {
-      collections_[collection.id()] = collection;
+      NoteCollection(collection);
       if (collection.dropping()) collections_.erase(collection.id());
       has_newer_collections_ = true;
     }
@@ -80,6 +85,25 @@ Task<bool> DirectoryFollower::CatchUp() {
     if (std::exchange(has_newer_collections_, false)) collections_change_ = last_change;
     co_return changed;
   }
+}
+
+void DirectoryFollower::NoteCollection(const type::v1::Collection& collection) {
+  collections_[collection.id()] = collection;
+  if (IsBeingCreated(collection)) {
+    creations_.emplace(collection.id(), now().boot);
+  } else {
+    creations_.erase(collection.id());
+  }
+}
+
+// The time ends with the last read, so a node that is cut off suspects nothing.
+std::set<uint64_t> DirectoryFollower::ListStuckCreations() const {
+  constexpr Duration kCreationStuckAfter = std::chrono::seconds(30);
+  std::set<uint64_t> ids;
+  for (const auto& [id, since] : creations_) {
+    if (read_at_ >= since + kCreationStuckAfter) ids.insert(id);
+  }
+  return ids;
 }
 
 storage::v1::KnownCollections DirectoryFollower::ListCollections() const {
@@ -114,7 +138,8 @@ Task<bool> DirectoryFollower::Reload(storage::v1::MetaQueryResult page) {
   if (!collections.ok()) co_return false;
   router_->ForgetCollections();
   collections_.clear();
-  for (const type::v1::Collection& one : *collections) collections_[one.id()] = one;
+  for (const type::v1::Collection& one : *collections) NoteCollection(one);
+  std::erase_if(creations_, [this](const auto& one) { return !collections_.contains(one.first); });
   storage::v1::MetaQueryResult all;
   all.mutable_collections()->Add(collections->begin(), collections->end());
   meta_->Learn(all);

@@ -12,12 +12,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 
 #include "server/front/directory/directory_copy.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
+
+// Returns whether the cluster has yet to finish this creation. A restore finishes its own.
+bool IsBeingCreated(const type::v1::Collection& collection);
 
 class DirectoryFollower : public FrontPart {
  public:
@@ -33,8 +37,11 @@ class DirectoryFollower : public FrontPart {
   // Unlike the router's, these stem from the feed alone, so a recovery can tell the newest.
   storage::v1::KnownCollections ListCollections() const;
   uint64_t collections_change() const { return collections_change_; }
+  // Returns the ids of the collections that the feed has shown as being created for 30 s.
+  std::set<uint64_t> ListStuckCreations() const;
 
  private:
+  void NoteCollection(const type::v1::Collection& collection);
   Task<> Follow();
   // Reads the feed to its end. Returns true if the last read has brought a change.
   Task<bool> CatchUp();
@@ -45,6 +52,8 @@ class DirectoryFollower : public FrontPart {
   std::map<uint64_t, type::v1::Collection> collections_;
   uint64_t collections_change_ = 0;  // No row of `collections_` is older than this position.
   bool has_newer_collections_ = false;
+  std::map<uint64_t, Instant> creations_;  // Says since when each is known to be under way.
+  Instant read_at_;                        // The last read of the feed has succeeded then.
   Wakeup due_{scheduler_};
   size_t subscribers_ = 0;
   uint64_t feed_position_ = 0;  // The position in the feed. It is 0 before the first read.

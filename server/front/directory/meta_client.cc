@@ -260,7 +260,7 @@ Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant 
   } else if (!found->ready()) {
     found.response = range::Refuse(Outcome::kFailedPrecondition,
                                    "the collection is being created: wait, or create it again to "
-                                   "finish an interrupted creation");
+                                   "learn what holds it up");
   }
   co_return found;
 }

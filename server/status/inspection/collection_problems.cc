@@ -11,6 +11,14 @@
 namespace rasputin::server {
 namespace {
 
+void CheckCreations(const Survey& survey, Problems* problems) {
+  if (survey.stuck_creations.empty()) return;
+  problems->push_back(
+      MakeProblem("creation-stuck", 0,
+                  absl::StrCat("The creation of ", NameIds("collection", survey.stuck_creations),
+                               " has not ended within 30 s.")));
+}
+
 void CheckQuotas(const Survey& survey, Problems* problems) {
   if (survey.collections_over_quota.empty()) return;
   problems->push_back(
@@ -62,6 +70,7 @@ void FindCollectionProblems(const Survey& survey, Problems* problems) {
     }
     for (const uint64_t id : health.uncompacted_collection_ids()) uncompacted.insert(id);
   }
+  CheckCreations(survey, problems);
   CheckQuotas(survey, problems);
   WarnOfQuotas(near_quota, problems);
   WarnOfOldValues(uncompacted, problems);

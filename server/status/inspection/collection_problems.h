@@ -1,4 +1,4 @@
-// Finds the problems of collections: their quotas, and the ports and old values of keyspaces.
+// Finds the problems of collections: creations, quotas, and the ports and old values of keyspaces.
 //
 // The texts name ids only, because the console shows them even where it hides names. The function
 // is pure.

@@ -16,6 +16,7 @@
 #include "range/placement/demands.h"
 #include "range/types/census.h"
 #include "range/types/descriptor.h"
+#include "server/front/directory/directory_follower.h"
 #include "server/front/directory/settings_follower.h"
 #include "server/front/heat/heat_map.h"
 #include "server/front/heat/heat_recorder.h"
@@ -76,6 +77,7 @@ void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore
   survey->directory = front.ListRanges();
   ranges.reserve(survey->directory.size());
   survey->collections = front.ListCollections();
+  survey->stuck_creations = front.directory().ListStuckCreations();
   std::vector<range::PlacementCollection> demands;
   for (const type::v1::Collection& collection : survey->collections) {
     demands.push_back(range::ToPlacementCollection(collection));

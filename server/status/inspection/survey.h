@@ -69,6 +69,7 @@ struct Survey {
   std::vector<SurveyedRange> ranges;
   std::vector<type::v1::RangeDescriptor> directory;  // `ranges` is made from this.
   std::set<uint64_t> collections_over_quota;
+  std::set<uint64_t> stuck_creations;  // These are ids of collections.
   std::vector<type::v1::Collection> collections;
   bool knows_labels = true;  // This is false until the node has read the list of all these stores.
 };

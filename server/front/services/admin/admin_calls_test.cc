@@ -126,6 +126,15 @@ TEST_P(CreationCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   }
 }
 
+TEST_P(CreationCrash, IsFinishedByTheLeaderOfTheMetaRange) {
+  FakeCluster cluster;
+  cluster.TellObservers(1);
+  cluster.CrashDuring(3, Rpc::kCollectionCreateCollection, Create("orders").SerializeAsString(),
+                      GetParam());
+  for (int i = 0; i < 25; ++i) cluster.Advance(std::chrono::seconds(1));
+  EXPECT_TRUE(cluster.Call(2, Rpc::kKvSet, SetIn("orders", "k")).ok());
+}
+
 // The steps are: register, take ids, split, put ranges, mark ready.
 INSTANTIATE_TEST_SUITE_P(AfterStep, CreationCrash, ::testing::Range(1, 6));
 

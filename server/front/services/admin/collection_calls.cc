@@ -21,6 +21,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/directory_follower.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/history/version_time.h"
 #include "server/front/services/admin/option_merge.h"
@@ -136,6 +137,15 @@ Task<CallResult> CollectionCalls::Create(backup::v1::CreateClosedCollectionReque
   const absl::Status valid = kv::SettleOptions(request.type(), nullptr, request.mutable_options());
   if (!valid.ok()) co_return RefuseInvalid(valid);
 
+  // A creation that cannot succeed leaves nothing behind. A restore waits for its stores instead.
+  if (request.token() == 0 && !request.options().placement().required_labels().empty()) {
+    const auto old = co_await meta_->ReadCollection(request.name(), deadline);
+    if (old->id() == 0) {
+      if (old.outcome() != Outcome::kNotFound) co_return ToCallResult(old, *router_);
+      const RangeAnswer possible = co_await founder_->CheckLabels(request.options(), deadline);
+      if (!possible.ok()) co_return ToCallResult(possible, *router_);
+    }
+  }
   const AnswerOr<Collection> registered = co_await Register(request, deadline);
   if (!registered.ok()) co_return ToCallResult(registered, *router_);
   if (registered->type() != request.type() || registered->id() == 0) {
@@ -153,9 +163,19 @@ Task<CallResult> CollectionCalls::Create(backup::v1::CreateClosedCollectionReque
   Task<CallResult> rest = Shield(&tasks_, MakeReady(*registered, deadline + kAfterDeadline));
   const auto result = co_await WithDeadline(scheduler_, deadline, std::move(rest));
   if (result.has_value()) co_return *result;
-  co_return RefuseCall(absl::StatusCode::kDeadlineExceeded,
-                       rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
-                       "the collection is not ready yet: create it again to see it so");
+  co_return RefuseCall(
+      absl::StatusCode::kDeadlineExceeded, rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
+      "the collection is not ready yet, and its creation goes on: repeat the call to wait for it");
+}
+
+Task<CallResult> CollectionCalls::ResumeCreation(uint64_t collection_id, Instant deadline) {
+  storage::v1::MetaQuery query;
+  query.set_collection_id(collection_id);
+  const auto found = co_await meta_->Query(std::move(query), deadline);
+  if (!found.ok()) co_return ToCallResult(found, *router_);
+  if (found->collections().empty() || !IsBeingCreated(found->collections(0)))
+    co_return CallResult();
+  co_return co_await MakeReady(found->collections(0), deadline);
 }
 
 Task<AnswerOr<CollectionCalls::Collection>> CollectionCalls::Register(
@@ -192,7 +212,7 @@ Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadl
     if (!applied.ok() && applied.outcome() != Outcome::kNotFound)
       co_return ToCallResult(applied, *router_);
   }
-  const auto marked = co_await MarkReady(collection.id(), deadline);
+  const auto marked = co_await MarkReady(collection, deadline);
   if (marked.ok()) co_return AnswerCreated(marked->collection());
   if (marked.outcome() == Outcome::kNotFound) {
     // The collection was dropped during its creation, and nobody else would empty its new range.
@@ -218,19 +238,20 @@ Task<RangeAnswer> CollectionCalls::ShutOut(Collection collection, Instant deadli
   co_return co_await dispatcher_->Send(std::move(call));
 }
 
-Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(uint64_t collection,
+Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(Collection collection,
                                                                    Instant deadline) {
   const Duration lasts = options_->history.subscription_hold;
   storage::v1::MetaCommand command;
   storage::v1::CollectionReady& ready = *command.mutable_collection_ready();
-  ready.set_collection_id(collection);
+  ready.set_collection_id(collection.id());
   const uint64_t now_ms = now().wall_us / 1000;
   const uint64_t silence_ms = WholeMs(std::max(lasts, kBackupSilenceMin));
-  ready.set_unless_backup_since_ms(now_ms > silence_ms ? now_ms - silence_ms : 1);
+  if (IsOfUsers(collection.type()))
+    ready.set_unless_backup_since_ms(now_ms > silence_ms ? now_ms - silence_ms : 1);
   const auto marked = co_await meta_->Command(command, /*repeatable=*/true, deadline);
   if (!marked.ok() || marked->collection().ready()) co_return marked;
 
-  const auto held = co_await holds_->Poll(collection, 0, 0, lasts, deadline);
+  const auto held = co_await holds_->Poll(collection.id(), 0, 0, lasts, deadline);
   if (!held.ok()) co_return held;
   ready.clear_unless_backup_since_ms();
   ready.set_created_version(held->floor);

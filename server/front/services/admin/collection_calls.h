@@ -2,8 +2,8 @@
 //
 // A creation has three steps: register name and id in the meta range, found the first range,
 // and mark the collection as ready. Each step is idempotent, so an interrupted creation is finished
-// by repeating the call. A creation, an update and a drop go on if their call is cancelled. The
-// class is not thread-safe.
+// by repeating the call, or by the meta range's leader (server/front/autopilot/collection_watch.h).
+// A creation, an update and a drop go on if their call is cancelled. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_COLLECTION_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_COLLECTION_CALLS_H_
@@ -40,6 +40,9 @@ class CollectionCalls : public FrontPart {
 
   Task<CallResult> CreateClosed(OpenCall call, backup::v1::CreateClosedCollectionRequest request);
 
+  // Takes the remaining steps of a creation, if it still has any.
+  Task<CallResult> ResumeCreation(uint64_t collection_id, Instant deadline);
+
  private:
   using Collection = type::v1::Collection;
 
@@ -56,7 +59,7 @@ class CollectionCalls : public FrontPart {
   // [T-92] Keeps clients from the predecessors of a closed collection, and from its port.
   Task<RangeAnswer> ShutOut(Collection collection, Instant deadline);
   // [T-91] Holds the collection's history first, if a running backup covers it.
-  Task<AnswerOr<storage::v1::MetaResult>> MarkReady(uint64_t collection, Instant deadline);
+  Task<AnswerOr<storage::v1::MetaResult>> MarkReady(Collection collection, Instant deadline);
   CallResult AnswerCreated(const Collection& collection);
   // Returns the updated collection. With a basis, it merges again whenever another update has come
   // between `present` and its command.

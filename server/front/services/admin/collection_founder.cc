@@ -115,6 +115,23 @@ Task<RangeAnswer> CollectionFounder::Found(type::v1::Collection collection, Inst
   }
 }
 
+Task<RangeAnswer> CollectionFounder::CheckLabels(type::v1::CollectionOptions options,
+                                                 Instant deadline) {
+  const auto stores = co_await meta_->ReadStores(deadline);
+  if (!stores.ok()) co_return stores;
+  type::v1::Collection wanted;
+  *wanted.mutable_options() = std::move(options);
+  const range::PlacementCollection demands = range::ToPlacementCollection(wanted);
+  for (const type::v1::StoreDescriptor& store : *stores) {
+    if (range::HasRequiredLabels(range::ToPlacementStore(store), demands)) co_return RangeAnswer();
+  }
+  co_return RefusedAnswer(
+      range::Outcome::kFailedPrecondition,
+      absl::StrCat("no store has the labels ",
+                   absl::StrJoin(demands.required_labels, ",", absl::PairFormatter("=")),
+                   ": correct them, or start nodes with this --locality; nothing was created"));
+}
+
 range::PlacementCollection CollectionFounder::DemandsOf(const Founding& founding) const {
   range::PlacementCollection demands = range::ToPlacementCollection(founding.collection);
   const uint32_t usual = options_->placement_rules.replication_factor;
@@ -227,14 +244,13 @@ Task<CollectionFounder::Round> CollectionFounder::Decide(Founding* founding) {
       co_return Round::Last(founding->Refusal(
           range::Outcome::kFailedPrecondition,
           absl::StrCat("stores that its replicas need do not answer (", absl::StrJoin(silent, ", "),
-                       "): start their nodes, and create it again")));
+                       "): start their nodes, and the cluster finishes it")));
     case range::FoundingStep::Kind::kNoStore:
       co_return Round::Last(founding->Refusal(
           range::Outcome::kFailedPrecondition,
           absl::StrCat("no store has the labels ",
                        absl::StrJoin(demands.required_labels, ",", absl::PairFormatter("=")),
-                       ": start nodes with this --locality, or drop the collection; then create "
-                       "it again")));
+                       ": start nodes with this --locality, or drop the collection")));
   }
   founding->loads.clear();
   co_return Round::HeldUp("stores that its replicas need do not answer");

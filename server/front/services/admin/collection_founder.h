@@ -27,6 +27,8 @@ class CollectionFounder : public FrontPart {
   // The outcome is kOk if the collection may take writes, or was dropped meanwhile. It is
   // kFailedPrecondition if no store has the required labels, or if too few of them answer.
   Task<RangeAnswer> Found(type::v1::Collection collection, Instant deadline);
+  // The outcome is kFailedPrecondition if no store has the labels that the options require.
+  Task<RangeAnswer> CheckLabels(type::v1::CollectionOptions options, Instant deadline);
 
  private:
   struct Founding;
