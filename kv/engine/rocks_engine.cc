@@ -648,6 +648,9 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   if (!status.ok()) return Unusable(options, status);
   for (const std::string& child : children) {
     if (child == "." || child == ".." || child == "FORMAT.new") continue;
+    // A volume keeps these when its store is set aside, and `bulk` may be a mount point.
+    if (child == "lost+found" || child == "bulk" || absl::StartsWith(child, "quarantined-"))
+      continue;
     return absl::FailedPreconditionError(
         absl::StrCat("the engine directory ", options.path, " holds ", child,
                      " and no FORMAT file: it is not Rasputin's; give an empty directory"));

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "range/types/rollback.h"
 #include "server/node/bootstrap/random_id.h"
+#include "server/node/storage/owner_marks.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 
@@ -70,8 +71,10 @@ std::string Rejoiner::Obstacle() const {
   if (absl::StrContains(damage_, range::kMayHaveServed))
     return "you must choose a side; see \"A copy with a quorum of its own\" in disasters.md";
   if (contacts_.empty()) return "there is no other node to ask in --seed-peers";
-  if (const std::string folder = store_->quarantine().FindMountPoint(); !folder.empty()) {
-    return folder + " is a mount point, and cannot be set aside: replace the node as a dead one";
+  // The files on such a volume may be those of a clone, and the right one may only be unmounted.
+  if (absl::StrContains(damage_, kRanWithoutLog) && store_->quarantine().HasVolumes()) {
+    return "mount this node's own volumes, and run `rasputind verify --clear`; if these are its "
+           "own, empty the file DAMAGED and restart the node";
   }
   const size_t kept = store_->quarantine().Kept().size();
   if (damage_.empty() || kept < Quarantine::kKeptMax) return "";

@@ -40,6 +40,7 @@ constexpr char kReplacesTitle[] = "rasputin replaces 1";
 constexpr char kNoStore[] = "unknown";
 // These move with the store. STORES stays, because it says where the other nodes are.
 constexpr const char* kStoreFiles[] = {"/log", "/state", "/INITIALIZED"};
+constexpr const char* kPossibleVolumes[] = {"/log", "/state", "/state/bulk"};
 constexpr mode_t kQuarantineMode = 0700;
 
 absl::Status Failed(const std::string& what, int error) {
@@ -61,6 +62,44 @@ absl::StatusOr<std::string> ReadAll(const std::string& path) {
   content << file.rdbuf();
   if (!file.is_open() || file.bad()) return Failed(absl::StrCat("read ", path), errno);
   return content.str();
+}
+
+absl::StatusOr<std::vector<std::string>> ListEntries(const std::string& folder) {
+  std::vector<std::string> names;
+  std::error_code error;
+  std::filesystem::directory_iterator it(folder, error);
+  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error))
+    names.push_back(it->path().filename().string());
+  if (error) return Failed(absl::StrCat("list ", folder), error.value());
+  return names;
+}
+
+std::vector<std::string> ListReadableEntries(const std::string& folder) {
+  return ListEntries(folder).value_or(std::vector<std::string>());
+}
+
+// Such an entry of a volume is no part of the present store.
+bool OutlivesStore(absl::string_view name) {
+  return name == "lost+found" || absl::StartsWith(name, "quarantined");
+}
+
+// Moves the entries of a folder that cannot be renamed into a folder within it.
+absl::Status SetEntriesAside(const std::string& folder, const std::vector<std::string>& fixed) {
+  const std::string partial = folder + kPartial;
+  if (mkdir(partial.c_str(), kQuarantineMode) != 0 && errno != EEXIST)
+    return Failed(absl::StrCat("make ", partial), errno);
+  // The new folder must be durable before any file leaves, because IsSetAside goes by it.
+  if (absl::Status status = SyncFolder(folder); !status.ok()) return status;
+  const absl::StatusOr<std::vector<std::string>> names = ListEntries(folder);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    const std::string from = absl::StrCat(folder, "/", name);
+    if (OutlivesStore(name) || std::ranges::count(fixed, from) > 0) continue;
+    if (rename(from.c_str(), absl::StrCat(partial, "/", name).c_str()) != 0)
+      return Failed(absl::StrCat("rename ", from), errno);
+  }
+  const absl::Status status = SyncFolder(partial);
+  return status.ok() ? SyncFolder(folder) : status;
 }
 
 // Computes the 64-bit FNV-1a hash.
@@ -215,10 +254,16 @@ absl::Status Quarantine::NameFolder(uint64_t store, std::string* path) const {
   const std::string wanted = absl::StrCat(path_, "/", kPrefix, StoreName(store), "-", TimeInName());
   *path = wanted;
   for (int i = 2; Exists(*path); ++i) *path = absl::StrCat(wanted, "-", i);
-  if (rename((path_ + kPartial).c_str(), path->c_str()) != 0) {
-    return Failed(absl::StrCat("rename ", path_, kPartial), errno);
+  const std::string name = path->substr(path_.size());
+  // The main folder comes last, because it makes the next start repeat this.
+  for (const char* place : {"/log", "/state", "/state/bulk", ""}) {
+    const std::string folder = path_ + place;
+    if (*place != '\0' && !Exists(folder + kPartial)) continue;
+    if (rename((folder + kPartial).c_str(), (folder + name).c_str()) != 0)
+      return Failed(absl::StrCat("rename ", folder, kPartial), errno);
+    if (absl::Status status = SyncFolder(folder); !status.ok()) return status;
   }
-  return SyncFolder(path_);
+  return absl::OkStatus();
 }
 
 absl::Status Quarantine::FinishSetAside() const {
@@ -230,7 +275,9 @@ absl::Status Quarantine::FinishSetAside() const {
   }
   if (!Exists(path_ + kPartial) || Exists(path_ + kDamaged)) return absl::OkStatus();
   std::string path;
-  return NameFolder(StoreOfSegments(absl::StrCat(path_, kPartial, "/log")), &path);
+  const uint64_t store = std::max(StoreOfSegments(absl::StrCat(path_, kPartial, "/log")),
+                                  StoreOfSegments(absl::StrCat(path_, "/log", kPartial)));
+  return NameFolder(store, &path);
 }
 
 absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
@@ -238,6 +285,7 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   if (mkdir(partial.c_str(), kQuarantineMode) != 0 && errno != EEXIST) {
     return Failed(absl::StrCat("make ", partial), errno);
   }
+  const std::vector<std::string> fixed = ListFixedFolders();
   std::vector<std::string> names(std::begin(kStoreFiles), std::end(kStoreFiles));
   names.push_back(kDamaged);
   for (const std::string& name : names) {
@@ -248,7 +296,12 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
       if (!status.ok()) return status;
     }
     const std::string from = path_ + name;
-    if (rename(from.c_str(), (partial + name).c_str()) != 0 && errno != ENOENT) {
+    if (std::ranges::count(fixed, from) > 0) {
+      for (const std::string& folder : fixed) {
+        if (!absl::StartsWith(folder, from)) continue;
+        if (absl::Status status = SetEntriesAside(folder, fixed); !status.ok()) return status;
+      }
+    } else if (rename(from.c_str(), (partial + name).c_str()) != 0 && errno != ENOENT) {
       return Failed(absl::StrCat("rename ", from), errno);
     }
   }
@@ -260,49 +313,73 @@ absl::StatusOr<std::string> Quarantine::SetAside(uint64_t store) const {
   return path;
 }
 
-std::string Quarantine::FindMountPoint() const {
+std::vector<std::string> Quarantine::ListFixedFolders() const {
   std::set<std::string> mounted;
   std::ifstream mounts("/proc/self/mounts");
   for (std::string device, escaped, rest; std::getline(mounts >> device >> escaped, rest);) {
     if (std::string folder; absl::CUnescape(escaped, &folder)) mounted.insert(folder);
   }
-  std::error_code error;
-  const std::string real_path = std::filesystem::canonical(path_, error).string();
-  for (const char* name : {"/log", "/state", "/state/bulk"}) {
-    if (mounted.contains(real_path + name)) return path_ + name;
+  std::vector<std::string> fixed;
+  for (const char* name : kPossibleVolumes) {
+    const std::string folder = path_ + name;
+    std::error_code error;
+    if (!std::filesystem::is_directory(folder, error)) continue;
+    if (!std::filesystem::is_symlink(folder, error) &&
+        !mounted.contains(std::filesystem::canonical(folder, error).string()))
+      continue;
+    const std::string state = path_ + "/state";
+    if (folder == state + "/bulk" && std::ranges::count(fixed, state) == 0) fixed.push_back(state);
+    fixed.push_back(folder);
   }
-  return "";
+  return fixed;
 }
 
-bool Quarantine::IsSetAside() const { return !Exists(path_ + kStoreFiles[0]); }
+bool Quarantine::HasVolumes() const { return !ListFixedFolders().empty(); }
+
+bool Quarantine::IsSetAside() const {
+  const std::string log = path_ + kStoreFiles[0];
+  return !Exists(log) || Exists(log + kPartial);
+}
+
+std::vector<std::string> Quarantine::ListAllKept() const {
+  std::vector<std::string> folders;
+  for (const char* place : {"", "/log", "/state", "/state/bulk"}) {
+    for (const std::string& name : ListReadableEntries(path_ + place)) {
+      if (!absl::StartsWith(name, kPrefix)) continue;
+      folders.push_back((std::filesystem::path(path_ + place) / name).string());
+    }
+  }
+  return folders;
+}
 
 std::vector<std::string> Quarantine::Kept() const {
-  std::vector<std::string> names;
-  std::error_code error;
-  std::filesystem::directory_iterator it(path_, error);
-  for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
-    const std::string name = it->path().filename().string();
-    if (absl::StartsWith(name, kPrefix)) names.push_back(it->path().string());
+  std::set<std::string> names;
+  std::vector<std::string> folders;
+  for (const std::string& folder : ListAllKept()) {
+    if (names.insert(std::filesystem::path(folder).filename()).second) folders.push_back(folder);
   }
-  std::sort(names.begin(), names.end());
-  return names;
+  std::sort(folders.begin(), folders.end());
+  return folders;
 }
 
 std::vector<std::string> Quarantine::FoldersWithData(uint64_t store) const {
-  std::vector<std::string> folders = Kept();
+  std::vector<std::string> folders = ListAllKept();
   std::erase_if(folders, [store](const std::string& folder) {
     const std::string name = std::filesystem::path(folder).filename().string();
     return !absl::StartsWith(name, absl::StrCat(kPrefix, store, "-")) ||
-           !(Exists(folder + "/log") || Exists(folder + "/state"));
+           ListReadableEntries(folder).size() == (Exists(folder + kDamaged) ? 1 : 0);
   });
   return folders;
 }
 
 absl::Status Quarantine::DeleteData(const std::string& folder) {
-  for (const char* name : kStoreFiles) {
+  const absl::StatusOr<std::vector<std::string>> names = ListEntries(folder);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    const std::string entry = absl::StrCat(folder, "/", name);
     std::error_code error;
-    std::filesystem::remove_all(folder + name, error);
-    if (error) return Failed(absl::StrCat("remove ", folder, name), error.value());
+    if (entry != folder + kDamaged) std::filesystem::remove_all(entry, error);
+    if (error) return Failed(absl::StrCat("remove ", entry), error.value());
   }
   return SyncFolder(folder);
 }
@@ -312,11 +389,18 @@ uint64_t Quarantine::BytesOf(const std::string& folder) {
   std::error_code error;
   std::filesystem::recursive_directory_iterator it(folder, error);
   for (; !error && it != std::filesystem::recursive_directory_iterator(); it.increment(error)) {
+    if (OutlivesStore(it->path().filename().string())) it.disable_recursion_pending();
     std::error_code ignored;
     const uintmax_t size = it->is_regular_file(ignored) ? it->file_size(ignored) : 0;
     if (!ignored) bytes += size;
   }
   return bytes;
+}
+
+bool HoldsStoreFiles(const std::string& folder) {
+  return std::ranges::any_of(ListReadableEntries(folder), [&folder](const std::string& name) {
+    return name == "bulk" ? HoldsStoreFiles(folder + "/bulk") : !OutlivesStore(name);
+  });
 }
 
 uint64_t StoreOfSegments(const std::string& log_path) {

@@ -2,8 +2,9 @@
 //
 // The file DAMAGED says why the store must not be opened again. The file REPLACES lists the stores
 // whose replicas are to be replaced, and the token with which the node asks for a new id. A folder
-// quarantined-STORE-TIME holds a store that was set aside. Every step is
-// durable before the next begins, and may be repeated after a crash.
+// quarantined-STORE-TIME holds a store that was set aside. If log/, state/ or state/bulk/ is a
+// *volume*, which is a mount point or a link, its files go into a folder of that name within it.
+// Every step is durable before the next begins, and may be repeated after a crash.
 //
 // server/node/repair decides when to take these steps. Damage and MarkDamaged are thread-safe. The
 // other methods are for one thread at a time.
@@ -69,26 +70,34 @@ class Quarantine {
   // DAMAGED moves last, so a restart before that repeats this step. `store` is 0 if it is unknown.
   absl::StatusOr<std::string> SetAside(uint64_t store) const;
 
-  // Returns a folder that SetAside cannot move, or an empty string.
-  std::string FindMountPoint() const;
+  // Returns whether the log or the state has a volume of its own.
+  bool HasVolumes() const;
   // Returns whether the store's log has been moved away. The file DAMAGED may still be there.
   bool IsSetAside() const;
 
-  // Returns the sorted paths of the folders that hold quarantined stores.
+  // Returns the sorted paths of the folders that hold quarantined stores. It names a part on a
+  // volume only after the store's main folder has been removed.
   std::vector<std::string> Kept() const;
-  // Returns those of them that hold the log or the state of this store.
+  // Returns the folders, also on volumes, that hold the log or the state of this store.
   std::vector<std::string> FoldersWithData(uint64_t store) const;
   // Deletes the log and the state in such a folder. Its file DAMAGED stays, and tells of the
   // damage.
   static absl::Status DeleteData(const std::string& folder);
-  // Returns the total size of the files in a folder and its subfolders.
+  // Returns the total size of the files in a folder and its subfolders, without the stores that
+  // were set aside in those.
   static uint64_t BytesOf(const std::string& folder);
 
  private:
+  // Returns the folders that cannot be renamed, because they are volumes or contain one.
+  std::vector<std::string> ListFixedFolders() const;
+  std::vector<std::string> ListAllKept() const;
   absl::Status NameFolder(uint64_t store, std::string* path) const;
 
   const std::string path_;
 };
+
+// Returns whether a folder of the log or the state holds anything of the present store.
+bool HoldsStoreFiles(const std::string& folder);
 
 // Reads the store id from the segment headers of a damaged log. Returns 0 if no header is intact.
 uint64_t StoreOfSegments(const std::string& log_path);

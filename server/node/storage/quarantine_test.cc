@@ -150,6 +150,29 @@ TEST_F(QuarantineTest, AFolderWithoutItsNameGetsItAtTheNextStart) {
   EXPECT_EQ(quarantine_.Kept().size(), 1u);
 }
 
+TEST_F(QuarantineTest, AVolumeStaysInPlaceAndKeepsItsOldFiles) {
+  for (const std::string name : {"/log", "/state"}) {
+    fs::remove_all(path_ + name);
+    fs::create_directories(path_ + "/disk" + name + "/lost+found");
+    fs::create_directory_symlink(path_ + "/disk" + name, path_ + name);
+    std::ofstream(path_ + name + "/OWNER") << "old";
+  }
+  ASSERT_TRUE(quarantine_.MarkDamaged("why").ok());
+  EXPECT_FALSE(quarantine_.IsSetAside());
+  const auto folder = quarantine_.SetAside(9);
+  ASSERT_TRUE(folder.ok()) << folder.status();
+  EXPECT_TRUE(fs::is_symlink(path_ + "/state") && Has("state/lost+found"));
+  EXPECT_FALSE(HoldsStoreFiles(path_ + "/log") || HoldsStoreFiles(path_ + "/state"));
+  EXPECT_EQ(quarantine_.Kept(), std::vector<std::string>{*folder});
+  const std::string on_volume = path_ + "/state" + folder->substr(path_.size());
+  EXPECT_EQ(Quarantine::BytesOf(on_volume), 3u);
+  EXPECT_EQ(Quarantine::BytesOf(path_ + "/state"), 0u);
+  for (const std::string& one : quarantine_.FoldersWithData(9))
+    EXPECT_TRUE(Quarantine::DeleteData(one).ok());
+  EXPECT_TRUE(fs::is_empty(on_volume));
+  EXPECT_TRUE(quarantine_.FoldersWithData(9).empty());
+}
+
 TEST_F(QuarantineTest, StoresThatAreSetAsideInOneSecondDoNotMix) {
   for (int i = 1; i <= 3; ++i) {
     fs::create_directories(path_ + "/log");

@@ -18,6 +18,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "server/node/storage/quarantine.h"
 #include "server/os/disk/posix_directory.h"
 
 namespace rasputin::server {
@@ -100,7 +101,7 @@ absl::Status StorageDir::CheckManifestIsThere() const {
   std::string found;
   if (HoldsName(log_path(), "segment-")) {
     found = "segments of the log are";
-  } else if (HoldsName(state_path(), "")) {
+  } else if (HoldsStoreFiles(state_path())) {
     found = "state/ is";
   } else if (IsInitializationComplete()) {
     found = "INITIALIZED is";
@@ -113,7 +114,7 @@ absl::Status StorageDir::CheckManifestIsThere() const {
 }
 
 absl::Status StorageDir::CheckStateIsThere() const {
-  if (HoldsName(state_path(), "") || !HoldsName(log_path(), "segment-")) return absl::OkStatus();
+  if (HoldsStoreFiles(state_path()) || !HoldsName(log_path(), "segment-")) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       state_path(), " is missing or empty but segments of the log are there: mount or ",
       "restore it; if it is lost, make the file ", path_, "/DAMAGED to have the store replaced"));
