@@ -48,6 +48,7 @@
 #include "server/node/node.h"
 #include "server/node/recovery/recover_command.h"
 #include "server/node/recovery/verify_command.h"
+#include "server/node/storage/node_folders.h"
 #include "server/node/supervisor/security_check.h"
 #include "server/node/supervisor/store_layout.h"
 #include "server/node/supervisor/supervisor.h"
@@ -496,5 +497,7 @@ int main(int argc, char** argv) {
     RefuseUsage(std::string(secure.message()), 2);
   }
   if (stores->size() > 1) Supervise(flags, *stores, ends_with_terminal, argv[0]);
+  // A full disk must not keep the node from starting, and the store reports it.
+  rasputin::server::RecordOrigin(flags.storage_dir).IgnoreError();
   Serve(flags, ends_with_terminal, argv[0], [&flags] { AnnounceStart(flags); });
 }

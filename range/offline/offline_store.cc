@@ -13,6 +13,7 @@
 #include "consensus/core/configuration_codec.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/indexed_batch.h"
+#include "kv/format/command.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 #include "kv/history/history_start.h"
@@ -202,6 +203,20 @@ absl::StatusOr<std::vector<kv::Lock>> OfflineStore::ListLocks(
   Rehearsal rehearsal(&descriptor, engine_);
   if (absl::Status status = rehearsal.Run(*log_); !status.ok()) return status;
   return rehearsal.Locks();
+}
+
+absl::StatusOr<uint64_t> OfflineStore::FindNewestVersion(const ReplicaReport& replica) const {
+  const auto applied = kv::ReadAppliedState(replica.range().range_id(), *engine_);
+  if (!applied.ok()) return applied.status();
+  uint64_t newest = applied->has_value() ? (*applied)->version_floor : 0;
+  const absl::Status read = VisitUnapplied(replica, *log_, [&newest](const Entry& entry) {
+    if (entry.type != consensus::EntryType::kCommand) return absl::OkStatus();
+    const absl::StatusOr<kv::Command> command = kv::DecodeCommand(entry.payload);
+    if (command.ok()) newest = std::max(newest, command->version);
+    return absl::OkStatus();
+  });
+  if (!read.ok()) return read;
+  return newest;
 }
 
 absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys,

@@ -43,6 +43,8 @@ class OfflineStore {
   // Returns the locks and outcome rows that the replica will have if its log is committed. It does
   // not look beyond a step of a split or merge in that log.
   absl::StatusOr<std::vector<kv::Lock>> ListLocks(const RangeDescriptor& descriptor) const;
+  // Returns the highest version that the replica has applied or has in its log, or 0.
+  absl::StatusOr<uint64_t> FindNewestVersion(const storage::v1::ReplicaReport& replica) const;
   // Returns what PlanRecovery needs, apart from the time and the node's list of stores. The
   // leased keys take a pass over all rows, which also checks all large values. The second argument
   // is the id of the collection of client leases, if it is known.

@@ -7,14 +7,14 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
-#include <filesystem>
 #include <fstream>
 #include <set>
-#include <system_error>
 
+#include "absl/strings/str_cat.h"
 #include "api/nodes/node_groups.h"
 #include "api/nodes/store_folders.h"
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/node/storage/node_folders.h"
 #include "server/node/storage/quarantine.h"
 
 namespace rasputin::server {
@@ -30,29 +30,67 @@ bool MayHoldStore(const std::string& directory) {
   return false;
 }
 
-}  // namespace
+void AddStoreDirectory(const std::string& directory, std::vector<std::string>* directories) {
+  const auto is_same = [&](const auto& one) { return RealPath(one) == RealPath(directory); };
+  if (std::ranges::none_of(*directories, is_same)) directories->push_back(directory);
+}
 
-std::vector<std::string> ListStoreDirectories(const std::string& storage_dir) {
-  std::vector<std::string> candidates;
-  std::ifstream recorded(storage_dir + "/STORE_DIRS");
-  for (std::string line; std::getline(recorded, line);) candidates.push_back(line);
-  for (const auto& [number, path] : api::FindStoreFolders(storage_dir)) candidates.push_back(path);
+// Returns `storage_dir` and those of its folders store-K and of `further` that have a store.
+std::vector<std::string> ListStoreDirectories(const std::string& storage_dir,
+                                              std::vector<std::string> further) {
+  for (const auto& [number, path] : api::FindStoreFolders(storage_dir)) further.push_back(path);
   std::vector<std::string> directories = {storage_dir};
-  for (const std::string& candidate : candidates) {
-    const auto is_same = [&candidate](const std::string& known) {
-      std::error_code error;
-      return std::filesystem::equivalent(known, candidate, error);
-    };
-    if (MayHoldStore(candidate) && std::none_of(directories.begin(), directories.end(), is_same)) {
-      directories.push_back(candidate);
-    }
+  for (const std::string& candidate : further) {
+    if (MayHoldStore(candidate)) AddStoreDirectory(candidate, &directories);
   }
   return directories;
 }
 
+absl::Status CheckLinksStayWithin(const std::vector<std::string>& stores,
+                                  const std::vector<std::string>& given) {
+  for (const std::string& folder : ListStoreFolders(stores)) {
+    const auto contains = [&folder](const std::string& one) { return LiesWithin(folder, one); };
+    if (std::ranges::any_of(given, contains)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        folder, " leads to ", RealPath(folder),
+        ", which you have not named: if this is a copy of the node, copy that folder too, and "
+        "correct the link; then add a --storage-dir for the link's target; nothing was changed"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckNoDiskIsLeftOut(const std::vector<std::string>& stores) {
+  for (const std::string& disk : ReadStoreDirs(stores[0])) {
+    if (!MayHoldStore(disk) || IsAmongStores(disk, stores)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the node has another store in ", disk,
+        ": add a further --storage-dir with that directory, or with its copy if you work on a copy "
+        "of the node; nothing was changed"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> ChooseStoreDirectories(
+    const std::vector<std::string>& given) {
+  std::vector<std::string> stores = ListStoreDirectories(given[0], given);
+  const std::vector<std::string> folders = ListStoreFolders(stores);
+  // The command reports a directory that is empty or mistyped.
+  for (const std::string& one : given) {
+    const auto is_within = [&one](const std::string& folder) { return LiesWithin(folder, one); };
+    if (std::ranges::none_of(folders, is_within)) AddStoreDirectory(one, &stores);
+  }
+  absl::Status status = CheckLinksStayWithin(stores, given);
+  status.Update(CheckNoDiskIsLeftOut(stores));
+  if (!status.ok()) return status;
+  return stores;
+}
+
 std::set<uint64_t> ListPresentStores(const std::string& storage_dir) {
   std::set<uint64_t> stores;
-  for (const std::string& directory : ListStoreDirectories(storage_dir)) {
+  for (const std::string& directory :
+       ListStoreDirectories(storage_dir, ReadStoreDirs(storage_dir))) {
     stores.insert(StoreOfSegments(directory + "/log"));
     const auto replacement = Quarantine(directory).ReadReplacement().value_or(std::nullopt);
     if (replacement.has_value())

@@ -1,4 +1,4 @@
-// Finds all stores of a node from its --storage-dir, by what the directories hold.
+// Finds all stores of a node from its directories, by what the directories hold.
 //
 // The functions read files and change none. They are thread-safe.
 
@@ -11,15 +11,21 @@
 #include <string>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "server/node/storage/storage_dir.h"
 
 namespace rasputin::server {
 
-// Returns `storage_dir`, followed by the directories of further stores. Those are its folders
-// store-K and the lines of its file STORE_DIRS, unless they are missing or have no store.
-std::vector<std::string> ListStoreDirectories(const std::string& storage_dir);
+// Returns the directories that an offline command takes: the `given` ones, of which the first is
+// the node's --storage-dir, and its folders store-K. A given target of a link is no store itself.
+//
+// A copy of a directory still names the original's other disks, and its links lead there. So this
+// follows neither. It returns FAILED_PRECONDITION if that would leave out a part of the node.
+absl::StatusOr<std::vector<std::string>> ChooseStoreDirectories(
+    const std::vector<std::string>& given);
 
-// Returns the ids of the stores in those directories, and of those that they are replacing.
+// Returns the ids of the stores in `storage_dir`, in its folders store-K and in the directories of
+// its file STORE_DIRS, and the ids of those that they are replacing.
 std::set<uint64_t> ListPresentStores(const std::string& storage_dir);
 
 // Returns whether each further store that the cluster last listed for the node is present. It

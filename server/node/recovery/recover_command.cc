@@ -24,6 +24,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
+#include "absl/time/time.h"
 #include "api/wire/big_endian.h"
 #include "google/protobuf/util/json_util.h"
 #include "kv/engine/rocks_engine.h"
@@ -63,10 +64,11 @@ constexpr char kHelp[] =
     R"(rasputind recover COMMAND --storage-dir=DIR ...
 
 For a cluster that has lost the majority or all replicas of some ranges FOR GOOD. The store's
-rasputind must be stopped. If DIR is the --storage-dir of a node with several stores, each command
-takes them all, and one report covers them. --lost-stores must name every store of a lost node.
+rasputind must be stopped. Only the folders that you name are touched, so repeat --storage-dir for
+each further disk of the node. One report covers them all. --lost-stores must name every store of
+a lost node.
 
-  inspect        Shows what the store holds; changes nothing in any range.
+  inspect        Shows what the store holds, and its newest writes; changes nothing in any range.
       --report=FILE        also writes it to FILE, for `lost-majority` at other survivors
       --quick              does not read all rows, for keys with client leases and damaged values
       --lost-stores=2,3    also says which ranges have lost their majority or all replicas
@@ -83,7 +85,7 @@ takes them all, and one report covers them. --lost-stores must name every store 
 
 struct Options {
   std::string command;
-  std::string storage_dir;
+  std::vector<std::string> storage_dirs;
   std::vector<StoreId> lost;
   std::vector<std::string> reports;
   std::string report;
@@ -128,7 +130,7 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
         absl::StrSplit(argument, absl::MaxSplits('=', 1));
     const auto& [name, value] = flag;
     if (name == "--storage-dir") {
-      options.storage_dir = value;
+      if (!value.empty()) options.storage_dirs.push_back(value);
     } else if (name == "--lost-stores") {
       absl::StatusOr<std::vector<StoreId>> lost = ParseStores(value);
       if (!lost.ok()) return lost.status();
@@ -150,7 +152,7 @@ absl::StatusOr<Options> Parse(const std::vector<std::string>& arguments) {
     }
   }
   if (options.command.empty()) return absl::InvalidArgumentError("say inspect or lost-majority");
-  if (options.storage_dir.empty()) {
+  if (options.storage_dirs.empty()) {
     return absl::InvalidArgumentError("--storage-dir=DIR is missing");
   }
   if (options.command == "lost-majority" && options.lost.empty()) {
@@ -283,8 +285,11 @@ absl::StatusOr<Opened> Open(const std::string& path) {
 
 // A failed disk beside sound ones must not keep the operator from recovering those. The plan fails
 // unless such a store is called lost, or does not matter.
-absl::StatusOr<std::vector<Opened>> OpenNode(const std::string& storage_dir, std::ostream* out) {
-  const std::vector<std::string> paths = ListStoreDirectories(storage_dir);
+absl::StatusOr<std::vector<Opened>> OpenNode(const std::vector<std::string>& given,
+                                             std::ostream* out) {
+  const absl::StatusOr<std::vector<std::string>> chosen = ChooseStoreDirectories(given);
+  if (!chosen.ok()) return chosen.status();
+  const std::vector<std::string>& paths = *chosen;
   std::vector<Opened> stores;
   absl::Status first_failure;
   size_t listed_stores = 1;
@@ -305,7 +310,8 @@ absl::StatusOr<std::vector<Opened>> OpenNode(const std::string& storage_dir, std
   if (stores.empty()) return first_failure;
   if (listed_stores > paths.size()) {
     *out << "LEFT OUT: the node has " << listed_stores << " stores, but the directories of only "
-         << paths.size() << " were found. Mount the other disks, or call their stores lost.\n";
+         << paths.size()
+         << " were found. Mount and name the other disks, or call their stores lost.\n";
   }
   return stores;
 }
@@ -428,7 +434,17 @@ void ShowVerdict(const RangeVerdict& verdict, uint64_t store, std::ostream* out)
   }
 }
 
-void Show(const StoreReport& report, const range::RangeVerdicts& verdicts, std::ostream* out) {
+// This is the form in which `rasputin` shows the restore points of a backup.
+std::string VersionText(uint64_t version) {
+  if (version == 0) return "none";
+  const absl::Time time = absl::FromUnixMillis(static_cast<int64_t>(version >> 16));
+  return absl::StrCat(version, " (",
+                      absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone()), ")");
+}
+
+void Show(const Opened& opened, const range::RangeVerdicts& verdicts, std::ostream* out) {
+  const StoreReport& report = opened.report;
+  uint64_t newest_of_all = 0;
   *out << "store " << report.store_id() << " of cluster " << report.cluster_id() << ", "
        << report.replicas_size() << (report.replicas_size() == 1 ? " range\n" : " ranges\n");
   for (const ReplicaReport& replica : report.replicas()) {
@@ -441,9 +457,15 @@ void Show(const StoreReport& report, const range::RangeVerdicts& verdicts, std::
          << ", members on the stores " << absl::StrJoin(members, ",") << ", term " << replica.term()
          << ", log ends at term " << replica.last_term() << " index " << replica.last_index()
          << ", applied up to " << replica.applied_index() << "\n";
+    const absl::StatusOr<uint64_t> newest = opened.store->FindNewestVersion(replica);
+    *out << "  newest write: " << (newest.ok() ? VersionText(*newest) : "unknown") << "\n";
+    newest_of_all = std::max(newest_of_all, newest.value_or(0));
     const auto verdict = verdicts.find(descriptor.range_id());
     if (verdict != verdicts.end()) ShowVerdict(verdict->second, report.store_id(), out);
   }
+  *out << "The newest write on store " << report.store_id() << " is " << VersionText(newest_of_all)
+       << ".\nA backup whose last restore point is later may hold more; see `rasputin "
+          "verify-backup`.\n";
 }
 
 void ShowMissedRows(const range::MissedRows& missed, std::ostream* out) {
@@ -630,7 +652,7 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
   }
   const absl::StatusOr<Options> options = Parse(arguments);
   if (!options.ok()) return Fail(options.status(), err);
-  absl::StatusOr<std::vector<Opened>> stores = OpenNode(options->storage_dir, out);
+  absl::StatusOr<std::vector<Opened>> stores = OpenNode(options->storage_dirs, out);
   if (!stores.ok()) return Fail(stores.status(), err);
   std::vector<SurvivorReport> own;
   for (const Opened& opened : *stores) {
@@ -639,7 +661,7 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
   const absl::StatusOr<NodePlan> plan =
       options->lost.empty() ? NodePlan() : Plan(*options, *stores, own, out);
   if (!plan.ok()) return Fail(plan.status(), err);
-  for (const Opened& opened : *stores) Show(opened.report, plan->verdicts, out);
+  for (const Opened& opened : *stores) Show(opened, plan->verdicts, out);
   if (plan->obstacle.empty()) {
     ShowMissedRows(plan->missed, out);
     ShowLeaseRepairs(plan->leases, out);

@@ -23,8 +23,8 @@ namespace {
 constexpr char kVerifyHelp[] = R"(rasputind verify --storage-dir=DIR [--clear]
 
 Reads the log, the tables, the bulk files and the small files of a store, and checks them. It
-changes no data. Stop the store's rasputind first, and run this as the same user. If DIR is the
---storage-dir of a node with several stores, it checks them all.
+changes no data. Stop the store's rasputind first, and run this as the same user. It takes only the
+folders that you name, so repeat --storage-dir for each further disk of the node.
 
   --clear    Removes the file DAMAGED if the checks refute it and the store has not been set aside.
 
@@ -89,8 +89,10 @@ Conclusion VerifyDirectory(const std::string& path, bool clears, std::ostream* o
 }
 
 // Damage wins over any other reason why the node cannot be called sound.
-Conclusion VerifyNode(const std::string& storage_dir, bool clears, std::ostream* out) {
-  const std::vector<std::string> paths = ListStoreDirectories(storage_dir);
+Conclusion VerifyNode(const std::vector<std::string>& given, bool clears, std::ostream* out) {
+  const absl::StatusOr<std::vector<std::string>> chosen = ChooseStoreDirectories(given);
+  if (!chosen.ok()) return {Conclusion::kNotAllowed, std::string(chosen.status().message())};
+  const std::vector<std::string>& paths = *chosen;
   const bool has_several = paths.size() > 1;
   size_t listed_stores = 1;
   Conclusion all = {Conclusion::kSound, ""};
@@ -107,7 +109,8 @@ Conclusion VerifyNode(const std::string& storage_dir, bool clears, std::ostream*
   if (listed_stores > paths.size()) {
     add(Conclusion::kUnfinished,
         absl::StrCat("only ", paths.size(), " of the node's ", listed_stores, " stores ",
-                     has_several ? "were" : "was", " found: mount the other disks, and repeat"));
+                     has_several ? "were" : "was",
+                     " found: mount and name the other disks, and repeat"));
   }
   if (all.code != Conclusion::kSound) return all;
   return {Conclusion::kSound, has_several
@@ -116,7 +119,7 @@ Conclusion VerifyNode(const std::string& storage_dir, bool clears, std::ostream*
 }
 
 Conclusion ParseAndVerify(const std::vector<std::string>& arguments, std::ostream* out) {
-  std::string path;
+  std::vector<std::string> paths;
   bool clears = false;
   for (size_t i = 0; i < arguments.size(); ++i) {
     absl::string_view word = arguments[i];
@@ -125,15 +128,16 @@ Conclusion ParseAndVerify(const std::vector<std::string>& arguments, std::ostrea
     if (word == "--clear") {
       clears = true;
     } else if (word == "--storage-dir") {
-      path = ++i < arguments.size() ? arguments[i] : "";
+      paths.push_back(++i < arguments.size() ? arguments[i] : "");
     } else if (absl::ConsumePrefix(&word, "--storage-dir=")) {
-      path = std::string(word);
+      paths.emplace_back(word);
     } else {
       return {Conclusion::kWrongUsage, absl::StrCat("'", word, "' is not understood: see --help")};
     }
   }
-  if (path.empty()) return {Conclusion::kWrongUsage, "--storage-dir=DIR is missing: see --help"};
-  return VerifyNode(path, clears, out);
+  if (paths.empty() || std::ranges::count(paths, "") > 0)
+    return {Conclusion::kWrongUsage, "--storage-dir=DIR is missing: see --help"};
+  return VerifyNode(paths, clears, out);
 }
 
 }  // namespace

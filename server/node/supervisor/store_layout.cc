@@ -18,20 +18,13 @@
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
 #include "range/startup/manifest.h"
+#include "server/node/storage/node_folders.h"
 
 namespace rasputin::server {
 namespace {
 
 constexpr char kStoreDirsFile[] = "/STORE_DIRS";
 constexpr int kPortMax = 65535;
-
-// Two names of one directory give the same result, also before it exists.
-std::string CanonicalDir(const std::string& directory) {
-  std::error_code error;
-  const std::filesystem::path absolute = std::filesystem::absolute(directory, error) / "";
-  const std::filesystem::path canonical = std::filesystem::weakly_canonical(absolute, error);
-  return ((error ? absolute.lexically_normal() : canonical) / "").parent_path().string();
-}
 
 // Returns as much as can be read. An iterator over the file would end the process at an error.
 std::optional<std::string> ReadableContent(const std::string& path) {
@@ -52,27 +45,37 @@ std::string DirOfStore(const Flags& node, uint32_t number) {
                                              : FolderOfStore(node, number);
 }
 
+std::vector<std::string> DirsOfStores(const std::vector<Flags>& stores) {
+  std::vector<std::string> directories;
+  for (const Flags& store : stores) directories.push_back(store.storage_dir);
+  return directories;
+}
+
 absl::Status CheckDirs(const Flags& node, const std::vector<Flags>& stores) {
   std::map<std::string, uint32_t> used;
   for (const Flags& store : stores) {
-    const auto [other, is_new] = used.emplace(CanonicalDir(store.storage_dir), store.place.number);
+    const auto [other, is_new] = used.emplace(RealPath(store.storage_dir), store.place.number);
     if (is_new) continue;
     return absl::InvalidArgumentError(
         absl::StrCat("the stores number ", other->second, " and ", store.place.number,
                      " would share ", store.storage_dir, ": give each its own in --store-dirs"));
   }
-  std::vector<std::string> former;
-  std::ifstream recorded(node.storage_dir + kStoreDirsFile);
-  for (std::string line; std::getline(recorded, line);) former.push_back(line);
+  std::vector<std::string> former = ReadStoreDirs(node.storage_dir);
+  // A copy of the node has copies of the stores that its file lists.
+  if (!FindOriginal(node.storage_dir).empty()) {
+    std::erase_if(former,
+                  [&](const auto& one) { return IsAmongStores(one, DirsOfStores(stores)); });
+  }
   for (uint32_t number = 2; number <= kStoresMax; ++number) {
     former.push_back(FolderOfStore(node, number));
   }
   for (const std::string& directory : former) {
-    if (!HoldsStore(directory) || used.contains(CanonicalDir(directory))) continue;
+    if (!HoldsStore(directory) || used.contains(RealPath(directory))) continue;
     return absl::FailedPreconditionError(absl::StrCat(
         directory,
         " holds a store of this node, which --store-dirs would leave out: name it there, and "
-        "lower --stores to give it up; if it is a copy, or was decommissioned, move it away"));
+        "lower --stores to give it up; if it is a copy, or was decommissioned, move it away; if "
+        "--storage-dir is a copy, name a copy of it instead, also in the file STORE_DIRS"));
   }
   return absl::OkStatus();
 }
@@ -133,7 +136,11 @@ absl::Status CheckPorts(const Flags& node, const std::vector<Flags>& stores) {
 
 absl::StatusOr<std::vector<Flags>> LayOutStores(const Flags& node) {
   const bool has_had_more = access((node.storage_dir + kStoreDirsFile).c_str(), F_OK) == 0;
-  if (node.stores == 1 && node.store_dirs.empty() && !has_had_more) return std::vector{node};
+  if (node.stores == 1 && node.store_dirs.empty() && !has_had_more) {
+    const absl::Status own = CheckSharesNothingWithOriginal({node.storage_dir});
+    if (!own.ok()) return own;
+    return std::vector{node};
+  }
   std::vector<uint32_t> numbers;
   for (uint32_t number = 1; number <= kStoresMax; ++number) {
     if (number <= node.stores || HoldsStore(DirOfStore(node, number))) numbers.push_back(number);
@@ -146,7 +153,8 @@ absl::StatusOr<std::vector<Flags>> LayOutStores(const Flags& node) {
     place.is_given_up = number > node.stores;
     stores.push_back(FlagsOfStore(node, std::move(place), DirOfStore(node, number)));
   }
-  absl::Status status = CheckDirs(node, stores);
+  absl::Status status = CheckSharesNothingWithOriginal(DirsOfStores(stores));
+  if (status.ok()) status = CheckDirs(node, stores);
   if (status.ok()) status = CheckSingleNode(node, stores);
   if (status.ok()) status = CheckOneCluster(stores);
   if (status.ok()) status = CheckPorts(node, stores);
@@ -157,16 +165,16 @@ absl::StatusOr<std::vector<Flags>> LayOutStores(const Flags& node) {
 absl::Status RecordStoreDirs(const Flags& node) {
   std::string lines;
   for (const std::string& directory : node.store_dirs) {
-    absl::StrAppend(&lines, CanonicalDir(directory), "\n");
+    absl::StrAppend(&lines, RealPath(directory), "\n");
   }
   const std::string path = node.storage_dir + kStoreDirsFile;
   // A full disk must not keep a node from starting as it did before.
-  if (ReadableContent(path) == lines) return absl::OkStatus();
+  if (ReadableContent(path) == lines) return RecordOrigin(node.storage_dir);
   std::error_code made;
   const bool is_new = std::filesystem::create_directories(node.storage_dir, made);
   int error = made ? made.value() : api::ReplaceFileDurably(path, lines);
   if (error == 0 && is_new) error = api::SyncFolder(node.storage_dir + "/..");
-  if (error == 0) return absl::OkStatus();
+  if (error == 0) return RecordOrigin(node.storage_dir);
   return absl::InternalError(absl::StrCat("cannot write ", path, ": ", strerror(error)));
 }
 

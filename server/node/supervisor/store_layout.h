@@ -21,7 +21,7 @@ namespace rasputin::server {
 // error is one sentence for the user. Nothing is written.
 absl::StatusOr<std::vector<Flags>> LayOutStores(const Flags& node);
 
-// Writes the file STORE_DIRS. Call it before a further store starts.
+// Writes the files STORE_DIRS and ORIGIN. Call it before a further store starts.
 absl::Status RecordStoreDirs(const Flags& node);
 
 // Returns whether the directory has a store, even a damaged or half deleted one.

@@ -57,6 +57,17 @@ TEST_F(StoreLayoutTest, SurplusStoresRunUntilTheyAreGone) {
   EXPECT_EQ(Start({}), "@/a @/a/store-3(given up) ");
 }
 
+TEST_F(StoreLayoutTest, ACopyOfANodeDoesNotRunOnTheDisksOfItsOriginal) {
+  EXPECT_EQ(Start({"--store-dirs=@/b"}), "@/a @/b ");
+  std::filesystem::copy(folder_ + "/a", folder_ + "/copy",
+                        std::filesystem::copy_options::recursive);
+  const Flags copy =
+      ParseFlags({"--storage-dir=" + folder_ + "/copy", "--store-dirs=" + folder_ + "/b"}).value();
+  EXPECT_THAT(std::string(LayOutStores(copy).status().message()), HasSubstr("is a copy of"));
+  std::filesystem::remove_all(folder_ + "/a");
+  EXPECT_TRUE(LayOutStores(copy).ok());
+}
+
 TEST_F(StoreLayoutTest, AManifestThatCannotBeReadIsLeftToItsStore) {
   std::filesystem::create_directories(folder_ + "/b/log/MANIFEST");
   EXPECT_EQ(Start({"--store-dirs=@/b"}), "@/a @/b ");
