@@ -6,6 +6,7 @@
 #include <deque>
 #include <filesystem>
 #include <future>
+#include <mutex>
 #include <set>
 #include <string>
 #include <utility>
@@ -81,6 +82,35 @@ absl::Status ReadPiecesOf(Archive* archive, const Base& base,
     Pieces file;
     status = files.Next(&file);
     if (status.ok()) status = take(&file);
+  }
+  return status;
+}
+
+// Reads the files of a base that are sound. A collection that none of them has gets a batch that
+// fails.
+absl::Status ReadSoundPieces(Archive* archive, const Replay& replay,
+                             const std::function<absl::Status(Pieces*)>& take,
+                             const std::function<absl::Status(const Batch&)>& take_lost) {
+  std::set<uint64_t> missing;
+  for (const SavedCollection* saved : replay.collections) {
+    if (saved->number() < replay.base->next_number()) missing.insert(saved->number());
+  }
+  absl::Status damage;
+  for (RunReader files(archive, replay.base->run()); !files.ended() && !missing.empty();) {
+    Pieces file;
+    absl::Status status = files.Next(&file);
+    if (absl::IsDataLoss(status)) {
+      damage.Update(status);
+      continue;
+    }
+    for (const Piece& piece : file.pieces()) missing.erase(piece.number());
+    if (status.ok()) status = take(&file);
+    if (!status.ok()) return status;
+  }
+  absl::Status status;
+  for (size_t i = 0; !damage.ok() && status.ok() && i < replay.collections.size(); ++i) {
+    if (missing.contains(replay.collections[i]->number()))
+      status = take_lost({i, 1, [&damage](const TakeRecord&) { return damage; }});
   }
   return status;
 }
@@ -259,8 +289,21 @@ absl::Status BackupReader::ReadJournals(const Base& base, uint64_t at,
 }
 
 absl::Status BackupReader::Read(const Replay& replay,
-                                const std::function<absl::Status(const Batch&)>& take) const {
-  Batcher batcher(archive_, replay, take);
+                                const std::function<absl::Status(const Batch&)>& take,
+                                DamagedCollections* damaged) const {
+  std::mutex mutex;
+  const std::function<absl::Status(const Batch&)> take_sound = [&](const Batch& batch) {
+    if (damaged == nullptr) return take(batch);
+    std::unique_lock<std::mutex> lock(mutex);
+    if (damaged->contains(batch.index)) return absl::OkStatus();
+    lock.unlock();
+    absl::Status status = take(batch);
+    if (!absl::IsDataLoss(status)) return status;
+    lock.lock();
+    damaged->emplace(batch.index, status);
+    return absl::OkStatus();
+  };
+  Batcher batcher(archive_, replay, take_sound);
   const TakePieces gather = [&](Pieces* file) { return batcher.Add(file); };
   const auto read_legacy = [&](size_t index) {
     const SavedCollection& saved = *replay.collections[index];
@@ -268,14 +311,16 @@ absl::Status BackupReader::Read(const Replay& replay,
     const auto read = [&](const TakeRecord& each) {
       return ReadLegacyFiles(archive_, saved, replay.at, each);
     };
-    return records == 0 ? absl::OkStatus() : take({index, records, read});
+    return records == 0 ? absl::OkStatus() : take_sound({index, records, read});
   };
   absl::Status status = replay.base->has_run()
-                            ? ReadPiecesOf(archive_, *replay.base, gather)
+                            ? ReadSoundPieces(archive_, replay, gather, take_sound)
                             : InParallel(replay.collections.size(), replay.threads, read_legacy);
   if (status.ok()) status = ReadJournals(*replay.base, replay.at, gather);
   if (status.ok()) status = batcher.Flush();
-  return Explain(status, *replay.base);
+  if (!status.ok() || damaged == nullptr || damaged->empty()) return Explain(status, *replay.base);
+  status = Explain(damaged->begin()->second, *replay.base);
+  return absl::IsDataLoss(status) ? absl::OkStatus() : status;
 }
 
 absl::Status BackupReader::ReadAll(const TakeRecord& take, Amounts* amounts) const {

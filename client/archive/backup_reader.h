@@ -41,6 +41,9 @@ struct Batch {
   std::function<absl::Status(const TakeRecord&)> read;
 };
 
+// Says why collections cannot be read. The key is their place in Replay::collections.
+using DamagedCollections = std::map<size_t, absl::Status>;
+
 struct Replay {
   const Base* base = nullptr;
   uint64_t at = 0;
@@ -71,9 +74,11 @@ class BackupReader {
   // Returns how many records a replay passes at most, or 0 if it leaves out collections.
   uint64_t RecordsOf(const Replay& replay) const;
 
-  // Passes the rows of each collection, and then its changes up to `replay.at`.
-  absl::Status Read(const Replay& replay,
-                    const std::function<absl::Status(const Batch&)>& take) const;
+  // Passes the rows of each collection, and then its changes up to `replay.at`. Damage that hits
+  // only other collections is no error. If `damaged` is given, a collection that is hit goes there,
+  // and the others are read on. All collections need the shared files of the changelog.
+  absl::Status Read(const Replay& replay, const std::function<absl::Status(const Batch&)>& take,
+                    DamagedCollections* damaged = nullptr) const;
   // Reads all files.
   absl::StatusOr<Amounts> Verify(const OnRecord& on_checked) const;
 

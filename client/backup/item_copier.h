@@ -60,8 +60,6 @@ class ItemCopier {
   virtual absl::Status Plan(const RestoreOptions& /*options*/, Restored* /*result*/) {
     return absl::OkStatus();
   }
-  // Returns whether Load restores the leases of its records.
-  virtual bool KeepsLeases() const { return false; }
 
   // [C-56] Makes a change of a cell keep the samples that it lacks.
   virtual void KeepSamples() {}

@@ -85,27 +85,18 @@ class KeyspaceCopier final : public ItemCopier {
     if (!is_sound_) return MalformedRecordError();
     was_closed_ |= dumped_at_ > result->mark;
     if (was_closed_) return absl::OkStatus();
-    keeps_leases_ = options.with_leases;
     const std::string keyspace = absl::StrCat("the keyspace '", name_, "'");
-    if (keeps_leases_) {
-      const std::vector<int64_t> ids = survey_.LeaseIds();
-      result->leases += ids.size();
-      const auto unsaved = std::count_if(
-          ids.begin(), ids.end(), [&](int64_t id) { return survey_.LeaseOf(id).ttl_ms() == 0; });
-      if (unsaved > 0) {
-        result->left_out.push_back(absl::StrCat(unsaved, " leases of ", keyspace,
-                                                " get a time to live of ", kUnsavedLeaseSeconds,
-                                                " s, because the backup lacks their own"));
-      }
-    } else if (survey_.leased_keys() > 0 && !options.with_leased_keys) {
-      result->left_out.push_back(
-          absl::StrCat(survey_.leased_keys(), " keys of ", keyspace,
-                       " are left out, because they have a lease; --with-leases restores them"));
+    const std::vector<int64_t> ids = survey_.LeaseIds();
+    result->leases += ids.size();
+    const auto unsaved = std::count_if(
+        ids.begin(), ids.end(), [&](int64_t id) { return survey_.LeaseOf(id).ttl_ms() == 0; });
+    if (unsaved > 0) {
+      result->left_out.push_back(absl::StrCat(unsaved, " leases of ", keyspace,
+                                              " get a time to live of ", kUnsavedLeaseSeconds,
+                                              " s, because the backup lacks their own"));
     }
     return PlanUsers(keyspace, options, result);
   }
-
-  bool KeepsLeases() const override { return keeps_leases_; }
 
   void Rename(const std::string& name) override { keyspace_.Rename(name); }
 
@@ -139,7 +130,7 @@ class KeyspaceCopier final : public ItemCopier {
             "restores all else"));
       }
     }
-    if (!status.ok() || !keeps_leases_) return status;
+    if (!status.ok()) return status;
     for (const int64_t id : survey_.LeaseIds()) {
       keyspace::v1::Lease lease = survey_.LeaseOf(id);
       if (lease.ttl_ms() == 0) lease.set_ttl_ms(kUnsavedLeaseSeconds * 1000);
@@ -158,7 +149,7 @@ class KeyspaceCopier final : public ItemCopier {
       if (!record->position().empty()) continue;
       key.set_key(record->key());
       // A later record replaces a key whose lease is gone by the restore point.
-      if (!HasLease(key.lease())) key.clear_lease();
+      if (!survey_.HasLease(key.lease())) key.clear_lease();
       const absl::Status status =
           record->deleted() ? batch.Remove(record->key()) : batch.Add(std::move(key));
       if (!status.ok()) return status;
@@ -190,8 +181,6 @@ class KeyspaceCopier final : public ItemCopier {
       return keyspace_.Load(std::move(request));
     });
   }
-
-  bool HasLease(int64_t id) const { return keeps_leases_ && survey_.HasLease(id); }
 
   absl::Status PlanUsers(const std::string& keyspace, const RestoreOptions& options,
                          Restored* result) {
@@ -338,7 +327,6 @@ class KeyspaceCopier final : public ItemCopier {
   uint64_t highest_loaded_ = 0;
   KeyspaceSurvey survey_;
   bool is_sound_ = true;
-  bool keeps_leases_ = false;
   bool restores_users_ = false;
   bool has_users_ = false;
   bool was_closed_ = false;

@@ -26,7 +26,6 @@ class KeyspaceSurvey {
   std::vector<int64_t> LeaseIds() const;
   // Its `ttl_ms` is 0 if the backup has only keys that name it.
   keyspace::v1::Lease LeaseOf(int64_t id) const;
-  uint64_t leased_keys() const { return lease_of_key_.size(); }
 
   // Call this after the last record. If the last users may be of a time after `mark`, it goes back
   // to those before them, unless only the last ones can protect the keys. If the two differ, it

@@ -101,11 +101,10 @@ class Restorer {
     }
     for (const auto& [name, saved] : chosen) {
       targets_.push_back(
-          std::make_unique<RestoreTarget>(&cluster_, &options, name, saved,
+          std::make_unique<RestoreTarget>(&cluster_, &options, name, saved, result->mark,
                                           absl::StrCat(saved->collection().name(), " of backup ",
                                                        RowsAt(*saved), " at ", result->mark)));
       replay_.collections.push_back(saved);
-      if (name == saved->collection().name()) together_.saved_ids[name] = saved->collection().id();
     }
   }
 
@@ -160,16 +159,20 @@ class Restorer {
     std::vector<std::string> notes;
     for (const auto& target : targets_) {
       const type::v1::Collection& saved = target->saved().collection();
-      forecasts.emplace_back(saved.type(), target->FinalOptions(), result_->mark, options_.now_ms);
+      // A backup does not know when the options changed during a pause, or before format 7.
+      const bool may_be_foreign =
+          !options_.with_options || result_->mark < target->saved().complete_to();
+      forecasts.emplace_back(saved.type(), target->FinalOptions(), may_be_foreign, result_->mark,
+                             options_.now_ms);
       shown.emplace_back(reader_.manifest(), target->saved(), *replay_.base, result_->mark);
       notes.push_back(saved.options().restore_note());
     }
     const uint64_t total = reader_.RecordsOf(replay_);
-    absl::Status status = reader_.Read(replay_, [&](const Batch& batch) {
+    const auto survey = [&](const Batch& batch) {
       ItemCopier* const copier = targets_[batch.index]->copier();
       return batch.read([&](const Record* record) {
         options_.on_checked(++records_, total);
-        if (options_.with_retention) forecasts[batch.index].Add(*record);
+        forecasts[batch.index].Add(*record);
         shown[batch.index].Add(*record);
         if (copier != nullptr) {
           copier->Survey(*record);
@@ -178,17 +181,22 @@ class Restorer {
         }
         return absl::OkStatus();
       });
-    });
-    if (status.ok() && std::ranges::any_of(shown, &LegacySamples::must_compare)) {
-      status = reader_.Read(replay_, [&shown](const Batch& batch) {
-        return batch.read([&](const Record* record) {
-          shown[batch.index].Compare(*record);
-          return absl::OkStatus();
-        });
+    };
+    const auto compare = [&shown](const Batch& batch) {
+      return batch.read([&](const Record* record) {
+        shown[batch.index].Compare(*record);
+        return absl::OkStatus();
       });
-    }
+    };
+    DamagedCollections damaged;
+    absl::Status status = reader_.Read(replay_, survey, &damaged);
+    if (status.ok() && std::ranges::any_of(shown, &LegacySamples::must_compare))
+      status = reader_.Read(replay_, compare, &damaged);
+    if (status.ok()) status = LeaveOut(damaged);
+    if (status.ok()) status = CheckAging(&forecasts);
     replay_.collections.clear();
     for (size_t i = 0; status.ok() && i < targets_.size(); ++i) {
+      if (targets_[i] == nullptr) continue;
       ItemCopier* const copier = targets_[i]->copier();
       if (copier != nullptr && shown[i].may_lack_batches()) copier->KeepSamples();
       if (copier != nullptr) status = copier->Plan(options_, result_);
@@ -207,11 +215,41 @@ class Restorer {
                : status;
   }
 
+  // [T-108] Damage to the files of one collection does not keep the others from being restored.
+  absl::Status LeaveOut(const DamagedCollections& damaged) {
+    for (const auto& [index, damage] : damaged) {
+      result_->left_out.push_back(absl::StrCat("the collection '",
+                                               targets_[index]->saved().collection().name(),
+                                               "' is not restored, because ", damage.message()));
+      result_->incomplete = true;
+    }
+    if (damaged.size() == targets_.size()) return absl::DataLossError("nothing is restored");
+    for (const auto& [index, damage] : damaged) targets_[index].reset();
+    return absl::OkStatus();
+  }
+
+  // [T-107]
+  absl::Status CheckAging(std::vector<RetentionForecast>* forecasts) const {
+    bool is_grave = false;
+    for (size_t i = 0; i < targets_.size() && !options_.accepts_aging; ++i) {
+      const std::string aged = (*forecasts)[i].Describe();
+      if (targets_[i] == nullptr || !(*forecasts)[i].IsGrave()) continue;
+      options_.on_note(
+          absl::StrCat("the collection '", targets_[i]->name(), "' would lose ", aged));
+      is_grave = true;
+    }
+    if (!is_grave) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        "nothing was changed, because retention would remove saved data at once; add "
+        "--without-retention to keep it, or --with-retention to let it go");
+  }
+
   // `note` is what an earlier restore had left in the saved collection.
   void Announce(const RestoreTarget& target, const std::string& note, const std::string& aged) {
     const type::v1::Collection& saved = target.saved().collection();
     result_->collections.push_back(target.name());
     replay_.collections.push_back(&target.saved());
+    if (target.name() == saved.name()) together_.saved_ids[saved.name()] = saved.id();
     if (!aged.empty()) options_.on_aged(target.name(), aged);
     if (absl::StartsWith(note, "restoring ")) {
       result_->incomplete = true;
@@ -284,15 +322,10 @@ class Restorer {
     const ItemCopier* const copier = targets_[index]->copier();
     const bool is_of_keys = targets_[index]->name() == kIdempotencyCollection;
     if (is_of_keys && !VouchesForRestored(record->value(), together_)) record->clear_value();
-    // What had expired by the mark stays expired.
-    if (!options_.with_retention && !is_of_keys && record->expires() > result_->mark)
-      record->clear_expires();
     const bool expired = record->expires() != 0 &&
                          (record->expires() <= result_->mark ||
                           (copier == nullptr && MsOfVersion(record->expires()) <= ClusterMs()));
-    const bool leased = copier == nullptr ? GoesWithLease(*record, options_)
-                                          : record->lease_id() != 0 && !options_.with_leased_keys &&
-                                                !copier->KeepsLeases();
+    const bool leased = copier == nullptr && GoesWithLease(*record, options_);
     if (leased || expired) record->set_deleted(true);
     LoadTally& tally = tallies_[index];
     tally.AddToBounds(*record, record->version() <= RowsAt(targets_[index]->saved()));

@@ -26,12 +26,13 @@ inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
 struct RestoreOptions {
   uint64_t at = 0;                       // 0 means the last mark.
   std::vector<std::string> collections;  // None means all.
-  std::string into;                      // Another name for the only collection, or empty.
-  bool with_leased_keys = false;         // They become keys without a lease.
-  bool with_leases = false;              // Keyspaces keep their leases, and the keys of those.
+  // Another name for the only collection, or one for each, with `*` for its own. It may be empty.
+  std::string into;
+  bool with_leased_keys = false;  // Keys with a client lease become keys without one.
   bool with_keyspace_users = true;
   bool with_options = true;
-  bool with_retention = true;  // Otherwise nothing is trimmed, rolled up or expires.
+  bool with_retention = true;  // Otherwise nothing is trimmed or rolled up. Expiries stay.
+  bool accepts_aging = false;  // The retention may remove any part of the data [T-107].
   bool dry_run = false;        // Everything is checked, and nothing is changed.
   uint64_t now_ms = 0;         // The time for `on_aged`.
   uint64_t revision_min = 0;   // Keyspaces go on at this revision or above.

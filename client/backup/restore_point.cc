@@ -7,6 +7,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "api/restores/idempotency_name.h"
 #include "client/archive/pruning.h"
 #include "client/versions.h"
 
@@ -38,6 +40,27 @@ void NoteIfInPause(const Manifest& manifest, Restored* result) {
     absl::StrAppend(&text, ", or choose the later one ", MarkText(until + 1));
   result->left_out.push_back(std::move(text));
   result->incomplete |= lacks_collection;
+}
+
+using Chosen = std::map<std::string, const SavedCollection*>;
+
+// Two kinds of collections are copied only if they are named. No swap takes them, and a copy is not
+// guarded as they are: by the certificates of a port, or by the grants for the idempotency keys.
+absl::StatusOr<Chosen> NameCopies(const Chosen& chosen, const RestoreOptions& options,
+                                  Restored* result) {
+  Chosen copies;
+  for (const auto& [name, saved] : chosen) {
+    const bool is_keyspace = saved->collection().type() == type::v1::COLLECTION_TYPE_ETCD;
+    if (options.collections.empty() && (is_keyspace || name == api::kIdempotencyCollection)) {
+      result->left_out.push_back(
+          absl::StrCat("'", name, "' is not copied, because it cannot be swapped; to copy it all ",
+                       "the same, name it with --collection"));
+      continue;
+    }
+    copies[absl::StrReplaceAll(options.into, {{"*", name}})] = saved;
+  }
+  if (!copies.empty()) return copies;
+  return absl::FailedPreconditionError("nothing is restored; name a collection with --collection");
 }
 
 }  // namespace
@@ -121,19 +144,23 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
         "all collections were dropped by then; choose an earlier restore point with --at");
   }
   result->incomplete = !result->behind.empty() || !missed.empty();
+  const bool copies_each = options.into.find('*') != std::string::npos;
+  const bool wants_all = names.empty() && (options.into.empty() || copies_each);
   for (const std::string& name : ClosedAt(manifest, at)) {
-    if (!names.empty() || chosen.contains(name) || !options.into.empty()) continue;
+    if (!wants_all || chosen.contains(name)) continue;
     result->left_out.push_back(WasClosedText(name));
     result->incomplete = true;
   }
   // The newest state has no collection that is known to be dropped.
-  if (names.empty() && options.into.empty() && options.at != 0) NoteIfInPause(manifest, result);
+  if (wants_all && options.at != 0) NoteIfInPause(manifest, result);
   if (options.into.empty()) return chosen;
+  if (copies_each) return NameCopies(chosen, options, result);
   if (chosen.size() == 1 && result->dropped.empty() && result->behind.empty()) {
     return decltype(chosen){{options.into, chosen.begin()->second}};
   }
   return absl::FailedPreconditionError(
-      "--into renames one collection; choose it with --collection");
+      "--into renames one collection; choose it with --collection, or give each a copy with a "
+      "name like '*-before'");
 }
 
 std::string WasClosedText(const std::string& name) {

@@ -15,6 +15,7 @@
 #include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
 #include "api/restores/idempotency_name.h"
+#include "client/archive/saved_options.h"
 #include "client/backup/placement_wait.h"
 #include "client/status.h"
 #include "google/protobuf/util/message_differencer.h"
@@ -35,6 +36,18 @@ bool HasSameShape(const type::v1::Collection& a, const type::v1::Collection& b) 
                     b.options().levels().begin(), b.options().levels().end(), same_cells);
 }
 
+// Nothing survives of a damaged keyspace, which has one range.
+absl::Status CheckNoSurvivors(const type::v1::Collection& collection) {
+  if (!collection.has_loss() || collection.dropping() ||
+      collection.type() == type::v1::COLLECTION_TYPE_ETCD)
+    return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the collection '", collection.name(),
+                   "' has lost ranges, and a plain restore would destroy what has survived; ",
+                   api::IsSetAside(collection) ? "drop it" : "use `rasputin restore --lost`",
+                   ", or restore under another name with --into"));
+}
+
 // An option that an operator has changed during the restore wins over the saved one.
 void KeepUpdatedOptions(const CollectionOptions& before, CollectionOptions now,
                         CollectionOptions* wanted) {
@@ -51,11 +64,12 @@ void KeepUpdatedOptions(const CollectionOptions& before, CollectionOptions now,
 }  // namespace
 
 RestoreTarget::RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
-                             const SavedCollection* saved, std::string origin)
+                             const SavedCollection* saved, uint64_t mark, std::string origin)
     : cluster_(cluster),
       options_(*options),
       name_(std::move(name)),
       saved_(saved),
+      saved_options_(OptionsAt(*saved, mark)),
       origin_(std::move(origin)) {
   if (const auto make = CopierOf(saved->collection().type())) copier_ = make(cluster, name_);
 }
@@ -64,6 +78,7 @@ absl::Status RestoreTarget::Inspect() {
   const auto found = cluster_->admin.GetCollection(name_);
   if (!found.ok() && !absl::IsNotFound(found.status())) return found.status();
   collection_ = found.ok() ? found->collection() : type::v1::Collection();
+  if (absl::Status status = CheckNoSurvivors(collection_); !status.ok()) return status;
   if (found.ok() && !HasSameShape(collection_, saved_->collection())) {
     return absl::FailedPreconditionError(
         absl::StrCat("the collection '", name_,
@@ -165,7 +180,7 @@ absl::Status RestoreTarget::Seal() {
 
 // Partitions, levels and resource attributes belong to the data, so they are always restored.
 CollectionOptions RestoreTarget::FinalOptions() const {
-  const CollectionOptions& saved = saved_->collection().options();
+  const CollectionOptions& saved = saved_options_;
   const CollectionOptions present =
       collection_.ready() ? collection_.options() : CollectionOptions();
   CollectionOptions options = options_.with_options ? saved : present;
@@ -179,7 +194,8 @@ CollectionOptions RestoreTarget::FinalOptions() const {
     if (!options_.into.empty())
       *options.mutable_keyspace()->mutable_client_urls() = present.keyspace().client_urls();
   }
-  if (!options_.with_retention) {
+  // The retention of a keyspace removes only replaced values, which no restore brings back.
+  if (!options_.with_retention && saved_->collection().type() != type::v1::COLLECTION_TYPE_ETCD) {
     options.clear_retention_ms();
     options.clear_retention_bytes();
     for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();

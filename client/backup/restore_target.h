@@ -21,11 +21,11 @@ namespace rasputin::client::backup {
 
 class RestoreTarget {
  public:
-  // `origin` describes the restore point. The pointers must outlive the target.
+  // `origin` describes the restore point `mark`. The pointers must outlive the target.
   RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
-                const SavedCollection* saved, std::string origin);
+                const SavedCollection* saved, uint64_t mark, std::string origin);
 
-  // These steps come in this order. The first refuses a collection that holds data.
+  // These steps come in this order. The first refuses a collection that holds data, or is damaged.
   absl::Status Inspect();
   // Stops the writes to a collection that is to be replaced, and inspects it again.
   absl::Status Seal();
@@ -49,9 +49,7 @@ class RestoreTarget {
 
  private:
   bool IsOpen() const { return collection_.ready() && collection_.closed_by() == 0; }
-  bool KeepsUsers() const {
-    return IsOpen() && copier_ != nullptr && copier_->KeepsUsers();
-  }
+  bool KeepsUsers() const { return IsOpen() && copier_ != nullptr && copier_->KeepsUsers(); }
   absl::Status CheckEmpty();
   absl::Status CheckNoHistory() const;
   absl::StatusOr<uint64_t> CountKeys(uint64_t limit) const;
@@ -66,6 +64,7 @@ class RestoreTarget {
   const RestoreOptions& options_;
   const std::string name_;
   const SavedCollection* const saved_;
+  const type::v1::CollectionOptions& saved_options_;  // It had these at the restore point.
   const std::string origin_;
   std::unique_ptr<ItemCopier> copier_;
   type::v1::Collection collection_;

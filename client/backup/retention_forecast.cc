@@ -29,6 +29,25 @@ void Mark(bool is_member, size_t hash, absl::flat_hash_set<size_t>* set) {
 
 }  // namespace
 
+// A quarter lets last night's backup of a log that keeps five days pass.
+bool RetentionForecast::IsGraveAge(uint64_t time_ms, uint64_t keep_ms) const {
+  const uint64_t quarter_ms = keep_ms / 4 + 1;
+  return IsOlder(time_ms, keep_ms) && (IsOlder(MsOfVersion(mark_), quarter_ms) ||
+                                       (may_be_foreign_ && IsOlder(time_ms + keep_ms, quarter_ms)));
+}
+
+bool RetentionForecast::IsGrave() const {
+  const auto by_age = [](const auto& one) { return one.second.grave_end > one.second.first; };
+  const auto by_size = [](const auto& one) {
+    const Sizes& sizes = one.second;
+    if (sizes.kept.empty()) return false;
+    const uint64_t first = sizes.kept.front().first;
+    return first - std::min(first, sizes.oldest) > sizes.kept.back().end - first;
+  };
+  return !grave_cells_.empty() || std::ranges::any_of(partitions_, by_age) ||
+         (may_be_foreign_ && std::ranges::any_of(sizes_, by_size));
+}
+
 void RetentionForecast::Add(const Record& record) {
   if (type_ == type::v1::COLLECTION_TYPE_LOG) return AddEvent(record);
   if (type_ == type::v1::COLLECTION_TYPE_TIMESERIES) return AddCellRecord(record);
@@ -46,7 +65,7 @@ void RetentionForecast::AddSize(const log::v1::Event& event, Sizes* sizes) const
   std::deque<Run>& kept = sizes->kept;
   if (kept.empty() || first > kept.back().end) *sizes = {{}, 0, first};
   if (kept.empty() || kept.back().bytes > options_.retention_bytes() / kRunsMax)
-    kept.emplace_back();
+    kept.emplace_back().first = first;
   const uint64_t bytes = event.batch().ByteSizeLong() + kBatchHeadBytes;
   kept.back().end = first + event.batch().records_size();
   kept.back().bytes += bytes;
@@ -66,6 +85,7 @@ void RetentionForecast::AddEvent(const Record& record) {
     OldRecords& old = partitions_[place];
     if (first > old.end) old.first = std::max(old.first, first);
     old.end = std::max(old.end, first + event.batch().records_size());
+    if (IsGraveAge(event.batch().time_ms(), options_.retention_ms())) old.grave_end = old.end;
   } else if (const auto it = partitions_.find(place); it != partitions_.end()) {
     it->second.first = std::max(it->second.first, event.oldest_offset());
   }
@@ -79,9 +99,8 @@ void RetentionForecast::AddCellRecord(const Record& record) {
     waiting_.Add(record).IgnoreError();
 }
 
-void RetentionForecast::AddWaitingSamples(const ItemCopier::KeyTest& is_wanted) {
+void RetentionForecast::AddWaitingSamples() {
   const auto add = [&](absl::string_view series, absl::Span<const api::Sample> samples) {
-    if (is_wanted && !is_wanted(series)) return absl::OkStatus();
     const type::v1::Level& last = *options_.levels().rbegin();
     timeseries::v1::Cell cell;
     if (!IsOlder(samples[0].time_ms, last.keep_ms()) || !ParseSeries(series, &cell))
@@ -109,10 +128,16 @@ void RetentionForecast::AddCell(const timeseries::v1::Cell& cell, bool is_delete
   const bool goes = moves && is_due(*levels.rbegin());
   Mark(goes, hash, &removed_);
   Mark(moves && !goes, hash, &coarsened_);
+  // The first of several levels is commonly kept for less than a night.
+  const int first = std::max(static_cast<int>(cell.level()), std::min(1, levels.size() - 1));
+  const auto is_grave = [&](const type::v1::Level& level) {
+    return IsGraveAge(cell.time_ms() + level.interval_ms(), level.keep_ms());
+  };
+  Mark(moves && std::any_of(levels.begin() + first, levels.end(), is_grave), hash, &grave_cells_);
 }
 
-std::string RetentionForecast::Describe(const ItemCopier::KeyTest& is_wanted) {
-  AddWaitingSamples(is_wanted);
+std::string RetentionForecast::Describe() {
+  AddWaitingSamples();
   std::vector<std::string> parts;
   uint64_t records = 0;
   for (const auto& [place, old] : partitions_) records += old.end - std::min(old.first, old.end);

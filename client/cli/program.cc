@@ -114,6 +114,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"explain", Explain},
     {"kv cas", KvCas},
     {"kv add", KvAdd},
+    {"kv copy", KvCopy},
     {"kv count", KvCount},
     {"kv del", KvDel},
     {"kv export", KvExport},

@@ -44,8 +44,9 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
     }
   };
   excludes("lost", {"into", "without-options", "without-retention", "revision-min"});
-  excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-leases",
+  excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-retention",
                            "without-keyspace-users", "without-options", "without-retention"});
+  excludes("with-retention", {"without-retention"});
   const absl::StatusOr<uint64_t> revision_min =
       line.Number("revision-min", 0, api::kNamedRevisionMax);
   usage.Update(revision_min.status());
@@ -53,10 +54,10 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
   options->revision_min = *revision_min;
   options->at = *at;
   options->with_leased_keys = line.Has("with-leased-keys");
-  options->with_leases = line.Has("with-leases");
   options->with_keyspace_users = !line.Has("without-keyspace-users");
   options->with_options = !line.Has("without-options");
   options->with_retention = !line.Has("without-retention");
+  options->accepts_aging = line.Has("with-retention");
   options->dry_run = line.Has("dry-run");
   options->now_ms = Context::NowMs();
   return usage;
@@ -123,9 +124,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   options.on_note = [&](const std::string& sentence) { context.Note(sentence); };
   options.on_aged = [&](const std::string& name, const std::string& what) {
     (*json)["aged"][name] = what;
-    context.Note(absl::StrCat("the collection '", name, "' will lose ", what, "; to keep all, ",
-                              fills ? "restore it with --into and" : "restore with",
-                              " --without-retention"));
+    context.Note(absl::StrCat("the collection '", name, "' will lose ", what));
   };
   options.on_loaded = [&](uint64_t done, uint64_t total) {
     if (!std::exchange(loads, true)) progress.emplace(context, "rows and changes written");

@@ -57,6 +57,19 @@ uint64_t ClusterTimeMs(const Context& context, Client* client, const std::string
   return snapshot.ok() ? MsOfVersion(snapshot->version()) : Context::NowMs();
 }
 
+// Asks the cluster for its time when the first row has an expiry, and then counts on.
+RowLives::Clock ClusterClockOf(const Context& context, Client* client) {
+  return [&context, client, asked_ms = uint64_t{0},
+          asked_at = std::chrono::steady_clock::time_point()](const std::string& key) mutable {
+    if (asked_ms == 0) {
+      asked_ms = ClusterTimeMs(context, client, key);
+      asked_at = std::chrono::steady_clock::now();
+    }
+    const auto passed = std::chrono::steady_clock::now() - asked_at;
+    return asked_ms + static_cast<uint64_t>(passed / std::chrono::milliseconds(1));
+  };
+}
+
 RowLives::Options LivesOptionsOf(const CommandLine& line) {
   RowLives::Options options;
   options.keeps_expiry = !line.Has("without-expiry");
@@ -74,7 +87,7 @@ class Import {
         client_(context.options),
         writer_(&client_, BulkOptionsOf(context)),
         progress_(context, "rows read"),
-        lives_(LivesOptionsOf(context.line), [this](const std::string& key) { return NowMs(key); }),
+        lives_(LivesOptionsOf(context.line), ClusterClockOf(context, &client_)),
         report_(&context) {}
 
   // `file_bytes` is 0 unless the text comes from `file`, and that has a size.
@@ -112,15 +125,6 @@ class Import {
   }
 
  private:
-  uint64_t NowMs(const std::string& key) {
-    if (cluster_ms_ == 0) {
-      cluster_ms_ = ClusterTimeMs(context_, &client_, key);
-      cluster_ms_at_ = std::chrono::steady_clock::now();
-    }
-    const auto passed = std::chrono::steady_clock::now() - cluster_ms_at_;
-    return cluster_ms_ + static_cast<uint64_t>(passed / std::chrono::milliseconds(1));
-  }
-
   absl::Status Write(InputRow* row, uint64_t line) {
     kv::v1::BatchOperation operation;
     kv::v1::SetRequest checked;
@@ -176,9 +180,7 @@ class Import {
   RowLives lives_;
   RepeatedKeys seen_;
   ImportReport report_;
-  uint64_t rows_ = 0;        // These were added, and neither refused nor replaced.
-  uint64_t cluster_ms_ = 0;  // It is 0 until a row has an expiry.
-  std::chrono::steady_clock::time_point cluster_ms_at_;
+  uint64_t rows_ = 0;  // These were added, and neither refused nor replaced.
 };
 
 absl::StatusOr<std::optional<char>> SeparatorOf(const Context& context) {
@@ -265,7 +267,104 @@ int RemoveAll(const Context& context, const kv::v1::ScanRequest& request, uint64
   return code;
 }
 
+// Returns the keys that `kv copy` reads.
+absl::StatusOr<kv::v1::ScanRequest> CopiedRangeOf(const Context& context) {
+  const CommandLine& line = context.line;
+  // An unset variable would otherwise choose all keys, or the collection `default`.
+  if (line.Has("prefix") != line.operands().empty() ||
+      (line.Operand(0).empty() && line.Text("prefix").empty()))
+    return absl::InvalidArgumentError("give either KEY or --prefix PREFIX, which is not empty");
+  if (line.Text("collection").empty() || line.Text("to").empty()) {
+    return absl::InvalidArgumentError(
+        "name the collection that has the keys with --collection, and the one that gets them "
+        "with --to");
+  }
+  absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);
+  if (!request.ok()) return request;
+  if (request->collection() == line.Text("to") && request->at() == 0) {
+    return absl::InvalidArgumentError(
+        "the keys would be copied onto themselves; name another collection with --collection, or "
+        "an earlier moment with --at");
+  }
+  if (!line.Has("prefix")) request->set_end(request->start() + '\0');
+  return request;
+}
+
+// What `kv copy` has done with the keys that it has read.
+struct CopyTally {
+  uint64_t read = 0;
+  uint64_t copied = 0;
+  uint64_t expired = 0;
+  uint64_t leased = 0;
+};
+
+absl::Status CopyKeys(const Context& context, const kv::v1::ScanRequest& request,
+                      CopyTally* tally) {
+  Client client(context.options);
+  BulkOptions bulk;
+  bulk.collection = context.line.Text("to");
+  BulkWriter writer(&client, bulk);
+  const RowLives lives({}, ClusterClockOf(context, &client));
+  Progress progress(context, "keys read");
+  const auto or_refusal = [&](const absl::Status& sent) {
+    const std::vector<BulkWriter::Refusal> refusals = writer.TakeRefusals();
+    return refusals.empty() ? sent : refusals.front().status;
+  };
+  const auto copy = [&](const kv::v1::KeyValue& found) {
+    progress.Show(++tally->read);
+    InputRow row;
+    row.key = found.key();
+    row.expires = absl::StrCat(found.expires());
+    row.lease_id = absl::StrCat(found.lease_id());
+    row.is_of_export = true;
+    const absl::StatusOr<RowLife> life = lives.Judge(row);
+    if (!life.ok()) return life.status();
+    if (!life->is_written()) {
+      ++(life->has_expired ? tally->expired : tally->leased);
+      return absl::OkStatus();
+    }
+    kv::v1::BatchOperation operation;
+    operation.mutable_set()->set_key(std::move(row.key));
+    operation.mutable_set()->set_value(found.value());
+    operation.mutable_set()->set_expires_after_ms(life->expires_after_ms);
+    return or_refusal(writer.Add(std::move(operation), 0));
+  };
+  absl::Status status;
+  status.Update(client.Scan(
+      request, [&](const kv::v1::KeyValue& found) { return (status = copy(found)).ok(); }));
+  status.Update(or_refusal(writer.Finish()));
+  tally->copied = writer.done();
+  return status;
+}
+
 }  // namespace
+
+int KvCopy(const Context& context) {
+  const absl::StatusOr<kv::v1::ScanRequest> request = CopiedRangeOf(context);
+  if (!request.ok()) return context.FailUsage(request.status());
+  CopyTally tally;
+  const absl::Status status = CopyKeys(context, *request, &tally);
+  context.Write(
+      {{"keys_copied", tally.copied},
+       {"expired_left_out", tally.expired},
+       {"leased_left_out", tally.leased}},
+      absl::StrCat(Counted(tally.copied, "key"), " copied",
+                   tally.expired == 0 ? "" : absl::StrCat(", ", tally.expired, " expired"), "\n"));
+  if (!status.ok()) {
+    const int code = context.Fail(status, false);
+    if (tally.copied != 0) context.Note("some keys are not copied: " + AdviceAfter(status));
+    return code;
+  }
+  if (tally.read == 0) {
+    context.Note(absl::StrCat("the collection '", request->collection(),
+                              "' has no such key, so nothing was changed; check --collection"));
+  }
+  if (tally.leased != 0) {
+    context.Note(absl::StrCat("left out for a client lease: ", Counted(tally.leased, "key"),
+                              "; the holders of such keys, like locks, must write them anew"));
+  }
+  return tally.copied == 0 || tally.leased != 0 ? kNo : kDone;
+}
 
 int KvExport(const Context& context) {
   absl::StatusOr<kv::v1::ScanRequest> request = ScanRangeOf(context);

@@ -1,5 +1,5 @@
-// The commands on many keys at once: export, import, and removing what begins with a prefix. Each
-// returns an exit code and has written its result or its error.
+// The commands on many keys at once: copy, export, import, and removing what begins with a prefix.
+// Each returns an exit code and has written its result or its error.
 
 #ifndef RASPUTIN_CLIENT_CLI_KEYS_BULK_COMMANDS_H_
 #define RASPUTIN_CLIENT_CLI_KEYS_BULK_COMMANDS_H_
@@ -8,6 +8,7 @@
 
 namespace rasputin::client {
 
+int KvCopy(const Context& context);
 int KvExport(const Context& context);
 int KvImport(const Context& context);
 // `kv del --prefix`.

@@ -75,6 +75,7 @@ std::vector<std::pair<std::string, std::string>> AdviceRows() {
   return {
       {"--senders-stopped", "leave it out, because `restore --lost` works in a closed collection"},
       {"--discard-unfinished", "drop the collection with the unfinished restore instead"},
+      {"--with-leases", "leave it out, because a restored keyspace always gets its leases"},
       {"compact", history},
       {"compaction", history},
       {"defrag", "space is freed by itself; `rasputin status` shows the disks"},
@@ -112,6 +113,7 @@ std::vector<ValueRow> ValueRows() {
       {"metrics", "--collection", "timeseries", Source::kCollections},
       {"kv", "--collection", "kv", Source::kCollections},
       {"", "--collection", "", Source::kCollections},
+      {"kv copy", "--to", "kv", Source::kCollections},
       {"collection create", "NAME", ""},
       {"collection", "NAME", "", Source::kCollections},
       {"etcd import", "NAME", ""},
@@ -168,6 +170,7 @@ std::vector<std::string> DataExamples() {
       "kv scan --prefix users/ --keys-only",
       "kv scan --prefix events/ --reverse --limit 10",
       "kv count --prefix users/",
+      "kv copy order/17 --collection orders-before --to orders",
       "kv export --collection orders > orders.jsonl",
       "kv import people.csv --key-column id --value-column name",
       "txn --file transfer.txt",

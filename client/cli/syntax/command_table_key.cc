@@ -116,6 +116,16 @@ std::vector<CommandRow> KvCommands() {
 
 std::vector<CommandRow> BulkCommands() {
   return {
+      {"kv copy",
+       "[KEY]",
+       "Copies a key, or all with a prefix, from --collection to another collection, with their "
+       "exact values and their expiries. It replaces keys, and deletes none. Exit code 1 if "
+       "nothing was copied, or a key with a client lease was left out. Repeating it is safe.",
+       {kCollection,
+        kHex,
+        {"to", "NAME", "", "The collection that gets the keys."},
+        {"prefix", "PREFIX", "", "Copies every key that begins with this."},
+        kAt}},
       {"kv export",
        "[START] [END]",
        "Writes rows to standard output, one JSON object a line, with the fields of `kv scan "
@@ -179,19 +189,21 @@ CommandRow RestoreCommand(const FlagRow& collections) {
         "Restores the data as of this version or time, such as 2026-03-01T12:00:00Z, instead of "
         "the last restore point."},
        {"key-file", "FILE", "", "The key of an encrypted backup."},
-       {"into", "NAME", "", "Gives the one collection that is restored another name."},
+       {"into", "NAME", "",
+        "Restores a collection under this name. With a * for their own names, as in '*-before', "
+        "it applies to several."},
        {"with-leased-keys", "", "",
         "Also restores keys that had a client lease. They then stay for good."},
        {"revision-min", "N", "0",
         "A keyspace goes on at this revision or above. Use it if its clients have seen a higher "
         "one in another cluster."},
-       {"with-leases", "", "",
-        "Keyspaces of etcd get their leases back, with their keys and their full time to live."},
        {"without-keyspace-users", "", "",
         "Keyspaces of etcd do not get their own users back, and so ask for no password."},
        {"without-options", "", "", "Leaves the options of the collections as they are."},
+       {"with-retention", "", "",
+        "Accepts that logs and time series lose what has grown too old, however much that is."},
        {"without-retention", "", "",
-        "Keeps what has grown too old: nothing restored is trimmed, rolled up or expires."},
+        "Logs and time series keep all, until you set their retention again. Expiries stay."},
        {"with-rights", "", "", "Also restores users, roles and tokens. It needs the right admin."},
        {"only-rights", "", "", "Restores users, roles and tokens, and no collection."},
        {"dry-run", "", "",
