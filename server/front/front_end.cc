@@ -17,6 +17,7 @@
 #include "server/front/admission/admission.h"
 #include "server/front/autopilot/autopilot.h"
 #include "server/front/autopilot/backup_watch.h"
+#include "server/front/autopilot/collection_watch.h"
 #include "server/front/autopilot/decision_log.h"
 #include "server/front/autopilot/fence_watch.h"
 #include "server/front/autopilot/headroom_watch.h"
