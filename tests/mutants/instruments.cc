@@ -29,6 +29,8 @@
 #include "tests/sim/settings_run.h"
 #include "tests/sim/sickness_run.h"
 #include "tests/sim/simulation.h"
+#include "tests/sim/skew_run.h"
+#include "tests/sim/swaps_run.h"
 #include "tests/sim/upgrade_run.h"
 
 namespace rasputin::mutants {
@@ -141,7 +143,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kRepeats:
       return sim::RunRepeats(seed);
     case Instrument::kRestores:
-      return sim::RunRestores(seed);
+      if (std::string(hunt.with) == "swaps") return sim::RunSwaps(seed);
+      return (*hunt.with == '\0' ? sim::RunRestores : sim::RunLostRange)(seed);
     case Instrument::kRecoveries:
       return sim::RunRecovery(seed, /*trace=*/false, /*keyspace=*/*hunt.with != '\0').violation;
     case Instrument::kFoundings:
@@ -192,6 +195,9 @@ bool Knows(const Hunt& hunt) {
       return hunt.with[0] == '\0' || std::string(hunt.with) == "hold";
     case Instrument::kRecoveries:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "keyspace";
+    case Instrument::kRestores:
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "swaps" ||
+             std::string(hunt.with) == "loss";
     case Instrument::kSickness:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "machines";
     case Instrument::kClocks:

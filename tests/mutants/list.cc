@@ -445,6 +445,23 @@ constexpr MutantInfo kMutants[] = {
     {690, "commands overtake an older cluster's raise", {Instrument::kOlderStores, "", 50, false}},
     {691, "an older cluster's raise needs all stores", {Instrument::kOlderStores, "", 50, false}},
     {692, "an older directory keeps its format", {Instrument::kOlderStores, "", 50, false}},
+    {750, "versions go by each leader's own clock", {Instrument::kClocks, "skew", 12, true}},
+    {751, "a late reading of the fastest clock counts", {Instrument::kClocks, "skew", 12, true}},
+    {752, "a slow store follows only clocks near it", {Instrument::kClocks, "skew", 60, true}},
+    {753, "versions follow an outvoted clock", {Instrument::kClocks, "skew", 12, true}},
+    {754, "a clock that was set back goes on leading", {Instrument::kClocks, "skew", 12, true}},
+    {760, "a recovery does not mark a lost range", {Instrument::kRestores, "loss", 100, false}},
+    {761, "a node uses a lost range", {Instrument::kRestores, "loss", 100, false}},
+    {762, "a lost range closes no collection", {Instrument::kRestores, "loss", 100, false}},
+    {763, "a restore replaces a damaged collection", {Instrument::kRestores, "loss", 100, false}},
+    {764, "a damaged collection opens unasked", {Instrument::kRestores, "loss", 100, false}},
+    {765, "a seal names too few lost keys", {Instrument::kRestores, "loss", 100, false}},
+    {766, "a stale name passes a fence", {Instrument::kRestores, "swaps", 100, false}},
+    {767, "a swap keeps the history", {Instrument::kRestores, "swaps", 100, false}},
+    {768, "a swap overlooks leased keys", {Instrument::kRestores, "swaps", 100, false}},
+    {769, "an abandoned swap is never given up", {Instrument::kRestores, "swaps", 100, false}},
+    {770, "an accepted loss names no keys", {Instrument::kRestores, "loss", 100, false}},
+    {771, "a lease outlives its lost lock", {Instrument::kRestores, "loss", 100, false}},
 };
 
 }  // namespace
