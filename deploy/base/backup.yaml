@@ -1,20 +1,4 @@
-# Takes a backup every night, and keeps the last seven on a volume of their own.
----
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: rasputin-backup
-  labels:
-    app.kubernetes.io/name: rasputin
-    app.kubernetes.io/component: backup
-spec:
-  accessModes:
-    - ReadWriteOnce
-  resources:
-    requests:
-      # It must hold eight backups, because the oldest goes only after a new one is complete.
-      storage: 40Gi
----
+# Takes a backup every night, and keeps the last seven on the volume of backup_volume.yaml.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

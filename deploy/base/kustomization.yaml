@@ -11,5 +11,6 @@ resources:
   - network_policy.yaml
   - stateful_set.yaml
   - backup.yaml
+  - backup_volume.yaml
 configurations:
   - names.yaml

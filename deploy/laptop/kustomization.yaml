@@ -4,7 +4,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: rasputin
 resources:
-  - ../namespace
+  - namespace.yaml
   - ../base
 components:
   - ../one_machine
@@ -17,3 +17,10 @@ patches:
       - op: replace
         path: /spec/template/spec/terminationGracePeriodSeconds
         value: 90
+  # A trial makes the volume of its backups itself, and leaves nothing behind.
+  - target:
+      kind: PersistentVolumeClaim
+      name: rasputin-backup
+    patch: |-
+      - op: remove
+        path: /metadata/annotations/config.kubernetes.io~1local-config

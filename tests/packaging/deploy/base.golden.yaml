@@ -179,20 +179,6 @@ spec:
   policyTypes:
   - Ingress
 ---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  labels:
-    app.kubernetes.io/component: backup
-    app.kubernetes.io/name: rasputin
-  name: rasputin-backup
-spec:
-  accessModes:
-  - ReadWriteOnce
-  resources:
-    requests:
-      storage: 40Gi
----
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -278,9 +278,13 @@ class PolicyTest(unittest.TestCase):
         self.assertEqual(self.backups["concurrencyPolicy"], "Forbid")
         self.assertLess(self.backups["startingDeadlineSeconds"]
                         + self.backups["jobTemplate"]["spec"]["activeDeadlineSeconds"], 24 * 3600)
-        volume, _ = self.backup_template["spec"]["volumes"]
-        self.assertIn("PersistentVolumeClaim/" + volume["persistentVolumeClaim"]["claimName"],
-                      self.objects)
+
+    def test_deleting_the_kustomization_spares_the_volume_of_the_backups(self):
+        objects = manifests.render_overlay(namePrefix="a-")
+        self.assertFalse({"PersistentVolumeClaim", "Namespace"} & {one["kind"] for one in objects})
+        (job,) = (one["spec"]["jobTemplate"] for one in objects if one["kind"] == "CronJob")
+        volume, _ = job["spec"]["template"]["spec"]["volumes"]
+        self.assertEqual(volume["persistentVolumeClaim"]["claimName"], "a-rasputin-backup")
 
 
 if __name__ == "__main__":

@@ -187,11 +187,12 @@ class ManifestsTest(unittest.TestCase):
 
     def test_the_laptops_pods_share_a_machine_and_do_not_hold_up_its_namespace(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for name in ("base", "laptop", "namespace", "one_machine"):
+        for name in ("base", "laptop", "one_machine"):
             shutil.copytree(f"deploy/{name}", folder / name)
         (folder / "kustomization.yaml").write_text("resources: [laptop]")
         objects = {manifests.name_of(one): one for one in manifests.render(folder)}
-        self.assertEqual(set(objects) ^ set(OBJECTS), {"Namespace/rasputin"})
+        self.assertEqual(set(objects) ^ set(OBJECTS),
+                         {"Namespace/rasputin", "PersistentVolumeClaim/rasputin-backup"})
         pod = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]
         self.assertNotIn("affinity", pod)
         self.assertLess(pod["terminationGracePeriodSeconds"], 120)

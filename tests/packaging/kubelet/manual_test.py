@@ -57,6 +57,9 @@ class Cluster(unittest.TestCase):
 
     def apply(self, folder="deploy", **changes):
         self.overlay |= changes
+        if machine.attempt(f"kubectl get namespace {self.namespace}")[0]:
+            machine.run(lines_of("create namespace", "apply -f deploy/base").replace(
+                "shop", self.namespace))
         (machine.share / "overlay").write_text(yaml.dump(self.overlay))
         machine.run(f"install -D /share/overlay {folder}/shop/kustomization.yaml\n"
                     f"kubectl apply -k {folder}/shop")
@@ -114,6 +117,8 @@ class Cluster(unittest.TestCase):
 
     def remove(self):
         machine.run(lines_of("--cascade=foreground", "delete -k deploy/shop"))
+        self.assertIn("rasputin-backup", self.kubectl("get pvc"))
+        machine.run(lines_of("delete namespace"))
         self.assertNotIn("shop", machine.run("kubectl get namespaces"))
 
 
@@ -164,7 +169,7 @@ class Base(Cluster):
 
 
 class Deletion(Cluster):
-    namespace = "other"  # It stays for half an hour after this, as the manual says.
+    namespace = "other"  # It stays after this, with its volumes.
 
     def test_no_hook_waits_for_a_cluster_that_is_deleted(self):
         with self.step("a hook waits"):

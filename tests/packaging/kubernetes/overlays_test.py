@@ -64,6 +64,7 @@ class Overlays(Scenario):
     def test_they_take_a_new_image_at_any_time(self):
         self.begin("4447a99")
         self.add_to_overlay("^resources:")
+        self.overlay["resources"].remove("../namespace")  # CHANGELOG.md says so.
         for tag in (pods.BAD_TAG, pods.BAD_TAG, "new"):
             self.apply_image(tag)
         self.kubectl("delete", "pod", "--all", "--force", "--wait=false")
@@ -79,7 +80,7 @@ class Overlays(Scenario):
         self.assertIn("--stores=4", self.try_overlay("--stores=4"))
         self.write_overlay(patches=[])
         self.type("--cascade=foreground")
-        self.assertNotIn("shop", self.kubectl("get", "namespaces"))
+        self.assertIn("rasputin-backup", self.kubectl("get", "pvc"))
         self.take("delete -k deploy/laptop")  # ../kubelet/manual_test.py types it.
         self.take("patch: delete")  # CHANGELOG.md says to remove this patch.
         self.expect_all_played()
