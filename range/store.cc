@@ -141,7 +141,7 @@ class Store::Impl {
 
   consensus::lease::LeaseTable leases{StoreId(manifest.store_id())};
   Siblings siblings;
-  VersionClock versions{opened_at, options.clock_start_us};
+  VersionClock versions{opened_at, options.clock_start_us, options.follows_fastest_clock};
   LoadBook loads{opened_at.boot, options.seed};
   kv::IndexedBatch batch{ports.engine};
   StaleLocks stale_locks{options.lock_stale_if_awaited, options.lock_stale_after, ports.engine};

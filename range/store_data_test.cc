@@ -42,6 +42,12 @@ struct Call final : Completion {
   bool waited = false;
 };
 
+StoreOptions WithOwnClocks() {
+  StoreOptions options;
+  options.follows_fastest_clock = false;
+  return options;
+}
+
 class StoreDataTest : public testing::Test {
  protected:
   StoreDataTest() {
@@ -147,7 +153,7 @@ class StoreDataTest : public testing::Test {
   }
 
   std::deque<Call> calls;
-  TestCluster cluster{TestClusterOptions{3, 4, {}, false, {}, {}, {}}};
+  TestCluster cluster{TestClusterOptions{3, 4, WithOwnClocks(), false, {}, {}, {}}};
   MergeSteps steps{&cluster};
   int store = 1;
   uint64_t range = kLeft;

@@ -472,7 +472,9 @@ TEST_F(Merges, ARequestIsExecutedOnceThroughSplitAndMerge) {
 }
 
 TEST_F(Merges, VersionsGoOnAboveThoseOfTheRightRange) {
-  Begin();
+  TestClusterOptions options;
+  options.store.follows_fastest_clock = false;
+  Begin(options);
   ASSERT_TRUE(Lead(kLeft, 1));
   ASSERT_TRUE(Lead(kRight, 2));
   cluster_->RunFor(3000);

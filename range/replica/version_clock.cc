@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <iterator>
 #include <limits>
 #include <vector>
 
@@ -17,10 +18,15 @@ constexpr consensus::Duration kFirstPeriod = std::chrono::seconds(1);
 constexpr consensus::Duration kPeriod = std::chrono::seconds(10);
 // The clock of a peer that has been silent for this long may have been set since.
 constexpr consensus::Duration kSilenceMax = std::chrono::seconds(5);
+// [T-99] The least delayed reading of this span counts. A clock that is set back leads this long.
+constexpr consensus::Duration kRecent = std::chrono::seconds(2);
 
 int64_t Microseconds(consensus::Instant boot) {
   return std::chrono::duration_cast<std::chrono::microseconds>(boot.time_since_epoch()).count();
 }
+
+// Returns what a clock loses until `boot` if it is slowed by 500 ppm, which is the limit of ntpd.
+int64_t SlewUs(consensus::Instant boot) { return Microseconds(boot) / 2000; }
 
 uint64_t VersionOf(int64_t wall_us) {
   const auto us = static_cast<uint64_t>(std::max<int64_t>(wall_us, 0));
@@ -69,7 +75,7 @@ void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint
   if (wall_us == 0 || wall_us >= kWallMaxUs || siblings_.IsLocal(peer)) return;
   const int64_t offset = static_cast<int64_t>(wall_us) - Microseconds(boot);
   const auto [it, is_new] = peers_.try_emplace(siblings_.NodeOf(peer));
-  // At the start all stores are new, and one that shares no range greets only once.
+  // At the start all stores are new, and one of 0.5.0 that shares no range greets only once.
   if (is_new && (well_known_ > 0 || agreed_.has_value())) newest_appeared_ = boot;
   Peer& known = it->second;
   if (is_new || boot >= known.heard + kSilenceMax) {
@@ -83,13 +89,17 @@ void VersionClock::OnPeer(consensus::StoreId peer, consensus::Instant boot, uint
     known.best_of_period = offset;
     known.period_ends = boot + kPeriod;
   }
+  const int64_t rank = offset + SlewUs(boot);
+  while (!known.recent.empty() && known.recent.back().rank <= rank) known.recent.pop_back();
+  known.recent.push_back({boot, rank});
+  while (known.recent.front().heard + kRecent < boot) known.recent.pop_front();
   sorted_until_ = consensus::Instant::min();
 }
 
 // A machine whose store is replaced must not vote twice. So a store is no witness if it has not
 // been heard since a new one appeared, however short ago that was.
 void VersionClock::SortOffsets(consensus::Instant now) {
-  for (auto* offsets : {&heard_, &latest_, &best_}) offsets->clear();
+  for (auto* offsets : {&heard_, &latest_, &best_, &ranks_}) offsets->clear();
   sorted_until_ = consensus::Instant::max();
   absent_ = static_cast<int64_t>(member_nodes_.size());
   well_known_ = 0;
@@ -106,6 +116,7 @@ void VersionClock::SortOffsets(consensus::Instant now) {
       continue;
     }
     heard_.push_back(best);
+    ranks_.push_back(peer.recent.front().rank);
     if (peer.best.has_value()) ++well_known_;
     // The first readings after a silence may have waited in a socket.
     if (peer.heard < newest_appeared_ || (agreed_.has_value() && !peer.best.has_value())) continue;
@@ -115,7 +126,8 @@ void VersionClock::SortOffsets(consensus::Instant now) {
   }
   // [T-80] A store that started with a wrong clock must not lead by it with an unlisted voter.
   if (heard_.empty() && lowest_unlisted.has_value()) heard_.push_back(*lowest_unlisted);
-  for (auto* offsets : {&heard_, &latest_, &best_}) std::sort(offsets->begin(), offsets->end());
+  for (auto* offsets : {&heard_, &latest_, &best_, &ranks_})
+    std::sort(offsets->begin(), offsets->end());
 }
 
 int64_t VersionClock::Judge(int64_t own, int64_t kept) const {
@@ -151,6 +163,16 @@ bool VersionClock::IsBacked(int64_t own, int64_t offset) const {
          near + (std::abs(own - offset) <= kToleranceUs ? 1 : 0) >= majority;
 }
 
+// [T-99] The bound counts from the median, so that all stores follow the same clock. Counted from
+// the local one, a store that is 0.9 s behind would not follow one that is 0.2 s ahead.
+int64_t VersionClock::LeadOver(int64_t offset) const {
+  const int64_t median = LowerMedian(offset, latest_, offset, absent_);
+  const int64_t highest = std::min(median, offset + kToleranceUs) + kToleranceUs;
+  const int64_t slew = SlewUs(boot_);
+  const auto beyond = std::upper_bound(ranks_.begin(), ranks_.end(), highest + slew);
+  return beyond == ranks_.begin() ? 0 : std::max<int64_t>(*std::prev(beyond) - slew - offset, 0);
+}
+
 int64_t VersionClock::Observe(const consensus::ClockReading& now) {
   if (now.boot >= sorted_until_) SortOffsets(now.boot);
   const int64_t boot_us = Microseconds(now.boot);
@@ -160,6 +182,7 @@ int64_t VersionClock::Observe(const consensus::ClockReading& now) {
   if (backed_) agreed_ = offset;
   boot_ = now.boot;
   wall_us_ = boot_us + offset;
+  lead_us_ = follows_fastest_ ? LeadOver(offset) : 0;
   own_us_ = now.wall_us;
   // A few late readings at the start are not worth a warning.
   const bool was_refused = refused_;
@@ -169,11 +192,11 @@ int64_t VersionClock::Observe(const consensus::ClockReading& now) {
 }
 
 uint64_t VersionClock::Next(uint64_t floor) const {
-  return std::max(VersionOf(wall_us_), floor + 1);
+  return std::max(VersionOf(wall_us_ + lead_us_), floor + 1);
 }
 
 uint64_t VersionClock::Limit() const {
-  return VersionOf(wall_us_ + (well_known_ >= 2 ? kToleranceUs : kJumpMaxUs));
+  return VersionOf(wall_us_ + lead_us_ + (well_known_ >= 2 ? kToleranceUs : kJumpMaxUs));
 }
 
 uint64_t VersionClock::Fastest() const {

@@ -4,12 +4,14 @@
 // store alone cannot tell a wrong clock from one that was just corrected. The time therefore jumps
 // only where most clocks are, and a store that is not heard votes for the time as it runs. A store
 // that has never heard a peer ignores jumps of more than 60 s. The stores of a node count as one
-// peer, and those of the local node as none [T-80]. The class is not thread-safe.
+// peer, and those of the local node as none [T-80]. Among the clocks that agree, versions follow
+// the fastest, so that they rise from range to range [T-99]. The class is not thread-safe.
 
 #ifndef RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
 #define RASPUTIN_RANGE_REPLICA_VERSION_CLOCK_H_
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -28,8 +30,12 @@ class VersionClock {
   static constexpr int64_t kToleranceUs = 1'000'000;
 
   // The time begins at `start_us`, or with 0 at that of the local clock.
-  explicit VersionClock(const consensus::ClockReading& now, int64_t start_us = 0)
-      : boot_(now.boot), wall_us_(start_us == 0 ? now.wall_us : start_us), own_us_(wall_us_) {}
+  explicit VersionClock(const consensus::ClockReading& now, int64_t start_us = 0,
+                        bool follows_fastest = true)
+      : follows_fastest_(follows_fastest),
+        boot_(now.boot),
+        wall_us_(start_us == 0 ? now.wall_us : start_us),
+        own_us_(wall_us_) {}
 
   // Names the other stores that share a range with this one. They count even while they are silent.
   void SetMembers(const std::vector<consensus::StoreId>& members);
@@ -46,7 +52,7 @@ class VersionClock {
   // Returns the difference in microseconds when the local clock is first rejected, and 0 otherwise.
   int64_t Observe(const consensus::ClockReading& now);
 
-  // Returns a version above `floor` and not before the wall time observed last.
+  // Returns a version above `floor` and not before the time observed last, with its lead [T-99].
   uint64_t Next(uint64_t floor) const;
 
   // Returns the time observed last as a version.
@@ -67,9 +73,17 @@ class VersionClock {
   // Returns that jump if it went forward and there is no other node to judge it [T-70].
   uint64_t LoneJumpMs() const;
 
+  // Returns the time that the vote has given, without the lead.
   int64_t wall_us() const { return wall_us_; }
 
  private:
+  // A reading ages as if its clock were being slowed. `rank` is its offset plus the slew since the
+  // boot, so that readings of different ages compare.
+  struct Reading {
+    consensus::Instant heard;
+    int64_t rank = 0;
+  };
+
   // An *offset* is a wall clock's distance from the local boot clock. A step of the local wall
   // clock does not change those of peers. A delay makes an offset too low, but never too high.
   struct Peer {
@@ -79,6 +93,8 @@ class VersionClock {
     std::optional<int64_t> best;
     int64_t best_of_period = 0;
     consensus::Instant period_ends;
+    // The recent readings that no later one outranks. The first is the least delayed.
+    std::deque<Reading> recent{};
   };
 
   void FindMemberNodes();
@@ -88,10 +104,14 @@ class VersionClock {
   int64_t Judge(int64_t own, int64_t kept) const;
   // Returns whether most clocks are within the tolerance of `offset`.
   bool IsBacked(int64_t own, int64_t offset) const;
+  // Returns how far the fastest clock within the tolerance of the median is ahead of `offset`.
+  int64_t LeadOver(int64_t offset) const;
 
+  bool follows_fastest_;
   consensus::Instant boot_;
   int64_t wall_us_;
-  int64_t own_us_;  // The local clock showed this at the last reading.
+  int64_t lead_us_ = 0;  // Only versions have it. In a vote it would feed on itself.
+  int64_t own_us_;       // The local clock showed this at the last reading.
   bool refused_ = false;
   bool backed_ = false;
   std::optional<int64_t> agreed_;  // The last offset that was backed.
@@ -105,7 +125,8 @@ class VersionClock {
   std::vector<int64_t> heard_;
   std::vector<int64_t> latest_;
   std::vector<int64_t> best_;
-  int64_t fastest_ = 0;  // The highest latest offset of the peers that were heard lately.
+  std::vector<int64_t> ranks_;  // The highest of each listed peer that was heard lately, sorted.
+  int64_t fastest_ = 0;         // The highest latest offset of the peers that were heard lately.
   int64_t absent_ = 0;
   int64_t well_known_ = 0;  // Counts among the peers that were heard lately.
   consensus::Instant sorted_until_ = consensus::Instant::max();

@@ -254,6 +254,54 @@ TEST_F(Members, TwoOfFiveThatHearOnlyEachOtherDoNotJump) {
   EXPECT_TRUE(clock.IsConfirmed());
 }
 
+// [T-99]
+class SkewedMembers : public Members {
+ protected:
+  // Like WorstError, but returns the error of the last version, to the nearest millisecond.
+  int64_t VersionError(int64_t for_ms, const std::map<uint64_t, int64_t>& errors_ms) {
+    WorstError(for_ms, errors_ms);
+    return static_cast<int64_t>((clock.Now() + 0x8000) >> 16) - kNow - (boot_ms - 100);
+  }
+};
+
+TEST_F(SkewedMembers, VersionsFollowTheFastestClockWithinASecondOfTheMedian) {
+  EXPECT_EQ(VersionError(3000, {{2, 0}, {3, -200}}), 0);
+  EXPECT_EQ(VersionError(100, {{2, 0}, {3, 200}}), 200);
+  EXPECT_EQ(VersionError(100, {{2, 0}, {3, 1000}}), 1000);
+  EXPECT_EQ(VersionError(100, {{2, 0}, {3, 1001}}), 0);
+  EXPECT_EQ(VersionError(100, {{2, 300}, {3, kYear}}), 300);
+}
+
+TEST_F(SkewedMembers, ASlowStoreFollowsTheSameClockAndMayVoteAtItsTime) {
+  own_error_ms = -900;
+  EXPECT_EQ(VersionError(3000, {{2, 0}, {3, 900}}), 900);
+  EXPECT_EQ((clock.Limit() - clock.Now()) >> 16, 1000u);
+  EXPECT_TRUE(clock.IsConfirmed());
+}
+
+TEST_F(SkewedMembers, OfTwoNodesTheFasterIsFollowedOnlyWithinASecond) {
+  clock.SetMembers({consensus::StoreId(2)});
+  EXPECT_EQ(VersionError(3000, {{2, 200}}), 200);
+  EXPECT_EQ(VersionError(3000, {{2, 1200}}), 0);
+}
+
+TEST_F(SkewedMembers, LateReadingsCountOnlyAfterTwoSeconds) {
+  VersionError(3000, {{2, 0}, {3, 200}});
+  EXPECT_EQ(VersionError(500, {{2, 0}, {3, 150}}), 200);
+  EXPECT_EQ(VersionError(1300, {{2, 0}, {3, 150}}), 199) << "the clock may have been slowed";
+  EXPECT_EQ(VersionError(300, {{2, 0}, {3, 150}}), 150);
+}
+
+TEST_F(SkewedMembers, TheLeadEndsWithItsClockAndMovesNoVote) {
+  EXPECT_EQ(VersionError(30'000, {{2, 0}, {3, 900}}), 900);
+  EXPECT_EQ(WorstError(4000, {{2, 0}}), 0);
+  EXPECT_EQ(VersionError(1100, {{2, 0}}), 0);
+}
+
+TEST_F(SkewedMembers, AStoreWithoutACommonRangeIsFollowedToo) {
+  EXPECT_EQ(VersionError(3000, {{2, 0}, {3, 0}, {4, 200}}), 200);
+}
+
 // [T-80] The local node has the stores 1, 4 and 5, and another one the stores 2, 6 and 7.
 class MembersOnNodes : public Members {
  protected:

@@ -25,6 +25,9 @@ struct StoreOptions {
   uint64_t seed = 1;
   // The store's time begins here, in microseconds since 1970. With 0 it begins at the wall clock.
   int64_t clock_start_us = 0;
+  // [T-99] Without it, versions differ as much as the clocks do, as in a partition. All other rules
+  // must hold then too, so their tests turn it off.
+  bool follows_fastest_clock = true;
   // An operator wants the ranges that this store leads taken back from the future [T-60].
   bool rewinds_versions = false;
   bool steps_aside = true;     // A sick store hands its leaderships over.

@@ -152,6 +152,7 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kSickness:
       return (*hunt.with == '\0' ? sim::RunSickness(seed) : sim::RunSickMachines(seed)).violation;
     case Instrument::kClocks:
+      if (std::string(hunt.with) == "skew") return sim::RunSkewedClocks(seed).violation;
       return (*hunt.with == '\0' ? sim::RunWrongClocks : sim::RunUnconfirmedDate)(seed).violation;
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
@@ -201,7 +202,8 @@ bool Knows(const Hunt& hunt) {
     case Instrument::kSickness:
       return hunt.with[0] == '\0' || std::string(hunt.with) == "machines";
     case Instrument::kClocks:
-      return hunt.with[0] == '\0' || std::string(hunt.with) == "lone";
+      return hunt.with[0] == '\0' || std::string(hunt.with) == "lone" ||
+             std::string(hunt.with) == "skew";
     default:
       return hunt.with[0] == '\0';
   }

@@ -238,7 +238,9 @@ std::string CrashesAfterAMerge(uint64_t seed) {
 
 // The right range's leader has a clock that is ahead.
 std::string MergesWithAWrongClock(uint64_t seed) {
-  MergeRun run(seed);
+  range::TestClusterOptions options = MergeRun::Options(seed, 0);
+  options.store.follows_fastest_clock = false;
+  MergeRun run(options);
   run.cluster.RunFor(3000);
   run.cluster.SetWallError(2, 900);  // A store would not follow a greater error [T-2].
   const auto version = [](const range::Response& response) {

@@ -246,6 +246,8 @@ void DrawShortRun(const SimulationOptions& options, Random* random, ClusterOptio
   cluster->link.tail_mean /= 10;
   cluster->link.loss /= 4;
   for (ClockErrors& clock : cluster->clocks) clock.wall_offset_us = 0;
+  // [T-99] would even out the offsets that these runs give to the clocks.
+  cluster->store.follows_fastest_clock = false;
   DrawStore(&cluster->store, random);
   cluster->store.compare_interval /= 4;
   DrawFront(&cluster->front, random);

@@ -25,6 +25,8 @@ constexpr consensus::Duration kPeriodMin = std::chrono::milliseconds(1);
 constexpr consensus::Duration kRefusalLogInterval = std::chrono::seconds(10);
 // Peers knock every second.
 constexpr consensus::Duration kGreetingMemory = std::chrono::seconds(5);
+// [T-100] A stream without leases still tells the time.
+constexpr consensus::Duration kClockInterval = std::chrono::milliseconds(250);
 constexpr size_t kMessagesQueuedMax = 64;
 
 // The protocol reports a return only if it begins a new epoch. The log must tell of the others too.
@@ -70,12 +72,14 @@ void LeaseThread::Link::OnDown(const std::string&) {
 }
 
 absl::Cord LeaseThread::Link::NextFrame(bool first) {
-  if (!first && messages_.empty()) return absl::Cord();
+  const consensus::Instant now = Now();
+  if (!first && messages_.empty() && now < tells_clock_at_) return absl::Cord();
+  tells_clock_at_ = now + kClockInterval;
   wire::Hello hello = hello_;
   hello.wall_us = static_cast<uint64_t>(std::max<int64_t>(ReadClocks().wall_us, 0));
   if (!first) hello.peer_address.clear();
   absl::Cord frame = wire::EncodeLeaseHelloFrame(hello);
-  if (const consensus::Instant now = Now(); now < doubted_until_ && (first || now >= pads_at_)) {
+  if (now < doubted_until_ && (first || now >= pads_at_)) {
     frame.Append(wire::EncodeLeasePadding(kPaddingBytes));
     pads_at_ = now + kPaddingInterval;
   }
@@ -272,7 +276,7 @@ void LeaseThread::ReportConnections(const consensus::ClockReading& now) {
 
 void LeaseThread::TickLinks() {
   const consensus::Instant now = Now();
-  links_due_ = consensus::Instant::max();
+  links_due_ = links_.empty() ? consensus::Instant::max() : now + kClockInterval;
   ending_.erase(std::remove_if(ending_.begin(), ending_.end(),
                                [](const auto& link) { return link->stream->Ended(); }),
                 ending_.end());

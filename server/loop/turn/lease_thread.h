@@ -113,6 +113,7 @@ class LeaseThread final : public FrameSink {
     std::deque<consensus::lease::LeaseMessage> messages_;
     consensus::Instant doubted_until_{};
     consensus::Instant pads_at_{};
+    consensus::Instant tells_clock_at_{};
     bool is_down_ = false;
     bool is_accepted_ = false;
   };
@@ -154,7 +155,7 @@ class LeaseThread final : public FrameSink {
   std::map<consensus::StoreId, consensus::Instant> refusals_logged_;
   std::set<consensus::StoreId> silent_;  // The log says that these do not answer.
   consensus::Instant leases_due_ = consensus::Instant::max();  // At the latest, a promise's end.
-  consensus::Instant links_due_{};                             // When a stream is to be opened.
+  consensus::Instant links_due_{};                             // When a stream is to be tended.
   std::vector<consensus::lease::LeaseMessage> received_;
   std::string logged_rollback_;
   std::thread thread_;

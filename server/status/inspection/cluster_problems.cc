@@ -18,8 +18,9 @@
 namespace rasputin::server {
 namespace {
 
-// Transactions are refused at a second.
-constexpr int64_t kClockDistanceMaxMs = 500;
+// [T-99] evens out up to a second, but not across a partition or just after a step or a restart.
+// NTP keeps clocks well within this distance.
+constexpr int64_t kClockDistanceMaxMs = 100;
 
 using StoresByValue = std::map<std::string, std::set<uint64_t>>;
 

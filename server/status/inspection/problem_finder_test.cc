@@ -160,6 +160,14 @@ TEST_F(ProblemFinderTest, BlamesTheAskingNodeIfItsOwnClockIsTheOddOne) {
   EXPECT_EQ(Text(), "The clock of store 1 is 3.0 s behind the others.");
 }
 
+TEST_F(ProblemFinderTest, AcceptsAClockOnlyWithinATenthOfASecond) {
+  survey_.stores[1].clock_offset_ms = 100;
+  EXPECT_THAT(Ids(), ElementsAre());
+  survey_.stores[1].clock_offset_ms = 200;
+  ASSERT_THAT(Ids(), ElementsAre("clock-differs"));
+  EXPECT_EQ(Text(), "The clock of store 2 is 0.2 s ahead of the others.");
+}
+
 TEST_F(ProblemFinderTest, NamesWhoHasWhichValueOfAFlag) {
   (*HealthAt(&survey_, 2)->mutable_flags())["lease-duration-ms"] = "3000";
   EXPECT_THAT(Ids(), ElementsAre("flags-differ"));

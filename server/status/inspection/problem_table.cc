@@ -407,11 +407,12 @@ constexpr ProblemKind kProblemTable[] = {
                    "differ with the value of the others.")}},
     {"clock-differs",
      ProblemKind::kWarning,
-     "A node's clock is more than half a second from the median of all nodes. This check is too "
+     "A node's clock is more than 0.1 s from the median of all nodes. This check is too "
      "coarse for collections with --real-time-order.",
      {GeneralAdvice(
-         "Transactions and snapshots need the clocks within a second. [Run NTP](cluster.md#clocks) "
-         "on all machines. This command shows whether a machine does:",
+         "Restore points can have writes in the wrong order, and transactions fail beyond a "
+         "second. [Run NTP](cluster.md#clocks) on all machines. This command shows whether a "
+         "machine does:",
          "timedatectl")}},
     {"certificate-expires",
      ProblemKind::kWarning,

@@ -238,9 +238,37 @@ def taken_back(stage):
     assert b"ahead" in must(stage, f"backup {stage.folder}/backup")
 
 
+def ahead_by_less_than_a_second(stage):
+    """The fourth node joins without a range, so it shares none with the leaders [T-100]."""
+    stage.seeds = range(3)
+    stage.flags += FLAGS
+    for node in stage.seeds:
+        stage.restart(node)
+    stage.do("cluster init")
+    stage.restart(3)
+    until(lambda: len(stage.do("store ls")) == 4, lambda: "store 4")
+    stage.do("range split m")
+    for store, one in enumerate(stage.ranges(), 1):
+        stage.do(f"lease transfer {one['range_id']} {store}")
+
+    def version(key):
+        return int(stage.do(f"kv set {key} value")["version"])
+
+    def is_ahead(key, seconds):
+        return (version(key) >> 16) / 1000 > time.time() + seconds
+
+    stage.skew_clock(1, 400)  # A step of half a second would cost the node its leases.
+    until(lambda: is_ahead("invoice", 0.1), lambda: "store 1 to follow the clock of store 2")
+    versions = [version(key) for key in ("order", "invoice") * 5]
+    assert versions == sorted(versions), versions
+    await_problems(stage, "clock-differs")
+    stage.skew_clock(3, 900)
+    until(lambda: is_ahead("invoice", 0.5), lambda: "store 1 to follow the clock of store 4")
+
+
 STORIES = {story.__name__: (story, count) for story, count in (
     (replaced_twice, 3), (ahead_beside_a_stopped_node, 3), (restarted_a_year_ahead, 1),
-    (off_for_a_year, 1), (taken_back, 3))}
+    (off_for_a_year, 1), (taken_back, 3), (ahead_by_less_than_a_second, 4))}
 PARSER = argparse.ArgumentParser()
 PARSER.add_argument("--bin", type=pathlib.Path, default=bin_folder())
 PARSER.add_argument("--stories", default=",".join(STORIES))

@@ -42,6 +42,7 @@ struct Faults {
   std::atomic<int64_t> garble;
   std::atomic<int64_t> garbled_port;
   std::atomic<int64_t> table_read_delay_ms;
+  std::atomic<int64_t> clock_ahead_ms;  // It is not negative, and adds to the seconds.
 };
 
 const Faults& MapFaults() {
@@ -106,7 +107,10 @@ extern "C" {
 
 int clock_gettime(clockid_t clock, timespec* time) noexcept {
   const auto result = static_cast<int>(syscall(SYS_clock_gettime, clock, time));
-  if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += faults().clock_ahead_seconds.load();
+  if (result != 0 || clock != CLOCK_REALTIME) return result;
+  const int64_t ns = time->tv_nsec + faults().clock_ahead_ms.load() * 1'000'000;
+  time->tv_sec += faults().clock_ahead_seconds.load() + ns / 1'000'000'000;
+  time->tv_nsec = ns % 1'000'000'000;
   return result;
 }
 

@@ -20,6 +20,7 @@ YEAR_SECONDS = 365 * 86400
 
 _FLAGS = (*nodes.FLAGS, "--bulk-reserve-bytes=4194304", "--connections-max=512")
 _FAULTS = struct.Struct("8q")
+_CLOCK_AHEAD_MS_AT = struct.calcsize("12q")
 
 
 def confirm_date(clock_ahead_seconds: int = 0) -> str:
@@ -59,6 +60,12 @@ class Stage(nodes.Nodes):
             faults.write(
                 _FAULTS.pack(clock_ahead_seconds, syncs_hang, reads_hang, flips, *fatal_entry,
                              sync_delay_ms, tables_hang))
+
+    def skew_clock(self, node: int, ahead_ms: int) -> None:
+        """Sets the clock of a node ahead by less than `set_faults` can."""
+        with open(self._faults(node), "r+b") as faults:
+            faults.seek(_CLOCK_AHEAD_MS_AT)
+            faults.write(struct.pack("q", ahead_ms))
 
     def resize_disk(self, node: int, mib: int) -> None:
         """Changes the size of the disk under the running node."""
