@@ -25,6 +25,7 @@
 #include "client/backup/legacy_manifest.h"
 #include "client/backup/saved_rights.h"
 #include "client/backup/source.h"
+#include "client/backup/window_keeper.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -120,31 +121,43 @@ absl::StatusOr<BackedUp> CopyFirstBase(Source* source, Archive* archive) {
     saved.set_version(moment.version);
     saved.set_complete_to(moment.version);
     saved.set_revision(copy->revisions.at(saved.number()));
+    for (const Hole& hole : copy->holes.at(saved.number())) *saved.add_holes() = hole;
     *manifest.add_collections() = std::move(saved);
   }
   if (manifest.collections().empty())
-    return absl::FailedPreconditionError(
-        closed.empty() ? "you may see no collection; see `rasputin whoami`"
-                       : "all collections are closed; finish their restore first");
+    return absl::FailedPreconditionError(closed.empty()
+                                             ? "you may see no collection; see `rasputin whoami`"
+                                             : "all collections are closed; see `rasputin doctor`");
   manifest.mutable_names()->Add(options.collections.begin(), options.collections.end());
   manifest.set_first_mark(moment.version);
   manifest.set_next_number(moment.next_number);
   manifest.set_window_ms(options.window_ms);
   closed.insert(copy->closed.begin(), copy->closed.end());
   if (absl::Status named = CheckNamedAreSaved(options, manifest, closed); !named.ok()) return named;
-  NoteClosed(closed, moment.version - 1, &manifest);
+  source->NoteClosures(closed, moment.version - 1, &manifest);
   manifest.set_is_followed(options.follow);
   *manifest.add_bases() = copy->base;
   return BackedUp{std::move(manifest), std::move(copy->amounts)};
 }
 
+// [T-105] A swap ends the history of the moment, so the copy needs another one.
+absl::StatusOr<BackedUp> CopyBetweenSwaps(Source* source, Archive* archive) {
+  constexpr int kCopiesMax = 10;
+  for (int copies = 1;; ++copies) {
+    absl::StatusOr<BackedUp> copied = CopyFirstBase(source, archive);
+    if (!IsOfSwap(copied.status()) || copies == kCopiesMax) return copied;
+    source->options().on_note("the copy begins anew, because collections were swapped");
+  }
+}
+
 absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publisher,
                                uint64_t cluster_id) {
   absl::Status status = CheckNames(source);
+  if (status.ok() && source->options().follow) status = source->options().on_empty();
   if (status.ok()) status = Clear(archive, publisher);
   if (!status.ok()) return status;
   source->options().on_begin(cluster_id);
-  absl::StatusOr<BackedUp> begun = CopyFirstBase(source, archive);
+  absl::StatusOr<BackedUp> begun = CopyBetweenSwaps(source, archive);
   if (!begun.ok()) {
     const bool is_owner = publisher->End().ok();
     const auto left = archive->storage()->List("");
@@ -231,6 +244,9 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
                                         ? Continue(&source, archive, &*manifest, *cluster_id)
                                         : Begin(&source, archive, &publisher, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
+  if (absl::Status pruned = PruneAtStart(options, archive, &publisher, &backup->manifest);
+      !pruned.ok())
+    return pruned;
   absl::StatusOr<Manifest> followed =
       Follower::Run(&source, archive, &publisher, std::move(backup->manifest));
   if (!followed.ok()) return followed.status();

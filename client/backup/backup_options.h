@@ -31,6 +31,8 @@ struct BackupOptions {
   std::function<bool()> should_stop;
   std::function<void()> on_row;
   std::function<void(const std::string&)> on_note;
+  // The archive holds no backup to continue. An error keeps a new one from beginning.
+  std::function<absl::Status()> on_empty;
   // The archive is accepted and locked, and nothing has been copied yet.
   std::function<void(uint64_t cluster_id)> on_begin;
   // Comes before a manifest is written. It notes there which rights the archive has.

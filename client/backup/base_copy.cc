@@ -17,6 +17,8 @@ namespace {
 
 constexpr size_t kCopyingThreads = 4;
 constexpr int kMomentAttemptsMax = 100;
+// A damaged file costs all collections in it, so the small ones are spread over so many files.
+constexpr size_t kSharedFilesMin = 64;
 
 // Holds the cursors, closes them at `until`, and returns their highest floor. It gives up when none
 // has succeeded for the time of `patience`.
@@ -129,14 +131,20 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
         source->CopyRows(moment.collections[index], moment.version, &writer, should_stop);
     if (!rows.ok()) return absl::IsNotFound(rows.status()) ? absl::OkStatus() : rows.status();
     const std::lock_guard<std::mutex> lock(mutex);
-    const Piece& piece = *file.add_pieces() = std::move(rows->piece);
+    // A large collection cannot be found without its piece, so that shares no file.
+    archive::v1::Pieces alone;
+    const Piece& piece = *(rows->piece.has_run() ? alone : file).add_pieces() =
+        std::move(rows->piece);
     copy.amounts[piece.number()].Add(piece);
     copy.revisions[piece.number()] = rows->revision;
+    copy.holes[piece.number()] = std::move(rows->holes);
     if (rows->was_closed) copy.closed.push_back(moment.collections[index].collection().name());
     copy.base.set_records(copy.base.records() + piece.records());
     copy.base.set_bytes(copy.base.bytes() + piece.bytes());
+    if (piece.has_run()) return AppendFile(archive, alone, copy.base.mutable_run());
     file_bytes += piece.ByteSizeLong();
-    if (file_bytes < kFileBytes) return absl::OkStatus();
+    if (file_bytes < kFileBytes && file.pieces_size() * kSharedFilesMin < moment.collections.size())
+      return absl::OkStatus();
     file_bytes = 0;
     return AppendFile(archive, std::exchange(file, {}), copy.base.mutable_run());
   };

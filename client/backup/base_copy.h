@@ -28,9 +28,10 @@ struct Moment {
 
 struct BaseCopy {
   Base base;
-  // These two have the collections that were copied, by number.
+  // These three have the collections that were copied, by number.
   Amounts amounts;
   std::map<uint64_t, uint64_t> revisions;
+  std::map<uint64_t, std::vector<Hole>> holes;
   std::vector<std::string> closed;  // These keyspaces were being loaded.
 };
 

@@ -15,6 +15,11 @@ namespace {
 // A kill loses no more work than this, except within one object.
 constexpr auto kPieceTimeMax = std::chrono::seconds(10);
 
+bool IsReadByName(const type::v1::Collection& collection) {
+  return collection.type() == type::v1::COLLECTION_TYPE_OBJECT ||
+         collection.type() == type::v1::COLLECTION_TYPE_ETCD;
+}
+
 }  // namespace
 
 ChangeRecorder::ChangeRecorder(Source* source, const SavedCollection& saved,
@@ -24,6 +29,7 @@ ChangeRecorder::ChangeRecorder(Source* source, const SavedCollection& saved,
       collection_(saved.collection()),
       ended_(ended),
       journal_(source->backups(), collection_),
+      holes_(saved),
       saved_to_(saved.complete_to()) {
   if (const auto make = CopierOf(collection_.type())) {
     copier_ = make(source->cluster(), collection_.name());
@@ -47,25 +53,36 @@ void ChangeRecorder::SkipTo(uint64_t version) {
 absl::StatusOr<Saved> ChangeRecorder::Save(uint64_t to, std::optional<Changes> polled,
                                            bool journal_changed, PieceWriter* writer) {
   CHECK_GT(to, saved_to_);
+  // Only a poll names the collection by its id.
+  const bool asks_by_name = !polled.has_value() || IsReadByName(collection_);
   if (polled.has_value()) {
     Unsubscribe();
     received_ = *std::move(polled);
     received_.set_complete_to(to);
   }
-  const absl::Status status = source_->Persist(
-      [this] { return ended_->cancelled(); }, writer,
-      [&](const AddRecord& add) {
-        absl::Status saved = SaveChanges(&to, add);
-        if (saved.ok() && journal_changed) saved = journal_.Save(saved_to_, to, add);
-        return saved.ok() && copier_ != nullptr ? copier_->SaveBetween(saved_to_, to, add) : saved;
-      });
+  const auto should_stop = [this] { return ended_->cancelled(); };
+  const absl::Status status = source_->Persist(should_stop, writer, [&](const AddRecord& write) {
+    const AddRecord add = [&](const Record& record) {
+      holes_.Add(record);
+      return write(record);
+    };
+    absl::Status saved = SaveChanges(&to, add);
+    if (saved.ok() && journal_changed) saved = journal_.Save(saved_to_, to, add);
+    return saved.ok() && copier_ != nullptr ? copier_->SaveBetween(saved_to_, to, add) : saved;
+  });
   if (!status.ok()) return status;
+  if (asks_by_name) {
+    // [T-105] After a swap, the other collection may have answered for versions before it. Neither
+    // a drop nor a lost right spoils what has arrived.
+    absl::Status same = source_->CheckSame(collection_, should_stop);
+    if (!same.ok() && !absl::IsNotFound(same) && !absl::IsPermissionDenied(same)) return same;
+  }
   absl::StatusOr<Piece> piece = writer->Finish(number_, std::exchange(saved_to_, to), to);
   if (!piece.ok()) return piece.status();
   if (!is_subscribed()) Unsubscribe();
   if (copier_ == nullptr) return Saved{*std::move(piece)};
   if (const std::string note = copier_->TakeNote(); !note.empty()) source_->options().on_note(note);
-  return Saved{*std::move(piece), copier_->revision()};
+  return Saved{*std::move(piece), copier_->revision(), /*was_closed=*/false, holes_.List()};
 }
 
 absl::Status ChangeRecorder::SaveChanges(uint64_t* to, const AddRecord& add) {

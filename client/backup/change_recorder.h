@@ -50,6 +50,7 @@ class ChangeRecorder {
   const Cancellation* const ended_;
   std::unique_ptr<ItemCopier> copier_;  // It is null for keys and values.
   SampleJournalSaver journal_;
+  Holes holes_;
   uint64_t saved_to_;
   std::unique_ptr<Reader<Changes>> stream_;
   Changes received_;  // The stream goes on behind its `complete_to`.

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/archive/backup_reader.h"
 #include "client/archive/pruning.h"
@@ -62,6 +63,8 @@ absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publish
       "the backup is good up to restore point ", MarkText(follower.durable_mark_),
       absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
                                  : "; the same command continues it"));
+  if (absl::StrContains(status.message(), "make room") && follower.manifest_.bases_size() > 1)
+    options.on_note("a shorter --window with --shorten-window frees room; delete no file yourself");
   return status;
 }
 
@@ -165,9 +168,9 @@ absl::Status Follower::Commit() {
     options_.on_mark(manifest_);
   }
   NoteLaggards();
-  window_.AfterCommit();
   // They only take space, and a window removes them in the end.
   archive_->Remove(std::exchange(orphans_, {})).IgnoreError();
+  window_.AfterCommit();
   return absl::OkStatus();
 }
 

@@ -10,9 +10,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/backup/group_positions.h"
+#include "client/backup/holes.h"
 #include "client/backup/item_copier.h"
 #include "client/backup/log_loader.h"
 #include "client/backup/log_packer.h"
+#include "client/backup/restore.h"
 #include "client/log.h"
 #include "client/status.h"
 #include "rasputin/log/v1/log.pb.h"
@@ -37,6 +39,16 @@ class LogCopier final : public ItemCopier {
         saved_to_.erase(stream);
       }
       more = page->more();
+    }
+    return absl::OkStatus();
+  }
+
+  void Survey(const Record& record) override { holes_.Add(record); }
+
+  absl::Status Plan(const RestoreOptions&, Restored* result) override {
+    for (const Hole& hole : holes_.List()) {
+      result->left_out.push_back(UnrestoredHoleText(name_, hole));
+      result->incomplete = true;
     }
     return absl::OkStatus();
   }
@@ -94,8 +106,13 @@ class LogCopier final : public ItemCopier {
       if (absl::Status status = add_event(event); !status.ok()) return status;
     }
     for (const log::v1::Partition& partition : described->partitions()) {
-      if (absl::Status status = SavePartition(stream, partition, at, add_event); !status.ok())
-        return status;
+      absl::Status status = SavePartition(stream, partition, at, add_event);
+      while (absl::IsDataLoss(status)) {
+        status = SaveHole(stream, partition, at, add);
+        if (!status.ok()) return status;
+        status = SavePartition(stream, partition, at, add_event);
+      }
+      if (!status.ok()) return status;
     }
     for (const log::v1::Position& position : described->positions()) {
       Event event;
@@ -104,6 +121,37 @@ class LogCopier final : public ItemCopier {
       if (absl::Status status = add_event(event); !status.ok()) return status;
     }
     return absl::OkStatus();
+  }
+
+  // [T-104] Moves the partition's next offset behind a gap. The search may also pass records
+  // between two gaps, which no restore could bring back.
+  absl::Status SaveHole(const std::string& stream, const log::v1::Partition& partition, uint64_t at,
+                        const AddRecord& add) {
+    uint64_t& next = saved_to_[stream][partition.partition()];
+    Hole hole;
+    hole.set_name(stream);
+    hole.set_partition(partition.partition());
+    hole.set_first_offset(std::max(next, partition.oldest_offset()));
+    log::v1::ReadRequest probe;
+    probe.set_collection(name_);
+    probe.set_stream(stream);
+    probe.set_partition(partition.partition());
+    probe.set_at(at);
+    probe.set_limit(1);
+    uint64_t low = hole.first_offset();  // The records go on at an offset from `low` to `high`.
+    uint64_t high = partition.end_offset();
+    while (low < high) {
+      probe.set_from_offset(low + std::min(low - hole.first_offset(), (high - low) / 2));
+      absl::Status read = log_.ReadPartition(probe, [](const auto&) { return true; });
+      if (!read.ok() && !absl::IsDataLoss(read)) return read;
+      if (read.ok()) high = probe.from_offset();
+      if (!read.ok()) low = probe.from_offset() + 1;
+    }
+    if (high == hole.first_offset())
+      return absl::UnavailableError("a node has failed to read records that exist; try again");
+    next = high;
+    hole.set_end_offset(high);
+    return add(RecordOfHole(hole, at));
   }
 
   absl::Status SavePartition(const std::string& stream, const log::v1::Partition& partition,
@@ -145,6 +193,7 @@ class LogCopier final : public ItemCopier {
   Log& log_;
   LogPacker packer_;
   GroupPositions positions_;
+  Holes holes_{type::v1::COLLECTION_TYPE_LOG};
   std::string name_;
   std::string saved_stream_;  // All streams up to this one are saved.
   // The next offset of each partition of an unfinished stream.

@@ -6,8 +6,11 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
+#include "client/backup/holes.h"
 #include "client/backup/item_copier.h"
+#include "client/backup/restore.h"
 #include "client/objects.h"
+#include "client/status.h"
 #include "rasputin/object/v1/object.pb.h"
 
 namespace rasputin::client::backup {
@@ -17,6 +20,10 @@ using object::v1::ObjectInfo;
 
 bool HasBytes(const std::optional<Record>& record) {
   return record.has_value() && record->position() == kObjectBytesPosition;
+}
+
+absl::Status VanishedObjectError() {
+  return absl::NotFoundError("an object has vanished, so its collection was dropped");
 }
 
 class ObjectCopier final : public ItemCopier {
@@ -41,6 +48,16 @@ class ObjectCopier final : public ItemCopier {
     if (!change.deleted()) return SaveObject(change.key(), change.version(), add);
     begun_.Clear();
     return add(change);
+  }
+
+  void Survey(const Record& record) override { holes_.Add(record); }
+
+  absl::Status Plan(const RestoreOptions&, Restored* result) override {
+    for (const Hole& hole : holes_.List()) {
+      result->left_out.push_back(UnrestoredHoleText(name_, hole));
+      result->incomplete = true;
+    }
+    return absl::OkStatus();
   }
 
   void Rename(const std::string& name) override { name_ = name; }
@@ -84,9 +101,42 @@ class ObjectCopier final : public ItemCopier {
       begun_.set_at(at);
       begun_.set_offset(0);
       has_head_ = false;
+      is_broken_ = false;
     }
+    // Bytes also go missing if the object is replaced while it is read. But then a new read at
+    // `at` gets further.
+    for (std::optional<uint64_t> failed_at; !is_broken_;) {
+      absl::Status status = SaveRest(add);
+      if (!absl::IsDataLoss(status) && ReasonOf(status) != v1::ERROR_REASON_OBJECT_GONE)
+        return status;
+      const bool has_all = has_head_ && begun_.offset() == size_;
+      if (has_all || std::exchange(failed_at, begun_.offset()) == begun_.offset())
+        return SaveHole(add);
+    }
+    return absl::OkStatus();
+  }
+
+  // [T-104] It first makes sure that neither the history nor the collection has gone.
+  absl::Status SaveHole(const AddRecord& add) {
+    object::v1::StatRequest request;
+    request.set_collection(name_);
+    request.set_name(begun_.name());
+    request.set_at(begun_.at());
+    const auto found = objects_.Stat(request);
+    if (!found.ok()) return found.status();
+    if (!found->has_info()) return VanishedObjectError();
+    is_broken_ = true;
+    Hole hole;
+    hole.set_name(begun_.name());
+    return add(RecordOfHole(hole, begun_.at()));
+  }
+
+  absl::Status SaveRest(const AddRecord& add) {
+    const std::string& name = begun_.name();
+    const uint64_t at = begun_.at();
     const auto found = objects_.Get(begun_, [&](const ObjectInfo& info, absl::string_view bytes) {
       if (!std::exchange(has_head_, true)) {
+        size_ = info.size();
         Record head = MakeRecord(name, at, info);
         head.set_expires(info.expires());
         if (absl::Status status = add(head); !status.ok()) return status;
@@ -100,8 +150,7 @@ class ObjectCopier final : public ItemCopier {
       begun_.set_offset(begun_.offset() + bytes.size());
       return add(record);
     });
-    if (!found.ok() || found->has_value()) return found.status();
-    return absl::NotFoundError("an object has vanished, so its collection was dropped");
+    return !found.ok() || found->has_value() ? found.status() : VanishedObjectError();
   }
 
   absl::Status Delete(const std::string& name) {
@@ -143,6 +192,9 @@ class ObjectCopier final : public ItemCopier {
                                     return copied;
                                   },
                                   {/*allow_empty=*/info.size() == 0});
+    if (record->has_value() && IsHole(**record) && (*record)->key() == head.key() &&
+        (*record)->version() == head.version())
+      return absl::OkStatus();
     // A backup of the formats 2 to 4 that broke off within an object has saved all of it again.
     if (broken_off && record->has_value() && (*record)->version() == head.version())
       return absl::OkStatus();
@@ -154,6 +206,9 @@ class ObjectCopier final : public ItemCopier {
   std::string name_;
   object::v1::GetRequest begun_;  // It asks for the rest of the last object.
   bool has_head_ = false;
+  bool is_broken_ = false;
+  uint64_t size_ = 0;
+  Holes holes_{type::v1::COLLECTION_TYPE_OBJECT};
 };
 
 }  // namespace

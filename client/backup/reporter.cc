@@ -23,7 +23,32 @@ ClientOptions WithShortDeadline(ClientOptions options) {
   return options;
 }
 
+// The text may have a path that is no UTF-8.
+std::string ReportedText(const absl::Status& problem) {
+  return absl::StrReplaceAll(absl::CEscape(problem.message()), {{"\\'", "'"}})
+      .substr(0, kProblemBytesMax);
+}
+
 }  // namespace
+
+absl::StatusOr<std::optional<service::Backup>> FindListed(const ClientOptions& cluster,
+                                                          const std::string& name) {
+  const auto all = BackupClient(cluster).List();
+  if (!all.ok()) return all.status();
+  const auto found = std::ranges::find(*all, name, &service::Backup::name);
+  return found == all->end() ? std::nullopt : std::optional(*found);
+}
+
+void ReportFailedStart(const ClientOptions& cluster, const service::Backup& backup,
+                       const absl::Status& failure) {
+  const auto listed = FindListed(WithShortDeadline(cluster), backup.name());
+  if (MayPassWithTime(listed.status())) return;
+  service::Backup report = listed.value_or(std::nullopt).value_or(backup);
+  report.clear_covers();  // Nodes of an earlier release do not know the field.
+  if (report.overdue_after_ms() == 0) report.set_overdue_after_ms(backup.overdue_after_ms());
+  report.set_problem(ReportedText(failure));
+  BackupClient(WithShortDeadline(cluster)).Report(report).IgnoreError();
+}
 
 Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
                    std::function<void(const std::string&)> on_note)
@@ -54,23 +79,20 @@ void Reporter::SetOutage(const absl::Status& outage) {
   outage_ = outage;
 }
 
-void Reporter::End(const absl::Status& outcome, bool stays_due) {
+void Reporter::End(const absl::Status& problem, bool stays_due) {
   sender_.reset();
   backup_.set_running(false);
   if (!stays_due) backup_.clear_overdue_after_ms();
   SetOutage(absl::OkStatus());
-  // Nobody would take back the problem of a backup that is not repeated.
-  SetProblem(backup_.overdue_after_ms() == 0 ? absl::OkStatus() : outcome);
+  SetProblem(problem);
   Send();
 }
 
 void Reporter::Send() {
   std::unique_lock<std::mutex> lock(mutex_);
   service::Backup report = backup_;
-  // The text may have a path that is no UTF-8.
-  const std::string problem = absl::CEscape((outage_.ok() ? problem_ : outage_).message());
+  report.set_problem(ReportedText(outage_.ok() ? problem_ : outage_));
   lock.unlock();
-  report.set_problem(absl::StrReplaceAll(problem, {{"\\'", "'"}}).substr(0, kProblemBytesMax));
   const absl::Status status = client_.Report(report);
   const bool may_pass = MayPassWithTime(status) && !absl::IsResourceExhausted(status);
   if (status.ok() || may_pass || report.overdue_after_ms() == 0 || std::exchange(noted_, true))

@@ -11,11 +11,20 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "client/archive/manifest.h"
 #include "client/archive/threads.h"
 #include "client/backup/backup_client.h"
 
 namespace rasputin::client::backup {
+
+// Returns what the cluster knows of the backup of this name.
+absl::StatusOr<std::optional<service::Backup>> FindListed(const ClientOptions& cluster,
+                                                          const std::string& name);
+// Reports a command that has failed before it could begin. A listed backup of the name only gets
+// the problem, since another command may be running it, which then takes the problem back.
+void ReportFailedStart(const ClientOptions& cluster, const service::Backup& backup,
+                       const absl::Status& failure);
 
 class Reporter {
  public:
@@ -27,8 +36,9 @@ class Reporter {
   // The two kinds of problems are kept apart. OK says that one has passed.
   void SetProblem(const absl::Status& problem);
   void SetOutage(const absl::Status& outage);
-  // Makes the last report. Unless `stays_due`, the cluster expects no further marks.
-  void End(const absl::Status& outcome, bool stays_due);
+  // Makes the last report, whose problem stays until the next run. Unless `stays_due`, the cluster
+  // expects no further marks.
+  void End(const absl::Status& problem, bool stays_due);
 
  private:
   void Send();

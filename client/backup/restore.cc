@@ -23,6 +23,7 @@
 #include "api/restores/closed_name.h"
 #include "client/archive/pruning.h"
 #include "client/archive/threads.h"
+#include "client/backup/holes.h"
 #include "client/backup/idempotency_collection.h"
 #include "client/backup/keyspace_client.h"
 #include "client/backup/legacy_samples.h"
@@ -70,7 +71,7 @@ struct LoadTally {
     if (!record.deleted()) ++most;
     if (is_row && lasts && record.key() != last_row) ++least;
     if (is_row) last_row = record.key();
-    if (!is_row && !lasts && least > 0) --least;
+    if ((!is_row || IsHole(record)) && !lasts && least > 0) --least;
   }
 
   uint64_t least = 0;

@@ -84,8 +84,15 @@ bool WasClosed(const Manifest& manifest, const std::string& name) {
 
 void AddCopied(const Manifest& manifest, std::set<std::string>* copied) {
   for (const SavedCollection& saved : manifest.collections()) {
-    if (!WasClosed(manifest, saved.collection().name())) copied->insert(saved.collection().name());
+    if (saved.holes().empty() && !WasClosed(manifest, saved.collection().name()))
+      copied->insert(saved.collection().name());
   }
+}
+
+bool HasHolesIn(const Manifest& manifest, const std::string& name) {
+  return std::ranges::any_of(manifest.collections(), [&name](const SavedCollection& saved) {
+    return !saved.holes().empty() && saved.collection().name() == name;
+  });
 }
 
 // The first call for a backup begins its time of grace.
@@ -339,8 +346,11 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
   for (const SavedCollection& saved : old.collections()) {
     const std::string& name = saved.collection().name();
     if (copied.contains(name) || WasClosed(old, name)) continue;
-    std::string why = "is closed; finish its restore, or drop it";
-    if (!WasClosed(newest, name)) {
+    std::string why = "is closed; restore it, or drop it";
+    if (HasHolesIn(newest, name)) {
+      if (!saved.holes().empty()) continue;
+      why = "has broken items now; restore or delete them";
+    } else if (!WasClosed(newest, name)) {
       const absl::StatusOr<Source::Collections> found = source_->List({name});
       if (found.ok() && !found->contains(saved.collection().id())) continue;
       if (!found.ok() && !absl::IsPermissionDenied(found.status())) return found.status();

@@ -7,8 +7,10 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
 #include "client/auth.h"
 #include "client/backup/disowned_writes.h"
 #include "client/backup/idempotency_collection.h"
@@ -21,6 +23,8 @@ using Clock = std::chrono::steady_clock;
 
 constexpr auto kRetryPause = std::chrono::milliseconds(50);
 constexpr size_t kCursorsMax = 256;
+// The ranges use these words too when they refuse a version from before a swap.
+constexpr char kSwapWords[] = "swap of names";
 
 Record RecordOf(const kv::v1::KeyValue& row) {
   Record record;
@@ -36,7 +40,18 @@ absl::Status Stopped() {
   return absl::CancelledError("the backup was stopped before all rows were saved");
 }
 
+absl::Status LossError(const std::string& name) {
+  return absl::OutOfRangeError(
+      absl::StrCat("the collection '", name,
+                   "' has lost ranges, so backups may have their only copy; keep those, and see "
+                   "`rasputin doctor`"));
+}
+
 }  // namespace
+
+bool IsOfSwap(const absl::Status& error) {
+  return absl::IsOutOfRange(error) && absl::StrContains(error.message(), kSwapWords);
+}
 
 service::Cursor CursorOf(const type::v1::Collection& collection, uint64_t after) {
   service::Cursor cursor;
@@ -80,11 +95,17 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
     const bool of_users =
         one.type() == type::v1::COLLECTION_TYPE_KV || CopierOf(one.type()) != nullptr;
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (one.closed_by() == 0) {
-      noted_closed_.erase(one.name());
+    if (one.has_loss()) ids_with_loss_.insert(one.id());
+    if (!one.has_loss()) ids_with_loss_.erase(one.id());
+    if (one.closed_by() == 0 || api::IsSetAside(one)) {
+      closed_.erase(one.name());
     } else if (!one.dropping()) {
       if (closed != nullptr) closed->insert(one.name());
-      if (noted_closed_.insert(one.name()).second) options_->on_note(ClosedText(one.name()));
+      if (closed_.insert_or_assign(one.name(), one.has_loss()).second) {
+        options_->on_note(one.has_loss() ? absl::StrCat("the collection '", one.name(),
+                                                        "' is not saved while it is damaged")
+                                         : ClosedText(one.name()));
+      }
     }
     if (of_users && one.closed_by() == 0 && one.ready() && !one.dropping()) {
       found[one.id()] = one;
@@ -104,7 +125,8 @@ absl::StatusOr<Source::Collections> Source::List(const std::vector<std::string>&
     add(one);
     if (one.dropping()) continue;
     ids.living.insert(one.id());
-    if (!one.ready() || one.closed_by() != 0) ids.unready.push_back(one.id());
+    if (!one.ready() || (one.closed_by() != 0 && !api::IsSetAside(one)))
+      ids.unready.push_back(one.id());
   }
   const std::lock_guard<std::mutex> lock(mutex_);
   listed_ids_ = std::move(ids);
@@ -227,7 +249,7 @@ absl::StatusOr<bool> Source::Disowns(const std::string& name, uint64_t version) 
   if (status.ok() && found->collection().ready() && !found->collection().dropping() &&
       found->collection().closed_by() == 0) {
     const auto take = [&is_disowned](size_t, uint64_t, service::CursorResult* result) {
-      is_disowned = result->disowned();
+      is_disowned = result->disowned() || IsOfSwap(StatusOfResult(*result));
       return StatusOfResult(*result);
     };
     status = Poll({CursorOf(found->collection(), version)}, 0, std::chrono::milliseconds(1), take)
@@ -238,17 +260,62 @@ absl::StatusOr<bool> Source::Disowns(const std::string& name, uint64_t version) 
   return is_answer ? absl::StatusOr<bool>(is_disowned) : status;
 }
 
+absl::Status Source::CheckSame(const type::v1::Collection& collection,
+                               const ShouldStop& should_stop) {
+  const std::string& name = collection.name();
+  type::v1::Collection now;
+  absl::Status status = Persist(should_stop, [&] {
+    const auto got = cluster_.admin.GetCollection(name);
+    if (got.ok()) now = got->collection();
+    return absl::IsNotFound(got.status()) ? absl::OkStatus() : got.status();
+  });
+  if (!status.ok()) return status;
+  const bool has_id = now.id() == collection.id();
+  if (has_id && api::IsDamaged(now)) return LossError(name);
+  if (now.fence() != (has_id ? collection.fence() : 0)) {
+    return absl::OutOfRangeError(absl::StrCat("the collection '", name, "' took part in a ",
+                                              kSwapWords, " while it was saved; try again"));
+  }
+  if (has_id && !now.dropping() && now.closed_by() == 0) return absl::OkStatus();
+  return absl::NotFoundError(absl::StrCat("the collection '", name, "' was dropped"));
+}
+
+absl::Status Source::CheckNoLoss(const type::v1::Collection& collection) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return ids_with_loss_.contains(collection.id()) ? LossError(collection.name()) : absl::OkStatus();
+}
+
+void Source::NoteClosures(std::set<std::string> closed, uint64_t after, Manifest* manifest) {
+  NoteClosed(std::move(closed), after, manifest);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (archive::v1::Closure& closure : *manifest->mutable_closures()) {
+    const auto found = closed_.find(closure.name());
+    if (closure.until() == 0 && found != closed_.end()) closure.set_damaged(found->second);
+  }
+}
+
+void Source::NoteHoles(const SavedCollection& saved, const std::vector<Hole>& holes) const {
+  for (const Hole& hole : holes) {
+    const bool is_known = std::ranges::any_of(saved.holes(), [&hole](const Hole& known) {
+      return known.name() == hole.name() && known.partition() == hole.partition();
+    });
+    if (!is_known) options_->on_note(HoleText(saved.collection().name(), hole));
+  }
+}
+
 absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at,
                                        PieceWriter* writer, const ShouldStop& should_stop) {
   const std::string& name = saved.collection().name();
   std::unique_ptr<ItemCopier> copier;
   if (const auto make = CopierOf(saved.collection().type())) copier = make(&cluster_, name);
   std::string last_key;
+  Holes holes(saved.collection().type());
   SampleJournalSaver journal(backups(), saved.collection());
   bool lacks_journal = saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
   const absl::Status copied = Persist(should_stop, writer, [&](const AddRecord& write) {
     const AddRecord add = [&](const Record& record) {
       options_->on_row();
+      holes.Add(record);
       Pace(record.key().size() + record.value().size(), should_stop);
       return write(record);
     };
@@ -257,27 +324,21 @@ absl::StatusOr<Saved> Source::CopyRows(const SavedCollection& saved, uint64_t at
       lacks_journal = false;
       status = copier == nullptr ? SavePairs(name, at, &last_key, add) : copier->Save(at, add);
     }
-    if (!absl::IsNotFound(status)) return status;
-    // A node may still take the name for a former collection.
-    const absl::StatusOr<Collections> found = List({name});
-    if (!found.ok()) return found.status();
-    return found->contains(saved.collection().id()) ? absl::UnavailableError(status.message())
-                                                    : status;
+    if (!absl::IsNotFound(status) && !absl::IsUnavailable(status)) return status;
+    // A node may still take the name for a former collection, and a closed one is unavailable.
+    const absl::Status same = CheckSame(saved.collection(), should_stop);
+    return same.ok() ? absl::UnavailableError(status.message()) : same;
   });
   if (MayPassWithTime(copied)) return copied;
-  // Calls go by name, and the name may have passed to a new collection.
-  absl::Status status = Persist(should_stop, [&] {
-    const absl::StatusOr<Collections> found = List({name});
-    if (!found.ok() || found->contains(saved.collection().id())) return found.status();
-    return absl::NotFoundError(absl::StrCat("the collection '", name, "' was dropped"));
-  });
+  absl::Status status = CheckSame(saved.collection(), should_stop);
   status.Update(copied);
   if (!status.ok()) return status;
   absl::StatusOr<Piece> piece = writer->Finish(saved.number(), 0, at);
   if (!piece.ok()) return piece.status();
   if (copier == nullptr) return Saved{*std::move(piece)};
   if (const std::string note = copier->TakeNote(); !note.empty()) options_->on_note(note);
-  return Saved{*std::move(piece), copier->revision(), copier->was_closed()};
+  NoteHoles(saved, holes.List());
+  return Saved{*std::move(piece), copier->revision(), copier->was_closed(), holes.List()};
 }
 
 void Source::Pace(uint64_t bytes, const ShouldStop& should_stop) {

@@ -21,6 +21,7 @@
 #include "client/backup/backup_client.h"
 #include "client/backup/backup_options.h"
 #include "client/backup/cluster.h"
+#include "client/backup/holes.h"
 #include "client/backup/item_copier.h"
 
 namespace rasputin::client::backup {
@@ -30,12 +31,15 @@ using Cursors = std::vector<service::Cursor>;
 // Returns a cursor that only holds the history from `after` on.
 service::Cursor CursorOf(const type::v1::Collection& collection, uint64_t after);
 absl::Status StatusOfResult(const service::CursorResult& result);
+// [T-105] Returns whether a swap of names has caused the error.
+bool IsOfSwap(const absl::Status& error);
 
 // What was saved of a collection in one go.
 struct Saved {
   Piece piece;
   uint64_t revision = 0;  // See SavedCollection.
   bool was_closed = false;
+  std::vector<Hole> holes = {};  // See SavedCollection.
 };
 
 class Source {
@@ -52,7 +56,7 @@ class Source {
   // Returns 0 if the user lacks the right `inspect`, and sees no collection.
   absl::StatusOr<uint64_t> ClusterId();
   // Lists those of the named collections that hold users' data at present. No name means all.
-  // Closed ones are left out, noted once, and added to `closed`.
+  // Closed ones are left out, noted once, and added to `closed`, unless they are set aside.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names,
                                    std::set<std::string>* closed = nullptr);
   // Lists what the options choose. It notes once if that leaves out idempotency keys [T-97].
@@ -66,7 +70,17 @@ class Source {
   // Gives OUT_OF_RANGE unless the cluster that answers now has passed this point of a history.
   absl::Status CheckHistory(const std::string& history) const;
 
-  // Copies the rows at a version that the caller holds. A drop gives NOT_FOUND.
+  // Calls go by name, so this must follow them. It gives NOT_FOUND after a drop, and OUT_OF_RANGE
+  // after a swap or a loss.
+  absl::Status CheckSame(const type::v1::Collection& collection, const ShouldStop& should_stop);
+  // Gives OUT_OF_RANGE if a list has shown that the collection has lost ranges.
+  absl::Status CheckNoLoss(const type::v1::Collection& collection);
+  // Works like NoteClosed, and also notes which of the collections are damaged.
+  void NoteClosures(std::set<std::string> closed, uint64_t after, Manifest* manifest);
+  // Names each of the holes that `saved` does not have yet.
+  void NoteHoles(const SavedCollection& saved, const std::vector<Hole>& holes) const;
+
+  // Copies the rows at a version that the caller holds. See CheckSame for errors.
   absl::StatusOr<Saved> CopyRows(const SavedCollection& saved, uint64_t at, PieceWriter* writer,
                                  const ShouldStop& should_stop);
 
@@ -108,9 +122,10 @@ class Source {
   std::atomic<uint64_t> records_ = 0;
   std::atomic<bool> asks_for_keys_ = true;
   std::atomic<uint64_t> default_hold_ms_ = 600'000;
-  std::mutex mutex_;  // It guards the next three.
+  std::mutex mutex_;  // It guards the next four.
   ListedIds listed_ids_;
-  std::set<std::string> noted_closed_;
+  std::map<std::string, bool> closed_;  // The value says whether the collection is damaged.
+  std::set<uint64_t> ids_with_loss_;
   std::chrono::steady_clock::time_point paced_until_;
 };
 

@@ -6,11 +6,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/idempotency_name.h"
 #include "client/archive/pruning.h"
 #include "client/archive/reader_lease.h"
+#include "client/archive/saved_options.h"
 #include "client/archive/threads.h"
 #include "client/versions.h"
 
@@ -37,6 +40,10 @@ bool IsKeyspace(const SavedCollection& saved) {
 // The recorder knows what the next piece of such a collection need not repeat.
 bool KeepsRecorder(const SavedCollection& saved) {
   return IsKeyspace(saved) || saved.collection().type() == type::v1::COLLECTION_TYPE_TIMESERIES;
+}
+
+bool IsHiddenAs(const SavedCollection& saved, const type::v1::Collection& collection) {
+  return IsHidden(saved) && saved.collection().name() == collection.name();
 }
 
 // A node may still take the name for a former collection. The list shows real drops.
@@ -111,7 +118,7 @@ absl::StatusOr<Tracks::Round> Tracks::Advance(uint64_t until) {
     });
   }
   // A version that all ranges have refused may come from a wrong clock.
-  listed_at_ = std::max(listed_at_, std::min(until, closed_at_));
+  if (!is_list_open_) listed_at_ = std::max(listed_at_, std::min(until, closed_at_));
   if (absl::Status status = CollectJobs(kJobWait); !status.ok()) return status;
   for (const auto& [id, track] : tracks_) {
     if (MayPassWithTime(track.polled)) round.failure.Update(track.polled);
@@ -139,7 +146,8 @@ absl::StatusOr<uint64_t> Tracks::Poll(const std::vector<Track*>& tracks, uint64_
         round->ranges += result->ranges();
         track->is_wide = result->ranges() > kPolledRangesMax;
         // Judge acts on repeated failures, and could not while another job runs.
-        if (track->job.valid() || track->failed_jobs > 1) return absl::OkStatus();
+        if (track->job.valid() || track->failed_jobs > 1 || track->awaits_end)
+          return absl::OkStatus();
         if (cursors[index].without_changes()) result->set_complete(IsKeyspace(*track->saved));
         if (track->saved->version() != 0) return Start(track, closed, result);
         round->found_gap |= track->rows_at == 0;
@@ -157,6 +165,7 @@ absl::Status Tracks::Start(Track* track, uint64_t until, service::CursorResult* 
   if (has_all && result->changes().empty()) {
     if (track->recorder != nullptr) track->recorder->SkipTo(until);
     Saved nothing;
+    nothing.holes.assign(saved.holes().begin(), saved.holes().end());
     nothing.piece.set_after(saved.complete_to());
     nothing.piece.set_to(until);
     return Finish(track, std::move(nothing));
@@ -208,6 +217,8 @@ absl::Status Tracks::Finish(Track* track, absl::StatusOr<Saved> result) {
   CHECK_EQ(result->piece.after(), saved.complete_to()) << "the pieces of a collection have no gap";
   saved.set_complete_to(result->piece.to());
   saved.set_revision(result->revision);
+  if (saved.version() != 0) source_->NoteHoles(saved, result->holes);
+  saved.mutable_holes()->Assign(result->holes.begin(), result->holes.end());
   if (saved.version() == 0) {
     saved.set_version(saved.complete_to());
     source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
@@ -232,7 +243,7 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
   absl::StatusOr<Source::Collections> listed = source_->ListChosen(&closed);
   if (!listed.ok()) return listed.status();
   if (absl::Status same = CheckListed(*listed); !same.ok()) return same;
-  NoteClosed(std::move(closed), listed_at_, manifest_);
+  source_->NoteClosures(std::move(closed), listed_at_, manifest_);
   // A collection that the list lacks may have existed at any version before this round. If no range
   // has accepted `until`, it may come from a wrong clock.
   const uint64_t gone_after =
@@ -243,6 +254,8 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
       std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - polled_at_);
   const uint64_t hidden_until =
       std::max(gone_after, std::min(until + VersionAtMs(delay.count()), LocalVersion()));
+  is_list_open_ = !EndSwapped(*listed, hidden_until);
+  if (is_list_open_) return std::vector<Track*>();
   for (auto next = tracks_.begin(); next != tracks_.end();) {
     const auto track = next++;
     // Any grant puts a collection on the list, also one that does not let the user read it.
@@ -259,7 +272,10 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
     if (!IsHidden(saved)) continue;
     const absl::StatusOr<bool> exists = Exists(saved.collection());
     if (!exists.ok()) {
-      listed->erase(saved.collection().id());
+      // A swap may have given the collection a name that the user may read.
+      std::erase_if(*listed, [&saved](const auto& one) {
+        return one.second.name() == saved.collection().name();
+      });
       continue;
     }
     saved.set_interrupted(*exists);
@@ -270,16 +286,69 @@ absl::StatusOr<std::vector<Tracks::Track*>> Tracks::Reconcile(uint64_t until, bo
   for (const auto& [id, collection] : *listed) {
     const auto found = tracks_.find(id);
     if (found == tracks_.end()) {
-      const uint64_t created = collection.created_version();
-      added.push_back(Add(collection, std::max(listed_at_ + 1, created) - 1, created));
+      added.push_back(Join(collection));
       continue;
     }
-    *found->second.saved->mutable_collection() = collection;
+    NoteCollection(collection, manifest_->first_mark(), gone_after, found->second.saved);
     const absl::StatusOr<bool> anew = Judge(&found->second);
     if (!anew.ok()) return anew.status();
     if (*anew) added.push_back(&found->second);
   }
   return added;
+}
+
+bool Tracks::EndSwapped(const Source::Collections& listed, uint64_t hidden_until) {
+  std::set<std::string> names;  // These have got other data, or at least another history.
+  for (const auto& [id, collection] : listed) {
+    if (collection.fence() == 0) continue;
+    const auto track = tracks_.find(id);
+    const bool is_known = track == tracks_.end()
+                              ? std::ranges::any_of(manifest_->collections(),
+                                                    [&collection = collection](const auto& saved) {
+                                                      return IsHiddenAs(saved, collection);
+                                                    })
+                              : track->second.saved->collection().fence() == collection.fence();
+    if (!is_known) names.insert(collection.name());
+  }
+  // [T-97] A new copy of the idempotency keys lacks the answers from before the swap.
+  if (!names.empty()) names.insert(std::string(api::kIdempotencyCollection));
+  bool has_job = false;
+  for (auto& [id, track] : tracks_) {
+    const auto found = listed.find(id);
+    track.awaits_end =
+        names.contains(track.saved->collection().name()) ||
+        (found != listed.end() && found->second.fence() != track.saved->collection().fence());
+    has_job |= track.awaits_end && track.job.valid();
+  }
+  if (has_job) return false;
+  std::erase_if(tracks_, [&](const auto& one) {
+    if (!one.second.awaits_end) return false;
+    SavedCollection& saved = *one.second.saved;
+    const std::string& name = saved.collection().name();
+    saved.set_interrupted(std::ranges::any_of(
+        listed, [&name](const auto& other) { return other.second.name() == name; }));
+    saved.set_dropped(!saved.interrupted());
+    if (saved.dropped()) saved.set_hidden_until(hidden_until);
+    source_->options().on_note(absl::StrCat(
+        "after a swap, the collection '", name, saved.dropped() ? "' is gone" : "' is copied anew",
+        "; its earlier data can be restored up to restore point ", MarkText(ReachOf(saved))));
+    return true;
+  });
+  return true;
+}
+
+Tracks::Track* Tracks::Join(const type::v1::Collection& collection) {
+  const auto& all = manifest_->collections();
+  const auto before = std::find_if(all.rbegin(), all.rend(), [&](const SavedCollection& saved) {
+    return saved.collection().name() == collection.name();
+  });
+  const bool was_swapped = collection.fence() != 0;
+  // No restore point lies between the two, because the name had data that the backup lacks.
+  if (before != all.rend() && before->interrupted() && !before->dropped() &&
+      (was_swapped || collection.name() == api::kIdempotencyCollection))
+    return Add(collection, ReachOf(*before), 0);
+  const uint64_t created = was_swapped ? 0 : collection.created_version();
+  return Add(collection, std::max(listed_at_ + 1, created) - 1, created);
 }
 
 absl::Status Tracks::NoteUnseen(uint64_t until) {
@@ -300,11 +369,15 @@ absl::Status Tracks::NoteUnseen(uint64_t until) {
   return absl::OkStatus();
 }
 
-// A backup that names neither its cluster nor its history has only this check.
+// A backup that names neither its cluster nor its history has only this check. A lost range
+// answers nobody, so only the list tells of that too [T-105].
 absl::Status Tracks::CheckListed(const Source::Collections& listed) const {
   for (const SavedCollection& saved : manifest_->collections()) {
+    if (!HasEnded(saved)) {
+      if (absl::Status whole = source_->CheckNoLoss(saved.collection()); !whole.ok()) return whole;
+    }
     const auto found = listed.find(saved.collection().id());
-    if (found == listed.end()) continue;
+    if (found == listed.end() || found->second.fence() > saved.collection().fence()) continue;
     const bool same = found->second.name() == saved.collection().name() &&
                       found->second.type() == saved.collection().type();
     if (same && (!saved.dropped() || IsHidden(saved))) continue;
@@ -364,8 +437,9 @@ absl::StatusOr<bool> Tracks::Judge(Track* track) {
                       (!track->follows_on || track->polled.ok());
   // [E-18] A load leaves no changes, but it only happens to a keyspace that was never written.
   const bool was_loaded = IsKeyspace(saved) && saved.revision() <= 1 && track->polled.ok();
-  if (!absl::IsOutOfRange(error) || (source_->options().window_ms == 0 && !is_new && !was_loaded))
-    return error;
+  const bool may_have_gap =
+      source_->options().window_ms != 0 || is_new || was_loaded || IsOfSwap(error);
+  if (!absl::IsOutOfRange(error) || !may_have_gap) return error;
   if (track->job.valid()) return false;
   if (!is_new) {
     source_->options().on_note(absl::StrCat(

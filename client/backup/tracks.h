@@ -62,6 +62,7 @@ class Tracks {
     std::future<absl::StatusOr<Saved>> job;
     uint64_t job_round = 0;
     bool follows_on = false;  // It has got its `rows_at` from CopyAgain.
+    bool awaits_end = false;  // It gets no further job, because a swap will end it.
     bool subscribed = false;
     bool is_wide = false;  // No poll will bring its changes.
     absl::Status polled;
@@ -82,6 +83,11 @@ class Tracks {
   // Looks for collections that were created and dropped since the list before, up to `until`.
   absl::Status NoteUnseen(uint64_t until);
   absl::Status CheckListed(const Source::Collections& listed) const;
+  // [T-105] Ends the tracks that a swap has outdated, all at once. Returns false while one of them
+  // has a job.
+  bool EndSwapped(const Source::Collections& listed, uint64_t hidden_until);
+  // Adds a listed collection that has no track.
+  Track* Join(const type::v1::Collection& collection);
   // A backup with a window goes on without a tenant whose rights were taken back.
   bool MayHaveLostSight(const absl::Status& status) const;
   // Gives PERMISSION_DENIED if the user may not see the collection, or may not read all its keys.
@@ -102,6 +108,7 @@ class Tracks {
   uint64_t listed_at_;
   const uint64_t
       resumed_at_;  // The command before has listed up to this version, if there was one.
+  bool is_list_open_ = false;  // The manifest does not have all of the last list yet.
   size_t subscriptions_ = 0;
   Cancellation ended_;
   std::map<uint64_t, Track> tracks_;  // The key is the collection's id.

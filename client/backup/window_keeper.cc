@@ -22,7 +22,48 @@ constexpr std::chrono::milliseconds kRetryPauseMax = std::chrono::minutes(5);
 // A stop need not wait for more removals than these.
 constexpr size_t kRemovedTogetherMax = 1000;
 
+std::string RemovalText(size_t files, const Base& oldest) {
+  return absl::StrCat("removing ", files, " files from before restore point ",
+                      MarkText(oldest.usable_from()));
+}
+
+// Returns whether the place has room for a claim, a commit and MANIFEST.
+bool HasRoomToPublish(Archive* archive, const Manifest& manifest) {
+  // FindOrphans knows this name.
+  const std::string name = absl::StrCat(kManifestName, ".probe", storage::kDraftSuffix);
+  const std::string bytes(4 * manifest.ByteSizeLong() + (64 << 10), '\0');
+  const bool has_room = archive->storage()->Write(name, bytes).ok();
+  archive->storage()->Remove({name}).IgnoreError();
+  return has_room;
+}
+
 }  // namespace
+
+absl::Status PruneAtStart(const BackupOptions& options, Archive* archive, Publisher* publisher,
+                          Manifest* manifest) {
+  // A backup without a history is not written before the cluster has accepted its marks.
+  if (options.window_ms == 0 || manifest->history().empty()) return absl::OkStatus();
+  absl::StatusOr<std::vector<std::string>> names = archive->List();
+  if (!names.ok() || !FindMissing(*names, *manifest).empty()) return names.status();
+  const std::vector<std::string> orphans = FindOrphans(*names, *manifest);
+  SettleWindow(options.window_ms, options.shortens_window, LocalVersion(), manifest);
+  ForgetBeforeWindow(LocalVersion(), manifest);
+  const uint64_t now = std::min(manifest->last_mark(), LocalVersion());
+  const std::vector<std::string> expired = FindExpired(*names, manifest->bases(0), now).names;
+  if (expired.empty() && orphans.empty()) return absl::OkStatus();
+  if (!expired.empty()) options.on_note(RemovalText(expired.size(), manifest->bases(0)));
+  // A kill after this removal leaves a manifest whose oldest restore points lack their files. But
+  // the window has given those up, and a repeat of the command takes them out.
+  absl::Status status;
+  if (!expired.empty() && !HasRoomToPublish(archive, *manifest)) status = archive->Remove(expired);
+  if (status.ok()) status = publisher->Publish(*manifest);
+  if (status.ok()) status = (names = archive->List()).status();
+  if (!status.ok()) return status;
+  // A place that forbids removals can still take a backup, and the keeper reports that.
+  archive->storage()->Remove(FindExpired(*names, manifest->bases(0), now).names).IgnoreError();
+  archive->storage()->Remove(orphans).IgnoreError();
+  return status;
+}
 
 absl::Status WindowKeeper::BeforeCommit(uint64_t closed_at) {
   if (IsReady(copying_)) {
@@ -73,16 +114,28 @@ absl::Status WindowKeeper::BeginBase(uint64_t version) {
     if (saved.version() <= version) moment.collections.push_back(saved);
   }
   if (absl::Status status = journal_->BeginEpoch(version); !status.ok()) return status;
-  copying_ = Spawn("backup-base", [this, moment = std::move(moment)]() -> absl::StatusOr<BaseCopy> {
-    absl::StatusOr<BaseCopy> copy =
-        CopyBase(source_, archive_, moment, [this] { return ShouldStop(); });
-    if (!copy.ok()) return copy;
-    const absl::Status status = ReadBase(archive_, copy->base, UntilStop());
-    if (status.ok()) return copy;
-    DiscardBase(archive_, moment.version);
-    return status;
-  });
+  copying_ =
+      Spawn("backup-base", [this, moment = std::move(moment)] { return CopyAndCheck(moment); });
   return absl::OkStatus();
+}
+
+absl::StatusOr<BaseCopy> WindowKeeper::CopyAndCheck(const Moment& moment) {
+  absl::StatusOr<BaseCopy> copy =
+      CopyBase(source_, archive_, moment, [this] { return ShouldStop(); });
+  if (IsOfSwap(copy.status())) return absl::CancelledError();
+  if (!copy.ok()) return copy;
+  absl::Status status;
+  // [T-104] The base before must stay, since it has what has broken since.
+  for (const SavedCollection& saved : moment.collections) {
+    if (std::ssize(copy->holes[saved.number()]) <= saved.holes_size()) continue;
+    status = absl::DataLossError(absl::StrCat(
+        "items of the collection '", saved.collection().name(),
+        "' have broken since the last one; the backup names them, so restore or delete them"));
+  }
+  if (status.ok()) status = ReadBase(archive_, copy->base, UntilStop());
+  if (status.ok()) return copy;
+  DiscardBase(archive_, moment.version);
+  return status;
 }
 
 TakeRecord WindowKeeper::UntilStop() const {
@@ -99,6 +152,7 @@ void WindowKeeper::ReportProblem() {
   absl::Status problem = damage_;
   problem.Update(base_problem_);
   problem.Update(pruning_problem_);
+  problem.Update(CheckWhole(*manifest_));
   for (const SavedCollection& saved : manifest_->collections()) {
     if (!problem.ok() || !IsHidden(saved)) continue;
     problem = absl::PermissionDeniedError(
@@ -162,11 +216,7 @@ absl::StatusOr<bool> WindowKeeper::Prune(const Base& oldest, uint64_t mark) {
   const absl::StatusOr<std::vector<std::string>> names = archive_->List();
   if (!names.ok()) return names.status();
   const Expired expired = FindExpired(*names, oldest, std::min(mark, LocalVersion()));
-  if (!expired.names.empty()) {
-    source_->options().on_note(absl::StrCat("removing ", expired.names.size(),
-                                            " files from before restore point ",
-                                            MarkText(oldest.usable_from())));
-  }
+  if (!expired.names.empty()) source_->options().on_note(RemovalText(expired.names.size(), oldest));
   for (auto next = expired.names.begin(); next != expired.names.end() && !ended_.cancelled();) {
     const auto first = next;
     next += std::min<ptrdiff_t>(kRemovedTogetherMax, expired.names.end() - first);

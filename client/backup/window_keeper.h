@@ -21,6 +21,11 @@
 
 namespace rasputin::client::backup {
 
+// Removes what the command's window does not need, before anything new is saved. So a shorter
+// window frees room in a place that is full.
+absl::Status PruneAtStart(const BackupOptions& options, Archive* archive, Publisher* publisher,
+                          Manifest* manifest);
+
 class WindowKeeper {
  public:
   // The arguments must outlive the keeper.
@@ -47,6 +52,7 @@ class WindowKeeper {
   TakeRecord UntilStop() const;
   void AdoptBase();
   absl::Status BeginBase(uint64_t version);
+  absl::StatusOr<BaseCopy> CopyAndCheck(const Moment& moment);
   // Returns false if a reader still needs some of the files.
   absl::StatusOr<bool> Prune(const Base& oldest, uint64_t mark);
   // Keeps the outcome of a task in `problem`, and returns when the task may run again.

@@ -21,6 +21,7 @@ class BucketFolder final : public Storage {
   BucketFolder(std::shared_ptr<Bucket> bucket, std::string prefix);
 
   std::string location() const override { return bucket_->UrlOf(prefix_); }
+  std::string server() const override { return bucket_->server(); }
   bool is_folder() const override { return false; }
   std::unique_ptr<Storage> Child(const std::string& name) const override;
   absl::Status Lock() override { return absl::OkStatus(); }

@@ -30,6 +30,8 @@ class Storage {
 
   // Returns the path or the URL, without a final slash.
   virtual std::string location() const = 0;
+  // Returns the host and path of a bucket's server, or "" for Amazon's and for a folder.
+  virtual std::string server() const { return ""; }
   virtual bool is_folder() const = 0;
   // Returns the place `name` within this one. It need not exist.
   virtual std::unique_ptr<Storage> Child(const std::string& name) const = 0;

@@ -131,6 +131,7 @@ absl::Status QueryBackups(const std::string& after, uint32_t limit, const kv::En
   for (it->Seek(View(begin)); it->Valid() && limit > 0; it->Next(), --limit) {
     BackupRecord record;
     if (absl::Status status = Parse(it->value(), &record); !status.ok()) return status;
+    record.mutable_backup()->mutable_covers()->Swap(record.mutable_covers());
     result->add_backups()->Swap(record.mutable_backup());
   }
   result->set_more(it->Valid());

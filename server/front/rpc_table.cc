@@ -118,7 +118,7 @@ constexpr RpcRow kRows[] = {
                                      {Demand::kReadChanges, Effect::kNone}),
     Serve<&BackupCalls::ReadJournal>(Rpc::kBackupReadJournal,
                                      {Demand::kReadJournal, Effect::kNone}),
-    Serve<&BackupListCalls::List>(Rpc::kBackupListBackups, {Demand::kInspect, Effect::kNone}),
+    Serve<&BackupListCalls::List>(Rpc::kBackupListBackups, {Demand::kAnyKeys, Effect::kNone}),
     // The meta range keeps a caller without `operate` to his own backups.
     Serve<&BackupListCalls::Report>(Rpc::kBackupReportBackup,
                                     {Demand::kReportBackup, Effect::kData}),

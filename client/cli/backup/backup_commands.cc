@@ -3,6 +3,7 @@
 #include "client/cli/backup/backup_commands.h"
 
 #include <signal.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -20,6 +21,7 @@
 #include "client/archive/pruning.h"
 #include "client/auth.h"
 #include "client/backup/backup.h"
+#include "client/backup/holes.h"
 #include "client/backup/reporter.h"
 #include "client/backup/series.h"
 #include "client/cli/backup/backup_flags.h"
@@ -121,6 +123,7 @@ absl::StatusOr<backup::service::Backup> ReadReport(const CommandLine& line,
   if (!line.Has("name")) {
     std::error_code ignored;
     name = place.location();
+    if (!place.server().empty()) absl::StrAppend(&name, "@", place.server());
     if (place.is_folder()) name = std::filesystem::absolute(name, ignored).lexically_normal();
     if (!IsUtf8(name) || name.size() > kBackupNameBytesMax)
       name = absl::CEscape(name).substr(0, kBackupNameBytesMax);
@@ -144,6 +147,29 @@ Columns SavedColumns(const backup::SavedCollection& saved, const backup::Amount&
       .Add("BYTES", "bytes", amount.bytes)
       .Field("dropped", saved.dropped())
       .Field("interrupted", saved.interrupted());
+}
+
+// Names what the last restore point lacks.
+std::string DescribeLacks(const Manifest& manifest, Json* json) {
+  std::string text;
+  for (const std::string& name : backup::ClosedAt(manifest, manifest.last_mark())) {
+    (*json)["closed"].push_back(name);
+    absl::StrAppend(&text, name, " was closed, and is not saved\n");
+  }
+  for (const backup::SavedCollection& saved : manifest.collections()) {
+    for (const backup::Hole& hole : saved.holes()) {
+      if (backup::HasEnded(saved)) break;
+      const std::string clause = backup::HoleText(saved.collection().name(), hole);
+      (*json)["broken"].push_back(clause);
+      absl::StrAppend(&text, clause, "\n");
+    }
+  }
+  return text;
+}
+
+int FailUnlessWhole(const Context& context, const Manifest& manifest) {
+  const absl::Status whole = backup::CheckWhole(manifest);
+  return whole.ok() ? kDone : FailOnBackup(context, whole);
 }
 
 int Describe(const Context& context, backup::Archive* archive, const Manifest& manifest,
@@ -179,13 +205,11 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
   }
   const Printout table = TableOf(std::move(rows), SavedColumns({}, {}));
   if (!table.json.empty()) json["collections"] = table.json;
-  for (const std::string& name : backup::ClosedAt(manifest, manifest.last_mark())) {
-    json["closed"].push_back(name);
-    absl::StrAppend(&marks, name, " was closed, and is not saved\n");
-  }
+  marks += DescribeLacks(manifest, &json);
   const absl::StatusOr<std::string> rights = DescribeSavedRights(archive, manifest, &json);
   if (!rights.ok()) return FailOnBackup(context, rights.status());
-  return context.Print({json, table.text + marks + *rights});
+  const int code = context.Print({json, table.text + marks + *rights});
+  return code == kDone ? FailUnlessWhole(context, manifest) : code;
 }
 
 // One run of `rasputin backup`.
@@ -194,19 +218,22 @@ class BackupCommand {
   explicit BackupCommand(const Context* context) : context_(*context), rights_(context) {}
 
   int Run() {
-    if (absl::Status usage = ReadFlags(); !usage.ok()) return context_.FailUsage(usage);
+    if (absl::Status usage = ReadFlags(); !usage.ok()) {
+      ReportFailedStart(usage);
+      return context_.FailUsage(usage);
+    }
     signal(SIGXFSZ, SIG_IGN);  // A limit on file sizes is then reported like a full disk.
     Interrupt interrupt;
+    if (absl::Status up = backup::AwaitCluster(context_.options, options_); !up.ok())
+      return FailOnBackup(context_, up);
     absl::StatusOr<backup::BackedUp> done = Save();
     if (reporter_.has_value()) {
-      if (done.ok()) reporter_->SetMarks(done->manifest);
-      // Without a window, a followed backup is stopped when the next one has begun.
-      const bool is_over = done.ok() && options_.follow && options_.window_ms == 0 &&
-                           !OverdueText(context_.line).has_value();
-      reporter_->End(done.ok() ? series_problem_ : done.status(), !is_over);
+      ReportEnd(done);
+    } else if (!options_.should_stop()) {
+      ReportFailedStart(done.status());
     }
     if (!done.ok()) return FailOnBackup(context_, done.status());
-    if (options_.follow) return kDone;
+    if (options_.follow) return FailUnlessWhole(context_, done->manifest);
     const int code = Describe(context_, archive(), done->manifest, std::move(done->amounts));
     const bool lacks_named = !options_.collections.empty() && !done->manifest.closures().empty();
     return code == kDone && lacks_named ? kNo : code;
@@ -214,6 +241,51 @@ class BackupCommand {
 
  private:
   backup::Archive* archive() const { return child_ != nullptr ? child_.get() : place_.get(); }
+
+  // Returns whether a later run will take a problem back.
+  bool IsRepeated() const {
+    return report_.overdue_after_ms() != 0 ||
+           (keep_ != 0 && !OverdueText(context_.line).has_value());
+  }
+
+  // [T-106] A typing mistake at a terminal is seen there, and must not leave a warning behind.
+  void ReportFailedStart(const absl::Status& failure) const {
+    if (!report_.name().empty() && IsRepeated() && isatty(STDERR_FILENO) == 0)
+      backup::ReportFailedStart(context_.options, report_, failure);
+  }
+
+  void ReportEnd(const absl::StatusOr<backup::BackedUp>& done) {
+    // Without a window, a followed backup is stopped when the next one has begun.
+    const bool is_over = done.ok() && options_.follow && options_.window_ms == 0 &&
+                         !OverdueText(context_.line).has_value();
+    const bool is_repeated = IsRepeated() && !is_over;
+    absl::Status problem = is_repeated ? done.status() : absl::OkStatus();
+    if (done.ok()) {
+      reporter_->SetMarks(done->manifest);
+      // The cluster knows of a damaged collection, but only a backup finds a broken item.
+      problem = (is_repeated ? backup::CheckWhole : backup::CheckNoHoles)(done->manifest);
+      if (is_repeated) problem.Update(series_problem_);
+      if (is_repeated) problem.Update(rights_.problem());
+    }
+    reporter_->End(problem, !is_over);
+  }
+
+  // [T-106] The disk of the backup may not be mounted, or two backups may have one name.
+  absl::Status CheckMayBeEmpty() const {
+    const auto found = backup::FindListed(context_.options, report_.name());
+    // A node of an earlier release lists backups only for a user with the right `inspect`.
+    if (absl::IsPermissionDenied(found.status())) return absl::OkStatus();
+    if (!found.ok() || !found->has_value()) return found.status();
+    const backup::service::Backup& listed = **found;
+    if (listed.last_mark() == 0 || (listed.overdue_after_ms() == 0 && options_.follow))
+      return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat(
+        absl::Utf8SafeCEscape(place_->storage()->location()),
+        " holds no backup, but the cluster lists one of this name up to ",
+        backup::DateOf(listed.last_mark()),
+        "; mount its disk, or choose another --name, or give it up with `rasputin backups forget ",
+        absl::Utf8SafeCEscape(listed.name()), "`"));
+  }
 
   absl::Status ReadFlags() {
     if (absl::Status read = ReadBackupOptions(context_.line, &options_); !read.ok()) return read;
@@ -229,17 +301,19 @@ class BackupCommand {
     patience.on_outage = [this](const absl::Status& outage) {
       if (reporter_.has_value()) reporter_->SetOutage(outage);
     };
+    // The name comes first, so that the cluster hears of a key that cannot be read.
+    const auto named = storage::Open(context_.line.Operand(0));
+    if (!named.ok()) return named.status();
+    const auto report = ReadReport(context_.line, options_, **named);
+    if (!report.ok()) return report.status();
+    report_ = *report;
     auto place = OpenArchive(context_, patience);
     if (!place.ok()) return place.status();
     place_ = *std::move(place);
-    if (absl::Status safe = CheckEncryption(context_.line, *place_); !safe.ok()) return safe;
-    const auto report = ReadReport(context_.line, options_, *place_->storage());
-    if (report.ok()) report_ = *report;
-    return report.status();
+    return CheckEncryption(context_.line, *place_);
   }
 
   absl::StatusOr<backup::BackedUp> Save() {
-    if (absl::Status up = backup::AwaitCluster(context_.options, options_); !up.ok()) return up;
     if (absl::Status begun = rights_.Begin(); !begun.ok()) return begun;
     if (keep_ == 0) return Copy();
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
@@ -254,6 +328,11 @@ class BackupCommand {
     absl::StatusOr<std::unique_ptr<backup::Archive>> child = series.Begin();
     if (!child.ok()) return child.status();
     child_ = *std::move(child);
+    const absl::StatusOr<std::vector<std::string>> earlier = place_->List("backup-");
+    if (!earlier.ok()) return earlier.status();
+    if (earlier->empty()) {
+      if (absl::Status fit = CheckMayBeEmpty(); !fit.ok()) return fit;
+    }
     absl::StatusOr<backup::BackedUp> done = Copy();
     if (!done.ok()) return done;
     Progress checked(context_, "rows checked");
@@ -268,11 +347,8 @@ class BackupCommand {
 
   // A run by hand must not end the watch over the nightly ones.
   void InheritOverdueTime() {
-    const auto known = backup::BackupClient(context_.options).List();
-    if (!known.ok()) return;
-    for (const backup::service::Backup& one : *known) {
-      if (one.name() == report_.name()) report_.set_overdue_after_ms(one.overdue_after_ms());
-    }
+    const auto listed = backup::FindListed(context_.options, report_.name()).value_or(std::nullopt);
+    if (listed.has_value()) report_.set_overdue_after_ms(listed->overdue_after_ms());
   }
 
   absl::StatusOr<backup::BackedUp> Copy() {
@@ -280,6 +356,7 @@ class BackupCommand {
     std::atomic<uint64_t> rows = 0;
     backup::BackupOptions options = options_;
     options.on_row = [&] { progress.Show(++rows); };
+    options.on_empty = [this] { return CheckMayBeEmpty(); };
     options.on_begin = [&](uint64_t cluster_id) {
       ClientOptions bound = context_.options;
       bound.cluster_id = cluster_id;

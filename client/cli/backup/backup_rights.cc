@@ -96,17 +96,20 @@ void RightsBackup::KeepUpToDate() {
 absl::Status RightsBackup::Save(backup::Archive* archive, uint64_t cluster_id) {
   if (!hasty_.has_value()) return absl::OkStatus();
   Auth auth(context_.options);
-  absl::Status status = backup::SaveRights(&auth, archive, cluster_id, &saved_);
+  saved_.reset();  // The file may have gone since it was last read.
+  absl::Status status = problem_ = backup::SaveRights(&auth, archive, cluster_id, &saved_);
   if (!status.ok()) context_.Note("the collections are saved, but not the present rights");
   return status;
 }
 
 void RightsBackup::Follow(backup::Archive* archive, backup::Manifest* manifest) {
-  if (!hasty_.has_value() || std::chrono::steady_clock::now() < paused_until_) return;
+  if (std::chrono::steady_clock::now() < paused_until_) return;
   if (const auto now = std::chrono::steady_clock::now(); now >= next_check_) {
     saved_.reset();
     next_check_ = now + kRightsCheckPause;
+    if (!hasty_.has_value() && manifest->has_rights()) CheckKept(archive, *manifest);
   }
+  if (!hasty_.has_value()) return;
   const absl::Status status =
       backup::SaveRights(&*hasty_, archive, manifest->cluster_id(), &saved_);
   if (status.ok() && saved_.has_value()) {
@@ -119,6 +122,15 @@ void RightsBackup::Follow(backup::Archive* archive, backup::Manifest* manifest) 
   context_.Note(status.ok()
                     ? "changes of the rights are saved again"
                     : absl::StrCat("changes of the rights are not saved: ", status.message()));
+}
+
+void RightsBackup::CheckKept(backup::Archive* archive, const backup::Manifest& manifest) {
+  absl::Status read = backup::ReadRightsOf(archive, manifest).status();
+  if (absl::IsDataLoss(read)) {
+    read = absl::DataLossError(absl::StrCat(
+        read.message(), ", or delete what is left of it and run without --without-rights"));
+  }
+  if (std::exchange(problem_, read).ok() && !read.ok()) context_.Note(std::string(read.message()));
 }
 
 void RightsBackup::WatchKeyspaces(const backup::Manifest& manifest) {

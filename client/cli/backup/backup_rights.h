@@ -42,6 +42,8 @@ class RightsBackup {
 
  private:
   void Enable();
+  // Reads the rights of a backup that has some, although this command does not save them.
+  void CheckKept(backup::Archive* archive, const backup::Manifest& manifest);
 
   const Context& context_;
   std::optional<Auth> hasty_;  // It is set if rights are saved.

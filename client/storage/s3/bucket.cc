@@ -123,6 +123,11 @@ std::string Bucket::UrlOf(const std::string& key) const {
   return absl::StrCat("s3://", name_, key.empty() ? "" : "/", absl::StripSuffix(key, "/"));
 }
 
+std::string Bucket::server() const {
+  const absl::StatusOr<Endpoint> endpoint = settings_.EndpointOf("s3", settings_.region());
+  return !endpoint.ok() || endpoint->is_amazon ? "" : endpoint->host + endpoint->path;
+}
+
 Bucket::Learned Bucket::learned() {
   const std::lock_guard<std::mutex> guard(mutex_);
   return learned_;

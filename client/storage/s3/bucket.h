@@ -36,6 +36,8 @@ class Bucket {
   Bucket(std::string name, Settings settings);
 
   std::string UrlOf(const std::string& key) const;
+  // See Storage.
+  std::string server() const;
 
   // Besides UNAVAILABLE and FAILED_PRECONDITION, an error may be
   //   NOT_FOUND      for a missing key,

@@ -1,10 +1,13 @@
 // Keeps a copy of the list of backups while this store leads the meta range.
 //
-// Metrics and inspection read the copy, and judge it themselves. The class is not thread-safe.
+// Metrics and inspection read the copy, and judge it themselves. A backup cannot know of a
+// collection that its user does not see, so the watch adds that problem [T-106]. It is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_AUTOPILOT_BACKUP_WATCH_H_
 #define RASPUTIN_SERVER_FRONT_AUTOPILOT_BACKUP_WATCH_H_
 
+#include <string>
 #include <vector>
 
 #include "rasputin/backup/v1/backup.pb.h"
@@ -24,7 +27,11 @@ class BackupWatch : public MetaLeaderPart {
   Task<> Lead() override;
   // After a failure, the copy stays as it is.
   Task<> Refresh();
+  // Lists the open collections of users, unless that was done recently.
+  Task<> RefreshCollections(Instant deadline);
 
+  std::vector<std::string> collections_;
+  Instant next_collections_;
   std::vector<backup::v1::Backup> backups_;
 };
 

@@ -41,8 +41,10 @@ bool IsBackupOverdue(const backup::v1::Backup& backup) {
 }
 
 bool IsBackupFailing(const backup::v1::Backup& backup, uint64_t now_ms) {
-  const bool runs = backup.running() && now_ms < backup.last_report_ms() + kBackupSilenceMsMax;
-  return !backup.problem().empty() && (runs || backup.overdue_after_ms() != 0);
+  // A command that ends leaves a problem only if that should outlast it.
+  const bool is_silent =
+      backup.running() && now_ms >= backup.last_report_ms() + kBackupSilenceMsMax;
+  return !backup.problem().empty() && (!is_silent || backup.overdue_after_ms() != 0);
 }
 
 std::string RenderBackups(const std::vector<backup::v1::Backup>& backups, uint64_t now_ms,

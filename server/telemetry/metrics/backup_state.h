@@ -15,7 +15,7 @@ namespace rasputin::server {
 
 // `age_ms` must be set.
 bool IsBackupOverdue(const backup::v1::Backup& backup);
-// The problem of a backup that nobody expects again counts only while its command runs.
+// The problem of a backup that nobody expects again does not count once its command was killed.
 bool IsBackupFailing(const backup::v1::Backup& backup, uint64_t now_ms);
 
 // Without `shows_names`, the label of a backup is the CRC-32 of its name.

@@ -18,7 +18,7 @@ TEST(BackupState, OnlyABackupWithALimitBecomesOverdue) {
   EXPECT_TRUE(IsBackupOverdue(one));
 }
 
-TEST(BackupState, AProblemOutlastsItsCommandOnlyIfTheBackupIsExpected) {
+TEST(BackupState, AProblemOutlastsAKilledCommandOnlyIfTheBackupIsExpected) {
   backup::v1::Backup one;
   one.set_running(true);
   EXPECT_FALSE(IsBackupFailing(one, 1000));
@@ -26,7 +26,8 @@ TEST(BackupState, AProblemOutlastsItsCommandOnlyIfTheBackupIsExpected) {
   EXPECT_TRUE(IsBackupFailing(one, 1000));
   EXPECT_FALSE(IsBackupFailing(one, 100'000));
   one.set_running(false);
-  EXPECT_FALSE(IsBackupFailing(one, 1000));
+  EXPECT_TRUE(IsBackupFailing(one, 100'000));
+  one.set_running(true);
   one.set_overdue_after_ms(5000);
   EXPECT_TRUE(IsBackupFailing(one, 100'000));
 }

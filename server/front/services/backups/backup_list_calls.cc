@@ -82,6 +82,7 @@ Task<CallResult> BackupListCalls::Report(OpenCall call, backup::v1::ReportBackup
   report.set_first_report_ms(now().wall_us / 1000);
   report.set_last_report_ms(report.first_report_ms());
   report.clear_age_ms();
+  report.clear_covers();
   SetCovered(caller, put.mutable_record());
   co_return co_await Change(std::move(command), call.deadline);
 }
@@ -89,14 +90,25 @@ Task<CallResult> BackupListCalls::Report(OpenCall call, backup::v1::ReportBackup
 Task<CallResult> BackupListCalls::List(OpenCall call, backup::v1::ListBackupsRequest request) {
   const absl::Status valid = CheckBackupText("name", request.after(), 0);
   if (!valid.ok()) co_return RefuseInvalid(valid);
+  const Caller* caller = calls_->CallerOf(call.id);
+  const bool inspects =
+      caller == nullptr || caller->sight == nullptr || caller->sight->ShowsAllRanges();
+  const std::string user = caller == nullptr ? "" : caller->user;
   storage::v1::MetaQuery query;
   query.set_backups_after(request.after());
-  auto page = co_await meta_->Query(std::move(query), call.deadline);
-  if (!page.ok()) co_return ToCallResult(page, *router_);
   backup::v1::ListBackupsResponse response;
-  response.mutable_backups()->Swap(page->mutable_backups());
-  response.set_more(page->more());
-  for (backup::v1::Backup& one : *response.mutable_backups()) SetBackupAge(now(), &one);
+  // A client goes on behind the last name, so only the last page may be empty.
+  do {
+    auto page = co_await meta_->Query(query, call.deadline);
+    if (!page.ok()) co_return ToCallResult(page, *router_);
+    for (backup::v1::Backup& one : *page->mutable_backups()) {
+      query.set_backups_after(one.name());
+      if (!inspects && one.user() != user) continue;
+      SetBackupAge(now(), &one);
+      *response.add_backups() = std::move(one);
+    }
+    response.set_more(page->more());
+  } while (response.more() && response.backups().empty());
   co_return OkResult(response);
 }
 
