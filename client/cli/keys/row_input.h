@@ -45,7 +45,7 @@ struct InputRow {
   // These have the fields of that name as they are written, or are empty.
   std::string expires;
   std::string lease_id;
-  std::string version;  // Only JSON has it.
+  std::string version;        // Only JSON has it.
   bool is_of_export = false;  // The header of its CSV is that of `kv export`.
 };
 
