@@ -334,6 +334,9 @@ def _backup_cases():
     def reads_any(principal):
         return any(one["action"] == "ACTION_READ" for one in principal.grants)
 
+    def uses_any(principal):
+        return any(one["action"] in ("ACTION_READ", "ACTION_WRITE") for one in principal.grants)
+
     def report(rule, names):
         """An allowed report is refused because it has no name."""
         return Case("BackupService/ReportBackup", rule, dict(backup=dict(collections=names)),
@@ -362,7 +365,7 @@ def _backup_cases():
         yield Case("BackupService/AppendBatches", covers("write", name, b"s", b"s\0"),
                    dict(collection=name + "@0", stream=b"s"), ("NOT_FOUND",))
     yield report(reads_any, [])
-    yield Case("BackupService/ListBackups", has("inspect"), dict(after="a"))
+    yield Case("BackupService/ListBackups", either(has("inspect"), uses_any), dict(after="a"))
     yield Case("BackupService/ForgetBackup", either(reads_any, has("operate")), dict(name="absent"))
 
 
