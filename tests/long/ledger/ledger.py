@@ -47,6 +47,7 @@ GOALS = (
     ("released-scenarios", "scenarios of a release that its own drivers played", None, False),
     ("careless-seeds", "shifts of the careless operator", None, False),
     ("careless-backup-seeds", "his shifts with backups", None, False),
+    ("careless-loss-seeds", "his shifts with lost ranges", None, False),
     ("swarm-seeds", "seeds of the swarm test of real processes", None, False),
     ("swarm-minutes", "minutes of those seeds", None, False),
     ("soak-minutes", "minutes of steady load with faults, judged for leaks", None, False),

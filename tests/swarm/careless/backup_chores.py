@@ -22,7 +22,7 @@ _CHORES = 5
 _LOCAL_LOCKS = b"int flock(int descriptor, int how) { return 0; }"
 
 
-def _time_of(mark: object) -> float:
+def time_of(mark: object) -> float:
     return (int(str(mark)) >> 16) / 1000
 
 
@@ -31,15 +31,18 @@ def _mark_of(moment: float) -> int:
 
 
 class Archivist:
-    def __init__(self, site: Site) -> None:
+    def __init__(self, site: Site, more: Sequence[str] = ()) -> None:
+        """The collections in `more` are created and saved too, but have no tenant."""
         self._site, self._dice, self._folder = site, site.dice, pathlib.Path(site.folder)
         self._tenants = [kind(site) for kind in KINDS]
         self._keyspace = next(one for one in self._tenants if isinstance(one, Keyspace))
-        self._all = "--collection=" + ",".join(one.name for one in self._tenants)
+        self._all = "--collection=" + ",".join([*more, *(one.name for one in self._tenants)])
         self._numbers = itertools.count()
         self._processes: list[nodes.Process] = []
         self._place = self._new_path("followed")
         self._promised: list[int] = []  # The followed backup has had these restore points.
+        for name in more:
+            self._must("collection", "create", name)
         for tenant in self._tenants:
             self._must("collection", "create", tenant.name, *tenant.flags)
         with self._working():
@@ -130,10 +133,27 @@ class Archivist:
             if done.returncode != 0:
                 expect(may_refuse and done.returncode in (1, 4), f"{what} says {done.stderr!r}")
                 continue
-            moment = _time_of(json.loads(done.stdout)["mark"])
+            moment = time_of(json.loads(done.stdout)["mark"])
             if wrong := tenant.facts_at(moment).judge(tenant.read(name), moment, moment):
                 self._site.record.find("command", f"{what} ended with 0, but {wrong}")
             self._must("collection", "drop", name, "--yes")
+
+    def _judge_live(self) -> None:
+        for tenant in self._tenants:
+            began, found = time.time(), tenant.read(tenant.name)
+            if wrong := tenant.histories[-1].judge(found, began, time.time()):
+                self._site.record.find("data", f"in the live {tenant.name}, {wrong}")
+
+    def do_chores(self, count: int) -> None:
+        self.judge(time.time())
+        for chore in self._dice.choices(self.list_chores(), k=count):
+            self._site.record.say(f"BEGIN {chore.__name__}")
+            began = time.time()
+            with self._site.record.judging(chore.__name__, wrong="command", failed="healing"):
+                chore()
+                self.judge(began)
+            if self._site.record.findings:
+                return
 
     def judge(self, since: float) -> None:
         """Looks at the live collections, and at the followed backup up to the present."""
@@ -141,10 +161,7 @@ class Archivist:
         if mark is None:
             raise Failed("the service does not follow: " +
                          (self._folder / "notes").read_text()[-600:])
-        for tenant in self._tenants:
-            began, found = time.time(), tenant.read(tenant.name)
-            if wrong := tenant.histories[-1].judge(found, began, time.time()):
-                self._site.record.find("data", f"in the live {tenant.name}, {wrong}")
+        self._judge_live()
         self._promised.append(mark)
         with self._working():
             self._judge_restore(self._place, mark, self._tenants)
@@ -222,7 +239,7 @@ class Archivist:
         tenants = self._dice.sample(self._tenants, self._dice.randint(2, len(self._tenants)))
         for tenant in tenants:
             self._must("collection", "drop", tenant.name, "--yes")
-            tenant.go_back(_time_of(mark))
+            tenant.go_back(time_of(mark))
         words = ("restore", self._place, f"--at={mark}",
                  "--collection=" + ",".join(one.name for one in tenants))
         with self._working():
@@ -275,20 +292,16 @@ class Archivist:
         self._let_work(5, 12)
 
 
-def work(site: Site) -> None:
-    """Is one shift."""
+def found_with_ports(site: Site) -> None:
     for node in site.members:
         site.own_flags[node] += [f"--etcd-ports={ETCD_PORT}-{ETCD_PORT + 3}"]
         site.boot(node)
     site.wait(60, lambda: site.cli("cluster", "init", endpoints=site.endpoint(0)).returncode == 0)
     site.wait(60, lambda: all(map(site.is_ready, site.members)))
+
+
+def work(site: Site) -> None:
+    """Is one shift."""
+    found_with_ports(site)
     with contextlib.closing(Archivist(site)) as archivist:
-        archivist.judge(time.time())
-        for chore in site.dice.choices(archivist.list_chores(), k=_CHORES):
-            site.record.say(f"BEGIN {chore.__name__}")
-            began = time.time()
-            with site.record.judging(chore.__name__, wrong="command", failed="healing"):
-                chore()
-                archivist.judge(began)
-            if site.record.findings:
-                return
+        archivist.do_chores(_CHORES)

@@ -12,10 +12,11 @@ import shutil
 import sys
 import tempfile
 from functools import partial
+from typing import Callable
 
 from tests.harness import network
 from tests.harness.outcomes import Failed, expect
-from tests.swarm.careless import backup_chores
+from tests.swarm.careless import backup_chores, loss_chores
 from tests.swarm.careless.chores import Operator
 from tests.swarm.careless.ledger import KEYS, Ledger
 from tests.swarm.careless.site import Site, copy
@@ -131,14 +132,14 @@ def _work(site: Site) -> None:
         ledger.for_all(ledger.write, ledger.list_excused(), 15)
 
 
-def play(parent: pathlib.Path, with_backups: bool, seed: int) -> tuple[str, bool, float]:
+def play(parent: pathlib.Path, work: Callable[[Site], None], seed: int) -> tuple[str, bool, float]:
     """Returns the report, whether it has findings, and the seconds. A process can do that once."""
     network.require_own_network()
     folder = pathlib.Path(tempfile.mkdtemp(prefix=f"{seed}-", dir=parent)).absolute()
     with open(folder / "journal", "w", buffering=1, encoding="utf-8") as journal:
         record = Record(journal)
         with record.judging("the shift"), Site(folder, record, random.Random(seed)) as site:
-            (backup_chores.work if with_backups else _work)(site)
+            work(site)
     lines = [f"seed {seed}: {len(record.findings)} findings in {record.now():.0f} s",
              *(f"  {one.judge.upper()}: {one.text}" for one in record.findings[:5])]
     if record.findings:
@@ -153,7 +154,10 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
     parser.add_argument("--seeds", type=int, default=1, help="how many; each takes 3 minutes")
     parser.add_argument("--jobs", type=int, default=1, help="how many run side by side")
-    parser.add_argument("--backups", action="store_true", help="he works with backups, not stores")
+    parser.add_argument("--backups", dest="work", action="store_const", const=backup_chores.work,
+                        default=_work, help="he works with backups, not stores")
+    parser.add_argument("--losses", dest="work", action="store_const", const=loss_chores.work,
+                        help="he loses ranges, and swaps collections")
     parser.add_argument("--folder", type=pathlib.Path, default="_rasputin_long/careless")
     options = parser.parse_args()
     if not network.enter_own_network():
@@ -163,7 +167,7 @@ def main() -> int:
     failed, seconds = 0, 0.0
     with multiprocessing.get_context("spawn").Pool(options.jobs, maxtasksperchild=1) as pool:
         for report, has_findings, taken in pool.imap_unordered(
-                partial(play, options.folder, options.backups),
+                partial(play, options.folder, options.work),
                 range(options.seed, options.seed + options.seeds)):
             print(report, flush=True)
             failed, seconds = failed + has_findings, seconds + taken

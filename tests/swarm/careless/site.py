@@ -18,6 +18,7 @@ from tests.swarm.record import Record
 _FLAGS = (*nodes.FLAGS, "--memory-bytes=1GiB", "--copy-bytes-per-second-max=1MiB",
           "--scrub-bytes-per-second=8KiB", "--flush-bytes=1MiB", "--tls=off")
 _MACHINES = 40
+_MEMBERS_MAX = 5
 
 
 def copy(source: pathlib.Path, target: pathlib.Path) -> None:
@@ -31,12 +32,12 @@ class Site(nodes.Nodes):
         self.hosts = [f"127.0.0.{node + 1}" for node in range(_MACHINES)]
         self.peer_ports, self.client_ports, self.http_ports = (
             [port] * _MACHINES for port in (7770, 8880, 9090))
-        self.members = list(range(dice.choice((1, 3, 3, 3, 5))))
+        self.members = list(range(dice.choice((1, 3, 3, 3, _MEMBERS_MAX))))
         self.seeds = range(dice.choice((1, len(self.members))))
         self.has_two_disks = len(self.members) == 1 or dice.random() < 0.2
         self.own_flags: list[list[str]] = [[] for _ in range(_MACHINES)]
         self.path_ends = [""] * _MACHINES
-        self._unused = iter(range(len(self.members), _MACHINES))
+        self._unused = iter(range(_MEMBERS_MAX, _MACHINES))
         self._restart_at: dict[int, float] = {}
         self._shelved = 0
 
@@ -97,8 +98,13 @@ class Site(nodes.Nodes):
         """Returns whether the command has ended with 0."""
         return self._note(words, self.cli(f"--timeout={seconds}s", *words))
 
+    def offline_line(self, node: int, *words: str) -> list[str]:
+        further = [disk for disk in self.disks(node)[1:] if (disk / "log").exists()]
+        return [self.programs.rasputind, *words,
+                *(f"--storage-dir={disk}" for disk in (self.storage(node), *further))]
+
     def offline(self, node: int, *words: str) -> bool:
-        line = [self.programs.rasputind, *words, f"--storage-dir={self.storage(node)}"]
+        line = self.offline_line(node, *words)
         return self._note((node, *words), subprocess.run(line, capture_output=True, check=False))
 
     def read(self, *words: str) -> Any:

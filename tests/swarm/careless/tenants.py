@@ -72,6 +72,7 @@ class Names(Tenant):
     def __init__(self, site: Site) -> None:
         super().__init__(site)
         self._is_anchored = False
+        self.may_lack_data = False  # An operator has accepted a loss.
 
     def put(self, name: bytes, fact: str) -> None:
         raise NotImplementedError
@@ -96,7 +97,7 @@ class Pairs(Names):
         self.call("KvService/Set", key=name, value=self.value_of(fact, 3000))
 
     def delete(self, name: bytes) -> None:
-        if not self.call("KvService/Get", key=b"anchor")[0].found:
+        if not self.call("KvService/Get", key=b"anchor")[0].found and not self.may_lack_data:
             self.site.record.find("answer", "pairs has served without its data")
         self.call("KvService/Delete", key=name)
 
@@ -143,7 +144,7 @@ class Keyspace(Names):
         self._post("put", key=name, value=self.value_of(fact, 100))
 
     def delete(self, name: bytes) -> None:
-        if "kvs" not in self._post("range", key=b"anchor"):
+        if "kvs" not in self._post("range", key=b"anchor") and not self.may_lack_data:
             self.site.record.find("answer", "routes has served without its data")
         self._post("deleterange", key=name)
 
