@@ -93,6 +93,11 @@ func (c *Client) sendCommit(ctx context.Context, s *settings, commit Commit, t *
 	if err != nil {
 		return nil, err
 	}
+	for _, position := range commit.Positions {
+		if err := c.checkNamed(ctx, s.plan, position); err != nil {
+			return nil, err
+		}
+	}
 	request.Turn, request.IdempotencyKey = t.granted, s.idempotencyKey
 	p, response := s.plan, new(txnv1.CommitResponse)
 	p.queuedDeadline = t.deadline

@@ -153,7 +153,7 @@ func ExampleLog_Read() {
 		}
 		fmt.Println(string(record.Value))
 		position := rasputin.LogPosition{Stream: "orders", Group: "billing",
-			NextOffset: record.Offset + 1}
+			Partition: &record.Partition, NextOffset: record.Offset + 1}
 		if _, err := events.SetPosition(ctx, position); err != nil {
 			log.Fatal(err)
 		}

@@ -5,7 +5,6 @@ package rasputin
 import (
 	"cmp"
 	"context"
-	"sync/atomic"
 
 	logv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/log/v1"
 	txnv1 "rasputin.example/rasputin.git/client/go/gen/rasputin/txn/v1"
@@ -17,8 +16,9 @@ type LogPosition struct {
 	Collection string
 	// Stream is the name of the stream.
 	Stream string
-	// Partition counts from 0. [StoredRecord.Partition] has that of a record.
-	Partition int
+	// Partition points to a number from 0, such as [StoredRecord.Partition]. It may be nil only if
+	// the stream has one partition.
+	Partition *int
 	// Group is the name of the group.
 	Group string
 	// NextOffset is where the group reads on. 0 means the oldest record.
@@ -27,24 +27,34 @@ type LogPosition struct {
 	Claim uint64
 	// ExpectedOffset may point to what the position must be so far. With 0 there must be none.
 	ExpectedOffset *uint64
-
-	given *atomic.Bool // It belongs to the member that has delivered the position.
 }
 
-// noteGiven leaves it to the program's own call to move the group [L-16].
-func (p LogPosition) noteGiven() {
-	if p.given != nil {
-		p.given.Store(true)
+func (p LogPosition) partition() int {
+	if p.Partition == nil {
+		return 0
 	}
+	return *p.Partition
+}
+
+// checkNamed refuses a position that leaves its partition open.
+func (c *Client) checkNamed(ctx context.Context, p plan, position LogPosition) error {
+	if position.Partition != nil {
+		return nil
+	}
+	count, err := c.Log(position.Collection).partitionCount(ctx, p)
+	if err == nil && count > 1 {
+		return invalid("the stream has %d partitions; set Partition in the position", count)
+	}
+	return err
 }
 
 func (p LogPosition) inCommit() (*txnv1.LogPosition, error) {
 	encoded := &txnv1.LogPosition{Collection: p.Collection, Stream: []byte(p.Stream),
-		Partition: uint32(p.Partition), Group: p.Group, NextOffset: p.NextOffset, Claim: p.Claim}
+		Partition: uint32(p.partition()), Group: p.Group, NextOffset: p.NextOffset, Claim: p.Claim}
 	if p.ExpectedOffset != nil {
 		encoded.Expected = &txnv1.LogPosition_ExpectedOffset{ExpectedOffset: *p.ExpectedOffset}
 	}
-	return encoded, checkPartition(p.Partition)
+	return encoded, checkPartition(p.partition())
 }
 
 // SetPositionResult says whether the conditions held, and what is there now.
@@ -74,17 +84,20 @@ type ClaimResult struct {
 // SetPosition notes how far a group has read. [Tx.SetPosition] does that together with writes.
 func (l *Log) SetPosition(ctx context.Context, position LogPosition, options ...Option) (
 	SetPositionResult, error) {
+	position.Collection = cmp.Or(position.Collection, l.collection)
 	position.noteGiven()
 	s, err := l.client.settings(options, "SetPosition", 0)
-	if position.Collection != "" && position.Collection != l.collection {
+	if position.Collection != l.collection {
 		err = invalid("the position is for the collection %q, not for %q", position.Collection,
 			l.collection)
 	}
-	if err := cmp.Or(err, checkPartition(position.Partition)); err != nil {
+	if err := cmp.Or(err, checkPartition(position.partition())); err != nil {
+		return SetPositionResult{}, err
+	} else if err := l.client.checkNamed(ctx, s.plan, position); err != nil {
 		return SetPositionResult{}, err
 	}
 	request := &logv1.SetPositionRequest{Collection: l.collection, Stream: []byte(position.Stream),
-		Partition: uint32(position.Partition), Group: position.Group,
+		Partition: uint32(position.partition()), Group: position.Group,
 		NextOffset: position.NextOffset, Claim: position.Claim}
 	if expected := position.ExpectedOffset; expected != nil {
 		request.Expected = &logv1.SetPositionRequest_ExpectedOffset{ExpectedOffset: *expected}

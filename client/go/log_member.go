@@ -8,7 +8,6 @@ import (
 	"iter"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -31,7 +30,7 @@ type Member struct {
 	waiting  []*logv1.Delivery
 	polled   time.Time
 	inHand   *logv1.Progress
-	given    *atomic.Bool // The program has passed the position of inHand to a call.
+	watch    *positionWatch // It belongs to inHand.
 	failures int
 	err      error
 
@@ -74,13 +73,14 @@ func (l *Log) Member(stream, group string, options ...Option) *Member {
 
 // Next marks the former delivery as processed, and waits for the next one. If the program has
 // passed that delivery's position to a transaction, a commit or [Log.SetPosition], only that call
-// moves the group, so the records come again if it has failed.
+// moves the group, so the records come again if it has failed. They also do after a transaction
+// that has met an outage.
 func (m *Member) Next(ctx context.Context) (Delivery, error) {
 	if err := cmp.Or(m.err, m.tenant.client.ended(ctx)); err != nil {
 		return Delivery{}, err
 	}
 	m.stopAlarm()
-	if m.inHand != nil && !m.given.Load() {
+	if m.inHand != nil && !m.watch.end() {
 		m.request.Processed = append(m.request.Processed, m.inHand)
 	}
 	m.inHand = nil
@@ -93,15 +93,16 @@ func (m *Member) Next(ctx context.Context) (Delivery, error) {
 		}
 	}
 	next, progress := m.waiting[0], m.waiting[0].GetProgress()
-	m.waiting, m.inHand, m.given = m.waiting[1:], progress, new(atomic.Bool)
+	m.waiting, m.inHand = m.waiting[1:], progress
 	partition, expected := int(progress.GetPartition()), progress.GetExpectedOffset()
 	m.setAlarm(partition)
 	m.failures = int(next.Failures)
-	return Delivery{Partition: partition,
-		Records: slices.Collect(recordsOf(next.Batches, partition, math.MaxUint64)),
-		Position: LogPosition{Collection: m.request.Collection, Stream: string(m.request.Stream),
-			Partition: partition, Group: m.request.Group, NextOffset: progress.GetNextOffset(),
-			Claim: progress.GetClaim(), ExpectedOffset: &expected, given: m.given}}, nil
+	position := LogPosition{Collection: m.request.Collection, Stream: string(m.request.Stream),
+		Partition: &partition, Group: m.request.Group, NextOffset: progress.GetNextOffset(),
+		Claim: progress.GetClaim(), ExpectedOffset: &expected}
+	m.watch = position.watch()
+	return Delivery{Partition: partition, Position: position,
+		Records: slices.Collect(recordsOf(next.Batches, partition, math.MaxUint64))}, nil
 }
 
 // Failures says how many members have ended with only the record of the last delivery in hand.
@@ -164,6 +165,9 @@ func (m *Member) Deliveries(ctx context.Context) iter.Seq2[Delivery, error] {
 func (m *Member) Close() error {
 	m.err = closedError("member")
 	m.stopAlarm()
+	if m.inHand != nil {
+		m.watch.end()
+	}
 	defer m.tenant.leave()
 	if len(m.request.Processed) == 0 || !m.tenant.hasLease() {
 		return nil

@@ -108,3 +108,29 @@ func TestAMemberDropsItsDeliveriesAndMarksWithItsLease(t *testing.T) {
 	check(t, m.Close())
 	checkIs(t, errorOf(m.Next(background)), ErrClosed)
 }
+
+func TestAMemberKnowsAPositionThatWasCopiedFieldByField(t *testing.T) {
+	c := connect(t, fakeNode{
+		leasev1.LeaseService_Grant_FullMethodName: always[leasev1.GrantRequest](
+			&leasev1.GrantResponse{LeaseId: 1}),
+		leasev1.LeaseService_Revoke_FullMethodName: always[leasev1.RevokeRequest](
+			&leasev1.RevokeResponse{}),
+		logv1.LogService_SetPosition_FullMethodName: always[logv1.SetPositionRequest](
+			&logv1.SetPositionResponse{}),
+		logv1.LogService_Poll_FullMethodName: unary(
+			func(_ context.Context, poll *logv1.PollRequest) (*logv1.PollResponse, error) {
+				if len(poll.Processed) != 0 {
+					t.Errorf("the poll %v confirms a delivery", poll)
+				}
+				return &logv1.PollResponse{
+					Deliveries: []*logv1.Delivery{{Progress: &logv1.Progress{Claim: 7}}}}, nil
+			}),
+	})
+	m := c.Log("l").Member("s", "g", WithTTL(100*tenantTTL))
+	delivery, err := m.Next(background)
+	check(t, err)
+	copied := LogPosition{Stream: "s", Group: "g", Partition: &delivery.Partition, Claim: 7}
+	check(t, errorOf(c.Log("l").SetPosition(background, copied)))
+	check(t, errorOf(m.Next(background)))
+	check(t, m.Close())
+}

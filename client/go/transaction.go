@@ -71,13 +71,22 @@ func (c *Client) newTx(s settings, t turn) *Tx {
 // minutes, unless the call or the client names a timeout, or a run outlasts its turn of about 2 s.
 func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, options ...Option) (
 	Version, error) {
+	began := time.Now()
+	version, err := c.transact(ctx, began, function, options)
+	if err != nil {
+		noteFailedTransaction(began, err)
+	}
+	return version, err
+}
+
+func (c *Client) transact(ctx context.Context, began time.Time, function func(tx *Tx) error,
+	options []Option) (Version, error) {
 	s, err := c.settings(options, "Transact", collectionOption|readOnlyOption|idempotencyOption)
 	if err := cmp.Or(err, c.ended(ctx)); err != nil {
 		return 0, err
 	} else if s.has(readOnlyOption) {
 		return c.transactReadOnly(ctx, s, function)
 	}
-	began := time.Now()
 	runs := beginAttempts(ctx, began, s.plan.timeout)
 	queued := beginAttempts(ctx, began, c.deliveryTimeout(&s))
 	if err := c.checkUnused(ctx, &s); err != nil {
@@ -380,6 +389,10 @@ func (tx *Tx) SetPosition(position LogPosition) {
 	if expected := position.ExpectedOffset; expected != nil {
 		copied := *expected
 		position.ExpectedOffset = &copied
+	}
+	if position.Partition != nil {
+		copied := *position.Partition
+		position.Partition = &copied
 	}
 	position.noteGiven()
 	tx.positions = append(tx.positions, position)

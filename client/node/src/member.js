@@ -6,6 +6,7 @@ const { Cursor } = require('./cursor');
 const { NotFoundError, ignore } = require('./errors');
 const { guard } = require('./guard');
 const { log, recordsOf } = require('./log-reader');
+const { hasMetOutageSince } = require('./outage-watch');
 const { startTimer } = require('./scope');
 const { Tenure } = require('./tenure');
 const { toBigInt } = require('./wire');
@@ -78,13 +79,14 @@ class Polls {
         const converted = this.#convert(delivery);
         const held = { position: { ...converted.position }, given: false };
         this.#caller.inHand.add(held);
+        const since = performance.now();
         try {
           yield [converted];
         } finally {
           this.#caller.inHand.delete(held);
         }
         this.#stopTimer();
-        if (!held.given) this.#processed.push(delivery.progress);
+        if (!held.given && !hasMetOutageSince(since)) this.#processed.push(delivery.progress);
         if (performance.now() - polledAt >= POLL_AGAIN_MS) break;
       }
     }

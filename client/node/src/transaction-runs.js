@@ -15,6 +15,7 @@ const {
   unmet,
 } = require('./errors');
 const { HeldSnapshot } = require('./held-snapshot');
+const { noteFailedTransaction } = require('./outage-watch');
 const { RunReads } = require('./run-reads');
 const { spend } = require('./spent');
 const { Footprint, Transaction } = require('./transaction');
@@ -205,9 +206,13 @@ function runTransaction(caller, body, options) {
   if (!options.readOnly && options.collections?.length) {
     throw invalid('collections belongs to the option readOnly; add that, or leave it out');
   }
+  const began = performance.now();
   return inScope(caller.plan(options), (plan) => {
     const runs = new Runs(caller, plan, body, options);
     return options.readOnly ? runs.readOnly(options.collections ?? []) : runs.untilCommitted();
+  }).catch((error) => {
+    noteFailedTransaction(began, error);
+    throw error;
   });
 }
 

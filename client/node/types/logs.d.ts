@@ -179,8 +179,9 @@ export interface Logs {
   /**
    * Delivers a member's share of the records. It waits through outages, and joins again if its
    * lease is lost. Asking for a delivery marks the former one as processed, unless a commit or
-   * transaction was given its position. It then comes again if that has failed. Closing leaves the
-   * group, and the last delivery then comes again unless its position was committed.
+   * transaction was given its position. It then comes again if that has failed, as it does after a
+   * transaction that has met an outage. Closing leaves the group, and the last delivery then comes
+   * again unless its position was committed.
    */
   member(stream: Bytes, options: MemberOptions): Cursor<Delivery>;
   /** Reads the records of each partition in order, and resumes when a node fails. */

@@ -28,6 +28,14 @@ module Rasputin
       assert_equal "0,1", @client.get("noted").value
     end
 
+    def test_a_member_knows_the_copy_of_a_position_that_a_commit_has_got
+      @client.log("l").member("s", group: "g") do |delivery|
+        Commit.new.set_position(delivery.position.dup) if delivery.partition.zero?
+        break if delivery.partition == 2
+      end
+      assert_equal "1", @client.get("noted").value
+    end
+
     def test_another_thread_closes_a_member_that_waits
       member = @client.log("l").member("hang", group: "g")
       thread = hanging { member.to_a }

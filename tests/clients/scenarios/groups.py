@@ -207,6 +207,26 @@ def a_delivery_whose_commit_has_failed_comes_again(s):
 
 
 @scenario
+def a_delivery_comes_again_after_an_outage_but_not_after_other_errors(s):
+    for value in (b"a", b"b", b"c", b"d"):
+        append(s, 2, value)
+    s.connect(timeout_ms=1000, attempt_timeout_ms=1000)
+    s.node_in_use()
+    join(s, limit=1)
+    read = [dict(op="get", key=s.key)]
+    same(next_values(s), [b"a"])
+    s.always("Kv/Get", faults.refuse("STORE_UNREACHABLE"))
+    s.refused("STORE_UNREACHABLE", "transaction", steps=read)
+    same(next_values(s), [b"a"])
+    same(next_values(s), [b"b"])
+    s.always("Kv/Get", faults.refuse("PERMISSION_DENIED"))
+    s.refused("PERMISSION_DENIED", "transaction", steps=read)
+    same(next_values(s), [b"c"])
+    assert s.call("transaction", steps=[dict(op="fail")]).failed
+    same(next_values(s), [b"d"])
+
+
+@scenario
 def a_member_that_loses_its_lease_counts_nothing_twice(s):
     for value in (b"a", b"b"):
         append(s, 2, value)

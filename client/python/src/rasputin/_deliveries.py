@@ -3,12 +3,21 @@
 All clients of a process share this, because another one may make the commit.
 """
 
+import time
 import weakref
 
 from rasputin._arguments import as_bytes
+from rasputin.errors import (
+    ConflictError,
+    DeadlineExceededError,
+    OverloadedError,
+    UnavailableError,
+)
 from rasputin.operations import SetPosition
 
 _Claim = tuple[str, bytes, str, int, int | None]
+# These pass by themselves, so a record cannot be their cause for ever.
+OUTAGES = (UnavailableError, DeadlineExceededError, OverloadedError, ConflictError)
 
 
 def _claim_of(position: SetPosition) -> _Claim:
@@ -21,6 +30,7 @@ class InHand:
 
     def __init__(self, position: SetPosition) -> None:
         self.given_to_commit = False
+        self.since = time.monotonic()
         _in_hand[_claim_of(position)] = self
 
 
@@ -31,3 +41,10 @@ def note_given(position: SetPosition) -> None:
     """Leaves it to a commit to move the group past the delivery in hand, if there is one."""
     if (delivery := _in_hand.get(_claim_of(position))) is not None:
         delivery.given_to_commit = True
+
+
+def note_outage(began: float) -> None:
+    """Takes the positions as given that a failed transaction may have been about to set."""
+    for reference in _in_hand.valuerefs():
+        if (delivery := reference()) is not None and delivery.since <= began:
+            delivery.given_to_commit = True

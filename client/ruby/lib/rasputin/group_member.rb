@@ -8,8 +8,9 @@ module Rasputin
   # but any thread may call {#close}.
   #
   # Asking for a delivery marks the former one as processed. But if its position was given to a
-  # commit or a transaction, only that moves the group, so the records come again if it fails. The
-  # delivery in hand comes again too, here or at another member, unless its position was committed.
+  # commit or a transaction, only that moves the group, so the records come again if it fails. They
+  # also do after a transaction that has met an outage. The delivery in hand comes again too, here
+  # or at another member, unless its position was committed.
   class GroupMember
     include Enumerable
 
@@ -28,6 +29,7 @@ module Rasputin
       @tenure = Internal::Tenure.new(transport, @scope, ttl)
       @lock = Mutex.new
       @closed = false
+      @watch = Internal::InHand.new
       @process = Internal::ThisProcess.mark
       forget
     end
@@ -87,14 +89,19 @@ module Rasputin
         poll until @tenure.alive? && !@waiting.empty?
         message = @waiting.shift
         limit_processing(message.progress.partition) if @processing_timeout
-        Internal::LogMessages.delivery(message, @fields).tap { @in_hand = _1.position }
+        Internal::LogMessages.delivery(message, @fields).tap { hold(_1.position) }
       end
     rescue ClosedError
       raise unless @closed
     end
 
+    def hold(position)
+      @watch.hold(position)
+      @in_hand = position
+    end
+
     def mark(position)
-      return if Internal::Operations::GIVEN_POSITIONS.key?(position)
+      return if @watch.given?
 
       @processed |= [position.to_h.slice(:partition, :claim, :expected_offset, :next_offset)]
     end

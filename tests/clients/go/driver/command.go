@@ -225,7 +225,7 @@ func conditionOf(value []byte, version *rasputin.Version, absent bool) rasputin.
 
 func (c *command) position() rasputin.LogPosition {
 	return rasputin.LogPosition{Collection: c.Collection, Stream: string(c.Stream),
-		Partition: valueOf(c.Partition), Group: c.Group, NextOffset: c.NextOffset, Claim: c.Claim,
+		Partition: c.Partition, Group: c.Group, NextOffset: c.NextOffset, Claim: c.Claim,
 		ExpectedOffset: c.ExpectedOffset}
 }
 

@@ -88,7 +88,7 @@ var errUnknownCommand = errors.New("unknown command")
 func (d *driver) run(ctx context.Context, c *command) (any, error) {
 	// The compiler refuses stray arguments, and a call that lacks its partition.
 	if c.Stray != "" || c.Partition == nil &&
-		slices.Contains([]string{"log_trim", "log_set_position", "log_claim", "log_release"}, c.Op) {
+		slices.Contains([]string{"log_trim", "log_claim", "log_release"}, c.Op) {
 		return object{"not_applicable": true}, nil
 	}
 	for _, topic := range []func(context.Context, *command) (any, error){

@@ -1,13 +1,14 @@
 """The client's calls for transactions, snapshots and changes."""
 
 import math
+import time
 from collections.abc import Awaitable, Callable, Iterable
 from typing import TypeVar
 
 from rasputin import _arguments as arguments
+from rasputin import _deliveries, _spent
 from rasputin import _kv_messages as messages
 from rasputin import _protocol as protocol
-from rasputin import _spent
 from rasputin._arguments import Data, Duration
 from rasputin._log_messages import append_fields
 from rasputin._signatures import checked
@@ -76,9 +77,14 @@ class TransactionCalls:
         if names and not read_only:
             raise InvalidArgumentError("collections needs read_only; pass both or neither")
         runs = Runs(self._caller, timeout, key)
-        if read_only:
-            return await runs.read_only(function, names or ["default"])
-        return await runs.until_committed(function)
+        began = time.monotonic()
+        try:
+            if read_only:
+                return await runs.read_only(function, names or ["default"])
+            return await runs.until_committed(function)
+        except _deliveries.OUTAGES:
+            _deliveries.note_outage(began)
+            raise
 
     async def add(
         self,

@@ -142,9 +142,10 @@ class Member(Cursor[Delivery]):
 
     Asking for a delivery marks the former one as processed, unless its position was given to a
     commit or a transaction. Only that commit then moves the group, so the records come again if it
-    fails. The delivery in hand comes again, here or at another member, unless its position was
-    committed. The member waits through outages, and joins again if its lease is lost. Use it in a
-    `with` block: one that is only dropped keeps its partitions for its time to live.
+    fails. They also do after a transaction that has met an outage. The delivery in hand comes
+    again, here or at another member, unless its position was committed. The member waits through
+    outages, and joins again if its lease is lost. Use it in a `with` block: one that is only
+    dropped keeps its partitions for its time to live.
     """
 
     def __init__(

@@ -34,9 +34,10 @@ module Rasputin
           Internal::Arguments.refuse("collections needs read_only; pass both or neither")
         end
         runs = Internal::TransactionRuns.new(@transport, timeout, key)
-        return runs.until_committed(&block) unless read_only
-
-        runs.read_only(names.empty? ? ["default"] : names, &block)
+        names = ["default"] if names.empty?
+        Internal::InHand.watching_outages do
+          read_only ? runs.read_only(names, &block) : runs.until_committed(&block)
+        end
       end
 
       # Runs one of two lists of operations atomically. A failed comparison is not an error.

@@ -7,9 +7,6 @@ module Rasputin
     # Each method checks its arguments, and returns a new Hash of fields. It leaves out what is not
     # set, because each field costs time in a pipeline.
     module Operations
-      # The positions of deliveries that a commit or a transaction has taken [L-16].
-      GIVEN_POSITIONS = ObjectSpace::WeakMap.new
-
       module_function
 
       def key(key) = { key: Arguments.key(key) }
@@ -73,10 +70,11 @@ module Rasputin
         end
 
         Arguments.refuse("a position takes no further arguments") if next_offset || fields.any?
-        (GIVEN_POSITIONS[stream] = stream).to_h
+        stream.to_h.tap { InHand.note_given(_1) }
       end
 
       def position(stream, next_offset, collection:, group:, partition:, claim:, expected_offset:)
+        InHand.note_given({ collection:, stream:, group:, partition:, claim: })
         { collection: Arguments.text(collection, "collection"),
           stream: Arguments.bytes(stream, "stream"), partition: Arguments.partition(partition),
           group: Arguments.text(group, "group"), claim: Arguments.number(claim, "claim"),

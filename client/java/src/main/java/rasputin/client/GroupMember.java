@@ -52,7 +52,7 @@ final class GroupMember extends Cursor<Delivery> {
     }
     stopAlarm();
     if (inHand != null) {
-      if (!given.get()) {
+      if (!given.get() && !TransactionRun.hasMetOutageSince(handedOutAt)) {
         request.addProcessed(inHand);
       }
       inHand = null;
@@ -75,6 +75,7 @@ final class GroupMember extends Cursor<Delivery> {
     }
     GroupPosition position = stream.position(request.getGroup(), partition, inHand.getNextOffset())
         .claim(inHand.getClaim()).expectedOffset(inHand.getExpectedOffset());
+    handedOutAt = System.nanoTime();
     setAlarm(partition);
     given = position.given;
     return List.of(new Delivery(partition, records,
@@ -101,7 +102,6 @@ final class GroupMember extends Cursor<Delivery> {
     }
     Lease lease = tenant.lease;
     String group = request.getGroup();
-    handedOutAt = System.nanoTime();
     alarm = caller.cluster().threads.schedule(processingNanos, () -> {
       caller.cluster().logger.log(System.Logger.Level.WARNING, "a Rasputin member leaves the group "
           + group + ", because a delivery of partition " + partition + " has taken too long; "

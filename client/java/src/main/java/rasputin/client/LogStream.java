@@ -68,7 +68,7 @@ public final class LogStream {
    * Makes a member of a group, which reads its share of the partitions. It waits through outages,
    * and joins again if its lease is lost. Asking for a delivery marks the former one as processed.
    * If its position was given to a commit or a transaction, only that moves the group, so the
-   * records come again if it fails.
+   * records come again if it fails. They also do after a transaction that has met an outage.
    *
    * <p>Closing leaves the group, and the last delivery comes again unless its position was
    * committed.

@@ -14,6 +14,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -24,6 +25,8 @@ final class TransactionRun {
   /** A longer pause would leave a busy key to those who have just won it. */
   private static final long PAUSE_NANOS_MAX = TimeUnit.MILLISECONDS.toNanos(64);
   private static final int CAUSES_MAX = 100;
+  /** The newest transaction of this process that has ended with an outage began then. */
+  private static final AtomicLong LAST_OUTAGE_BEGAN = new AtomicLong(Long.MIN_VALUE);
 
   final Reads reads;
   /** This is null unless the transaction is read-only. */
@@ -54,6 +57,25 @@ final class TransactionRun {
       Caller caller, TransactionOptions options, Transaction.Body<T, E> body) throws E {
     caller.cluster().checkOpen();
     long began = System.nanoTime();
+    try {
+      return repeat(caller, options, body, began);
+    } catch (RasputinException e) {
+      Reason reason = e.reason().orElse(null);
+      if (e.code() == Code.UNAVAILABLE || e.code() == Code.DEADLINE_EXCEEDED
+          || reason == Reason.OVERLOADED || reason == Reason.CONFLICT) {
+        LAST_OUTAGE_BEGAN.accumulateAndGet(began, Math::max);
+      }
+      throw e;
+    }
+  }
+
+  /** Tells whether a transaction that began then or later has ended with an outage [L-16]. */
+  static boolean hasMetOutageSince(long nanoTime) {
+    return LAST_OUTAGE_BEGAN.get() >= nanoTime;
+  }
+
+  private static <T, E extends Exception> T repeat(
+      Caller caller, TransactionOptions options, Transaction.Body<T, E> body, long began) throws E {
     Turn turn = new Turn(began + caller.deliveryTimeout());
     checkUnused(caller, options.idempotencyKey);
     for (int waits = 0; ; waits++) {
