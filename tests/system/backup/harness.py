@@ -8,6 +8,7 @@ import ctypes
 import json
 import os
 import pathlib
+import subprocess
 import tempfile
 import unittest
 import zlib
@@ -53,6 +54,13 @@ def await_mark(follower, version=1):
         return max(marks_of(follower), default=0) >= version
     until(reached)
     return marks_of(follower)[-1]
+
+
+def troubles_of(doctor: subprocess.Popen) -> str:
+    """Returns what a running `doctor` says of backups."""
+    doctor.wait(PATIENCE_SECONDS)
+    return "\n".join(line for one in json.loads(doctor.out.read_text()).get("problems", [])
+                     if one["id"].startswith("backup-") for line in one["details"])
 
 
 def remove_history(backup):
