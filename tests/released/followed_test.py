@@ -51,7 +51,7 @@ class FollowedTest(unittest.TestCase):
             node.await_page(0, "readyz")
             node.check("restore", *arguments)
             keyspace.await_service()
-            return keyspace.keys()
+            return unleased_keys()
 
     def test_it_goes_on_without_a_gap_and_a_window_removes_its_files_in_the_end(self):
         mark = int(re.search(r"marks \d+ (\d+)", self.manifest.read_text())[1])

@@ -37,7 +37,7 @@ class KeyspaceTest(unittest.TestCase):
                 self.assertEqual(keyspace.keys(),
                                  [key for key in content["revisions"][-1] if "lease" not in key])
 
-    def test_the_backup_gives_all_keys_without_a_lease_their_revisions(self):
+    def test_the_backup_gives_all_keys_their_revisions(self):
         for recording in RECORDINGS:
             node, content = self.unpack(recording / "backup.tar.xz")
             with self.subTest(recording.parent.name), node:
@@ -46,8 +46,7 @@ class KeyspaceTest(unittest.TestCase):
                 for command in ("verify-backup", "restore"):
                     node.check(command, os.path.join(node.folder, "backup"))
                 keyspace.await_service()
-                self.assertEqual(keyspace.keys(),
-                                 [key for key in content["revisions"][-1] if "lease" not in key])
+                self.assertEqual(keyspace.keys(), content["revisions"][-1])
                 self.assertGreater(keyspace.revision(), 1_000_000_000)
 
 

@@ -31,6 +31,8 @@ FLAG = re.compile(r"^  --([a-z-]+)(?:=\S+)?\n(.*)$", re.M)
 DEFAULT = re.compile(r"[Dd]efault: ([0-9.]*[0-9]|true)")
 # These flags of rasputind did nothing, and CHANGELOG.md says to remove them.
 REMOVED_FLAGS = {"turn-threads", "range-series-max"}
+# It says the same of these flags of `rasputin restore`.
+REMOVED_RESTORE_FLAGS = {"--with-leases", "--senders-stopped", "--discard-unfinished"}
 
 
 def load(path):
@@ -104,7 +106,9 @@ class ReleasedTest(unittest.TestCase):
             value = session.write_files(cluster.folder)
             for then in load(LAST / "session.json"):
                 with self.subTest("rasputin " + then["command"]):
-                    now = session.play(lambda words: cluster.cli(*words), value, then["command"])
+                    now = session.play(lambda words: cluster.cli(
+                        *(word for word in words if word not in REMOVED_RESTORE_FLAGS)),
+                        value, then["command"])
                     self.assertEqual(session.differences(then, now), [])
 
     def call_everything(self, cluster, protos):
@@ -121,7 +125,8 @@ class ReleasedTest(unittest.TestCase):
     def test_every_command_is_there_with_its_flags(self):
         for command, flags in load(LAST / "commands.json").items():
             today = flags_in_help(TODAY.rasputin, *command.split(), "--help")
-            self.assertEqual(set(flags) - today, set(), command)
+            self.assertEqual(set(flags) - today,
+                             REMOVED_RESTORE_FLAGS if command == "restore" else set(), command)
 
     def test_every_flag_is_understood(self):
         then = dict(FLAG.findall((LAST / "rasputind.txt").read_text()))

@@ -212,8 +212,7 @@ backup FILE.sealed --collection space --key-file FILE.key --name nightly --overd
 verify-backup FILE.sealed
 verify-backup FILE.sealed --key-file FILE.key --output json
 collection drop space --yes
-restore FILE.sealed --key-file FILE.key --into space-again --with-leases --without-keyspace-users \
- --output json
+restore FILE.sealed --key-file FILE.key --into space-again --without-keyspace-users --output json
 backups ls
 backups ls --output json
 backups forget nightly --output json

@@ -187,7 +187,7 @@ func leasesAfterRestore(ctx context.Context, c *cluster) string {
 	if c.ours {
 		c.rasputin(ctx, "backup", c.path("backup"))
 		c.rasputin(ctx, "collection", "drop", keyspace, "--yes")
-		c.rasputin(ctx, "restore", c.path("backup"), "--collection", keyspace, "--with-leases")
+		c.rasputin(ctx, "restore", c.path("backup"), "--collection", keyspace)
 		c.awaitService(ctx)
 		expectLease()
 	}

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Clients, backups and other restores meet a restore that has not ended."""
 
-import json
 import os
 import signal
 
@@ -203,7 +202,7 @@ class ClosedTest(Test):
         self.cluster.call("LogService/Trim", collection="jobs", before=1, **STREAM)
         until(lambda: append(1) == "OK")
 
-    def test_a_restore_has_what_was_trimmed_later_and_warns_of_retention_by_size(self):
+    def test_a_restore_has_what_was_trimmed_later_and_refuses_a_smaller_limit(self):
         self.cluster.run("collection", "create", "jobs", "--type=log")
         self.cluster.run("backup", self.backup, "--collection=jobs")
         for _ in range(50):
@@ -216,8 +215,9 @@ class ClosedTest(Test):
         await_mark(self.cluster.start("backup", self.backup, "--collection=jobs", "--follow"),
                    last.version)
         restore = ("restore", self.backup, "--into=copy", "--at", last.version)
-        self.assertIn("--retention-bytes", json.dumps(self.cluster.run(*restore, "--dry-run")))
-        self.cluster.run(*restore, "--without-retention")
+        self.cluster.run("collection", "create", "copy", "--type=log", "--retention-bytes=10KiB")
+        self.cluster.fails(4, "exceed its --retention-bytes", *restore, "--without-options")
+        self.cluster.run(*restore)
         pages = self.cluster.call("LogService/Read", collection="copy", **STREAM)
         batches = [batch for page in pages for batch in page.batches]
         self.assertEqual((len(batches), len({batch.version for batch in batches})), (50, 1))

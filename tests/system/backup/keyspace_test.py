@@ -116,7 +116,7 @@ class KeyspaceTest(harness.Test):
         self.first.put(b"more")
 
     def test_a_restore_keeps_revisions_ends_watches_and_goes_on_above(self):
-        before = [key for key in self.first.keys() if not key.lease]
+        before = self.first.keys()
         follower = self.cluster.start("backup", self.backup, "--follow")
         mark = harness.await_mark(follower)
         self.first.put(b"a/0", b"new")
@@ -142,7 +142,7 @@ class KeyspaceTest(harness.Test):
         self.assertEqual(watch.code().name, "UNAVAILABLE")  # A client then resumes it.
         second = Keyspace(self, 2380)
         watch = second.watch(start_revision=2)
-        self.assertEqual(second.keys(), [key for key in self.first.keys() if not key.lease])
+        self.assertEqual(second.keys(), self.first.keys())
         self.assertGreater(next(one for one in watch if one.canceled).compact_revision, SKIPPED)
         used = second.put(b"c")
         self.assertGreater(used, seen + SKIPPED)
@@ -177,7 +177,7 @@ class KeyspaceTest(harness.Test):
         follower.terminate()
         self.ends(follower)
         self.cluster.run("restore", self.backup, "--collection=second", "--into=third")
-        self.assertEqual(Keyspace(self, 2381).keys(), self.first.keys()[:-1])
+        self.assertEqual(Keyspace(self, 2381).keys(), self.first.keys())
 
     def test_a_restore_keeps_the_leases_and_users_of_its_point_in_time(self):
         before = self.first.content()
@@ -192,26 +192,23 @@ class KeyspaceTest(harness.Test):
         self.ends(follower)
 
         restore = ("restore", self.backup, "--collection=first")
-        self.cluster.run(*restore, "--into=second", "--with-leases", f"--at={mark}")
+        self.cluster.run(*restore, "--into=second", f"--at={mark}")
         self.assertEqual(Keyspace(self, 2380).content(), before)
-        self.cluster.run(*restore, "--into=third", "--with-leases")
+        self.cluster.run(*restore, "--into=third")
         third = Keyspace(self, 2381)
         self.assertRaisesRegex(grpc.RpcError, "user name is empty", third.keys)
         third.log_in()
         self.assertEqual(third.content(), self.first.content())
         self.assertTrue(
             self.cluster.run("collection", "describe", "third")["keyspace"]["authenticates"])
-        self.cluster.fails(0, "1 keys of the keyspace 'fourth' are left out, because they have a "
-                           "lease; --with-leases", *restore, "--into=fourth",
-                           "--without-keyspace-users")
-        self.assertEqual(Keyspace(self, 2382).content(), (self.first.keys()[1:], {}))
+        self.cluster.run(*restore, "--into=fourth", "--without-keyspace-users")
+        self.assertEqual(Keyspace(self, 2382).content(), self.first.content())
 
     def test_an_empty_keyspace_with_users_of_its_own_keeps_them(self):
         self.cluster.run("backup", self.backup)
         second = self.create("second", 2380)
         second.enable_authentication()
-        self.cluster.run("restore", self.backup, "--collection=first", "--into=second",
-                         "--with-leases")
+        self.cluster.run("restore", self.backup, "--collection=first", "--into=second")
         self.assertRaisesRegex(grpc.RpcError, "user name is empty", Keyspace(self, 2380).keys)
         second.log_in()
         self.assertEqual(second.content(), self.first.content())
@@ -246,7 +243,7 @@ class KeyspaceTest(harness.Test):
     def test_keyspaces_keep_their_ports_without_options_unless_those_are_taken(self):
         self.create("early", 2380).put(b"early")
         self.cluster.run("backup", self.backup, "--collection=early,first")
-        restore = ("restore", self.backup, "--without-options", "--with-leases")
+        restore = ("restore", self.backup, "--without-options")
         saved = [Keyspace(self, port).keys() for port in (2379, 2380)]
 
         def drop_both():
@@ -383,7 +380,7 @@ class KeyspaceTest(harness.Test):
         self.cluster.run("etcd", "export", "second", self.folder / "large.db")
         self.cluster.run("etcd", "import", "third", self.folder / "large.db")
         self.cluster.run("backup", self.backup, "--collection=third")
-        self.cluster.run("restore", self.backup, "--into=fourth", "--with-leases")
+        self.cluster.run("restore", self.backup, "--into=fourth")
         for copy in (second, third, Keyspace(self, 2382)):
             self.assertTrue(copy.content() == self.first.content())
 

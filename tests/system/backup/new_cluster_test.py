@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a new cluster gets from a backup besides the rows: rights, and data that has grown old."""
+"""What a new cluster gets from a backup besides the rows: its rights."""
 
 import json
 import time
@@ -12,8 +12,6 @@ from tests.harness.programs import RASPUTIN
 from tests.harness.waiting import until
 from tests.system.backup import harness
 from tests.system.security import cluster as secure
-
-HOUR_MS = 3_600_000
 
 
 class RightsTest(harness.Test):
@@ -159,52 +157,6 @@ class RightsTest(harness.Test):
             b"rasputin-rights 1 %d %d\n" % (len(body), zlib.crc32(body)) + body)
         self.assertIn("have expired", new.rasputin("restore", self.backup, "--only-rights"))
         until(lambda: new.caller(token=valid).get(b"k").code == "OK")
-
-
-class RetentionTest(harness.Test):
-    def test_a_restore_says_what_will_age_and_can_keep_it(self):
-        cluster = harness.Cluster(self)
-        now_ms = int(time.time() * 1000)
-        cluster.run("collection", "create", "events", "--type=log")
-        cluster.run("collection", "create", "files", "--type=object")
-        cluster.run("collection", "create", "metrics", "--type=timeseries",
-                    "--levels=10s:0:1,1m:0:1")
-        for age in (3, 3, 0):
-            cluster.call("LogService/Append", collection="events", stream=b"s",
-                         records=[dict(value=b"v")], time_ms=now_ms - age * HOUR_MS)
-        cluster.call("TimeseriesService/Record", collection="metrics", cells=[
-            dict(metric="m", time_ms=now_ms - age * HOUR_MS, values=[1]) for age in (5, 2, 0)])
-        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
-        harness.await_mark(follower)
-        cluster.call("ObjectService/Put", collection="files", name=b"o", data=b"v",
-                     options=dict(expires_after_ms=5000))
-        mark = cluster.set(b"k", expires_after_ms=5000)
-        # The backup takes the options from behind the mark, as if its rows had grown old.
-        cluster.run("collection", "update", "events", "--retention=1h", "--yes")
-        cluster.run("collection", "update", "metrics", "--levels=10s:1h:1,1m:4h:1", "--yes")
-        follower.terminate()
-        self.ends(follower)
-        until(lambda: not cluster.get(b"k").found)
-
-        new = harness.Cluster(self)
-        process = new.start("restore", self.backup, "--at", mark, "--dry-run")
-        self.ends(process, 0, "--without-retention")
-        aged = json.loads(process.out.read_text())["aged"]
-        self.assertEqual(aged, {
-            "default": "1 keys that have expired since the restore point",
-            "files": "1 objects that have expired since the restore point",
-            "events": "2 records that are older than its retention of 1h",
-            "metrics": "1 cells that are older than the 4h of its last level, and the detail of 1 "
-                       "cells that move to a coarser level"})
-        self.assertEqual(len(new.call("CollectionService/ListCollections")[0].collections), 1)
-        self.assertNotIn("aged",
-                         new.run("restore", self.backup, "--at", mark, "--without-retention"))
-        self.assertEqual(new.rows(), {b"k": b"v"})
-        (found,) = new.call("ObjectService/Stat", collection="files", name=b"o")
-        self.assertEqual((found.info.size, found.info.expires), (1, 0))
-        for collection in new.call("CollectionService/ListCollections")[0].collections:
-            self.assertEqual(collection.options.retention_ms, 0)
-            self.assertFalse(any(level.keep_ms for level in collection.options.levels))
 
 
 if __name__ == "__main__":
