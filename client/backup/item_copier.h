@@ -90,9 +90,6 @@ class ItemCopier {
   virtual absl::Status Load(const NextRecord& next) = 0;
   // Writes what Load has kept back.
   virtual absl::Status LoadRest() { return absl::OkStatus(); }
-
-  // Chooses among the series of a collection by their keys.
-  using KeyTest = std::function<bool(absl::string_view)>;
 };
 
 // The cluster must outlive the copier.

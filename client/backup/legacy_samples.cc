@@ -141,11 +141,10 @@ void LegacySamples::AddCell(const Record& record) {
   if (block.doubtful.empty()) deletions_.erase(place);
 }
 
-void LegacySamples::Report(Restored* result, const ItemCopier::KeyTest& is_wanted) const {
+void LegacySamples::Report(Restored* result) const {
   for (const auto& [place, states] : changed_) {
     Cell cell;
     if (states.size() < 2 || !cell.ParseFromString(states.front())) continue;
-    if (is_wanted && !is_wanted(api::SeriesKey(cell).value_or(""))) continue;
     result->incomplete = true;
     result->left_out.push_back(absl::StrCat(
         "REPLACED SAMPLES MAY COME BACK in '", collection_->name(), "', such as those of ",
@@ -155,7 +154,6 @@ void LegacySamples::Report(Restored* result, const ItemCopier::KeyTest& is_wante
   }
   std::map<absl::string_view, uint64_t> first_ms;  // By series.
   for (const auto& [place, version] : deletions_) {
-    if (is_wanted && !is_wanted(place.first)) continue;
     first_ms.try_emplace(place.first, blocks_.at(HashOfBlock(place.first, place.second)).first_ms);
   }
   if (first_ms.empty()) return;

@@ -37,9 +37,8 @@ class LegacySamples {
   // must then be passed to Compare, in the same order.
   bool must_compare() const { return may_lack_batches_ && has_samples_ && has_changed_cells_; }
   void Compare(const Record& record);
-  // Marks the result as incomplete if deleted or replaced samples come back. If `is_wanted` is
-  // given, only those series count.
-  void Report(Restored* result, const ItemCopier::KeyTest& is_wanted = {}) const;
+  // Marks the result as incomplete if deleted or replaced samples come back.
+  void Report(Restored* result) const;
 
  private:
   // This is a block of a series that had waiting samples at the time of the base.

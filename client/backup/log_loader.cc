@@ -2,7 +2,6 @@
 
 #include "client/backup/log_loader.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -10,12 +9,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "api/wire/flat_fields.h"
 #include "client/backup/item_copier.h"
 #include "client/backup/log_packer.h"
-#include "client/versions.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -76,39 +73,15 @@ absl::Status LogLoader::Extend(const Record& record, uint64_t first, std::string
     const uint64_t end = answer->end_offset();
     const uint64_t wanted = request.first_offset();
     SkipBatches(end, &request);
-    if (const uint64_t passed = std::min(end, request.first_offset()); passed > 0) {
-      if (absl::Status own = CheckRestored(record, passed - 1); !own.ok()) return own;
-    }
     if (request.batches().empty() && end >= request.first_offset()) return absl::OkStatus();
     if (wanted < end && end < request.first_offset()) {
       return absl::FailedPreconditionError(
           absl::StrCat("a partition of '", collection_,
-                       "' ends within a saved batch, so somebody has trimmed it; restore the "
-                       "collection beside this one with --into"));
+                       "' ends within a saved batch, so somebody has written to it; repeat the "
+                       "command"));
     }
     request.set_expected_offset(end);
   }
-}
-
-// Restored records keep their times, and times never fall along a partition.
-absl::Status LogLoader::CheckRestored(const Record& record, uint64_t offset) {
-  auto request = RequestFor<log::v1::ReadRequest>(record);
-  request.set_from_offset(offset);
-  request.set_limit(1);
-  request.set_skip_trimmed(true);
-  bool is_new = false;
-  absl::Status status =
-      cluster_->log.ReadPartition(request, [&](const log::v1::ReadResponse& page) {
-        for (const log::v1::Batch& batch : page.batches())
-          is_new |=
-              batch.first_offset() <= offset && batch.time_ms() > MsOfVersion(record.version());
-        return true;
-      });
-  if (!is_new) return status;
-  return absl::FailedPreconditionError(absl::StrCat(
-      "a producer has taken saved offsets of the stream '", absl::CEscape(record.key()), "' of ",
-      collection_,
-      "; restore the collection beside this one with --into to get the saved records"));
 }
 
 absl::Status LogLoader::Trim(const Record& record, uint64_t before) {

@@ -1,7 +1,6 @@
 // Writes what a LogPacker passes on into the partitions of a log.
 //
-// It leaves out what an earlier attempt has written. It fails instead of skipping or trimming
-// anything if a producer has taken saved offsets, which a collection that is not closed allows. It
+// It leaves out the batches that a backup has saved twice, and trims up to those behind a gap. It
 // is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_BACKUP_LOG_LOADER_H_
@@ -33,7 +32,6 @@ class LogLoader {
   Request RequestFor(const Record& record) const;
   // Brings the partition to the offset `first`, and then to the end of the batches.
   absl::Status Extend(const Record& record, uint64_t first, std::string batches);
-  absl::Status CheckRestored(const Record& record, uint64_t offset);
   absl::Status Trim(const Record& record, uint64_t before);
 
   Cluster* const cluster_;

@@ -2,7 +2,6 @@
 
 #include "client/backup/log_packer.h"
 
-#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -13,7 +12,6 @@
 #include "api/wire/big_endian.h"
 #include "api/wire/flat_fields.h"
 #include "client/backup/item_copier.h"
-#include "client/versions.h"
 #include "google/protobuf/io/coded_stream.h"
 
 namespace rasputin::client::backup {
@@ -62,7 +60,6 @@ BatchSpan SpanOfBatch(absl::string_view batch) {
   BatchSpan span;
   for (api::FlatFields field(batch); field.Next();) {
     if (field.tag() == api::NumberTag(Batch::kFirstOffsetFieldNumber)) span.first = field.number();
-    if (field.tag() == api::NumberTag(Batch::kTimeMsFieldNumber)) span.time_ms = field.number();
     if (field.tag() == api::BytesTag(Batch::kRecordsFieldNumber)) ++span.end;
   }
   span.end += span.first;
@@ -78,7 +75,6 @@ absl::Status LogPacker::Add(const Record& record, RecordLanes* lanes) {
     if (is_new) bytes_ += sizeof(*found) + record.key().size();
   }
   Pending& pending = last_->second;
-  latest_ = std::max(latest_, record.version());
   if (const absl::string_view batch = api::FindBytes(record.value(), Event::kBatchFieldNumber);
       !batch.empty()) {
     const BatchSpan span = SpanOfBatch(batch);
@@ -87,7 +83,6 @@ absl::Status LogPacker::Add(const Record& record, RecordLanes* lanes) {
     }
     AppendToPack(batch, &pending.batches);
     pending.end = span.end;
-    latest_ = std::max(latest_, VersionAtMs(span.time_ms));
     bytes_ += batch.size();
   } else {
     const std::optional<Event> event = EventOf(record);
@@ -119,12 +114,10 @@ absl::Status LogPacker::Pass(const Place& place, Pending* pending, RecordLanes* 
     Record pack;
     pack.set_key(stream);
     pack.set_position(api::BigEndian(partition, 2) + std::string(kPackSuffix));
-    pack.set_version(latest_);
     pack.set_value(std::exchange(pending->batches, {}));
     status = lanes->Add(lane, std::move(pack));
   }
   for (auto& [group, event] : std::exchange(pending->events, {})) {
-    event.set_version(latest_);
     if (status.ok()) status = lanes->Add(lane, std::move(event));
   }
   return status;

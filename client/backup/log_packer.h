@@ -29,14 +29,12 @@ std::optional<log::v1::Event> EventOf(const Record& record);
 struct BatchSpan {
   uint64_t first = 0;
   uint64_t end = 0;
-  uint64_t time_ms = 0;
 };
 // Reads an encoded log.v1.Batch without decoding its records.
 BatchSpan SpanOfBatch(absl::string_view batch);
 
 class LogPacker {
  public:
-  // No batch so far has a later time than the version of a record that the lanes get.
   absl::Status Add(const Record& record, RecordLanes* lanes);
   absl::Status Flush(RecordLanes* lanes);
 
@@ -54,7 +52,6 @@ class LogPacker {
   std::map<Place, Pending> pending_;
   std::map<Place, Pending>::iterator last_ = pending_.end();
   uint64_t bytes_ = 0;  // So much was added since the last Flush.
-  uint64_t latest_ = 0;
 };
 
 }  // namespace rasputin::client::backup

@@ -83,7 +83,7 @@ struct LoadTally {
   uint64_t leased = 0;
 };
 
-class Restorer {
+class Restorer final : public RestoreSteps {
  public:
   Restorer(const ClientOptions& cluster, const BackupReader& reader, const RestoreOptions& options,
            const std::map<std::string, const SavedCollection*>& chosen, Restored* result)
@@ -101,23 +101,25 @@ class Restorer {
         saved_slots_.insert(SlotOf(saved.collection()));
     }
     for (const auto& [name, saved] : chosen) {
-      targets_.push_back(
-          std::make_unique<RestoreTarget>(&cluster_, &options, name, saved, result->mark,
-                                          absl::StrCat(saved->collection().name(), " of backup ",
-                                                       RowsAt(*saved), " at ", result->mark)));
+      targets_.push_back(std::make_unique<RestoreTarget>(
+          &cluster_, &options, name, saved, result->mark,
+          absl::StrCat(saved->collection().name(), " of backup ", RowsAt(*saved), " at ",
+                       result->mark, options.occasion)));
       replay_.collections.push_back(saved);
     }
   }
 
-  absl::Status Run() {
+  absl::Status CheckAll() override {
     const auto inspect = [this](size_t i) { return targets_[i]->Inspect(); };
     absl::Status status = cluster_.CheckNodesForRestore();
     if (status.ok()) status = ForEach(inspect);
     if (status.ok()) status = Check();
     // Checking the files may have taken long, and has shown whether a keyspace gets users.
-    if (status.ok()) status = ForEach(inspect);
-    if (options_.dry_run) return status;
-    if (status.ok()) status = ForEach([this](size_t i) { return targets_[i]->Seal(); });
+    return status.ok() ? ForEach(inspect) : status;
+  }
+
+  absl::Status LoadClosed() override {
+    absl::Status status = ForEach([this](size_t i) { return targets_[i]->Seal(); });
     // [T-97] Nodes trust restored idempotency keys only for collections with lower ids.
     for (const bool of_keys : {false, true}) {
       if (!status.ok()) break;
@@ -132,7 +134,28 @@ class Restorer {
     return status.ok() ? LoadAll() : status;
   }
 
+  std::vector<type::v1::Collection> Collections() const override {
+    std::vector<type::v1::Collection> all;
+    all.reserve(targets_.size());
+    for (const auto& target : targets_) all.push_back(target->collection());
+    return all;
+  }
+
+  absl::Status Run() {
+    absl::Status status = CheckAll();
+    if (options_.dry_run) return status;
+    if (!status.ok()) LiftSeals();
+    if (status.ok()) status = LoadClosed();
+    return status.ok() ? cluster_.backups.Open(Collections()) : status;
+  }
+
  private:
+  absl::Status Read(const std::function<absl::Status(const Batch&)>& take,
+                    DamagedCollections* damaged = nullptr) const {
+    return options_.read ? options_.read(replay_, take, damaged)
+                         : reader_.Read(replay_, take, damaged);
+  }
+
   absl::Status ForEach(const std::function<absl::Status(size_t)>& step) {
     return InParallel(targets_.size(), threads_, step);
   }
@@ -190,9 +213,9 @@ class Restorer {
       });
     };
     DamagedCollections damaged;
-    absl::Status status = reader_.Read(replay_, survey, &damaged);
+    absl::Status status = Read(survey, &damaged);
     if (status.ok() && std::ranges::any_of(shown, &LegacySamples::must_compare))
-      status = reader_.Read(replay_, compare, &damaged);
+      status = Read(compare, &damaged);
     if (status.ok()) status = LeaveOut(damaged);
     if (status.ok()) status = CheckAging(&forecasts);
     replay_.collections.clear();
@@ -280,18 +303,14 @@ class Restorer {
 
     tallies_.resize(targets_.size());
     replay_.threads = threads_;
-    absl::Status status = reader_.Read(replay_, [this](const Batch& batch) { return Load(batch); });
+    absl::Status status = Read([this](const Batch& batch) { return Load(batch); });
     if (status.ok())
       status = ForEach([this](size_t i) {
         return targets_[i]->CheckCount(tallies_[i].least, tallies_[i].most);
       });
     if (status.ok())
       status = ForEach([this](size_t i) { return Finish(targets_[i].get(), tallies_[i]); });
-    if (!status.ok()) return status;
-    std::vector<type::v1::Collection> all;
-    all.reserve(targets_.size());
-    for (const auto& target : targets_) all.push_back(target->collection());
-    return cluster_.backups.Open(all);
+    return status;
   }
 
   uint64_t ClusterMs() const {
@@ -405,6 +424,12 @@ class Restorer {
 };
 
 }  // namespace
+
+std::unique_ptr<RestoreSteps> NewRestoreSteps(
+    const ClientOptions& cluster, const BackupReader& reader, const RestoreOptions& options,
+    const std::map<std::string, const SavedCollection*>& chosen, Restored* result) {
+  return std::make_unique<Restorer>(cluster, reader, options, chosen, result);
+}
 
 absl::Status Restore(const ClientOptions& cluster, const BackupReader& reader,
                      const RestoreOptions& options, Restored* result) {

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,12 @@ struct RestoreOptions {
   bool dry_run = false;        // Everything is checked, and nothing is changed.
   uint64_t now_ms = 0;         // The time for `on_aged`.
   uint64_t revision_min = 0;   // Keyspaces go on at this revision or above.
+
+  std::string occasion;  // The `restore_note` of a collection with items ends with this.
+  // If this is set, it gives the records in place of BackupReader::Read.
+  std::function<absl::Status(const Replay&, const std::function<absl::Status(const Batch&)>&,
+                             DamagedCollections*)>
+      read;
 
   std::function<void(const std::string&)> on_note;
   // All functions must be set. All records are checked before the first one is loaded. Between the
@@ -69,6 +76,24 @@ struct Restored {
 // Changes nothing before it has checked the files that it needs and all target collections.
 absl::Status Restore(const ClientOptions& cluster, const BackupReader& reader,
                      const RestoreOptions& options, Restored* result);
+
+// The steps of Restore, for a caller who chooses the collections and opens them.
+class RestoreSteps {
+ public:
+  virtual ~RestoreSteps() = default;
+
+  // Changes nothing.
+  virtual absl::Status CheckAll() = 0;
+  virtual absl::Status LoadClosed() = 0;
+  // Returns the collections in the cluster, in the order of the Replay.
+  virtual std::vector<type::v1::Collection> Collections() const = 0;
+};
+
+// `chosen` has the collections at `result->mark` by their names in the cluster. They must outlive
+// the steps, as must the reader, the options and the result.
+std::unique_ptr<RestoreSteps> NewRestoreSteps(
+    const ClientOptions& cluster, const BackupReader& reader, const RestoreOptions& options,
+    const std::map<std::string, const SavedCollection*>& chosen, Restored* result);
 
 }  // namespace rasputin::client::backup
 

@@ -148,8 +148,8 @@ absl::Status RestoreTarget::CheckEmpty() {
   return absl::FailedPreconditionError(
       absl::StrCat("the collection '", name_,
                    "' holds an unfinished restore that did not close it, so clients may have "
-                   "written there, and a restore overwrites nothing; save what they wrote, and "
-                   "drop the collection"));
+                   "written there, and a restore overwrites nothing; restore it under another "
+                   "name with --into, and put that in its place with `rasputin collection swap`"));
 }
 
 absl::StatusOr<uint64_t> RestoreTarget::CountKeys(uint64_t limit) const {

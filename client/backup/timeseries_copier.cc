@@ -3,6 +3,7 @@
 // Each record holds a timeseries.v1.Cell, or names the position of a deleted one, or is an entry of
 // the journal (sample_journal.h).
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -12,11 +13,11 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/types/span.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/series.h"
 #include "client/backup/item_copier.h"
+#include "client/backup/sample_adder.h"
 #include "client/backup/sample_journal.h"
 #include "client/timeseries.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
@@ -28,9 +29,6 @@ using timeseries::v1::Cell;
 // The key is the metric, the labels, the time and the level.
 using Cells =
     std::map<std::tuple<std::string, std::map<std::string, std::string>, uint64_t, uint32_t>, Cell>;
-
-constexpr size_t kRequestCellsMax = 1024;
-constexpr uint64_t kRequestBytes = 512 << 10;
 
 bool HasPoints(const Cell& cell) {
   const absl::string_view stored = api::SplitExact(cell.histogram().exact()).stored;
@@ -44,19 +42,10 @@ bool Supersedes(const Cell& cell, const Cell& earlier) {
          (!HasPoints(cell) || HasPoints(earlier));
 }
 
-bool MakeSampleCell(absl::string_view series, absl::Span<const api::Sample> samples, Cell* cell) {
-  if (!ParseSeries(series, cell)) return false;
-  cell->set_time_ms(samples.back().time_ms);
-  api::Histogram histogram(api::CellFormat::kPacked);
-  histogram.AddPacked(samples);
-  histogram.ToExactMessage(cell->mutable_histogram());
-  return true;
-}
-
 class TimeseriesCopier final : public ItemCopier {
  public:
   TimeseriesCopier(Cluster* cluster, std::string name)
-      : admin_(cluster->admin), timeseries_(cluster->timeseries), name_(std::move(name)) {}
+      : cluster_(cluster), timeseries_(cluster->timeseries), name_(std::move(name)) {}
 
   absl::Status Save(uint64_t at, const AddRecord& add) override {
     do {
@@ -102,7 +91,7 @@ class TimeseriesCopier final : public ItemCopier {
         if (absl::Status status = Replace(std::exchange(cells, {})); !status.ok()) return status;
       }
       cells[std::move(place)].Swap(&cell);
-      if (cells.size() < kRequestCellsMax && bytes < kRequestBytes) continue;
+      if (cells.size() < api::kRecordCellsMax && bytes < kCellRequestBytes) continue;
       if (absl::Status status = Replace(std::exchange(cells, {})); !status.ok()) return status;
       bytes = 0;
     }
@@ -110,30 +99,9 @@ class TimeseriesCopier final : public ItemCopier {
   }
 
   absl::Status LoadRest() override {
-    if (waiting_.empty()) return absl::OkStatus();
-    const auto found = admin_.GetCollection(name_);
-    if (!found.ok()) return found.status();
-    timeseries::v1::RecordRequest request;
-    uint64_t bytes = 0;
-    const auto send = [&] {
-      request.set_keep_samples(true);
-      bytes = 0;
-      return request.cells().empty() ? absl::OkStatus() : Send(std::exchange(request, {}));
-    };
-    const absl::Status status =
-        waiting_.Drain([&](absl::string_view series, absl::Span<const api::Sample> samples) {
-          while (!samples.empty()) {
-            // Each part goes into one stored cell, or a small request could write millions of rows.
-            const auto part = FirstBlock(samples, found->collection().options());
-            samples.remove_prefix(part.size());
-            if (!MakeSampleCell(series, part, request.add_cells())) return MalformedRecordError();
-            bytes += request.cells().rbegin()->ByteSizeLong();
-            if (request.cells_size() < int{kRequestCellsMax} && bytes < kRequestBytes) continue;
-            if (absl::Status sent = send(); !sent.ok()) return sent;
-          }
-          return absl::OkStatus();
-        });
-    return status.ok() ? send() : status;
+    SampleAdder adder(cluster_, name_);
+    const absl::Status status = waiting_.Drain(std::bind_front(&SampleAdder::Add, &adder));
+    return status.ok() ? adder.Flush() : status;
   }
 
  private:
@@ -154,18 +122,10 @@ class TimeseriesCopier final : public ItemCopier {
       if (keeps_samples_ && HasPackedSamples(cell)) request.set_keep_samples(true);
       *request.add_cells() = std::move(cell);
     }
-    return Send(std::move(request));
+    return RecordAllCells(&timeseries_, name_, std::move(request));
   }
 
-  absl::Status Send(timeseries::v1::RecordRequest request) {
-    request.set_collection(name_);
-    request.set_durability(type::v1::DURABILITY_QUORUM);
-    const auto answer = timeseries_.Record(request);
-    if (!answer.ok() || answer->refusals().empty()) return answer.status();
-    return absl::FailedPreconditionError(answer->refusals(0).message());
-  }
-
-  Admin& admin_;
+  Cluster* const cluster_;
   Timeseries& timeseries_;
   std::string name_;
   std::string page_token_;

@@ -2,6 +2,7 @@
 //
 // It reads the flags and words the result. client/backup/restore.h does the work.
 
+#include <algorithm>
 #include <initializer_list>
 #include <map>
 #include <optional>
@@ -12,14 +13,17 @@
 #include "absl/strings/str_join.h"
 #include "api/restores/revision_rule.h"
 #include "client/backup/backup_client.h"
+#include "client/backup/lost_restore.h"
 #include "client/backup/restore.h"
 #include "client/backup/restore_point.h"
 #include "client/cli/backup/backup_commands.h"
 #include "client/cli/backup/backup_flags.h"
 #include "client/cli/backup/backup_rights.h"
 #include "client/cli/context/exit_code.h"
+#include "client/cli/context/load_text.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/time_flags.h"
+#include "client/versions.h"
 
 namespace rasputin::client {
 namespace {
@@ -43,7 +47,7 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
       usage.Update(absl::InvalidArgumentError(absl::StrCat("leave out --", flag, " or --", other)));
     }
   };
-  excludes("lost", {"into", "without-options", "without-retention", "revision-min"});
+  excludes("lost", {"into", "without-options"});
   excludes("only-rights", {"at", "collection", "into", "lost", "with-leased-keys", "with-retention",
                            "without-keyspace-users", "without-options", "without-retention"});
   excludes("with-retention", {"without-retention"});
@@ -81,9 +85,31 @@ Json NoteLeftOut(const Context& context, const std::map<std::string, uint64_t>& 
   return names;
 }
 
+// Adds the collections to `json`, and returns them as text.
+std::string DescribeLosses(const backup::RestoredLosses& losses, bool dry_run, Json* json) {
+  json->update({{"lost", Json::array()}, {"leases_revoked", losses.leases_revoked}});
+  std::string text = dry_run ? "nothing was changed\n" : "";
+  for (const backup::RestoredLoss& one : losses.collections) {
+    const uint64_t age_ms = MsOfVersion(one.lost_at - std::min(one.mark, one.lost_at));
+    Json entry = {{"name", one.name}, {"age_ms", age_ms}, {"set_aside", one.set_aside}};
+    SetMark(&entry, "", one.mark);
+    (*json)["lost"].push_back(std::move(entry));
+    absl::StrAppend(&text, dry_run ? "would restore" : "restored", " the lost ranges of ", one.name,
+                    " as of ", MarkText(one.mark), ", ", TimeText(age_ms / 1000),
+                    " before the recovery\n");
+    if (dry_run || one.set_aside.empty()) continue;
+    absl::StrAppend(&text, "  the damaged collection stays until `rasputin collection drop ",
+                    one.set_aside, "`\n");
+  }
+  if (losses.leases_revoked > 0)
+    absl::StrAppend(&text, "client leases ended: ", losses.leases_revoked, "\n");
+  return text;
+}
+
 // Adds the result to `json`, and returns it as text.
-std::string DescribeRestored(const Context& context, const backup::Restored& restored, Json* json) {
-  const bool fills = context.line.Has("lost");
+std::string DescribeRestored(const Context& context, const backup::RestoredLosses& losses,
+                             Json* json) {
+  const backup::Restored& restored = losses.all;
   const bool dry_run = context.line.Has("dry-run");
   json->update({{"collections", restored.collections},
                 {"written", restored.written},
@@ -93,12 +119,16 @@ std::string DescribeRestored(const Context& context, const backup::Restored& res
                 {"authenticating", restored.authenticating},
                 {"dropped", NoteLeftOut(context, restored.dropped, backup::DroppedText)},
                 {"behind", NoteLeftOut(context, restored.behind, backup::BehindText)}});
+  std::string text;
+  if (context.line.Has("lost")) {
+    text = DescribeLosses(losses, dry_run, json);
+    if (losses.collections.empty()) return "no collection is damaged, so nothing was changed\n";
+  } else {
+    text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
+                        absl::StrJoin(restored.collections, ", "), " at restore point ",
+                        MarkText(restored.mark), "\n");
+  }
   SetMark(json, "", restored.mark);
-  std::string text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
-                                  fills ? "the lost ranges of " : "",
-                                  restored.collections.empty() ? "no collection" : "",
-                                  absl::StrJoin(restored.collections, ", "), " at restore point ",
-                                  MarkText(restored.mark), "\n");
   if (!dry_run) {
     absl::StrAppend(&text, restored.written,
                     " rows and changes written; left out: ", restored.expired, " expired, ",
@@ -115,7 +145,7 @@ std::string DescribeRestored(const Context& context, const backup::Restored& res
 // `text` is not empty.
 int RestoreCollections(const Context& context, backup::Archive* archive,
                        backup::RestoreOptions options, Json* json, std::string* text) {
-  const bool fills = context.line.Has("lost");
+  const bool only_lost = context.line.Has("lost");
   const absl::StatusOr<backup::BackupReader> reader = backup::BackupReader::Open(archive);
   if (!reader.ok()) return FailOnBackup(context, reader.status());
   std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
@@ -130,25 +160,27 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
     if (!std::exchange(loads, true)) progress.emplace(context, "rows and changes written");
     progress->Show(done, total);
   };
-  backup::Restored restored;
-  const absl::Status status = backup::Restore(context.options, *reader, options, &restored);
+  backup::RestoredLosses losses;
+  backup::Restored& restored = losses.all;
+  const absl::Status status = only_lost
+                                  ? backup::RestoreLost(context.options, *reader, options, &losses)
+                                  : backup::Restore(context.options, *reader, options, &restored);
   progress.reset();
   for (const std::string& sentence : restored.left_out) context.Note(sentence);
   if (!status.ok()) {
     const int code = FailOnBackup(context, status);
     if (!restored.begun) return code;
-    context.Note(fills ? "the restore is unfinished; keep the programs stopped until the same "
-                         "command has finished it"
-                       : "the restore is unfinished, and `rasputin doctor` names its collections; "
-                         "the same command begins it anew");
+    context.Note(
+        "the restore is unfinished, and `rasputin doctor` names its collections; the same command "
+        "begins it anew");
     return kOutcomeUnknown;
   }
   if (const uint64_t later = reader->manifest().partial_mark();
-      options.at == 0 && options.collections.empty() && later > restored.mark) {
+      !only_lost && options.at == 0 && options.collections.empty() && later > restored.mark) {
     context.Note(absl::StrCat("some collections are saved up to ", MarkText(later),
                               "; --collection or --at restores them that far"));
   }
-  *text = DescribeRestored(context, restored, json);
+  *text = DescribeRestored(context, losses, json);
   return restored.incomplete ? kNo : kDone;
 }
 

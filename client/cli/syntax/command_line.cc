@@ -33,6 +33,16 @@ absl::Status CheckOperands(const CommandTable& table, const CommandRow& command,
                    ", not ", given, SeeHelp(table, &command)));
 }
 
+// What seems to be an operand too many may be meant as the value of a switch.
+absl::Status WithAdviceOnSwitch(const CommandTable& table, const std::string& name,
+                                const absl::Status& error) {
+  for (const auto& [typed, advice] : table.advice) {
+    if (typed == "--" + name)
+      return absl::InvalidArgumentError(absl::StrCat(error.message(), "; ", advice));
+  }
+  return error;
+}
+
 struct Split {
   Words words;
   std::vector<std::pair<std::string, std::string>> flags;
@@ -66,7 +76,10 @@ absl::Status TakeFlag(const CommandTable& table, const Words& arguments, size_t*
         absl::StrCat("unknown flag ", typed, AdviceOnFlag(table, named.command, typed)));
   }
   if (flag == nullptr || flag->value.empty()) {
-    if (text != typed) return absl::InvalidArgumentError("flag " + typed + " takes no value");
+    if (text != typed) {
+      return WithAdviceOnSwitch(table, name,
+                                absl::InvalidArgumentError("flag " + typed + " takes no value"));
+    }
     split->flags.emplace_back(name, "");
   } else if (text != typed) {
     split->flags.emplace_back(name, text.substr(equal + 1));
@@ -178,9 +191,13 @@ absl::StatusOr<CommandLine> CommandLine::Parse(const CommandTable& table, const 
                                                    name,
                                                    AdviceOnFlag(table, line.command, "--" + name)));
   }
-  const absl::Status operands = CheckOperands(table, *line.command, line.operands_.size());
-  if (!operands.ok()) return operands;
-  return line;
+  absl::Status operands = CheckOperands(table, *line.command, line.operands_.size());
+  if (operands.ok()) return line;
+  for (const auto& [name, value] : split->flags) {
+    if (value.empty() && !line.operands_.empty())
+      operands = WithAdviceOnSwitch(table, name, operands);
+  }
+  return operands;
 }
 
 std::string CommandLine::Text(const std::string& flag) const {

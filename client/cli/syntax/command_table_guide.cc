@@ -73,8 +73,9 @@ std::vector<std::pair<std::string, std::string>> AdviceRows() {
   const std::string roles = "use `rasputin user update` with --role or --remove";
   const std::string certs = "name a folder with ca.crt, tls.crt and tls.key with --certs-dir";
   return {
+      {"--lost", "the cluster knows its lost ranges, so `restore BACKUP --lost` takes no file"},
       {"--senders-stopped", "leave it out, because `restore --lost` works in a closed collection"},
-      {"--discard-unfinished", "drop the collection with the unfinished restore instead"},
+      {"--discard-unfinished", "restore a copy with --into, and use `rasputin collection swap`"},
       {"--with-leases", "leave it out, because a restored keyspace always gets its leases"},
       {"compact", history},
       {"compaction", history},
@@ -187,6 +188,7 @@ std::vector<std::string> DataExamples() {
       "collection create events --type log --partitions 8 --retention 2w",
       "collection update orders --replicas 5",
       "collection drop orders --yes",
+      "collection swap orders orders-before --yes",
       "collection holds",
       "collection end-holds orders --yes",
       "log append clicks home --collection events --key user7",

@@ -206,6 +206,8 @@ CommandRow RestoreCommand(const FlagRow& collections) {
         "Logs and time series keep all, until you set their retention again. Expiries stay."},
        {"with-rights", "", "", "Also restores users, roles and tokens. It needs the right admin."},
        {"only-rights", "", "", "Restores users, roles and tokens, and no collection."},
+       {"lost", "", "",
+        "Restores only the ranges that have lost all replicas, and keeps all that has survived."},
        {"dry-run", "", "",
         "Checks everything and says which data would be too old to keep, but changes nothing."}}};
 }
