@@ -4,6 +4,7 @@
 
 #include <grpcpp/client_context.h>
 
+#include <algorithm>
 #include <chrono>
 #include <random>
 
@@ -34,6 +35,14 @@ absl::StatusOr<Response> CallBackups(const Caller& caller,
 CallPlan PlanOfChange() {
   CallPlan plan;
   plan.mutation = true;
+  return plan;
+}
+
+// A node takes up to this long to visit all ranges of the collections.
+CallPlan PlanOfRangeWalk(bool mutation) {
+  CallPlan plan;
+  plan.mutation = mutation;
+  plan.time_added = std::chrono::seconds(30);
   return plan;
 }
 
@@ -130,7 +139,9 @@ absl::StatusOr<type::v1::Collection> BackupClient::CreateClosed(
 absl::Status BackupClient::Open(const std::vector<type::v1::Collection>& collections) const {
   service::OpenCollectionsRequest request;
   for (const type::v1::Collection& one : collections) request.add_names(api::NameWithId(one));
-  return CallBackups(*caller_, &BackupStub::OpenCollections, request, PlanOfChange()).status();
+  const bool walks = std::ranges::any_of(collections, &type::v1::Collection::has_loss);
+  const CallPlan plan = walks ? PlanOfRangeWalk(true) : PlanOfChange();
+  return CallBackups(*caller_, &BackupStub::OpenCollections, request, plan).status();
 }
 
 absl::StatusOr<service::AcceptLossResponse> BackupClient::AcceptLoss(
@@ -139,13 +150,12 @@ absl::StatusOr<service::AcceptLossResponse> BackupClient::AcceptLoss(
   request.set_name(collection.name());
   request.set_id(collection.id());
   request.set_dry_run(dry_run);
-  return CallBackups(*caller_, &BackupStub::AcceptLoss, request,
-                     dry_run ? CallPlan() : PlanOfChange());
+  return CallBackups(*caller_, &BackupStub::AcceptLoss, request, PlanOfRangeWalk(!dry_run));
 }
 
 absl::StatusOr<service::SwapCollectionsResponse> BackupClient::Swap(
     const service::SwapCollectionsRequest& request) const {
-  return CallBackups(*caller_, &BackupStub::SwapCollections, request, PlanOfChange());
+  return CallBackups(*caller_, &BackupStub::SwapCollections, request, PlanOfRangeWalk(true));
 }
 
 absl::StatusOr<service::AppendBatchesResponse> BackupClient::AppendBatches(

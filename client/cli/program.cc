@@ -102,6 +102,7 @@ constexpr std::pair<const char*, Command> kFunctions[] = {
     {"collection end-holds", CollectionEndHolds},
     {"collection holds", CollectionHolds},
     {"collection ls", CollectionLs},
+    {"collection swap", CollectionSwap},
     {"collection update", CollectionUpdate},
     {"completion bash", WriteCompletionScript},
     {"completion fish", WriteCompletionScript},

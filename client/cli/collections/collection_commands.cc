@@ -21,6 +21,7 @@
 #include "absl/strings/str_join.h"
 #include "api/restores/closed_name.h"
 #include "client/admin.h"
+#include "client/archive/manifest.h"
 #include "client/auth.h"
 #include "client/backup/keyspace_client.h"
 #include "client/cli/collections/collection_flags.h"
@@ -65,6 +66,9 @@ constexpr Threshold kThresholds[] = {
 
 std::string StateOf(const Collection& collection) {
   if (collection.dropping()) return "being dropped";
+  if (api::IsSetAside(collection)) return "damaged, set aside";
+  if (collection.loss().accepted()) return "damaged, being opened";
+  if (collection.has_loss()) return "damaged";
   if (collection.closed_by() != 0) return "closed for restoring";
   if (collection.sealed()) return "sealed for restoring";
   if (collection.over_quota()) return "over its quota";
@@ -98,6 +102,17 @@ Columns OptionColumns(const CollectionOptions& options) {
   return columns;
 }
 
+Columns LossColumns(const Collection& collection) {
+  if (!collection.has_loss()) return Columns();
+  const type::v1::Loss& loss = collection.loss();
+  return Columns()
+      .Add("lost-at", "time", backup::DateOf(loss.version()))
+      .Add(api::IsSetAside(collection) ? "former-name" : "", "name", loss.name())
+      .Field("accepted", loss.accepted())
+      .Field("set_aside", api::IsSetAside(collection))
+      .Add("readable-as", "readable_as", api::NameWithId(collection));
+}
+
 // A description begins with the name, and a list has it behind the id.
 Columns CollectionColumns(const Collection& collection, bool is_listed = false) {
   Columns columns;
@@ -108,6 +123,8 @@ Columns CollectionColumns(const Collection& collection, bool is_listed = false) 
       .Add("STATE", "ready", collection.ready(), StateOf(collection))
       .Field("dropping", collection.dropping());
   if (collection.options().quota_bytes() != 0) columns.Field("over_quota", collection.over_quota());
+  if (collection.closed_by() != 0) columns.Field("closed", true);
+  columns.Nest("loss", LossColumns(collection));
   columns.Nest("options", OptionColumns(collection.options()));
   return is_listed ? columns.Keep({"ID", "NAME", "TYPE", "STATE"}) : columns;
 }

@@ -13,6 +13,7 @@ int CollectionLs(const Context& context);
 int CollectionDescribe(const Context& context);
 int CollectionUpdate(const Context& context);
 int CollectionDrop(const Context& context);
+int CollectionSwap(const Context& context);
 int CollectionHolds(const Context& context);
 int CollectionEndHolds(const Context& context);
 

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/restores/closed_name.h"
 #include "api/text/amounts.h"
 #include "client/admin.h"
 #include "client/backup/keyspace_client.h"
@@ -158,6 +159,24 @@ absl::StatusOr<std::string> AmountOfUpdate(const ClientOptions& options,
                       Counted(records.all, "record"), " now");
 }
 
+// Returns a phrase such as "about 2 GiB in 10 ranges".
+absl::StatusOr<std::string> SizeOfCollection(Admin* admin, const std::string& name) {
+  const auto ranges = admin->ListRanges(name);
+  if (!ranges.ok()) return ranges.status();
+  uint64_t bytes = 0;
+  absl::Status status;
+  for (size_t i = 0; i < ranges->size() && status.ok(); ++i) {
+    const auto report = admin->DescribeRange((*ranges)[i].range().range_id());
+    status = report.status();
+    if (report.ok()) bytes += report->approximate_bytes();
+  }
+  // A range that is missing is no sign that the collection is.
+  if (!status.ok() && bytes == 0) return absl::UnavailableError(status.message());
+  return absl::StrCat(status.ok() ? "about " : "at least ",
+                      api::SizeText(static_cast<double>(bytes)), " in ",
+                      Counted(ranges->size(), "range"));
+}
+
 }  // namespace
 
 bool UpdateDeletes(const CollectionOptions& before, const CollectionOptions& after) {
@@ -178,21 +197,41 @@ Loss LossOfUpdate(const Context& context, const type::v1::Collection& collection
 
 Loss LossOfDrop(const Context& context, const std::string& name) {
   Admin admin(OptionsOfMeasuring(context));
-  const std::string what = absl::StrCat("remove collection ", name, " with all its data for good");
-  const auto ranges = admin.ListRanges(name);
-  if (!ranges.ok()) return {what, ranges.status()};
-  uint64_t bytes = 0;
-  absl::Status status;
-  for (size_t i = 0; i < ranges->size() && status.ok(); ++i) {
-    const auto report = admin.DescribeRange((*ranges)[i].range().range_id());
-    status = report.status();
-    if (report.ok()) bytes += report->approximate_bytes();
+  const auto found = admin.GetCollection(name);
+  const type::v1::Collection collection = found.ok() ? found->collection() : type::v1::Collection();
+  const absl::StatusOr<std::string> size =
+      SizeOfCollection(&admin, collection.has_loss() ? api::NameWithId(collection) : name);
+  const std::string amount = size.ok() ? absl::StrCat(" (", *size, ")") : "";
+  if (!collection.has_loss()) {
+    return {absl::StrCat("remove collection ", name, " with all its data for good", amount),
+            size.status()};
   }
-  // A range that is missing is no sign that the collection is.
-  if (!status.ok() && bytes == 0) return {what, absl::UnavailableError(status.message())};
-  return {absl::StrCat(what, " (", status.ok() ? "about " : "at least ",
-                       api::SizeText(static_cast<double>(bytes)), " in ",
-                       Counted(ranges->size(), "range"), ")")};
+  return {absl::StrCat("remove the damaged collection ", name, " for good, with all that has ",
+                       "survived its loss", amount,
+                       api::IsSetAside(collection)
+                           ? ", after which it cannot be swapped back to try another backup"
+                           : ", which `restore --lost` and `collection open` would keep"),
+          size.status()};
+}
+
+Loss LossOfSwap(const Context& context, const std::vector<type::v1::Collection>& sides) {
+  Admin admin(OptionsOfMeasuring(context));
+  Loss loss;
+  std::vector<std::string> moves;
+  for (size_t i = 0; i < sides.size(); ++i) {
+    const type::v1::Collection& incoming = sides[i ^ 1U];
+    const absl::StatusOr<std::string> size = SizeOfCollection(&admin, api::ServedName(incoming));
+    loss.uncounted.Update(size.status());
+    moves.push_back(absl::StrCat(sides[i].name(), " hold what is now ", api::NameWithId(incoming),
+                                 size.ok() ? absl::StrCat(" (", *size, ")") : "",
+                                 incoming.has_loss() ? ", which is damaged and stays closed" : ""));
+  }
+  loss.what = absl::StrCat(
+      "make ", absl::StrJoin(moves, ", and "),
+      "; options go with the data and grants stay with the names, and subscribers, followers and "
+      "snapshots of both sides fail with HISTORY_GONE",
+      context.line.Has("revoke-leases") ? "; client leases with keys there end" : "");
+  return loss;
 }
 
 }  // namespace rasputin::client

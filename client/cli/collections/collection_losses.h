@@ -1,4 +1,4 @@
-// Says how much data a drop or an update of a collection would remove.
+// Says how much data a drop or an update of a collection would remove, or a swap would move.
 //
 // The amounts are estimates for a person. Measuring ends after a few seconds, and then gives a
 // lower bound. The functions keep no state.
@@ -7,6 +7,7 @@
 #define RASPUTIN_CLIENT_CLI_COLLECTIONS_COLLECTION_LOSSES_H_
 
 #include <string>
+#include <vector>
 
 #include "client/cli/context/context.h"
 #include "client/cli/context/question.h"
@@ -20,6 +21,8 @@ bool UpdateDeletes(const type::v1::CollectionOptions& before,
 Loss LossOfUpdate(const Context& context, const type::v1::Collection& collection,
                   const type::v1::CollectionOptions& after);
 Loss LossOfDrop(const Context& context, const std::string& name);
+// `sides` has the pairs of a swap.
+Loss LossOfSwap(const Context& context, const std::vector<type::v1::Collection>& sides);
 
 }  // namespace rasputin::client
 

@@ -13,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/context/copied_flags.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/monitoring/endpoint_check.h"
@@ -32,15 +33,6 @@ using ProblemAnswers = std::vector<absl::StatusOr<ListProblemsResponse>>;
 
 // Without --timeout, an endpoint that gives no connection is examined after this time.
 constexpr std::chrono::milliseconds kDoctorConnectTime = std::chrono::seconds(3);
-
-// What the environment says holds for a copied command too.
-std::string FlagsToCopy(const CommandLine& line) {
-  std::string flags;
-  for (const char* flag : {"endpoints", "cluster-id", "secret-file", "certs-dir", "token-file"}) {
-    if (line.Has(flag)) absl::StrAppend(&flags, " --", flag, " ", ShellWord(line.Text(flag)));
-  }
-  return flags;
-}
 
 std::string ComparisonsText(const admin::v1::ComparisonSummary& summary) {
   const std::string age = TimeText(std::max<uint64_t>(summary.age_seconds(), 1));

@@ -11,7 +11,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 
 namespace rasputin::client {
 namespace {
@@ -130,14 +129,6 @@ Json ProblemsJson(const admin::v1::ListProblemsResponse& list) {
     json["can_lose"]["groups"].push_back(std::move(one));
   }
   return json;
-}
-
-std::string ShellWord(const std::string& text) {
-  const auto is_plain = [](char one) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(one)) || absl::StrContains("-_.,:/", one);
-  };
-  if (!text.empty() && std::all_of(text.begin(), text.end(), is_plain)) return text;
-  return absl::StrCat("'", absl::StrReplaceAll(text, {{"'", "'\\''"}}), "'");
 }
 
 }  // namespace rasputin::client

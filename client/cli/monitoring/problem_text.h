@@ -26,9 +26,6 @@ Json ProblemsJson(const admin::v1::ListProblemsResponse& list);
 // Says in whole lines what the cluster can lose now. It is empty if the server does not tell.
 std::string ToleranceText(const admin::v1::ListProblemsResponse& list);
 
-// Returns the text as one word for a shell.
-std::string ShellWord(const std::string& text);
-
 }  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_CLI_MONITORING_PROBLEM_TEXT_H_

@@ -5,6 +5,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "client/cli/context/copied_flags.h"
+
 namespace rasputin::client {
 namespace {
 

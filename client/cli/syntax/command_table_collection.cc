@@ -278,8 +278,19 @@ std::vector<CommandRow> CollectionCommands() {
        {kYes}},
       {"collection open",
        "NAME",
-       "Gives up the restore of a closed collection, and lets clients use what it holds.",
+       "Lets clients use what a closed collection holds. It gives up an unfinished restore, or the "
+       "lost data of a damaged collection. Objects that lack bytes are then removed, and logs are "
+       "trimmed past their gaps. If it breaks off, repeat it.",
        {kYes}},
+      {"collection swap",
+       "NAME OTHER [PAIR...]",
+       "Exchanges the names of pairs of collections, all or none. Options go with the data, and "
+       "grants stay with the name. With NAME@ID for each, a repetition swaps nothing back. It "
+       "waits 30 s longer than --timeout.",
+       {kYes,
+        {"revoke-leases", "", "",
+         "Ends the client leases that have keys there, such as those of locks and of members of "
+         "groups. Otherwise they prevent the swap."}}},
       {"collection holds",
        "[NAME]",
        "Lists who keeps old values of a collection, or of all. A released hold ends by itself if "
