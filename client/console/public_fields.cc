@@ -22,7 +22,8 @@ void Allow(absl::string_view names, FieldSet* fields) {
 
 void AllowSharedTypes(FieldSet* fields) {
   using namespace type::v1;
-  Allow<Collection>("id type ready options dropping over_quota", fields);
+  Allow<Collection>("id type ready options dropping over_quota closed_by loss", fields);
+  Allow<type::v1::Loss>("version accepted", fields);
   Allow<CollectionOptions>(
       "replication_factor split history_retention_ms real_time_order durability quota_bytes "
       "retention_ms retention_bytes partitions keep_ms levels keyspace no_record_isolation",

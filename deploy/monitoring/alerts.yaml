@@ -93,6 +93,16 @@ groups:
             its keys are unavailable until you act.
           runbook: docs/operate/troubleshooting.md#replica-halted
 
+      - alert: RasputinCollectionDamaged
+        expr: max by (job) (rasputin_problem{id="collection-damaged"}) > 0
+        for: 1m
+        labels: {id: collection-damaged, severity: critical}
+        annotations:
+          summary: A collection of {{ $labels.job }} has lost data, and is closed to clients.
+          description: >-
+            Run `rasputin doctor` to see the collection. Restore the lost data, or accept its loss.
+          runbook: docs/operate/troubleshooting.md#collection-damaged
+
       - alert: RasputinSplitBrain
         expr: max by (job) (rasputin_problem{id="split-brain"}) > 0
         for: 1m
@@ -344,6 +354,16 @@ groups:
           summary: A backup of {{ $labels.job }} reports a problem.
           description: Run `rasputin doctor` to see the backup and its error, and remove the cause.
           runbook: docs/operate/troubleshooting.md#backup-failing
+
+      # The wait leaves a day to check the restored data.
+      - alert: RasputinCollectionSetAside
+        expr: max by (job) (rasputin_problem{id="collection-set-aside"}) > 0
+        for: 24h
+        labels: {id: collection-set-aside, severity: warning}
+        annotations:
+          summary: A damaged collection of {{ $labels.job }} was replaced, and still takes space.
+          description: Run `rasputin collection ls` to find it. Drop it if the new data is right.
+          runbook: docs/operate/troubleshooting.md#collection-set-aside
 
       - alert: RasputinCreationStuck
         expr: max by (job) (rasputin_problem{id="creation-stuck"}) > 0

@@ -60,7 +60,7 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
   size_t unreadable = 0;
   for (const type::v1::Collection& one : listed->collections()) {
     const auto allows = [&](const auto& grant) { return AllowsReadingMark(grant, one.name()); };
-    if (one.dropping()) continue;
+    if (one.dropping() || one.has_loss()) continue;
     if (one.closed_by() != 0 || one.sealed()) {
       marks.push_back(
           {one.name(), /*is_in_key=*/false,
@@ -102,7 +102,8 @@ absl::Status ReadRestoreMarks(const ClientOptions& options, std::vector<RestoreM
 void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
                            admin::v1::ListProblemsResponse* problems) {
   for (const admin::v1::Problem& problem : problems->problems()) {
-    if (problem.severity() == admin::v1::SEVERITY_CRITICAL) return;
+    if (problem.severity() == admin::v1::SEVERITY_CRITICAL && problem.id() != "collection-damaged")
+      return;
   }
   ClientOptions options = context.options;
   options.endpoints = {endpoint};

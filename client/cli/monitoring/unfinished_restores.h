@@ -14,7 +14,8 @@
 namespace rasputin::client {
 
 // Adds the problem `restore-unfinished` if there are such collections. `endpoint` has answered with
-// `problems`. If one of those is critical, nothing is read, because the reads might have to wait.
+// `problems`. If one of those is an outage, nothing is read, because the reads might have to wait.
+// Damaged collections are left out, because the nodes report them.
 void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
                            admin::v1::ListProblemsResponse* problems);
 

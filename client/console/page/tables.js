@@ -122,6 +122,14 @@ function keyspaceState(keyspace) {
   ].filter(Boolean).join(' · ');
 }
 
+// Without names, a collection that is set aside looks like any other damaged one.
+function collectionState(one) {
+  if (one.dropping) return 'being dropped';
+  if (one.loss) return one.loss.name === one.name ? 'damaged' : 'damaged, set aside';
+  if (Number(one.closed_by ?? 0) !== 0) return 'closed for restoring';
+  return one.ready ? one.over_quota && 'over its quota' : 'being created';
+}
+
 export function collectionsTable(cluster, feed) {
   const uses = new Map(cluster.overview.collections.map((one) => [one.collection_id, one]));
   const ids = [...new Set([...cluster.collections.map((one) => one.id), ...uses.keys()])];
@@ -130,8 +138,7 @@ export function collectionsTable(cluster, feed) {
   ids.sort((a, b) => weight(b) - weight(a) || a - b);
   const rows = ids.slice(0, ROWS_MAX).map((id) => {
     const [one, use] = [cluster.collection(id), uses.get(id)];
-    const state = one && (one.dropping ? 'being dropped' :
-        !one.ready ? 'being created' : one.over_quota && 'over its quota');
+    const state = one && collectionState(one);
     const known = [id, [cluster.nameOf(id), state && [' ', pill('warn', state)]],
       [cluster.typeOf(id).name, small(keyspacePorts(cluster, one)),
        small(keyspaceState(use?.keyspace))],

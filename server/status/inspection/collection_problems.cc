@@ -3,10 +3,12 @@
 #include "server/status/inspection/collection_problems.h"
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "api/restores/closed_name.h"
 
 namespace rasputin::server {
 namespace {
@@ -17,6 +19,46 @@ void CheckCreations(const Survey& survey, Problems* problems) {
       MakeProblem("creation-stuck", 0,
                   absl::StrCat("The creation of ", NameIds("collection", survey.stuck_creations),
                                " has not ended within 30 s.")));
+}
+
+// Returns the key of the advice, or null for a sound collection.
+const char* AdviceOnLoss(const type::v1::Collection& collection, bool has_lost_range) {
+  if (collection.dropping()) return nullptr;
+  if (api::IsSetAside(collection)) return "collection-set-aside";
+  if (collection.loss().accepted()) return "collection-damaged/accepted";
+  if (collection.has_loss()) return "collection-damaged";
+  if (!has_lost_range) return nullptr;
+  return collection.closed_by() != 0 ? "collection-damaged/restoring"
+                                     : "collection-damaged/unrecorded";
+}
+
+void CheckLosses(const Survey& survey, Problems* problems) {
+  std::multimap<uint64_t, uint64_t> lost_ranges;  // The keys are ids of collections.
+  for (const type::v1::RangeDescriptor& range : survey.directory) {
+    if (range.lost_at() != 0 && !range.dropped())
+      lost_ranges.emplace(range.collection_id(), range.range_id());
+  }
+  std::map<std::string, std::set<uint64_t>> by_advice;
+  for (const type::v1::Collection& one : survey.collections) {
+    if (const char* key = AdviceOnLoss(one, lost_ranges.contains(one.id())))
+      by_advice[key].insert(one.id());
+  }
+  for (const auto& [key, ids] : by_advice) {
+    const std::string names = NameIds("collection", ids);
+    if (key == "collection-set-aside") {
+      problems->push_back(MakeProblem(
+          key, 0,
+          absl::StrCat("A swap has set the damaged ", names, " aside. No client is affected.")));
+      continue;
+    }
+    std::set<uint64_t> ranges;
+    for (const auto& [collection, range] : lost_ranges) {
+      if (ids.contains(collection)) ranges.insert(range);
+    }
+    problems->push_back(MakeProblem(
+        key, 0, absl::StrCat("Clients cannot use ", names, ", because data is lost there.")));
+    ListRangeIds(ranges, &problems->back());
+  }
 }
 
 void CheckQuotas(const Survey& survey, Problems* problems) {
@@ -72,6 +114,7 @@ void FindCollectionProblems(const Survey& survey, Problems* problems) {
   }
   CheckCreations(survey, problems);
   CheckQuotas(survey, problems);
+  CheckLosses(survey, problems);
   WarnOfQuotas(near_quota, problems);
   WarnOfOldValues(uncompacted, problems);
 }

@@ -9,6 +9,7 @@
 #include <deque>
 
 #include "server/front/ports/value_sketch.h"
+#include "server/status/inspection/collection_problems.h"
 #include "server/status/inspection/testing/test_survey.h"
 
 namespace rasputin::server {
@@ -192,6 +193,28 @@ TEST_F(ProblemFinderTest, CountsABackupOnceAndKeepsItsNameOutOfTheText) {
   Store(1)->mutable_troubled_backups(0)->set_problem("the disk is full");
   EXPECT_THAT(Ids(), ElementsAre("backup-failing", "backup-overdue"));
   EXPECT_EQ(Text(), "1 backup is failing.");
+}
+
+TEST_F(ProblemFinderTest, ALostRangeIsReportedFromTheRecoveryUntilItsCollectionIsSetAside) {
+  type::v1::RangeDescriptor& range = survey_.directory.emplace_back();
+  range.set_range_id(90);
+  range.set_collection_id(9);
+  range.set_lost_at(7);
+  type::v1::Collection& collection = survey_.collections.emplace_back();
+  collection.set_id(9);
+  collection.set_name("orders");
+  const auto advice = [this] {
+    Problems problems;
+    FindCollectionProblems(survey_, &problems);
+    return problems.size() == 1 ? problems[0].id() + ": " + problems[0].advice() : "";
+  };
+  EXPECT_THAT(advice(), HasSubstr("Finish the upgrade"));
+  collection.set_closed_by(1);
+  EXPECT_THAT(advice(), HasSubstr("Repeat that restore"));
+  collection.mutable_loss()->set_name("orders");
+  EXPECT_THAT(advice(), HasSubstr("collection-damaged: Bring the lost data back"));
+  collection.set_name("orders.lost-9");
+  EXPECT_THAT(advice(), HasSubstr("collection-set-aside"));
 }
 
 TEST_F(ProblemFinderTest, ACollectionOverItsQuotaIsNotAlsoNearIt) {

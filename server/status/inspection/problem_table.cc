@@ -141,6 +141,26 @@ constexpr ProblemKind kProblemTable[] = {
                    "If [all replicas of a range are lost for "
                    "good](disasters.md#when-a-zone-is-lost), so are its keys: `rasputind recover "
                    "lost-majority` makes it anew, and `rasputin restore --lost` fills it.")}},
+    {"collection-damaged",
+     ProblemKind::kCritical,
+     "Some ranges of a collection have [lost all replicas](disasters.md#when-a-zone-is-lost), so "
+     "it is closed to clients. What has survived can be read as NAME@ID.",
+     {GeneralAdvice("Bring the lost data back with `rasputin restore BACKUP --lost`. If no backup "
+                    "has it, give it up for good with `rasputin collection open NAME`. This "
+                    "command shows the names:",
+                    "rasputin collection ls"),
+      AdviceInCase("unrecorded", "The cluster has not closed the collection yet.",
+                   "That takes a few seconds, and needs cluster version 16. Finish the upgrade "
+                   "first. Then run `rasputin restore BACKUP --lost`, or give the data up with "
+                   "`rasputin collection open NAME`.",
+                   "rasputin cluster upgrade --finish"),
+      AdviceInCase("restoring", "A restore was loading the collection.",
+                   "Repeat that restore, or keep what is left with `rasputin collection open "
+                   "NAME`. This command shows the names:",
+                   "rasputin collection ls"),
+      AdviceInCase("accepted", "The loss was accepted, but the collection is still closed.",
+                   "Repeat `rasputin collection open NAME`. This command shows the names:",
+                   "rasputin collection ls")}},
     {"clock-unconfirmed",
      ProblemKind::kCritical,
      "A node [distrusts its clock](#a-clock-has-jumped), which has jumped, and too few other nodes "
@@ -283,6 +303,15 @@ constexpr ProblemKind kProblemTable[] = {
                     "collection update NAME --retention 10m`. Old values also stay for --history, "
                     "and for some minutes for a backup, unless you run `rasputin collection "
                     "end-holds NAME`. This command shows the names:",
+                    "rasputin collection ls")}},
+    {"collection-set-aside",
+     ProblemKind::kWarning,
+     "`rasputin restore --lost` or a swap has replaced a damaged collection. It stays closed under "
+     "another name, and still takes space.",
+     {GeneralAdvice("If the new data is right, remove the old with `rasputin collection drop "
+                    "NAME`. To try another backup, swap it back with `rasputin collection swap`, "
+                    "which also sets aside all writes since the restore. This command shows the "
+                    "names:",
                     "rasputin collection ls")}},
     {"creation-stuck",
      ProblemKind::kWarning,

@@ -24,7 +24,8 @@ RULES = {rule["alert"].removeprefix("Rasputin"): rule for rule in read_rules()}
 NODES = ("a", "b", "c")
 CRITICAL_IDS = ("range-without-leader", "disk-full", "disk-stalled", "shard-hung",
                 "replica-damaged", "store-silent", "clock-unconfirmed", "range-in-the-future",
-                "replica-halted", "replicas-differ", "split-brain", "clients-suffer")
+                "replica-halted", "replicas-differ", "split-brain", "clients-suffer",
+                "collection-damaged")
 # A problem must last so many minutes, or else one.
 WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 15,
          "range-badly-spread": 30, "requirement-unmet": 30, "preference-unmet": 30,
@@ -35,7 +36,7 @@ WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 
          "store-sick": 5, "compactions-behind": 5,
          "metric-at-series-limit": 5, "metric-many-series": 15, "samples-slow": 15,
          "log-group-stuck": 5, "log-group-behind": 5, "log-stream-lopsided": 15,
-         "metrics-refused": 15, "creation-stuck": 15,
+         "metrics-refused": 15, "creation-stuck": 15, "collection-set-aside": 24 * 60,
          "collection-near-quota": 15, "etcd-not-compacted": 15, "etcd-port-closed": 5,
          "etcd-open-elsewhere": 15, "etcd-tls-differs": 60, "backup-failing": 15}
 OWN_GAUGES = {"disk-full": "disk_full", "disk-stalled": "disk_stalled", "shard-hung": "shard_hung",
