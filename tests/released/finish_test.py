@@ -239,6 +239,7 @@ class MixedTest(ClusterTest):
                               folder, "--follow"], stdout=subprocess.PIPE) as follower:
                 follower.stdout.readline()
                 follower.terminate()
+                follower.communicate()
             self.assertEqual(follower.returncode, 0)
 
         self.start(TODAY)
