@@ -44,6 +44,9 @@ inline const char* ObstacleToSwap(const type::v1::Collection& side,
       (side.name() == kIdempotencyCollection && !ends_restore))
     return "belongs to the cluster: leave it out";
   if (side.type() != other.type()) return "has another type than its partner: check the names";
+  // A running producer would go on dividing its keys by the former number.
+  if (side.options().partitions() != other.options().partitions())
+    return "has another number of partitions than its partner: give the copy the same number";
   if (!ends_restore) {
     const bool is_restoring = !side.has_loss() && (side.closed_by() != 0 || side.sealed());
     return is_restoring ? "is being restored: finish that, or open it first" : nullptr;
