@@ -11,8 +11,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/client_leases/lease_keys.h"
+#include "kv/engine/indexed_batch.h"
+#include "kv/engine/testing/memory_engine.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
+#include "range/meta/meta_collections.h"
 #include "range/offline/recovery_plan.h"
 #include "range/types/descriptor.h"
 
@@ -84,6 +87,26 @@ class LostRangesTest : public testing::Test {
     for (const NewRange& made : plan_.new_ranges) {
       lines.push_back(absl::StrCat(made.lost.range().range_id(), " ", made.lost.collection(), ":",
                                    UserKey(made.lost.range().start_key())));
+    }
+    return lines;
+  }
+
+  // Enters the missed rows into the directory, and says what each name then means.
+  std::vector<std::string> NamesAfterEntering() {
+    kv::MemoryEngine engine;
+    kv::IndexedBatch batch(&engine);
+    for (const type::v1::Collection& row : directory()->collections())
+      EXPECT_TRUE(meta::PutCollection(row, &batch).ok());
+    for (const auto* entered : {&plan_.missed.amended, &plan_.missed.collections}) {
+      for (const auto& [id, row] : *entered)
+        EXPECT_TRUE(meta::EnterMissedCollection(row, &batch).ok());
+    }
+    std::vector<std::string> lines;
+    for (const char* name : {"c2", "c3", "recovered-2", "recovered-3"}) {
+      const auto row = meta::LoadCollectionByName(name, batch).value();
+      if (!row.has_value()) continue;
+      EXPECT_FALSE(row->dropping()) << name;
+      lines.push_back(absl::StrCat(row->name(), " is ", row->id()));
     }
     return lines;
   }
@@ -183,6 +206,40 @@ TEST_F(LostRangesTest, LeavesAMissedDropToTheOperator) {
   Plan();
   EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("c2"));
   EXPECT_TRUE(plan_.missed.empty());
+}
+
+TEST_F(LostRangesTest, TakesAMissedSwapFromTheNewestList) {
+  *reports_[0].mutable_replicas(0)->add_members() = Range(0, "", "", 3).replicas(0);
+  AddCollection(3);
+  directory()->set_next_collection_id(4);
+  directory()->set_next_store_id(4);
+  RangeDescriptor stale = Range(2, "", "", 1);
+  stale.set_end_key(CollectionPrefix(3));
+  HoldStale(stale);
+  RangeDescriptor lost = Range(3, "", "", 3);
+  lost.set_collection_id(3);
+  lost.set_start_key(CollectionPrefix(3));
+  List(lost);
+  reports_[1].set_listed_change(30);
+  for (const type::v1::Collection& row : directory()->collections()) {
+    (*directory()->mutable_collection_changes())[row.id()] = 20;
+    type::v1::Collection* seen = reports_[1].add_listed_collections();
+    *seen = row;
+    seen->set_name(absl::StrCat("c", 5 - row.id()));
+    seen->set_fence(1);
+  }
+  ASSERT_THAT(Plan(), ElementsAre("3 c2:"));
+  EXPECT_EQ(plan_.new_ranges[0].lost.range().fence(), 1u);
+  EXPECT_THAT(plan_.fences, ElementsAre(testing::Pair(2u, 1u))) << "or it would serve as c2";
+  EXPECT_THAT(plan_.missed.seemingly_dropped, IsEmpty());
+  EXPECT_THAT(NamesAfterEntering(), ElementsAre("c2 is 3", "c3 is 2"));
+
+  // The outgoing side was then dropped, and its name was given to a new collection.
+  reports_[1].mutable_listed_collections(0)->set_id(4);
+  reports_[1].mutable_listed_collections(0)->clear_fence();
+  Plan();
+  EXPECT_THAT(plan_.missed.seemingly_dropped, ElementsAre("recovered-2"));
+  EXPECT_THAT(NamesAfterEntering(), ElementsAre("c2 is 3", "c3 is 4", "recovered-2 is 2"));
 }
 
 TEST_F(LostRangesTest, TakesThePortsFromTheNewestList) {

@@ -338,7 +338,8 @@ absl::Status OfflineStore::KeepMember(const ReplicaReport& replica) {
   return WriteNow(log_.get());
 }
 
-absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::string& end_key) {
+absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::string& end_key,
+                                   uint64_t fence) {
   CHECK_EQ(replica.applied_index(), replica.last_index()) << "an entry could write beyond the end";
   RangeDescriptor range = replica.range();
   std::vector<kv::KeySpan> spans;
@@ -350,6 +351,7 @@ absl::Status OfflineStore::Confine(const ReplicaReport& replica, const std::stri
   }
   range.set_end_key(end_key);
   range.clear_frozen_by();
+  range.set_fence(std::max(range.fence(), fence));
   const std::string row = kv::RangeRowKey(range.range_id(), kv::kDescriptorRow);
   spans.push_back({row, row + '\0'});
   absl::StatusOr<std::unique_ptr<kv::EngineIngest>> staged = engine_->NewIngest(std::move(spans));

@@ -54,16 +54,18 @@ class OfflineStore {
   // Returns nullopt if this store has no replica of the range.
   absl::StatusOr<std::optional<storage::v1::ReplicaReport>> Find(RangeId range) const;
 
-  // Makes the store refuse programs that would let a lost range serve. It closes the way back
-  // of an upgrade that is not finished.
+  // Makes the store refuse programs that would let a lost range serve. It closes the way
+  // back of an upgrade that is not finished.
   absl::Status RequireMarksOfLoss();
   // Adds the replica as a learner to each configuration in its log that would remove it.
   absl::Status KeepMember(const storage::v1::ReplicaReport& replica);
   // Applies the logs of these replicas up to the positions, with their splits and merges. The next
   // step that changes rows makes that durable.
   absl::Status Commit(const std::map<RangeId, consensus::LogPosition>& positions);
-  // Thaws a replica that has applied its whole log, and deletes its rows from `end_key` on.
-  absl::Status Confine(const storage::v1::ReplicaReport& replica, const std::string& end_key);
+  // Thaws a replica that has applied its whole log, and deletes its rows from `end_key` on. Its
+  // fence rises to `fence`.
+  absl::Status Confine(const storage::v1::ReplicaReport& replica, const std::string& end_key,
+                       uint64_t fence);
   // Writes the rows into a replica of the meta range that has applied its whole log.
   absl::Status Enter(const storage::v1::ReplicaReport& replica, const MissedRows& missed);
   // Runs RepairRows on a replica that has applied its whole log.

@@ -51,9 +51,14 @@ class PlanExecution {
     return replica.outcome().range().generation() > verdict.generation_max + kIdsSkipped / 2;
   }
 
-  static bool MustConfine(const RangeVerdict& verdict) {
+  uint64_t MissedFenceOf(const RangeVerdict& verdict) const {
+    const auto missed = plan_->fences.find(verdict.id());
+    return missed == plan_->fences.end() ? 0 : missed->second;
+  }
+
+  bool MustConfine(const RangeVerdict& verdict) const {
     return verdict.fate == RangeVerdict::Fate::kRevived &&
-           (verdict.is_cut() || IsFrozen(verdict.outcome.range()));
+           (verdict.is_cut() || IsFrozen(verdict.outcome.range()) || MissedFenceOf(verdict) != 0);
   }
 
   bool HasMissedRows(const RangeVerdict& verdict) const {
@@ -122,7 +127,8 @@ class PlanExecution {
                                   : "newer ranges have its keys"));
     }
     absl::Status status;
-    if (MustConfine(verdict)) status = store_->Confine(replica, verdict.end_key);
+    if (MustConfine(verdict))
+      status = store_->Confine(replica, verdict.end_key, MissedFenceOf(verdict));
     if (status.ok() && HasMissedRows(verdict)) status = store_->Enter(replica, plan_->missed);
     if (status.ok() && MustRepair(verdict)) status = Repair(verdict, replica);
     if (status.ok()) status = store_->MakeLone(replica);

@@ -34,6 +34,24 @@ void CheckEachKeyHasOneRange(const RecoveryPlan& plan) {
   CHECK(covered.empty()) << "[R-30] the plan ends before the key space";
 }
 
+std::map<uint64_t, uint64_t> FindMissedFences(const Survivors& survivors,
+                                              const RecoveryPlan& plan) {
+  std::map<uint64_t, uint64_t> of_collections;
+  for (const auto& row : survivors.directory().collections())
+    of_collections[row.id()] = row.fence();
+  for (const auto* entered : {&plan.missed.amended, &plan.missed.collections}) {
+    for (const auto& [id, row] : *entered) of_collections[id] = row.fence();
+  }
+  std::map<uint64_t, uint64_t> fences;
+  for (const auto& [id, verdict] : plan.verdicts) {
+    if (verdict.fate != RangeVerdict::Fate::kRevived || id == kMetaRangeId) continue;
+    const RangeDescriptor& range = verdict.outcome.range();
+    const uint64_t fence = of_collections[range.collection_id()];
+    if (!range.dropped() && range.fence() < fence) fences[id] = fence;
+  }
+  return fences;
+}
+
 uint64_t LeaseCollectionOf(const Survivors& survivors, const MissedRows& missed) {
   for (const auto& [id, collection] : missed.collections) {
     if (collection.type() == type::v1::COLLECTION_TYPE_CLIENT_LEASES) return id;
@@ -57,6 +75,7 @@ absl::StatusOr<RecoveryPlan> PlanRecovery(const std::vector<storage::v1::Survivo
   RecoveryPlan plan;
   plan.verdicts = JudgeRanges(*survivors, &plan.obstacle);
   plan.missed = FindMissedRows(*survivors, plan.verdicts);
+  plan.fences = FindMissedFences(*survivors, plan);
   plan.leases =
       PlanLeaseRepairs(*survivors, plan.verdicts, LeaseCollectionOf(*survivors, plan.missed));
   plan.new_ranges = PlanLostRanges(*survivors, plan.verdicts, plan.missed, &plan.obstacle);

@@ -7,6 +7,8 @@
 #ifndef RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_
 #define RASPUTIN_RANGE_OFFLINE_RECOVERY_PLAN_H_
 
+#include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -25,6 +27,8 @@ struct RecoveryPlan {
   RangeVerdicts verdicts;
   MissedRows missed;
   LeaseRepairs leases;
+  // These revived ranges have missed a swap, and get the fence of their collection.
+  std::map<uint64_t, uint64_t> fences;
   std::vector<NewRange> new_ranges;  // They are in key order.
   // If this is not empty, it says why the plan must not be carried out, and what to do. The rest is
   // then only what the reports suggest.

@@ -94,7 +94,8 @@ class CallTable {
   };
 
   struct Work {
-    explicit Work(Scheduler* scheduler) : resumed(scheduler), tasks(scheduler) {}
+    explicit Work(Scheduler* scheduler)
+        : resumed(scheduler), tasks(scheduler, /*is_of_call=*/true) {}
     Wakeup resumed;
     TaskGroup tasks;
   };

@@ -93,6 +93,7 @@ const Items::Collection* Items::Cached(absl::string_view name, type::v1::Collect
 
 Task<RefusalOr<Items::Collection>> Items::Resolve(std::string name, type::v1::CollectionType type,
                                                   AddsData adds, Instant deadline) {
+  scheduler_->SetStamp(router_->renames());
   if (const Collection* known = Cached(name, type, adds)) co_return *known;
   deadline = std::min(deadline, now().boot + options_->call_duration_max);
   // The name may just have passed to a collection of another type.
@@ -101,6 +102,7 @@ Task<RefusalOr<Items::Collection>> Items::Resolve(std::string name, type::v1::Co
   const auto search =
       is_stale ? meta_->ReadCollection(name, deadline) : meta_->FindCollection(name, deadline);
   AnswerOr<Collection> found = co_await search;
+  scheduler_->SetStamp(router_->renames());
   if (!found.ok()) co_return ToCallResult(found, *router_);
   if (found->type() != type) co_return RefuseOtherType(*found, type);
   if (adds == AddsData::kYes && found->over_quota()) co_return RefuseOverQuota(*found);

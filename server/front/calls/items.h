@@ -52,7 +52,8 @@ class Items : public FrontPart {
   using FrontPart::FrontPart;
 
   // Finds a collection, without waiting if it is cached. It is refused if it is missing, has
-  // another type or exceeds its quota.
+  // another type or exceeds its quota. The call's later requests fail once the name has passed to
+  // another collection, or is closed after a loss.
   Task<RefusalOr<Collection>> Resolve(std::string name, type::v1::CollectionType type,
                                       AddsData adds, Instant deadline);
   // Returns the collection if Resolve would succeed at once, or else null. Do not keep the pointer.

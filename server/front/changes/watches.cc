@@ -76,6 +76,7 @@ struct Watches::Watch {
   const CallId id;
   const uint64_t collection;
   const uint64_t bytes;
+  const uint64_t renames = owner->router_->renames();
   Instant waits_until;  // This leaves time for the last answers before `deadline`.
   Instant deadline;
   std::vector<Piece> pieces;
@@ -166,6 +167,8 @@ Promise<RangeAnswer> Watches::Send(const Watch& watch, size_t index) const {
   call.operation = kv::Operation::kWatch;
   call.body = absl::Cord(read.SerializeAsString());
   call.first_key = client::FullKey(watch.collection, piece.start);
+  // With a version, the range itself tells that its history has changed.
+  if (read.from_now()) call.renames = watch.renames;
   call.repeatable = true;
   call.extra_wait = extra;
   call.deadline = std::min(watch.deadline, now().boot + wait + 2 * options_->attempt_wait);
@@ -177,7 +180,8 @@ std::optional<Duration> Watches::OnFailure(Watch* watch, Piece* piece, RangeAnsw
   if (failure.outcome() == Outcome::kOverloaded) piece->failing_since.reset();
   if (!piece->failing_since.has_value()) piece->failing_since = now().boot;
   const bool unavailable = now().boot >= *piece->failing_since + options().unavailable_after;
-  if (IsNotExecuted(failure.outcome()) && !unavailable) {
+  const bool needs_name = failure.fenced && !piece->unchanged_to.has_value();
+  if (IsNotExecuted(failure.outcome()) && !unavailable && !needs_name) {
     const Duration pause = RetryPause(ExtraWait(waiting_.size(), watch->id));
     if (now().boot + pause < watch->waits_until) return pause;
     if (piece->answered) return std::nullopt;

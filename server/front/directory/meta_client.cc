@@ -214,7 +214,12 @@ Task<AnswerOr<Collection>> MetaClient::FindCollection(std::string name, Instant 
   while (true) {
     const auto read = co_await collection_reads_.Join(name, ShareCollection(name), deadline);
     if (read == nullptr) co_return DirectoryIsLate();
-    if (!read->timed_out) co_return read->answer;
+    // The read may have begun before a swap or a loss that this node knows by now.
+    const client::Router::Standing standing = router_->StandingOf(read->answer->id());
+    const bool is_overtaken =
+        read->answer.ok() && (read->answer->fence() < standing.fence ||
+                              (standing.closed && read->answer->closed_by() == 0));
+    if (!read->timed_out && !is_overtaken) co_return read->answer;
   }
 }
 

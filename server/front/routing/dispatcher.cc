@@ -87,7 +87,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
                       const range::RangeDescriptor* located) {
   CHECK(call.deadline < Instant::max()) << "every request ends";
   const uint64_t id = ids_.Next();
-  call.renames = std::min(call.renames, router_->renames());
+  call.renames = std::min({call.renames, scheduler_->stamp(), router_->renames()});
   PendingCall* pending = calls_.Add(id, std::move(call), std::move(done),
                                     client::Backoff(options_.retry, options_.seed ^ id));
   pending->began = now.boot;
@@ -345,10 +345,14 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
 void Dispatcher::OnFenced(const ClockReading& now, PendingCall* pending,
                           const range::RangeDescriptor& range, Response refusal) {
   // The next call asks the meta range for the name, and for a mark that may be gone by now.
-  router_->ForgetCollectionById(range.collection_id());
-  if (range.lost_at() != 0 && !router_->StandingOf(range.collection_id()).closed)
-    router_->Forget(pending->call.range.value());
+  // A row that need not be out of date stays, because background jobs and ports depend on it.
+  const client::Router::Standing standing = router_->StandingOf(range.collection_id());
+  const bool may_be_allowed = !standing.closed || pending->call.mutates;
+  if (standing.fence < range.fence() || (range.lost_at() != 0 && may_be_allowed))
+    router_->ForgetCollectionById(range.collection_id());
+  if (range.lost_at() != 0 && !standing.closed) router_->Forget(pending->call.range.value());
   pending->unreachable = false;
+  pending->fenced = true;
   pending->last_failure = std::move(refusal);
   pending->state = PendingCall::State::kBackingOff;
   // The call ends with this failure. The pause keeps a caller that sends it again from spinning.

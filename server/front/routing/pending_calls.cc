@@ -147,6 +147,7 @@ void PendingCalls::Finish(PendingCall* pending, Response response) {
   answer.must_split = pending->must_split;
   answer.wrong_collection = pending->wrong_collection;
   answer.unreachable = pending->unreachable && response.outcome != Outcome::kOk;
+  answer.fenced = pending->fenced;
   answer.range = pending->call.range;
   if (pending->call.wants_descriptor) answer.descriptor = std::move(pending->descriptor);
   const bool not_executed =

@@ -57,6 +57,7 @@ struct PendingCall {
   bool wrong_collection = false;
   bool parked = false;
   bool unreachable = false;
+  bool fenced = false;
   bool seems_busy = false;        // The last attempt met silence or a full queue.
   uint64_t outdated_attempt = 0;  // The range got a new leader while this attempt was under way.
   std::optional<range::Response> last_failure;

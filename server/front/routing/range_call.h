@@ -36,7 +36,8 @@ struct RangeCall : range::RangeRequest {
   std::optional<range::RangeDescriptor> pinned;
   // The caller means the collection by its id, so a range that is lost or fenced takes the call.
   bool by_id = false;
-  // Router::renames() when the caller looked the name up, unless he has done so just now.
+  // Router::renames() when the caller looked the name up, unless he has done so just now, or has
+  // left that number in Scheduler::SetStamp.
   uint64_t renames = UINT64_MAX;
   uint64_t staleness_max_ms = 0;  // It repeats the bound in the body of a get or a scan.
   uint64_t collection = 0;        // If not 0, the call goes only to ranges of this collection.
@@ -67,6 +68,7 @@ struct RangeAnswer {
   bool wrong_collection = false;
   bool maybe_executed = false;
   bool unreachable = false;  // The last attempt failed for lack of a connection or a route.
+  bool fenced = false;       // Another attempt needs a new lookup of the name.
 };
 
 // An answer with the value that it brings. After a failure the value is empty, unless its source

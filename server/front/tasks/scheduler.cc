@@ -4,6 +4,8 @@
 
 #include <glog/logging.h>
 
+#include "server/front/tasks/task_group.h"
+
 namespace rasputin::server {
 
 void Scheduler::Timer::Set(Instant at) {
@@ -56,6 +58,12 @@ Instant Scheduler::NextDeadline() const {
 const ClockReading& Scheduler::now() const {
   CHECK(running_ != nullptr) << "outside of a task, the time comes as an argument";
   return now_;
+}
+
+uint64_t Scheduler::stamp() const { return running_ == nullptr ? UINT64_MAX : running_->stamp_; }
+
+void Scheduler::SetStamp(uint64_t stamp) {
+  if (running_ != nullptr && running_->is_of_call_) running_->stamp_ = stamp;
 }
 
 void Scheduler::Resume(std::coroutine_handle<> task, const TaskGroup* group) {

@@ -88,6 +88,11 @@ class Scheduler {
   Pause SleepUntil(Instant until) { return {this, until}; }
   Pause Sleep(Duration duration) { return {this, now().boot + duration}; }
 
+  // The tasks of a client's call share a number, which the groups that they create pass on. All
+  // other tasks have UINT64_MAX, and cannot set it. It becomes RangeCall::renames.
+  uint64_t stamp() const;
+  void SetStamp(uint64_t stamp);
+
  private:
   friend class TaskGroup;
 

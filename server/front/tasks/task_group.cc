@@ -8,6 +8,12 @@
 
 namespace rasputin::server {
 
+TaskGroup::TaskGroup(Scheduler* scheduler, bool is_of_call)
+    : Timer(scheduler),
+      is_of_call_(is_of_call ||
+                  (scheduler->running_ != nullptr && scheduler->running_->is_of_call_)),
+      shrunk_(scheduler) {}
+
 TaskGroup::~TaskGroup() {
   CHECK(scheduler_->running_ != this) << "a task destroys its own group: cancel it instead";
   Cancel();
@@ -16,6 +22,7 @@ TaskGroup::~TaskGroup() {
 }
 
 void TaskGroup::Spawn(Task<> task) {
+  if (is_of_call_ && stamp_ == UINT64_MAX) stamp_ = scheduler_->stamp();
   const auto member = members_.emplace(members_.end(), this);
   member->task.emplace(Supervise(std::move(task), member));
   member->SetReady();

@@ -8,6 +8,7 @@
 #define RASPUTIN_SERVER_FRONT_TASKS_TASK_GROUP_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <list>
 #include <optional>
 #include <utility>
@@ -20,7 +21,7 @@ namespace rasputin::server {
 
 class TaskGroup : private Scheduler::Timer {
  public:
-  explicit TaskGroup(Scheduler* scheduler) : Timer(scheduler), shrunk_(scheduler) {}
+  explicit TaskGroup(Scheduler* scheduler, bool is_of_call = false);
   // A task must not destroy a group that it runs in, but may cancel it.
   ~TaskGroup() override;
 
@@ -40,6 +41,8 @@ class TaskGroup : private Scheduler::Timer {
   Scheduler* scheduler() const { return scheduler_; }
 
  private:
+  friend class Scheduler;
+
   struct Member : Scheduler::Timer {
     explicit Member(TaskGroup* owner) : Timer(owner->scheduler_), group(owner) {}
     void Fire() override { scheduler_->Resume(task->handle_, group); }
@@ -59,6 +62,8 @@ class TaskGroup : private Scheduler::Timer {
   // Destroys the ended tasks.
   void Fire() override;
 
+  const bool is_of_call_;
+  mutable uint64_t stamp_ = UINT64_MAX;  // See Scheduler::stamp.
   Condition shrunk_;
   Members members_;
   Members ended_;  // One of these may still be running.

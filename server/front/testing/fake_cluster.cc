@@ -427,6 +427,17 @@ void FakeCluster::ApplyToMeta(const storage::v1::MetaCommand& command) {
   CHECK(batch.Commit().ok());
 }
 
+void FakeCluster::Mark(const std::string& full_key, uint64_t lost_at, uint64_t fence) {
+  RangeDescriptor& range = ranges_.at(RangeOf(full_key)->range_id());
+  range.set_generation(range.generation() + 1);
+  range.set_lost_at(lost_at);
+  range.set_fence(fence);
+  storage::v1::MetaCommand command;
+  *command.mutable_put_ranges()->add_ranges() = range;
+  ApplyToMeta(command);
+  TellObservers(range.range_id());
+}
+
 void FakeCluster::TellObservers(uint64_t range) {
   const auto it = ranges_.find(range);
   for (auto& [id, node] : nodes_) {

@@ -121,6 +121,8 @@ class FakeCluster {
   range::RangeDescriptor SplitSilently(const std::string& full_key, uint64_t child_id);
   // Merges a range with its right neighbour, also without telling anybody.
   void MergeSilently(uint64_t left);
+  // Gives the key's range these marks, and tells the directory and all observers.
+  void Mark(const std::string& full_key, uint64_t lost_at, uint64_t fence);
   const range::RangeDescriptor* RangeOf(const std::string& full_key) const;
   size_t RangeCount() const { return ranges_.size(); }
   void SetLeader(uint64_t range, uint64_t store);  // Store 0 means that nobody leads.

@@ -183,9 +183,10 @@ void VotedAttempt::PrepareNext(Instant deadline) {
   if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
     part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
   }
-  prepares_.Send(
-      CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline),
-      part);
+  RangeCall prepare =
+      CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline);
+  prepare.renames = plan_->renames;
+  prepares_.Send(std::move(prepare), part);
 }
 
 void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {

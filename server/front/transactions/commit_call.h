@@ -35,6 +35,7 @@ struct CommitCall {
   RunReads* run = nullptr;
   // The coordinator counts the transaction against its limits while a copy of this exists.
   std::shared_ptr<void> share{};
+  uint64_t renames = UINT64_MAX;  // See RangeCall. The coordinator sets it.
 };
 
 }  // namespace rasputin::server

@@ -2,6 +2,7 @@
 
 #include "server/front/transactions/coordinator.h"
 
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <utility>
@@ -26,6 +27,7 @@ Coordinator::Coordinator(const FrontContext& context, Resolver* resolver)
 Coordinator::~Coordinator() = default;
 
 Task<RangeAnswer> Coordinator::Commit(CommitCall call) {
+  call.renames = std::min(scheduler_->stamp(), router_->renames());
   const KeyExtent extent = ExtentOf(*call.transaction);
   // Without a route, the dispatcher finds out whether the keys lie in one range.
   const range::RangeDescriptor* range = router_->Locate(extent.first_key);

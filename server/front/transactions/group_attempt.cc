@@ -86,6 +86,7 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
   const Instant deadline = DeadlineFor(members);
   for (const auto& member : members) member->is_voting = true;
   const auto plan = std::make_shared<Plan>(PlanFor(members));
+  for (const auto& member : members) plan->renames = std::min(plan->renames, member->call.renames);
   Voted common;
   common.plan = plan;
   // Routes may have changed, so that no range is common any more.

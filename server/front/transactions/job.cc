@@ -256,6 +256,8 @@ Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
       doubts_ = plan.writes && plan.outline.members().empty();
       return result.failure.has_value() ? Retry::kAfterPause : Retry::kAtOnce;
     case Kind::kUnavailable:
+      // Only the client's next call looks the names up again.
+      if (result.failure->fenced) return *std::move(result.failure);
       NoteFailure(*std::move(result.failure));
       break;
     case Kind::kStale:

@@ -66,6 +66,7 @@ struct Plan {
   std::vector<Part> parts;  // They ascend by key and do not overlap.
   storage::v1::TxnOutline outline;
   bool writes = false;
+  uint64_t renames = UINT64_MAX;  // See RangeCall.
 };
 
 // An attempt has at most so many participants, counting the pieces of intervals.

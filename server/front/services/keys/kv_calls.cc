@@ -135,9 +135,10 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
     NameDefault(&call.request);
   if (call.rpc == Rpc::kKvScan)
     return BeginScan(std::move(call), collection.id(), fields.read_index);
+  const uint64_t renames = router_->renames();
   fields.may_be_early &= collection.options().durability() == type::v1::DURABILITY_ASYNC;
   if (call.rpc == Rpc::kKvBatch)
-    return calls_->Serve(id, Batch(std::move(call), std::move(fields), collection.id()));
+    return calls_->Serve(id, Batch(std::move(call), std::move(fields), collection.id(), renames));
 
   Dispatcher::Done done = [this, id](const ClockReading&, RangeAnswer answer) {
     calls_->Finish(id, ToCallResult(answer, *router_));
@@ -171,7 +172,9 @@ Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint6
   co_return co_await scan.Run();
 }
 
-Task<CallResult> KvCalls::Batch(OpenCall call, kv::RequestFields fields, uint64_t collection) {
+Task<CallResult> KvCalls::Batch(OpenCall call, kv::RequestFields fields, uint64_t collection,
+                                uint64_t renames) {
+  scheduler_->SetStamp(renames);
   KvBatch batch(*this, sender_, std::move(call), std::move(fields), collection);
   co_return co_await batch.Run();
 }

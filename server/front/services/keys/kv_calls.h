@@ -51,7 +51,8 @@ class KvCalls : public FrontPart {
   void BeginScan(OpenCall call, uint64_t collection, bool read_index);
   Task<CallResult> Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
                         bool read_index);
-  Task<CallResult> Batch(OpenCall call, kv::RequestFields fields, uint64_t collection);
+  Task<CallResult> Batch(OpenCall call, kv::RequestFields fields, uint64_t collection,
+                         uint64_t renames);
 
   KvSender* const sender_;
   SetCombiner* const combiner_;

@@ -91,6 +91,7 @@ RangeCall ObjectTarget::Read(storage::v1::ObjectQuery query, absl::string_view k
                             absl::Cord(query.SerializeAsString()), deadline);
   call.wants_descriptor = query.kind() == storage::v1::ObjectQuery::KIND_TALLY;
   call.any_replica = query.any_replica() || query.at() != 0;
+  call.renames = renames;
   call.read_index = read_index && !call.any_replica;
   return call;
 }
@@ -102,6 +103,7 @@ RangeCall ObjectTarget::Write(kv::Operation operation, storage::v1::ObjectComman
       ItemWrite(operation, collection, key.empty() ? kv::ObjectHeadKey(name) : std::string(key),
                 kv::AttachData(command.SerializeAsString(), std::move(data)), id, deadline);
   call.wants_descriptor = operation == kv::Operation::kObjectCollect;
+  call.renames = renames;
   // Only these two change what readers see.
   if (operation != kv::Operation::kObjectPut && operation != kv::Operation::kObjectDelete) {
     call.repeatable = true;

@@ -42,7 +42,8 @@ struct ObjectTarget {
   Instant deadline;
   std::optional<kv::RequestId> id{};
   bool read_index = false;
-  uint64_t keep_ms = 0;  // The option of the collection.
+  uint64_t keep_ms = 0;           // The option of the collection.
+  uint64_t renames = UINT64_MAX;  // See RangeCall.
 };
 
 // Works like ToCallResult for a step of a transfer, where kNotFound means OBJECT_GONE.

@@ -64,6 +64,7 @@ class ObjectStreams::Stream : public FrontContext {
  protected:
   ObjectTarget Step() const {
     ObjectTarget step = target_;
+    step.renames = scheduler_->stamp();  // Launch takes the request out of the call's tasks.
     step.deadline = std::min(step.deadline, now().boot + options_->call_duration_max);
     return step;
   }

@@ -333,6 +333,7 @@ Task<CallResult> TxnCalls::Cas(OpenCall call, CommitFields more) {
 
 Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant deadline) {
   bool ordered_by_time = false;
+  const uint64_t renames = router_->renames();
   for (TxnRequest::Collection& use : request->collections) {
     const type::v1::Collection* collection = router_->FindCollection(use.name);
     std::optional<AnswerOr<type::v1::Collection>> found;
@@ -351,6 +352,9 @@ Task<RefusalOr<bool>> TxnCalls::FindCollections(TxnRequest* request, Instant dea
     use.partitions = collection->options().partitions();
     ordered_by_time |= order_->AppliesTo(*collection);
   }
+  // One name may have changed its meaning while another was looked up.
+  if (router_->renames() != renames) co_return co_await FindCollections(request, deadline);
+  scheduler_->SetStamp(renames);
   request->BindCollections();
   co_return ordered_by_time;
 }

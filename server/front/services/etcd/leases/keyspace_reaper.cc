@@ -30,7 +30,8 @@ Task<> KeyspaceReaper::Poll(RangeId range) {
     }
     Instant next = now().boot + kReapPeriod;
     // The child of a split knows no leader until it has started.
-    if (replica->leader_store == self_) next = co_await Reap(replica->descriptor.collection_id());
+    if (replica->leader_store == self_ && replica->descriptor.lost_at() == 0)
+      next = co_await Reap(replica->descriptor.collection_id());
     co_await SleepUntil(next);
   }
   polled_.erase(range);

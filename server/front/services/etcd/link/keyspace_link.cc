@@ -175,6 +175,8 @@ void KeyspaceLink::Read(const ClockReading& now, uint64_t keyspace, storage::v1:
   const kv::Operation operation =
       read.has_changes() ? kv::Operation::kKeyspaceChanges : kv::Operation::kKeyspaceRead;
   RangeCall call = NewRead(keyspace, operation, absl::Cord(read.SerializeAsString()), deadline);
+  // The calls of KeyspaceService have looked a name up, which may be NAME@ID.
+  if (scheduler_->stamp() != UINT64_MAX) call.renames = scheduler_->stamp();
   call.any_replica = read.any_replica();
   call.patient_until = patient_until;
   auto on_answer = [this, keyspace, deadline, patient_until, sent = now.boot,
@@ -200,6 +202,7 @@ RangeCall KeyspaceLink::NewRead(uint64_t keyspace, kv::Operation operation, absl
                                 Instant deadline) {
   RangeCall call = ItemRead(operation, keyspace, "", std::move(body), deadline);
   call.wants_descriptor = false;
+  call.renames = 0;  // A stream at a port may be older than the loss of its keyspace.
   return call;
 }
 
