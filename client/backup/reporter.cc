@@ -64,9 +64,13 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
 }
 
 void Reporter::SetMarks(const Manifest& manifest) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  std::unique_lock<std::mutex> lock(mutex_);
+  const bool is_first = backup_.follows() && backup_.last_mark() == 0;
   backup_.set_first_mark(manifest.first_mark());
   backup_.set_last_mark(manifest.last_mark());
+  lock.unlock();
+  // [T-106] From now on, the place must not be empty, even if the command is killed.
+  if (is_first) Send();
 }
 
 void Reporter::SetProblem(const absl::Status& problem) {
@@ -95,7 +99,7 @@ void Reporter::Send() {
   lock.unlock();
   const absl::Status status = client_.Report(report);
   const bool may_pass = MayPassWithTime(status) && !absl::IsResourceExhausted(status);
-  if (status.ok() || may_pass || report.overdue_after_ms() == 0 || std::exchange(noted_, true))
+  if (status.ok() || may_pass || report.overdue_after_ms() == 0 || noted_.exchange(true))
     return;
   on_note_(absl::StrCat("the cluster will not notice if this backup stops: ", status.message()));
 }

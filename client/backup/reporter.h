@@ -5,6 +5,7 @@
 #ifndef RASPUTIN_CLIENT_BACKUP_REPORTER_H_
 #define RASPUTIN_CLIENT_BACKUP_REPORTER_H_
 
+#include <atomic>
 #include <functional>
 #include <mutex>
 #include <optional>
@@ -45,7 +46,7 @@ class Reporter {
 
   const BackupClient client_;
   const std::function<void(const std::string&)> on_note_;
-  bool noted_ = false;
+  std::atomic<bool> noted_ = false;
   std::mutex mutex_;  // It guards the next three.
   service::Backup backup_;
   absl::Status problem_;
