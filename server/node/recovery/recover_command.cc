@@ -463,6 +463,7 @@ void Show(const Opened& opened, const range::RangeVerdicts& verdicts, std::ostre
     const auto verdict = verdicts.find(descriptor.range_id());
     if (verdict != verdicts.end()) ShowVerdict(verdict->second, report.store_id(), out);
   }
+  if (newest_of_all == 0) return;
   *out << "The newest write on store " << report.store_id() << " is " << VersionText(newest_of_all)
        << ".\nA backup whose last restore point is later may hold more; see `rasputin "
           "verify-backup`.\n";

@@ -13,6 +13,7 @@ import ssl
 import subprocess
 import tempfile
 import threading
+import time
 import unittest
 
 from tests.harness import network, nodes
@@ -85,9 +86,9 @@ class SeveralStoresTest(unittest.TestCase):
             return held == {ids[number - 1] for ids in self.ids} and found["range_id"]
         return until(move, f"{collection} on the stores of number {number}")
 
-    def offline(self, *words, node=0, code=0):
-        done = subprocess.run([self.cluster.programs.rasputind, *words,
-                               f"--storage-dir={self.cluster.storage(node)}"], check=False,
+    def offline(self, *words, node=0, code=0, folders=()):
+        flags = [f"--storage-dir={one}" for one in folders or [self.cluster.storage(node)]]
+        done = subprocess.run([self.cluster.programs.rasputind, *words, *flags], check=False,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(done.returncode, code, done.stdout)
         return done.stdout
@@ -174,6 +175,7 @@ class SeveralStoresTest(unittest.TestCase):
         flags = [[f"--store-dirs={other_disk}"], [], []]
         self.start(flags.__getitem__)
         cluster = self.cluster
+        began_ms = int(time.time() * 1000)
         cluster.check("collection", "create", "first")
         for collection, number in (("first", 1), ("default", 2)):
             range_id = self.put_on(collection, number)
@@ -184,7 +186,8 @@ class SeveralStoresTest(unittest.TestCase):
         until(lambda: not any(network.listens(port + step) for port in cluster.peer_ports
                               for step in (0, 1)), "the end of all stores")
 
-        self.assertIn("All 2 stores are sound", self.offline("verify"))
+        disks = [cluster.storage(0), other_disk]
+        self.assertIn("All 2 stores are sound", self.offline("verify", folders=disks))
         second = cluster.storage(1) / "store-2"
         (second / "log/MANIFEST").write_bytes(b"damaged")
         self.assertIn(f"{second}: the store is damaged", self.offline("verify", node=1, code=3))
@@ -193,14 +196,24 @@ class SeveralStoresTest(unittest.TestCase):
 
         # Node 2 can read the report of node 0, and keeps the majority with it.
         report = self.folder / "report"
-        self.offline("recover", "inspect", f"--report={report}")
+        self.offline("recover", "inspect", f"--report={report}", folders=disks)
         shown = self.offline("recover", "inspect", "--lost-stores={},{}".format(*self.ids[1]),
                              f"--reports={report}", node=2)
         self.assertEqual(len(re.findall(r"(?m)^store \d+ of cluster", shown)), 2)
         self.assertNotIn("HAS LOST", shown)
 
         lost = "--lost-stores={},{},{},{}".format(*self.ids[1], *self.ids[2])
-        self.assertEqual(self.offline("recover", "lost-majority", lost, ACCEPT).count("Done"), 1)
+        recover = ["recover", "lost-majority", lost, ACCEPT]
+        copies = [shutil.copytree(disk, f"{disk}-copy") for disk in disks]
+        self.assertIn(f"another store in {other_disk}",
+                      self.offline(*recover, folders=copies[:1], code=4))
+        self.assertIn("Done", self.offline(*recover, folders=copies))
+        self.assertFalse((other_disk / "AUDIT").exists())
+
+        shown = self.offline(*recover, folders=disks)
+        self.assertEqual(shown.count("Done"), 1)
+        for version in re.findall(r"(?m)^The newest write on store \d+ is (\S+)", shown) or [0]:
+            self.assertGreaterEqual(int(version) >> 16, began_ms)
         cluster.start(0, flags=flags[0])
         for collection in ("first", "default"):
             got = cluster.check("kv", "get", "key", "--collection", collection,

@@ -114,9 +114,7 @@ class ReplicasTest(unittest.TestCase):
 
         refused = self.run_command("collection create far --require region=mars", code=4)
         self.assertIn(b"no store has the labels region=mars", refused.stderr)
-        self.run_command("kv set --collection far k", SECRET, code=4)
-        self.await_doctor("far requires region=mars, which no store has")
-        self.ask("collection drop far --yes")
+        self.assertNotIn("far", [one["name"] for one in self.ask("collection ls")])
         until(lambda: not self.problems(), self.problems)
         self.assertIn(self.stores_with_secret(), ({3, 4}, {3, 5}, {4, 5}, {3, 4, 5}))
 

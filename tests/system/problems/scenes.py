@@ -97,6 +97,19 @@ def _requirement_unmet(stage: Stage, watch: Watch) -> None:
     watch.see_end("requirement-unmet")
 
 
+@scene("creation-stuck")
+def _creation_stuck(stage: Stage, watch: Watch) -> None:
+    stage.restart(3, "--locality=disk=ssd")
+    until(lambda: b"disk=ssd" in stage.attempt("store ls").stdout, "the label")
+    stage.kill(3)
+    assert stage.attempt("collection create fast --replicas 1 --require disk=ssd").returncode != 0
+    watch.see("creation-stuck", "creation of collection 3 has not ended",
+              also=["store-silent", "requirement-unmet"])
+    stage.restart(3, "--locality=disk=ssd")
+    watch.see_end("creation-stuck")
+    stage.do("kv set key value --collection fast")
+
+
 @scene("preference-unmet")
 def _preference_unmet(stage: Stage, watch: Watch) -> None:
     stage.do("collection update default --prefer-leaders zone=moon")
@@ -782,6 +795,9 @@ PLAYS = {
                    [SHORT, "split-brain", "store-silent", "range-without-leader"]),
     "domains": Play(26150, _plain("--placement=false"),
                     ["requirement-unmet", "preference-unmet", "range-badly-spread"], node_count=4),
+    "creations": Play(27750, _plain("--placement=false"), ["creation-stuck"], node_count=4),
+    "losses": Play(27850, _plain("--placement=false"),
+                   ["collection-damaged", "collection-set-aside"], node_count=4),
     "disks": Play(26200, _plain("--placement=false"),
                   ["disk-nearly-full", "disk-stalled", "shard-hung", "disk-full"]),
     "sickness": Play(27650, _plain("--placement=false", "--memtable-bytes=1048576"),

@@ -114,9 +114,36 @@ class RepairsTest(unittest.TestCase):
         shutil.copytree(cluster.storage(0), cluster.storage(1), symlinks=True)
         cluster.start(0)
         cluster.await_page(0, "readyz")
-        done = subprocess.run([cluster.programs.rasputind, "recover", "inspect",
-                               f"--storage-dir={cluster.storage(1)}"], capture_output=True)
+        line = [cluster.programs.rasputind, "recover", "inspect",
+                f"--storage-dir={cluster.storage(1)}"]
+        done = subprocess.run(line, capture_output=True)
+        self.assertIn(b"which you have not named", done.stderr)
+        done = subprocess.run([*line, f"--storage-dir={log.resolve()}"], capture_output=True)
         self.assertIn(b"a link to a folder that another rasputind uses", done.stderr)
+
+        cluster.stop(0)
+        shutil.copytree(cluster.storage(0), cluster.storage(2), symlinks=True)
+        cluster.start(0, flags=[f"--storage-dir={cluster.storage(2)}"])
+        self.assertEqual(cluster.process(0).wait(60), 1)
+        self.assertIn("is a copy of", cluster.said(0))
+
+    def test_a_damaged_store_heals_on_its_volumes(self):
+        network.require_own_mounts()
+        cluster = self.start()
+        cluster.check("kv", "set", "key", "v" * 50_000)
+        cluster.stop(2)
+        volumes = [cluster.storage(2) / name for name in ("log", "state", "state/bulk")]
+        for volume in volumes:
+            (volume / "lost+found").mkdir()
+            subprocess.run(["mount", "--bind", volume, volume], check=True)
+            self.addCleanup(subprocess.run, ["umount", "--lazy", volume], check=True)
+        (cluster.storage(2) / "DAMAGED").touch()
+        cluster.start(2)
+        until(lambda: {one["store_id"] for one in self.read("store", "ls")} == {1, 2, 4},
+              cluster.log_tails)
+        self.restart(2)
+        for volume in volumes:
+            self.assertTrue(any(volume.glob("quarantined-3-*/OWNER")), volume)
 
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
