@@ -27,20 +27,21 @@ bool LiesBetween(const std::string& field, uint64_t min, uint64_t max) {
          number >= static_cast<double>(min) && number <= static_cast<double>(max);
 }
 
-absl::Status CheckSaneExpiry(const InputRow& row, uint64_t expires_ms, uint64_t now_ms) {
+// `is_export` says that the header or the user vouches for the field.
+absl::Status CheckSaneExpiry(const InputRow& row, bool is_export, uint64_t expires_ms,
+                             uint64_t now_ms) {
   if (expires_ms < kSaneExpiryMsMin || expires_ms > now_ms + kExportedLifeMsMax) {
     return absl::InvalidArgumentError(
         "its field 'expires' reads as a time before 2020 or over 100 years ahead, which no key "
         "has; give the milliseconds since 1970 times 65536, or add --without-expiry to make the "
         "keys permanent");
   }
-  const bool is_exported =
-      row.is_of_export || LiesBetween(row.version, kExportedExpiryMin, kExportedExpiryMax);
-  if (is_exported || expires_ms <= now_ms + kForeignLifeMsMax) return absl::OkStatus();
+  const bool has_version = LiesBetween(row.version, kExportedExpiryMin, kExportedExpiryMax);
+  if (is_export || has_version || expires_ms <= now_ms + kForeignLifeMsMax) return absl::OkStatus();
   return absl::InvalidArgumentError(
       "its field 'expires' reads as a time over two years ahead, as a FILETIME of Windows does, "
-      "and the row is not as `kv export` writes it; keep all fields of an export, or add "
-      "--without-expiry to make the keys permanent");
+      "and the row is not as `kv export` writes it; add --keep-expiry if it is the "
+      "milliseconds since 1970 times 65536, or --without-expiry to make the keys permanent");
 }
 
 }  // namespace
@@ -65,8 +66,8 @@ absl::StatusOr<RowLife> RowLives::Judge(const InputRow& row) const {
     life.loses_expiry = expiring || had_expiry;
   } else if (expiring) {
     const uint64_t now_ms = clock_(row.key);
-    if (absl::Status sane = CheckSaneExpiry(row, MsOfVersion(expires), now_ms); !sane.ok())
-      return sane;
+    const absl::Status sane = CheckSaneExpiry(row, is_export, MsOfVersion(expires), now_ms);
+    if (!sane.ok()) return sane;
     life.has_expired = MsOfVersion(expires) <= now_ms;
     if (life.has_expired) return life;
     life.expires_after_ms = MsOfVersion(expires) - now_ms;

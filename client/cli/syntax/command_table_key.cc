@@ -169,8 +169,8 @@ std::vector<CommandRow> BulkCommands() {
         {"last-wins", "", "", "Accepts that a key has several rows, of which the last counts."},
         {"without-expiry", "", "", "Makes all keys permanent, also those that have expired."},
         {"keep-expiry", "", "",
-         "Refuses an `expires` that is not as `kv export` writes it, instead of taking it for "
-         "other data. It includes --skip-leased."},
+         "Says that every `expires` is as `kv export` writes it, however far ahead. Refuses any "
+         "other, instead of taking it for other data. It includes --skip-leased."},
         {"one-header", "", "", "All lines below the header of CSV are rows, whatever they hold."},
         {"keep-going", "", "", "Leaves wrong lines out and goes on."}}},
   };

@@ -110,11 +110,15 @@ class ExpiriesTest(unittest.TestCase):
                                (4 * 10**17, "100 years")):
             for text in (f"key,value,expires\nk,v,{expires}\n",
                          json.dumps(dict(key="k", value="v", version=3, expires=expires))):
-                for flag in ("", "--keep-expiry"):
+                for flag in ("",) if expires == filetime else ("", "--keep-expiry"):
                     self.assertIn(cause,
                                   self.cli(f"kv import --collection sane {flag}", text, 1).stderr)
         self.assertEqual(self.rows("sane"), {})
         self.cli("kv import --collection sane --without-expiry", text)
+        far = f"key,value,expires\nk,v,{(now_ms + 3000 * 86_400_000) << 16}\n"
+        self.assertIn("add --keep-expiry", self.cli("kv import --collection sane", far, 1).stderr)
+        self.cli("kv import --collection sane --keep-expiry", far)
+        self.assertIn("expires", self.rows("sane")["k"])
         self.cli("kv set --collection sane k v --ttl 3000d")
         for form in ("jsonl", "csv", "spreadsheet"):
             self.cli("kv import --collection sane",
