@@ -37,6 +37,7 @@ class PatientOperator {
     ClusterOptions options;
     options.seed = seed;
     options.front_ends = options.patient_connections = true;
+    options.front.directory_period = std::chrono::seconds(1);
     options.store.lease_duration = std::chrono::milliseconds(400);
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
     return options;
@@ -46,13 +47,16 @@ class PatientOperator {
   Reply Demand(Rpc rpc, const google::protobuf::Message& request,
                absl::StatusCode also = absl::StatusCode::kOk) {
     const auto last = std::make_shared<Reply>();
+    // A swap takes several rounds over all its ranges.
+    const RealTime patience = (rpc == Rpc::kBackupSwapCollections ? 10 : 2) * kSecond;
     stage_.Insist(std::string(request.GetTypeName()), [&](const FrontStage::Tried& tried) {
       const auto note = [last, tried, also](const Reply& reply) {
         *last = reply;
         tried(reply.ok() || reply.code == also);
       };
-      stage_.Call(rpc, request, note, 2 * kSecond);
+      stage_.Call(rpc, request, note, patience);
     });
+    if (!last->message.empty()) last_refusal_ = last->message;
     return *last;
   }
 
@@ -126,12 +130,14 @@ class PatientOperator {
 
   std::string Verdict() {
     const auto& violation = cluster_.checkers().violation();
-    return violation ? absl::StrCat(violation->guarantee, ": ", violation->details) : "";
+    if (!violation) return "";
+    return absl::StrCat(violation->guarantee, ": ", violation->details, "; ", last_refusal_);
   }
 
   FrontStage stage_;
   Cluster& cluster_ = stage_.cluster;
   bool is_over_ = false;  // The clients stop.
+  std::string last_refusal_;
 };
 
 // Round R swaps `default`, whose keys then have the value R, with the collection `copyR`.
