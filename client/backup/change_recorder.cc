@@ -105,6 +105,7 @@ absl::StatusOr<bool> ChangeRecorder::Subscribe(Changes* first) {
   request.set_collection(collection_.name());
   request.set_after(received_.complete_to());
   request.set_late_samples(collection_.type() == type::v1::COLLECTION_TYPE_TIMESERIES);
+  request.set_baselines(collection_.type() == type::v1::COLLECTION_TYPE_LOG);
   stream_ = source_->cluster()->client.OpenSubscription(request, {.cancellation = ended_});
   return stream_->Next(first);
 }

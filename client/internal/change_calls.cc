@@ -60,7 +60,11 @@ class Subscription : public Reader<SubscribeResponse> {
     const absl::StatusOr<uint64_t> after = cursor_.BeginStream();
     if (!after.ok()) return after.status();
     request_.set_after(*after);
-    return stream_.Open(stream_.Plan(), request_, first);
+    // A node that does not know the field belongs to a cluster without baselines, and its stream
+    // breaks before the cluster version reaches 16.
+    SubscribeRequest plain = request_;
+    plain.clear_baselines();
+    return stream_.Open(stream_.Plan(), request_, first, request_.baselines() ? &plain : nullptr);
   }
 
   LastingStream<SubscribeResponse> stream_;

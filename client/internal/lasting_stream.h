@@ -49,14 +49,20 @@ class LastingStream {
 
   CallPlan Plan() const { return PlanOfWaiting(caller_.options(), wait_); }
 
-  // Finds a node that gives a first response.
+  // Finds a node that gives a first response. Only a node that refuses `request` as invalid gets
+  // `for_old_node`.
   absl::Status Open(const CallPlan& plan, const google::protobuf::MessageLite& request,
-                    Response* first) {
+                    Response* first, const google::protobuf::MessageLite* for_old_node = nullptr) {
     return caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* attempt) {
-      // The stream has a context of its own, because it outlives the attempt's deadline.
-      stream_.reset(new ResponseStream<Response>(channel, path_, request, wait_.cancellation,
-                                                 caller_.options().cluster_id));
-      return stream_->Read(attempt->deadline() - std::chrono::system_clock::now(), first);
+      const auto begin = [&](const google::protobuf::MessageLite& sent) {
+        // The stream has a context of its own, because it outlives the attempt's deadline.
+        stream_.reset(new ResponseStream<Response>(channel, path_, sent, wait_.cancellation,
+                                                   caller_.options().cluster_id));
+        return stream_->Read(attempt->deadline() - std::chrono::system_clock::now(), first);
+      };
+      const grpc::Status status = begin(request);
+      const bool is_invalid = status.error_code() == grpc::StatusCode::INVALID_ARGUMENT;
+      return is_invalid && for_old_node != nullptr ? begin(*for_old_node) : status;
     });
   }
 

@@ -257,6 +257,35 @@ class MixedTest(ClusterTest):
                 self.assertIn(b"use a newer rasputin", done.stderr)
             self.do("verify-backup " + folder)
 
+    def test_a_follower_of_either_release_saves_a_log_through_the_upgrade(self):
+        self.start(self.old)
+        self.do("cluster init")
+        self.do("collection create events --type log")
+        self.do("log append s one --collection events")
+        followers = {}
+        for name, programs in ("old", self.old), ("new", TODAY):
+            followers[name] = self.enterContext(nodes.spawn(
+                [programs.rasputin, "--endpoints", self.cluster.endpoint(0), "backup",
+                 f"{self.cluster.folder}/{name}", "--follow", "--name", name],
+                stdout=subprocess.PIPE))
+            self.addCleanup(followers[name].kill)
+            followers[name].stdout.readline()
+        for node in range(3):
+            self.start(TODAY, [node])
+        self.finish()
+        for words in "append s two", "trim s --before 1", "set-position s 2 --group g":
+            self.do(f"log {words} --collection events")
+        for name, programs in ("old", self.old), ("new", TODAY):
+            followers[name].terminate()
+            followers[name].communicate()
+            done = self.cluster.run(programs, ["restore", f"{self.cluster.folder}/{name}",
+                                               "--collection=events", "--into", name])
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertNotIn(b"one", self.call(f"log read s --collection {name}").stdout)
+        described, = insist([Caller(self.cluster.endpoint(0))], "LogService/Describe", 10,
+                            collection="new", stream=b"s", group="g")
+        self.assertEqual([one.offset for one in described.baselines], [2])
+
     def test_a_restore_changes_nothing_while_a_node_is_old(self):
         self.start(self.old)
         self.do("cluster init")

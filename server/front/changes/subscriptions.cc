@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kv/changes/change.h"
+#include "kv/log/log_keys.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "server/front/changes/change_log.h"
 #include "server/front/changes/interval_reader.h"
@@ -35,6 +36,12 @@ uint64_t MemoryOf(const Subscriptions::Request& request) {
   return 4096 + 8 * (request.interval.start.size() + request.interval.end.size());
 }
 
+// [C-61] A subscriber that knows no baselines would take them for trims to 0.
+bool IsBaseline(const kv::EncodedChange& change) {
+  const std::optional<kv::LogKeyParts> key = kv::ParseLogKey(change.position.key);
+  return key.has_value() && key->row == kv::LogRow::kBaseline;
+}
+
 }  // namespace
 
 struct Subscriptions::Feed {
@@ -47,6 +54,7 @@ struct Subscriptions::Feed {
   ChangeLog log;
   ChangePosition foremost;    // The position of the fastest subscriber, who sets the pace.
   bool spans_ranges = false;  // The reader did so at the last Fill.
+  bool hides_baselines = false;
   std::map<CallId, Subscriber*> subscribers;
 };
 
@@ -163,10 +171,12 @@ void Subscriptions::EndAfterFailure(Subscriber* subscriber, RangeAnswer failure)
 void Subscriptions::Attach(Subscriber* subscriber) {
   const Request& request = subscriber->request;
   const CollectionInterval& keys = request.interval;
-  const auto topic =
-      subscriber->feed != nullptr
-          ? subscriber->feed->topic
-          : topics_.try_emplace({keys.collection, keys.start, keys.end, request.keys_only}).first;
+  const auto topic = subscriber->feed != nullptr
+                         ? subscriber->feed->topic
+                         : topics_
+                               .try_emplace({keys.collection, keys.start, keys.end,
+                                             request.keys_only, request.hides_baselines})
+                               .first;
   Feed* feed = nullptr;
   for (const auto& [id, other] : topic->second) {
     if (!other->log.Covers(subscriber->position)) continue;
@@ -180,6 +190,7 @@ void Subscriptions::Attach(Subscriber* subscriber) {
     feeds_[id] = std::make_unique<Feed>(id, subscriber->position, &counters().bytes);
     feed = topic->second[id] = feeds_[id].get();
     feed->topic = topic;
+    feed->hides_baselines = request.hides_baselines;
     const auto wake = [this, id] {
       active_feeds_.insert(id);
       work_.NotifyAll();
@@ -209,6 +220,7 @@ void Subscriptions::Fill(Feed* feed) {
   IntervalReader& reader = *feed->reader;
   const ChangePosition before = feed->log.end();
   std::vector<kv::EncodedChange> changes = reader.TakeInOrder();
+  if (feed->hides_baselines) std::erase_if(changes, IsBaseline);
   reader.Shed(/*always=*/false);
   feed->log.Append(std::move(changes), reader.Position());
   const bool divided = !feed->spans_ranges && reader.spans_ranges();
@@ -316,13 +328,14 @@ void Subscriptions::Serve(Subscriber* subscriber) {
 
 void Subscriptions::ServeByKey(Subscriber* subscriber) {
   IntervalReader& reader = *subscriber->own_reader;
-  const std::vector<kv::EncodedChange> changes = reader.TakeByKey(ResponseBytes());
+  std::vector<kv::EncodedChange> changes = reader.TakeByKey(ResponseBytes());
   if (changes.empty() && reader.failure().has_value()) {
     return EndAfterFailure(subscriber, *reader.failure());
   }
   reader.Shed(/*always=*/false);
   reader.Read();
   if (changes.empty() && !subscriber->mark_due) return;
+  if (subscriber->request.hides_baselines) std::erase_if(changes, IsBaseline);
   ChangeResponse response;
   response.next = reader.Position();
   response.changes = changes.size();

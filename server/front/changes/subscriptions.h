@@ -40,6 +40,7 @@ class Subscriptions : public ChangeContext {
     std::string history;        // The first response has this name [T-41].
     std::optional<CollectionInterval> also_held{};
     bool late_samples = false;
+    bool hides_baselines = false;  // Only a log may have this.
   };
   // These work like CallCompletion::Page and Done. A subscription only ends with a failure.
   using Page = std::function<bool(CallId id, absl::Cord response)>;
@@ -60,9 +61,9 @@ class Subscriptions : public ChangeContext {
  private:
   struct Feed;
   struct Subscriber;
-  // The feeds of each collection, start, end and `keys_only`, by id.
-  using Topics =
-      std::map<std::tuple<uint64_t, std::string, std::string, bool>, std::map<uint64_t, Feed*>>;
+  // The feeds of each collection, start, end, `keys_only` and `hides_baselines`, by id.
+  using Topics = std::map<std::tuple<uint64_t, std::string, std::string, bool, bool>,
+                          std::map<uint64_t, Feed*>>;
 
   Subscriber* Find(CallId id);
   void End(Subscriber* subscriber, const RangeAnswer& failure);

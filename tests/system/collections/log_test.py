@@ -353,16 +353,19 @@ class LogTest(cluster.ClusterCase):
         self.assertEqual(self.cluster.call("KvService/Get", key=b"sum")[0].value, b"5")
 
     def test_subscribers_get_batches_trims_and_positions(self):
-        stream = self.cluster.callers[0].start("ChangeService/Subscribe", request_of(
-            "ChangeService/Subscribe", collection="events", start=self.place["stream"],
-            end=self.place["stream"] + b"\0"))
-        self.addCleanup(stream.cancel)
-        next(stream)
+        def subscribe(**fields):
+            stream = self.cluster.callers[0].start("ChangeService/Subscribe", request_of(
+                "ChangeService/Subscribe", collection="events", start=self.place["stream"],
+                end=self.place["stream"] + b"\0", **fields))
+            self.addCleanup(stream.cancel)
+            next(stream)
+            return (change for page in stream for change in page.changes)
+
+        changes, plain = subscribe(baselines=True), subscribe()
         self.append(b"a", b"b", partition=2)
         self.call("Trim", partition=2, before=1)
         for fields in dict(next_offset=2), dict(baseline=2**64 - 1):
             self.call("SetPosition", partition=2, group="g", **fields)
-        changes = (change for page in stream for change in page.changes)
         batch, trim, *begun, position = (PROTOS.message("rasputin.log.v1.Event").FromString(
             next(changes).value) for _ in range(3 + PARTITIONS))
         self.assertEqual([event.baseline.offset for event in begun], [0, 0, 2, 0])
@@ -370,6 +373,10 @@ class LogTest(cluster.ClusterCase):
                           position.position.next_offset), (2, 2, 1, 2))
         for row in b"\0", b"\4":
             self.assertEqual(next(changes).position, b"\0\2" + b"\xff" * 8 + b"\1g\0" + row)
+        self.append(b"c", partition=2)
+        self.assertEqual([PROTOS.message("rasputin.log.v1.Event").FromString(
+            next(plain).value).WhichOneof("event") for _ in range(5)],
+            ["batch", "oldest_offset", "position", None, "batch"])
 
     def test_an_async_collection_answers_early_unless_there_is_a_condition(self):
         self.use_new_collection("fast", durability="DURABILITY_ASYNC")

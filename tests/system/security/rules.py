@@ -40,7 +40,7 @@ NEUTRAL_FIELDS = {
     "AwaitTurnRequest": "waited_ms",
     "IntervalContent": "rows",
     "SnapshotRequest": "at hold_ms",
-    "SubscribeRequest": "after by_key keys_only late_samples history",
+    "SubscribeRequest": "after by_key keys_only late_samples baselines history",
     "WatchRequest": "history",
     "ReadChangesRequest": "until hold_ms wait_ms history",
     "SealCollectionRequest": "id",

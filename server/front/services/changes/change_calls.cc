@@ -86,6 +86,8 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
   wanted.by_key = request.by_key();
   wanted.keys_only = request.keys_only();
   wanted.late_samples = request.late_samples();
+  wanted.hides_baselines =
+      collection->type() == type::v1::COLLECTION_TYPE_LOG && !request.baselines();
   wanted.retention_ms = collection->options().history_retention_ms();
   wanted.history = present.ToString();
   RangeAnswer answer = co_await CheckPosition(wanted.interval, wanted.after, deadline);
