@@ -87,7 +87,7 @@ class SeriesRebuild final : public Rebuild {
  private:
   // These are the times of the surviving samples of a series.
   struct SampleTimes {
-    // A series' first sample never waits [C-52], so an earlier one was deleted with the series. One
+    // A new series' first sample never waits [C-52], so an earlier one may have been deleted. One
     // that is much older than the newest was handed over, and may have been replaced since.
     bool MayLack(api::Sample sample) const {
       return sample.time_ms > first_ms && sample.time_ms + kRunsEndedMs > last_ms;

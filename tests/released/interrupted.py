@@ -25,8 +25,7 @@ def restore(folder: str) -> tuple[str, ...]:
 
 
 def fill(folder: str) -> tuple[str, ...]:
-    return ("restore", f"{folder}/backup", "--collection=" + ",".join(FILLED), "--lost",
-            f"{folder}/n0/LOST.json")
+    return "restore", f"{folder}/backup", "--collection=" + ",".join(FILLED), "--lost"
 
 
 class Calls:

@@ -2,6 +2,7 @@
 """Opens the directories of nodes that were killed amid transactions, a restore and a fill."""
 
 import json
+import pathlib
 import unittest
 
 from tests.harness import network, nodes
@@ -36,13 +37,32 @@ class InterruptedTest(unittest.TestCase):
         """Returns the collections that a restore has closed, or has begun to fill."""
         return {one.name.partition("@")[0]
                 for one in call("CollectionService/ListCollections")[0].collections
-                if one.closed_by or one.options.restore_note.startswith("restoring")}
+                if not one.dropping and
+                (one.closed_by or one.options.restore_note.startswith("restoring"))}
+
+    def finish_fill(self, cluster):
+        """A recovery that wrote LOST.json has left no marks, so CHANGELOG.md says to swap."""
+        loss = pathlib.Path(cluster.folder, "n0", "LOST.json")
+        if not loss.exists():
+            aside = [one["set_aside"]
+                     for one in cluster.json(*interrupted.fill(cluster.folder))["lost"]]
+        else:
+            refused = cluster.cli(*interrupted.fill(cluster.folder), str(loss))
+            self.assertEqual(refused.returncode, 2)
+            self.assertIn("takes no file", str(refused.stderr))
+            cluster.check(*interrupted.fill(cluster.folder)[:-1], "--into=*-copy")
+            aside = [name + "-copy" for name in interrupted.FILLED]
+            cluster.reach_newest_version()
+            cluster.check("collection", "swap", "--yes",
+                          *(name for pair in zip(interrupted.FILLED, aside) for name in pair))
+        for name in aside:
+            cluster.check("collection", "drop", name, "--yes")
 
     def finish_restore_and_fill(self, cluster):
         with interrupted.Calls(cluster) as call:
             self.assertLessEqual({*interrupted.RESTORED, "lost-series"}, self.unfinished(call))
             cluster.check(*interrupted.restore(cluster.folder))
-            cluster.check(*interrupted.fill(cluster.folder))
+            self.finish_fill(cluster)
             self.assertEqual(call.describe(interrupted.RESTORED | interrupted.FILLED),
                              self.content["saved"])
             self.assertEqual(self.unfinished(call), set())

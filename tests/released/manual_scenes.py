@@ -202,7 +202,9 @@ def lost_zone(desk: Desk) -> None:
             desk.do(f"ON=node{store}")
             desk.play(pattern, ("--report=$HOME/store1", f"--report=$HOME/store{store}"))
     desk.do(f"for n in 1 5 6; do ON=node$n rasputind {_SEEDS}; done")
-    desk.play("LOST.json", ("disk/", "node1/disk/"))
+    # CHANGELOG.md says to leave the file out.
+    desk.play("LOST.json", ("LOST.json", "LOST.json  # refused: takes no file"))
+    desk.do("rasputin --timeout 1m restore week-12 --lost")
     assert desk.do("rasputin --timeout 1m kv get greeting") == "hello"
 
 

@@ -186,13 +186,12 @@ def _break_off(cluster: Cluster, words: Sequence[str], has_begun: Callable[[], o
 
 
 def _begin_restore_and_fill(cluster: Cluster, call: Calls) -> None:
-    def closed_items() -> object:
+    def closed_items(prefix: str) -> object:
         listed = call("CollectionService/ListCollections")[0].collections
-        return any(call.items(f"saved-series@{one.id}", "timeseries") for one in listed
-                   if one.name.startswith("saved-series") and one.ready)
-    _break_off(cluster, interrupted.restore(cluster.folder), closed_items)
-    _break_off(cluster, interrupted.fill(cluster.folder),
-               lambda: call.items("lost-series", "timeseries"))
+        return any(call.items(f"{one.name}@{one.id}", "timeseries") for one in listed
+                   if one.name.startswith(prefix) and one.ready)
+    _break_off(cluster, interrupted.restore(cluster.folder), lambda: closed_items("saved-series"))
+    _break_off(cluster, interrupted.fill(cluster.folder), lambda: closed_items("lost-series.lost"))
 
 
 def _kill_amid_transactions(cluster: Cluster) -> list[int]:

@@ -125,8 +125,8 @@ class ReleasedTest(unittest.TestCase):
     def test_every_command_is_there_with_its_flags(self):
         for command, flags in load(LAST / "commands.json").items():
             today = flags_in_help(TODAY.rasputin, *command.split(), "--help")
-            self.assertEqual(set(flags) - today,
-                             REMOVED_RESTORE_FLAGS if command == "restore" else set(), command)
+            removed = {"restore": REMOVED_RESTORE_FLAGS, "backups forget": {"--yes"}}
+            self.assertEqual(set(flags) - today, removed.get(command, set()), command)
 
     def test_every_flag_is_understood(self):
         then = dict(FLAG.findall((LAST / "rasputind.txt").read_text()))

@@ -235,7 +235,7 @@ kv get visits --collection --raw
 collection update events --no-record-isolation --output json
 collection update events --record-isolation
 collection open orders --yes
-restore FILE.plain --into orders-fourth --discard-unfinished --senders-stopped --output json
+restore FILE.plain --into orders-fourth --output json
 collection drop space-again --yes
 restore FILE.sealed --key-file FILE.key --revision-min 5000000000 --output json
 """

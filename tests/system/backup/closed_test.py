@@ -110,12 +110,13 @@ class ClosedTest(Test):
         self.cluster.set(b"y")
         self.assertEqual(self.cluster.unfinished_restores(), [])
 
-    def test_default_is_replaced_after_an_unclosed_restore_only_on_request(self):
+    def test_default_is_replaced_after_an_unclosed_restore_only_by_a_swap(self):
         self.cluster.set(b"saved")
         self.cluster.run("backup", self.backup)
         self.cluster.set(b"!rasputin-restore-unfinished", b"restoring default of backup 1 at 1")
         self.cluster.fails(4, "clients may have written", "restore", self.backup)
-        self.cluster.run("restore", self.backup, "--discard-unfinished")
+        self.cluster.run("restore", self.backup, "--into=copy")
+        self.cluster.run("collection", "swap", "default", "copy", "--yes")
         self.cluster.restart(0)
         self.assertEqual(list(self.cluster.rows()), [b"saved"])
         self.cluster.fails(4, "cannot be dropped", "collection", "drop", "default", "--yes")

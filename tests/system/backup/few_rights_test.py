@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Backups and fills by a user who has only the rights that they need."""
+"""Backups by a user who has only the rights that they need."""
 
 import json
 import shutil
@@ -8,7 +8,7 @@ import signal
 from tests.harness import network
 from tests.harness.callers import insist
 from tests.harness.waiting import until
-from tests.system.backup.harness import Test, await_mark, write_loss
+from tests.system.backup.harness import Test, await_mark
 from tests.system.security import cluster as secure
 
 ONLY = "--collection=accounts"
@@ -125,36 +125,6 @@ class FewRightsTest(Test):
         self.cluster.rasputin("role", "update", "saver", "--allow=read:late", "--wait")
         await_mark(follower, self.set(b"k"))
         self.assertEqual(self.restored("late"), {b"kept": b"new"})
-
-    def lose_a_key(self):
-        """Returns the command that fills it in again."""
-        self.begin(1, secure.grant("write", "accounts"), secure.grant("inspect"))
-        self.set(b"job")
-        self.ends(self.start("backup", self.backup, ONLY))
-        self.call("KvService/Delete", key=b"job")
-        return "restore", self.backup, "--lost", write_loss(self.root, ["accounts"], self.folder)
-
-    def test_a_fill_without_the_right_manage_is_noted_in_the_list_of_backups(self):
-        fill = self.lose_a_key()
-        self.ends(self.start(*fill))
-        self.assertTrue(self.call("KvService/Get", key=b"job").found)
-        self.call("KvService/Delete", key=b"job")
-        self.ends(self.start(*fill), 0, "were filled before")
-        self.assertFalse(self.call("KvService/Get", key=b"job").found)
-        (note,) = (one.name for one in self.root.ok("BackupService/ListBackups").backups
-                   if one.name.startswith("accounts: "))
-        self.assertIn("--yes", self.cluster.rasputin("backups", "forget", note, code=2))
-        self.cluster.rasputin("backups", "forget", note, "--yes")
-
-    def test_a_fill_that_cannot_be_noted_in_a_full_list_writes_nothing(self):
-        fill = self.lose_a_key()
-        for number in range(1001):
-            self.root.call("BackupService/ReportBackup",
-                           backup=dict(name=str(number), overdue_after_ms=86_400_000))
-        self.ends(self.start(*fill), 5, "backups forget")
-        self.assertFalse(self.call("KvService/Get", key=b"job").found)
-        self.ends(self.start(*fill, "--senders-stopped"), 0, "DO NOT REPEAT")
-        self.assertTrue(self.call("KvService/Get", key=b"job").found)
 
 
 if __name__ == "__main__":

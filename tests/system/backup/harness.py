@@ -13,8 +13,6 @@ import tempfile
 import unittest
 import zlib
 
-from google.protobuf import json_format
-
 from tests.harness import nodes
 from tests.harness.callers import PROTOS, Caller, insist
 from tests.harness.waiting import PATIENCE_SECONDS, until
@@ -83,17 +81,6 @@ def remove_history(backup):
     (backup / "MANIFEST").write_bytes(b"%schecksum %d\n" % (text, zlib.crc32(text)))
     for commit in backup.glob("0-commit-*"):
         commit.unlink()
-
-
-def write_loss(caller, collections, folder):
-    """Returns a report which says that all ranges of the collections are lost."""
-    ranges = [dict(range=json_format.MessageToDict(route.range), collection=name,
-                   version=str(1 << 62))
-              for name in collections for route in
-              insist([caller], "DirectoryService/ListRanges", 20, collection=name)[0].routes]
-    cluster_id = insist([caller], "ClusterService/GetStatus", 20)[0].cluster_id
-    (folder / "LOST.json").write_text(json.dumps(dict(cluster_id=str(cluster_id), ranges=ranges)))
-    return folder / "LOST.json"
 
 
 class Cluster:

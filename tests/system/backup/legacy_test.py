@@ -7,9 +7,8 @@ import os
 import grpc
 
 from tests.harness import network
-from tests.harness.callers import Caller
 from tests.harness.programs import RASPUTIN
-from tests.system.backup.harness import Cluster, Test, await_mark, remove_history, write_loss
+from tests.system.backup.harness import Cluster, Test, await_mark, remove_history
 
 
 class OldNode(grpc.GenericRpcHandler):
@@ -27,11 +26,6 @@ class LegacyTest(Test):
         super().setUp()
         self.cluster = Cluster(self)
 
-    def loss_of(self, *names):
-        caller = Caller(self.cluster.endpoints[0])
-        self.addCleanup(caller.close)
-        return write_loss(caller, names, self.folder)
-
     def test_an_old_cluster_is_refused_before_anything_is_written(self):
         self.cluster.run("backup", self.backup)
         node = OldNode()
@@ -42,7 +36,7 @@ class LegacyTest(Test):
         new, files = self.folder / "new", sorted(os.listdir(self.backup))
         for words in (["backup", new], ["backup", new, "--keep=1"], ["backup", new, "--window=1h"],
                       ["backup", self.backup, "--follow"], ["restore", self.backup],
-                      ["restore", self.backup, "--lost", self.loss_of("default")],
+                      ["restore", self.backup, "--lost"],
                       ["etcd", "import", "keys", self.backup / "MANIFEST"]):
             with self.subTest(words):
                 self.ends(self.spawn([RASPUTIN, f"--endpoints={network.LOOPBACK}:{port}", *words]),
@@ -77,18 +71,6 @@ class LegacyTest(Test):
         until.rename(old / "kept-until-1")
         self.cluster.run(*nightly)
         self.assertFalse(old.exists())
-
-    def test_a_fill_that_an_older_program_may_have_done_is_not_repeated(self):
-        self.cluster.set(b"job")
-        self.cluster.run("backup", self.backup)
-        remove_history(self.backup)
-        self.cluster.call("KvService/Delete", key=b"job")
-        fill = ("restore", self.backup, "--lost", self.loss_of("default"))
-        for flags in ([], ["--dry-run"]):
-            self.cluster.fails(1, "may have been filled before", *fill, *flags)
-        self.assertFalse(self.cluster.get(b"job").found)
-        self.cluster.run(*fill, "--senders-stopped")
-        self.assertTrue(self.cluster.get(b"job").found)
 
 
 if __name__ == "__main__":

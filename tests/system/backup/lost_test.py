@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """Loses all replicas of some ranges, and follows "When a zone is lost" in the manual."""
 
-import contextlib
 import json
 import os
 import signal
@@ -95,6 +94,21 @@ class Cluster(harness.Cluster):
         for store, path in zip(stores, paths):
             self.recover(store, "inspect", f"--report={path}", *flags)
         return "--reports=" + ",".join(paths)
+
+    def split_for_loss(self, collection, keys=(), lost=(0,)):
+        """Splits the collection, and leaves the ranges at the places `lost` only on store 2."""
+        for key in keys:
+            self.split(collection, key)
+        for place in lost:
+            self.move(self.ranges(collection)[place], {2})
+
+    def lose_store_2(self):
+        self.kill([1, 2])
+        self.recover(1, "lost-majority", "--lost-stores=2", self.inspect([1]), ACCEPT)
+        self.launch([1])
+
+    def collection(self, name):
+        return self.call("CollectionService/GetCollection", name=name)[0].collection
 
     def append(self, stream, *values):
         return self.call("LogService/Append", collection="events", stream=stream,
@@ -192,32 +206,10 @@ class LostRangesTest(harness.Test):
                 "LogService/Read", collection="events", stream=stream, history=read.history,
                 from_offset=read.next_offset)) or answers[-1].code not in PASSING)
             self.assertEqual(answers[-1].code, "OUT_OF_RANGE", answers[-1])
-            self.assertIn("lost all its replicas", answers[-1].message)
         # An idempotency key tells of the past too, so it must not vouch for a write that is gone.
         until(lambda: "recovered or restored since" in
               cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
         self.assertEqual(cluster.set(b"order", idempotency_key="survives"), self.ordered_at)
-
-    def assert_no_backup_vouches_for_the_lost_order(self, cluster):
-        cluster.run("backup", self.folder / "anew",
-                    "--collection=default,users,_rasputin_idempotency")
-        other = Cluster(self, 1)
-        other.run("restore", self.folder / "anew")
-        repeat = other.caller(1).call("KvService/Set", **LOST_ORDER)
-        self.assertIn("without its data", repeat.message)
-        self.assertEqual(other.set(b"order", idempotency_key="survives"), self.ordered_at)
-
-    def assert_keys_are_filled_once(self, cluster, fill):
-        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
-                                                 b"m-kept": b"old", b"m-rewritten": b"since"})
-        cluster.call("KvService/Delete", collection="users", key=b"m-kept")
-        fill = [*fill, "--collection=users"]
-        cluster.fails(0, "users were filled before", *fill)
-        newer = self.folder / "newer"
-        for other in ([*fill, "--with-leased-keys"], ["restore", newer, *fill[2:]]):
-            cluster.fails(1, "nothing is restored into users", *other)
-        self.assertNotIn(b"m-kept", cluster.rows("users"))
-        self.assertEqual(cluster.unfinished_restores(), [])
 
     def test_ranges_of_all_types_with_one_replica(self):
         cluster = Cluster(self, 3)
@@ -238,7 +230,7 @@ class LostRangesTest(harness.Test):
                  for stream in (b"tail", b"used")}
         nightly = ("backup", self.folder / "nightly", "--keep=1", "--collection=users")
         cluster.run(*nightly)
-        cluster.run("backup", self.folder / "newer", "--collection=users")
+        cluster.run("backups", "forget", self.folder / "nightly")
         self.lose_store_3(cluster)
 
         cluster.kill([1, 2])
@@ -256,90 +248,45 @@ class LostRangesTest(harness.Test):
         self.assertNotIn("'m'", (cluster.directory(1) / "AUDIT").read_text())
         cluster.launch([1, 2])
 
-        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup"})
         until(lambda: cluster.rows("healthy") == {})  # Neither the lease nor the vote holds a key.
-        cluster.fails(0, "last copy of writes", *nightly)
         cluster.set(b"m-txn", collection="healthy")
-        cluster.set(b"m-rewritten", b"since", collection="users")
-        self.assertEqual(cluster.append(b"used", b"since"), 0)
-        self.assertEqual(cluster.records(b"tail"), [b"0"])
-        self.assert_readers_are_refused(cluster, reads)
-        fill = ["restore", self.backup, "--lost", cluster.directory(2) / "LOST.json"]
-        process = cluster.start("--timeout=60s", *fill)
-        self.ends(process, 1, "'gap' of events keeps a gap")
-        self.ends(process, 1, "'used' of events has new records")
-        cluster.fails(1, " in part; ", *fill)
-        self.assert_keys_are_filled_once(cluster, fill)
-        for stream in (b"tail", b"whole"):
+        until(lambda: all(cluster.collection(name).HasField("loss") for name in ("users", "last")))
+        self.assertEqual(cluster.caller(1).get(b"m-kept", "users").code, "UNAVAILABLE")
+        cluster.fails(4, "restore --lost", "restore", self.backup, "--collection=users")
+        restore = ("restore", self.backup, "--lost")
+        cluster.fails(2, "takes no file", *restore, "LOST.json")
+        cluster.run(*restore, "--dry-run")
+        self.assertFalse(cluster.collection("users").sealed)
+        self.assertEqual(cluster.run(*restore)["collections"],
+                         ["events", "files", "last", "metrics", "users"])
+        self.assertEqual(cluster.rows("users"), {b"a": b"after the backup", b"m-changed": b"new",
+                                                 b"m-kept": b"old", b"m-rewritten": b"old"})
+        cluster.call("KvService/Delete", collection="users", key=b"m-kept")
+        self.assertEqual(cluster.run(*restore)["collections"], [])
+        self.assertNotIn(b"m-kept", cluster.rows("users"))
+        self.assertEqual(cluster.unfinished_restores(), [])
+        for stream in (b"gap", b"tail", b"used", b"whole"):
             self.assertEqual(cluster.append(stream, b"3"), 3)
             self.assertEqual(cluster.records(stream), [b"0", b"1", b"2", b"3"])
         self.assertEqual(cluster.records(b"whole", from_group="g"), [b"2", b"3"])
-        self.assertEqual(cluster.records(b"used"), [b"since"])
-        self.assertEqual(cluster.records(b"gap", from_offset=2), [b"2"])
-        # The old offsets exist again, and the new range has had a split.
-        cluster.append(b"used", b"1", b"2", b"3")
-        cluster.split("events", offset_key(b"used", 0))
         self.assert_readers_are_refused(cluster, reads)
         self.assertEqual(cluster.object(b"large"), self.large)
         self.assertEqual(cluster.object(b"small"), b"bytes")
         self.assertEqual(cluster.cells(), cells)
-        (metrics,) = cluster.call("CollectionService/GetCollection", name="metrics")
-        self.assertTrue(all(level.keep_ms for level in metrics.collection.options.levels))
+        self.assertTrue(all(one.keep_ms for one in cluster.collection("metrics").options.levels))
         cluster.call("LeaseService/Grant", ttl_ms=60_000)
         cluster.run("collection", "create", "later")
         cluster.run("collection", "drop", "last", "--yes")
         self.assert_no_backup_vouches_for_the_lost_order(cluster)
 
-    def test_a_filled_idempotency_key_vouches_only_for_a_surviving_write(self):
-        cluster = Cluster(self, 3)
-        cluster.run("collection", "create", "users")
-        cluster.set(**LOST_ORDER)
-        version = cluster.set(b"order", idempotency_key="survives")
-        for name in ("users", "_rasputin_idempotency"):
-            cluster.move(cluster.ranges(name)[0], {3})
-        cluster.run("backup", self.backup)
-        cluster.kill([1, 2, 3])
-        cluster.use_only([1, 2])
-        recover = ["lost-majority", "--lost-stores=3", cluster.inspect([1, 2]), ACCEPT]
-        for store in (1, 2):
-            cluster.recover(store, *recover)
-        cluster.launch([1, 2])
-        # The filled rows must be younger than the history of the recovered range.
-        begun = cluster.set(b"since", collection="users")
-        until(lambda: cluster.set(b"k") > begun + (2000 << 16))
-        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json",
-                    "--collection=_rasputin_idempotency")
-        for generation in ("second", "third"):
-            cluster.run("backup", self.folder / generation)
-            cluster = Cluster(self, 1)
-            cluster.run("restore", self.folder / generation)
-            self.assertIn("without its data",
-                          cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
-            self.assertEqual(cluster.set(b"order", idempotency_key="survives"), version)
-
-    def test_a_backup_without_a_history_fills_keys_unless_it_may_have_done_so(self):
-        cluster, names = Cluster(self, 3), ("untouched", "written", "emptied", "filled")
-        for name in names:
-            cluster.run("collection", "create", name)
-            cluster.set(b"job", b"1", collection=name)
-            cluster.move(cluster.ranges(name)[0], {3})
-        cluster.run("backup", self.backup)
-        harness.remove_history(self.backup)
-        cluster.kill([1, 2, 3])
-        cluster.use_only([1, 2])
-        recover = ["lost-majority", "--lost-stores=3", cluster.inspect([1, 2]), ACCEPT]
-        for store in (1, 2):
-            cluster.recover(store, *recover)
-        cluster.launch([1, 2])
-        for name, value in zip(names[1:], (b"2", b"1", b"1")):
-            cluster.set(b"job", value, collection=name)
-        cluster.call("KvService/Delete", collection="emptied", key=b"job")
-        fill = ("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json",
-                "--timeout=60s")
-        cluster.fails(1, "filled, because its lost ranges have", *fill, "--dry-run")
-        cluster.fails(1, "into emptied, because its lost ranges cannot", *fill)
-        self.assertEqual([cluster.rows(name) for name in names[:3]],
-                         [{b"job": b"1"}, {b"job": b"2"}, {}])
+    def assert_no_backup_vouches_for_the_lost_order(self, cluster):
+        cluster.run("backup", self.folder / "anew",
+                    "--collection=default,users,_rasputin_idempotency")
+        other = Cluster(self, 1)
+        other.run("restore", self.folder / "anew")
+        repeat = other.caller(1).call("KvService/Set", **LOST_ORDER)
+        self.assertIn("without its data", repeat.message)
+        self.assertEqual(other.set(b"order", idempotency_key="survives"), self.ordered_at)
 
     def test_a_zone_with_the_majority_of_the_meta_range(self):
         cluster = Cluster(self, 6)
@@ -359,8 +306,8 @@ class LostRangesTest(harness.Test):
             self.assertIn("gone: collection orders, from its start to its end",
                           cluster.recover(store, *recover))
         cluster.launch(survivors, "--placement=true")
-        self.assertEqual((cluster.rows(), cluster.rows("orders")), ({b"kept": b"v"}, {}))
-        cluster.run("restore", self.backup, "--lost", cluster.directory(5) / "LOST.json")
+        self.assertEqual(cluster.rows(), {b"kept": b"v"})
+        cluster.run("restore", self.backup, "--lost")
 
         cluster.launch([2])
         self.assertEqual(cluster.process(2).wait(PATIENCE_SECONDS), 1)
@@ -418,98 +365,270 @@ class LaggingJournalTest(harness.Test):
         self.assertEqual(sum(cell.histogram.sum for cell in cluster.cells()), sum(range(10, 20)))
 
 
-class LostJournalTest(harness.Test):
-    def test_a_recent_single_backup_gives_a_surviving_series_its_samples(self):
-        cluster = Cluster(self, 2)
-        cluster.run("collection", "create", "metrics", "--type=timeseries")
-        cluster.split("metrics", b"n")
-        for one in cluster.ranges(""):
-            cluster.move(one, {1})
-        cluster.move(cluster.ranges("metrics")[1], {2})
-        cluster.use_only([1])
-        for step in range(5):
-            cluster.scrape({"__name__": "a"}, step)
-        cluster.run("backup", self.backup)
-        cluster.kill([1, 2])
-        cluster.recover(1, "lost-majority", "--lost-stores=2", cluster.inspect([1]), ACCEPT)
-        cluster.launch([1])
-        self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 1)
-        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
-        self.assertEqual(sum(cell.histogram.count for cell in cluster.cells()), 5)
+class OneLostStoreTest(harness.Test):
+    """Store 1 has all ranges, except for those that a test moves to store 2 before it is lost."""
 
-    def cluster_with_series_on_store_2(self):
+    def begin(self, name, *flags):
         cluster = Cluster(self, 2)
-        cluster.run("collection", "create", "metrics", "--type=timeseries")
+        cluster.run("collection", "create", name, *flags)
+        cluster.use_only([1])
         for one in cluster.ranges(""):
             cluster.move(one, {1})
-        cluster.move(cluster.ranges("metrics")[0], {2})
-        cluster.use_only([1])
+        self.restore = ("restore", self.backup, "--lost")
         return cluster
 
-    def record(self, cluster, metric, value, time_ms):
-        cluster.call("TimeseriesService/Record", collection="metrics",
-                     cells=[dict(metric=metric, time_ms=time_ms, values=[value])])
 
-    @contextlib.contextmanager
-    def loss_after_backup(self, cluster):
-        """A backup follows the block, and then store 2 is lost."""
-        follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
+class KeysTest(OneLostStoreTest):
+    def test_survivors_stay_as_they_are_and_the_newest_backup_is_needed(self):
+        cluster = self.begin("users")
+        for key in (b"deleted", b"m", b"z"):
+            cluster.set(key, b"monday", collection="users")
+        cluster.split_for_loss("users", [b"m", b"n"], [1])
+        monday = self.folder / "monday"
+        cluster.run("backup", monday)
+        cluster.set(b"m", b"tuesday", collection="users")
+        cluster.run("backup", self.backup)
+        cluster.call("KvService/Delete", collection="users", key=b"deleted")
+        cluster.set(b"z", b"later", collection="users", expires_after_ms=3_600_000)
+        lease = cluster.call("LeaseService/Grant", ttl_ms=3_600_000)[0].lease_id
+        cluster.set(b"lock", collection="users", lease_id=lease)
+        expires = cluster.get(b"z", collection="users").expires
+        cluster.run("collection", "update", "users", "--quota-bytes=50000000")
+        before = cluster.collection("users")
+        cluster.lose_store_2()
+
+        cluster.fails(4, f"'{self.backup}' reaches to", "restore", monday, "--lost")
+        result = cluster.run(*self.restore)
+        self.assertEqual(cluster.rows("users"), {b"m": b"tuesday", b"z": b"later"})
+        self.assertAlmostEqual(cluster.get(b"z", collection="users").expires >> 16, expires >> 16,
+                               delta=5000)
+        self.assertEqual(cluster.collection("users").options, before.options)
+        self.assertEqual((result["lost"][0]["set_aside"], result["leases_revoked"]),
+                         (f"users.lost-{before.id}", 1))
+
+        # The other backup can still be tried, and the first result stays.
+        cluster.run("collection", "swap", "users", f"users.lost-{before.id}", "--yes",
+                    "--revoke-leases")
+        cluster.run("backups", "forget", self.backup)
+        cluster.run("restore", monday, "--lost")
+        self.assertEqual(cluster.rows("users"), {b"m": b"monday", b"z": b"later"})
+        self.assertEqual(cluster.rows(f"users.lost-{before.id}")[b"m"], b"tuesday")
+
+    def test_backups_of_another_cluster_or_an_earlier_collection_are_refused(self):
+        cluster, other = self.begin("users"), harness.Cluster(self)
+        other.run("collection", "create", "users")
+        other.run("backup", self.folder / "other")
+        cluster.run("backup", self.backup)
+        cluster.run("collection", "drop", "users", "--yes")
+        cluster.run("collection", "create", "users")
+        cluster.split_for_loss("users")
+        cluster.lose_store_2()
+        cluster.fails(4, "of another cluster", "restore", self.folder / "other", "--lost")
+        cluster.fails(4, "another collection of that name", *self.restore)
+        self.assertFalse(cluster.collection("users").sealed)
+
+    def test_a_collection_is_restored_beyond_the_common_restore_point(self):
+        cluster = self.begin("slow")
+        cluster.split_for_loss("slow")
+        follower = cluster.start("backup", self.backup, "--follow", "--mark-interval=50ms")
         harness.await_mark(follower)
-        yield
-        follower.terminate()
-        self.ends(follower)
-        cluster.kill([1, 2])
-        cluster.recover(1, "lost-majority", "--lost-stores=2", cluster.inspect([1]), ACCEPT)
-        cluster.launch([1])
-        self.assertEqual(cluster.cells(), [])
+        cluster.kill([2])
+        written = cluster.set(b"late")
+        until(lambda: int(cluster.run("restore", self.backup, "--collection=default", "--into=c",
+                                      "--dry-run")["mark"]) >= written)
+        follower.kill()
+        cluster.launch([2])
+        cluster.split_for_loss("default")
+        cluster.lose_store_2()
+        marks = {one["name"]: int(one["mark"]) for one in cluster.run(*self.restore)["lost"]}
+        self.assertLess(marks["slow"], written)
+        self.assertEqual(cluster.rows(), {b"late": b"v"})
+
+    def test_a_killed_restore_is_repeated(self):
+        cluster = self.begin("users")
+        rows = {b"%c%d" % (side, one): bytes(100_000) for side in b"az" for one in range(40)}
+        for key, value in rows.items():
+            cluster.set(key, value, collection="users")
+        cluster.split_for_loss("users", [b"m"])
+        cluster.run("backup", self.backup)
+        target = f"users.lost-{cluster.collection('users').id}"
+        cluster.lose_store_2()
+        process = cluster.start(*self.restore)
+        until(lambda: cluster.caller(1).call("CollectionService/GetCollection",
+                                             name=target).code == "OK")
+        process.kill()
+        process.wait()
+        cluster.run(*self.restore)
+        self.assertEqual(cluster.rows("users"), rows)
+        self.assertEqual(cluster.unfinished_restores(), [])
+
+    def test_rebuilt_idempotency_keys_vouch_for_nothing(self):
+        cluster = self.begin("users")
+        cluster.set(**LOST_ORDER)
+        cluster.split_for_loss("_rasputin_idempotency")
+        cluster.run("backup", self.backup)
+        cluster.lose_store_2()
+        cluster.fails(0, "is executed again", *self.restore)
+        until(lambda: "without its data" in
+              cluster.caller(1).call("KvService/Set", **LOST_ORDER).message)
+        self.assertEqual(cluster.set(b"k", idempotency_key="new"),
+                         cluster.set(b"k", idempotency_key="new"))
+
+    def test_a_keyspace_keeps_its_options_also_after_an_interrupted_attempt(self):
+        cluster = self.begin("k", "--type=etcd", "--slot=3")
+        cluster.call("KeyspaceService/Load", collection="k", begin=True, end_revision=9, keys=[
+            dict(key=b"a", value=b"1", version=1, create_revision=2, mod_revision=2)])
+        cluster.split_for_loss("k")
+        cluster.run("backup", self.backup)
+        cluster.run("collection", "update", "k", "--quota-bytes=50000000")
+        options = cluster.collection("k").options
+        cluster.lose_store_2()
+        process = cluster.start(*self.restore)
+        until(lambda: "after the loss" in cluster.collection("k").options.restore_note)
+        process.kill()
+        process.wait()
+        cluster.run(*self.restore)
+        (state,) = cluster.call("KeyspaceService/Describe", collection="k")
+        self.assertEqual((state.keys, state.loading), (1, False))
+        self.assertGreater(state.revision, 9)
+        options.restore_note = cluster.collection("k").options.restore_note
+        self.assertEqual(cluster.collection("k").options, options)
+
+
+class ItemsTest(OneLostStoreTest):
+    def test_partitions_that_reach_into_a_lost_range(self):
+        def write(stream, offsets, position):
+            for offset in offsets:
+                self.assertEqual(cluster.append(stream, b"%d" % offset), offset)
+            cluster.call("LogService/SetPosition", collection="events", stream=stream, group="g",
+                         next_offset=position)
+
+        def read(stream, **fields):
+            return b"".join(cluster.records(stream, **fields))
+
+        cluster = self.begin("events", "--type=log")
+        for stream, end in ((b"filled", 4), (b"gap", 2), (b"newer", 1), (b"trimmed", 3)):
+            write(stream, range(end), 1)
+        cluster.call("LogService/Trim", collection="events", stream=b"trimmed", before=1)
+        cluster.run("backup", self.backup)
+        for stream, offsets, position in ((b"filled", [4], 3), (b"gap", [2, 3, 4], 1),
+                                          (b"newer", [1, 2, 3], 4), (b"zebra", [0], 1)):
+            write(stream, offsets, position)
+        cluster.split_for_loss("events", [
+            offset_key(b"filled", 2), offset_key(b"gap", 1), offset_key(b"gap", 4),
+            offset_key(b"newer", 3), b"o", offset_key(b"trimmed", 2), b"u"], [0, 2, 4, 6])
+        cluster.lose_store_2()
+        for flags in (["--dry-run"], []):
+            process = cluster.start("--timeout=60s", *self.restore, *flags)
+            self.ends(process, 1, "'gap' of events has lost records from offset 2 to 3")
+            self.ends(process, 1, "'newer' of events keeps records that are newer")
+            self.assertEqual(process.err.read_text().count("of the stream"), 3)
+        self.assertEqual([read(one) for one in (b"filled", b"gap", b"newer", b"trimmed", b"zebra")],
+                         [b"01234", b"4", b"012", b"12", b"0"])
+        self.assertEqual([read(one, from_group="g") for one in (b"filled", b"newer", b"zebra")],
+                         [b"34", b"12", b""])
+        self.assertEqual(cluster.caller(1).call("LogService/Read", collection="events",
+                                                stream=b"gap", from_group="g").code, "OUT_OF_RANGE")
+
+    def test_objects_that_have_lost_their_bytes(self):
+        def put(name):
+            data = os.urandom(3 * PIECE)
+            cluster.call("ObjectService/Put", collection="files", name=name, data=data)
+            return data
+
+        cluster = self.begin("files", "--type=object")
+        wanted = {name: put(name) for name in (b"a-same", b"c-replaced", b"g-deleted", b"h")}
+        cluster.run("backup", self.backup)
+        put(b"c-replaced")
+        put(b"e-new")
+        wanted[b"h"] = put(b"h")
+        cluster.call("ObjectService/Delete", collection="files", name=b"g-deleted")
+        del wanted[b"g-deleted"]
+        pieces = b"\0\1\3" + bytes(16)
+        cluster.split_for_loss("files", [b"a-same" + pieces, b"b", b"c-replaced" + pieces, b"d",
+                                         b"e-new" + pieces, b"f"], [1, 3, 5])
+        cluster.lose_store_2()
+        process = cluster.start("--timeout=60s", *self.restore)
+        self.ends(process, 1)
+        self.assertRegex(process.err.read_text(),
+                         "^[^']*'c-replaced'.* is back at .*\n.*'e-new'.* is gone[^']*$")
+        (listed,) = cluster.call("ObjectService/List", collection="files")
+        self.assertEqual({one.name: cluster.object(one.name) for one in listed.objects}, wanted)
+        cluster.run("backup", self.folder / "next")
+
+
+class SeriesTest(OneLostStoreTest):
+    def begin(self):
+        cluster = super().begin("metrics", "--type=timeseries")
+        self.hour = (int(time.time()) // 3600 - 2) * 3_600_000
+        return cluster
+
+    def scrape(self, cluster, metric, steps):
+        for step in steps:
+            cluster.scrape({"__name__": metric}, step, self.hour)
+
+    def totals(self, cluster):
+        totals = {}
+        for cell in cluster.cells():
+            count, total = totals.get(cell.metric, (0, 0))
+            totals[cell.metric] = count + cell.histogram.count, total + cell.histogram.sum
+        return totals
+
+    def test_a_lost_journal_gives_samples_only_to_series_that_were_not_deleted(self):
+        cluster = self.begin()
+        cluster.split_for_loss("metrics", [b"n"], [1])
+        for metric in ("again", "deleted", "kept", "z"):
+            self.scrape(cluster, metric, range(5))
+        cluster.run("backup", self.backup)
+        for metric in ("again", "deleted"):
+            cluster.run("metrics", "delete", metric, "--yes")
+        # A hold keeps the next sample out of the journal.
+        cluster.call("TxnService/Snapshot", intervals=[dict(collection="metrics")], hold_ms=60_000)
+        self.scrape(cluster, "again", [10])
+        cluster.lose_store_2()
+        cluster.fails(0, "journal of metrics is lost", *self.restore)
+        self.assertEqual(self.totals(cluster), dict(again=(1, 10), kept=(5, 10), z=(5, 10)))
+
+    def test_a_surviving_series_gets_the_samples_that_waited_in_a_lost_journal(self):
+        cluster = self.begin()
+        cluster.split_for_loss("metrics", [b"n"], [1])
+        self.scrape(cluster, "a", range(5))
+        cluster.run("backup", self.backup)
+        cluster.lose_store_2()
+        cluster.run(*self.restore)
+        self.assertEqual(self.totals(cluster), dict(a=(5, 10)))
+
+    def test_a_surviving_journal_adds_to_the_saved_cells_of_a_lost_series(self):
+        cluster = self.begin()
+        cluster.split_for_loss("metrics", [b"n"], [0])
+        cluster.call("TimeseriesService/Record", collection="metrics", cells=[
+            dict(metric=metric, time_ms=self.hour, values=[100]) for metric in ("a", "z")])
+        for metric in ("a", "z"):
+            self.scrape(cluster, metric, range(3))
+        cluster.run("backup", self.backup)
+        for metric in ("a", "z"):
+            self.scrape(cluster, metric, range(3, 6))
+        cluster.lose_store_2()
+        cluster.run(*self.restore)
+        self.assertEqual(self.totals(cluster), dict(a=(7, 115), z=(7, 115)))
 
     def test_samples_that_a_replacement_has_taken_away_stay_away(self):
-        cluster = self.cluster_with_series_on_store_2()
-        hour = (int(time.time()) // 3600 - 2) * 3_600_000
-        cluster.scrape({"__name__": "a"}, 1, hour)
+        cluster = self.begin()
+        cluster.split_for_loss("metrics")
+        self.scrape(cluster, "a", [1])
         corrected = cluster.cells()
-        for step in (666, 667):
-            cluster.scrape({"__name__": "a"}, step, hour)
-        with self.loss_after_backup(cluster):
-            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
-                         cells=corrected)
-        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
+        self.scrape(cluster, "a", [666, 667])
+        follower = cluster.start("backup", self.backup, "--follow", "--timeout=60s")
+        harness.await_mark(follower)
+        cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+                     cells=corrected)
+        follower.terminate()
+        self.ends(follower)
+        cluster.lose_store_2()
+        cluster.run(*self.restore)
         self.assertEqual(cluster.cells(), corrected)
-        cluster.run("collection", "drop", "metrics", "--yes")
-        cluster.run("restore", self.backup, "--collection=metrics")
-        self.assertEqual(cluster.cells(), corrected)
 
-    def test_an_unfinished_fill_of_series_goes_on_only_from_its_restore_point(self):
-        def note_unfinished(ending, pauses=True):
-            note = f"restoring the ranges that were lost at {lost_at}{ending}"
-            options = cluster.call("CollectionService/GetCollection",
-                                   name="metrics")[0].collection.options
-            options.restore_note = note
-            for level in options.levels if pauses else ():
-                level.keep_ms = 0
-            cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
-
-        cluster = self.cluster_with_series_on_store_2()
-        cluster.scrape({"__name__": "a"}, 1)
-        written = cluster.cells()
-        with self.loss_after_backup(cluster):
-            cluster.run("metrics", "delete", "a", "--yes")
-        loss = cluster.directory(1) / "LOST.json"
-        lost_at = json.loads(loss.read_text())["ranges"][0]["version"]
-        fill = ("restore", self.backup, "--lost", loss)
-        cluster.call("TimeseriesService/Record", collection="metrics", replace=True, cells=written)
-        note_unfinished(" at-7", pauses=False)
-        cluster.fails(1, "have got times during the fill", *fill)
-        note_unfinished(" at-7")
-        cluster.fails(4, "twice", "collection", "update", "metrics",
-                      "--levels=10s:1h:1,5m:2h:2,1h:0:4")
-        cluster.fails(1, "--at 7", *fill, "--senders-stopped")
-        note_unfinished("")
-        cluster.fails(1, "an older fill is unfinished", *fill)
-        cluster.run(*fill, "--senders-stopped")
-        self.assertEqual(cluster.cells(), [])
-
-    def test_giving_a_fill_up_gives_the_levels_their_times_back(self):
+    def test_giving_up_the_fill_of_an_earlier_release_gives_the_levels_their_times_back(self):
         def options():
             return cluster.call("CollectionService/GetCollection", name="t")[0].collection.options
 
@@ -524,61 +643,9 @@ class LostJournalTest(harness.Test):
         cluster.run("collection", "open", "t", "--yes")
         before.restore_note = "restored the ranges that were lost at 5 in part"
         self.assertEqual(options(), before)
-
-    def test_a_fill_that_was_given_up_is_not_done_again(self):
-        cluster = self.cluster_with_series_on_store_2()
-        with self.loss_after_backup(cluster):
-            self.record(cluster, "a", 1, int(time.time()) * 1000)
-        loss = cluster.directory(1) / "LOST.json"
-        options = cluster.call("CollectionService/GetCollection",
-                               name="metrics")[0].collection.options
-        options.restore_note = "restoring the ranges that were lost at %s at-7" % (
-            json.loads(loss.read_text())["ranges"][0]["version"])
-        cluster.call("CollectionService/UpdateCollection", name="metrics", options=options)
-        cluster.run("collection", "open", "metrics", "--yes")
-        cluster.fails(1, "an earlier command", "restore", self.backup, "--lost", loss)
         with self.assertRaisesRegex(Exception, "has ended the fill"):
-            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
+            cluster.call("TimeseriesService/Record", collection="t", replace=True,
                          keep_recorded=True, cells=[dict(metric="a", values=[1])])
-        self.assertEqual(cluster.cells(), [])
-
-    def test_a_fill_keeps_the_values_that_were_recorded_since_the_loss(self):
-        cluster = self.cluster_with_series_on_store_2()
-        now = int(time.time()) * 1000
-        with self.loss_after_backup(cluster):
-            for metric in ("kept", "filled", "filled"):
-                self.record(cluster, metric, 1, now)
-        self.record(cluster, "kept", 50, now)
-        fill = ("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
-        cluster.fails(1, "such as kept{}", *fill)
-        cluster.fails(1, "in part", *fill)
-        self.assertEqual({cell.metric: cell.histogram.sum for cell in cluster.cells()},
-                         dict(kept=50, filled=2))
-
-    def test_a_saved_cell_of_plain_values_keeps_a_sample_that_came_after_the_loss(self):
-        cluster = self.cluster_with_series_on_store_2()
-        hour = (int(time.time()) // 3600 - 2) * 3_600_000
-        cluster.scrape({"__name__": "a"}, 1, hour)
-        (cell,) = cluster.cells()
-        cell.ClearField("histogram")
-        cell.values.append(100)
-        with self.loss_after_backup(cluster):
-            cluster.call("TimeseriesService/Record", collection="metrics", replace=True,
-                         cells=[cell])
-        cluster.scrape({"__name__": "a"}, 2, hour)
-        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
-        self.assertEqual([one.histogram.sum for one in cluster.cells()], [102])
-
-    def test_a_saved_deletion_takes_no_sample_that_came_after_the_loss(self):
-        cluster = self.cluster_with_series_on_store_2()
-        hour = (int(time.time()) // 3600 - 2) * 3_600_000
-        cluster.scrape({"__name__": "a"}, 1, hour)
-        with self.loss_after_backup(cluster):
-            cluster.run("metrics", "delete", "a", "--yes")
-        cluster.scrape({"__name__": "a"}, 2, hour)
-        live = cluster.cells()
-        cluster.run("restore", self.backup, "--lost", cluster.directory(1) / "LOST.json")
-        self.assertEqual(cluster.cells(), live)
 
 
 class LateListTest(harness.Test):

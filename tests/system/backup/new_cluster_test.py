@@ -1,11 +1,7 @@
 #!/usr/bin/python3
 """What a new cluster gets from a backup besides the rows: its rights."""
 
-import json
-import time
 import zlib
-
-from google.protobuf import json_format
 
 from tests.harness import network
 from tests.harness.programs import RASPUTIN
@@ -97,30 +93,6 @@ class RightsTest(harness.Test):
         (self.backup / "RIGHTS").write_bytes(older)
         for words in (["verify-backup", *place], ["restore", *place, "--only-rights"]):
             self.assertIn("is an older one", cluster.rasputin(*words, code=1))
-
-    def test_a_fill_without_the_right_manage_is_not_repeated(self):
-        cluster = self.new_cluster()
-        root = cluster.caller()
-        cluster.add_user("filler", secure.grant("read", "*"), secure.grant("write", "*"),
-                         secure.grant("inspect"))
-        folder = cluster.user_folder("filler")
-        root.ok("KvService/Set", key=b"job")
-        cluster.rasputin("backup", self.backup)
-        root.ok("KvService/Delete", key=b"job")
-        (route,) = root.ok("DirectoryService/ListRanges", collection="default").routes
-        lost = self.folder / "LOST.json"
-        lost.write_text(json.dumps(dict(
-            cluster_id=str(root.ok("ClusterService/GetStatus").cluster_id),
-            ranges=[dict(range=json_format.MessageToDict(route.range), collection="default",
-                         version=str(int(time.time() * 1000 + 1000) << 16))])))
-        fill = ("restore", self.backup, "--lost", lost)
-        cluster.rasputin(*fill, folder=folder)
-        self.assertTrue(root.ok("KvService/Get", key=b"job").found)
-        root.ok("KvService/Delete", key=b"job")
-        for user in (folder, None):
-            self.assertIn("filled before", cluster.rasputin(*fill, folder=user))
-        self.assertFalse(root.ok("KvService/Get", key=b"job").found)
-        self.assertIn("default: restored the ranges", cluster.rasputin("backups", "ls"))
 
     def test_a_restarted_follower_without_admin_reports_its_old_rights(self):
         cluster = self.new_cluster()
