@@ -59,6 +59,7 @@ class Reading : public Reader<ReadResponse> {
         expects_one_(!named && request_.partition() == 0 && !request_.all_partitions()),
         left_(request_.limit() == 0 ? kEndless : request_.limit()) {
     if (named || expects_one_) request_.set_all_partitions(expects_one_);
+    stream_.EndAtLoss();
   }
 
  private:

@@ -80,6 +80,9 @@ class LastingStream {
     if (absl::IsOutOfRange(error) || absl::IsNotFound(error) || absl::IsInvalidArgument(error)) {
       return error;
     }
+    // A second node gets its turn, but waiting does not fill a gap.
+    if (absl::IsDataLoss(error) && std::exchange(has_met_loss_, true) && ends_at_loss_)
+      return error;
     if (!failing_since_.has_value()) failing_since_ = Clock::now();
     if (Clock::now() - *failing_since_ > caller_.options().deadline) return error;
     caller_.MoveOnFrom(stream_->channel());
@@ -88,7 +91,12 @@ class LastingStream {
   }
 
   // Notes that a stream has got beyond its first response.
-  void OnProgress() { failing_since_.reset(); }
+  void OnProgress() {
+    failing_since_.reset();
+    has_met_loss_ = false;
+  }
+  // Makes the second DATA_LOSS without progress final.
+  void EndAtLoss() { ends_at_loss_ = true; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -102,6 +110,8 @@ class LastingStream {
   const WaitOptions wait_;
   ForkGuarded<ResponseStream<Response>> stream_;
   std::optional<Clock::time_point> failing_since_;  // There has been no progress since then.
+  bool has_met_loss_ = false;
+  bool ends_at_loss_ = false;
 };
 
 }  // namespace rasputin::client
