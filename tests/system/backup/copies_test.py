@@ -55,7 +55,8 @@ class CopiesTest(harness.Test):
         self.assertEqual(len(self.cluster.call("CollectionService/ListCollections")[0].collections),
                          3)
         self.assertEqual(self.restore_later(3, 0, "--with-retention", "--dry-run")[0], aged)
-        self.assertEqual(self.restore_later(21, 0, "--without-retention")[0], {})
+        self.assertEqual(self.restore_later(21, 0, "--without-retention", "--dry-run")[0], {})
+        self.restore_later(0, 0, "--without-retention")  # A wrong clock cannot write.
         self.assertEqual(self.options_of("events-copy").retention_ms, 0)
         self.assertFalse(any(level.keep_ms for level in self.options_of("metrics-copy").levels))
 
