@@ -9,13 +9,14 @@ let lastBegan = Number.NEGATIVE_INFINITY;
 /**
  * @param {number} began
  * @param {unknown} error
+ * @param {AbortSignal} [signal] may be the program's own timeout.
  */
-function noteFailedTransaction(began, error) {
+function noteFailedTransaction(began, error, signal) {
   const isOutage =
     error instanceof RasputinError &&
     (['UNAVAILABLE', 'DEADLINE_EXCEEDED'].includes(error.code) ||
       ['OVERLOADED', 'CONFLICT'].includes(error.reason ?? ''));
-  if (isOutage) lastBegan = Math.max(lastBegan, began);
+  if (isOutage || signal?.aborted) lastBegan = Math.max(lastBegan, began);
 }
 
 /** @param {number} time */

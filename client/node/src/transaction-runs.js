@@ -211,7 +211,7 @@ function runTransaction(caller, body, options) {
     const runs = new Runs(caller, plan, body, options);
     return options.readOnly ? runs.readOnly(options.collections ?? []) : runs.untilCommitted();
   }).catch((error) => {
-    noteFailedTransaction(began, error);
+    noteFailedTransaction(began, error, options.signal);
     throw error;
   });
 }

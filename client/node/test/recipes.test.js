@@ -65,6 +65,21 @@ test('a delivery is not marked if the library has refused its commit', async (t)
   assert.deepEqual(marks, [0, 0, 0]);
 });
 
+test('a delivery is not marked if a signal has ended a transaction', async (t) => {
+  const marks = [];
+  const poll = ({ processed }) => {
+    marks.push(processed.length);
+    return { deliveries: [{ progress: { claim: 1, nextOffset: 1 } }] };
+  };
+  const client = await connect(t, { ...lease([]), 'log/Poll': answer(poll), 'kv/Get': hang });
+  for await (const _ of client.logs('l').member('s', { group: 'g' })) {
+    if (marks.length === 2) break;
+    const run = client.transaction((tx) => tx.get('k'), { signal: AbortSignal.timeout(20) });
+    await assert.rejects(run, { name: 'TimeoutError' });
+  }
+  assert.deepEqual(marks, [0, 0]);
+});
+
 test('records that are not awaited keep their order, with one number each', async (t) => {
   const calls = [];
   const produce = ({ requestId, records }) => {

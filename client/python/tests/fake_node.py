@@ -97,8 +97,10 @@ def _acquire(request: Any, context: Any) -> Iterator[dict[str, Any]]:
 
 
 def _poll(request: Any, context: Any) -> Iterator[dict[str, Any]]:
-    _hang(context)
-    yield {}
+    if request.stream != b"busy":
+        _hang(context)
+    _counters[b"processed"] += len(request.processed)
+    yield {"deliveries": [{"progress": {"claim": 1, "next_offset": 1}}]}
 
 
 def _outcome(write: Any) -> dict[str, Any]:

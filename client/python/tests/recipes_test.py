@@ -87,3 +87,20 @@ def test_closing_ends_a_waiter_and_a_member(endpoint):
             assert client.lock("replaced", ttl=600).wait_lost()
         assert isinstance(waiter.exception(), rasputin.ClosedError)
     assert "rasputin-lock" not in [thread.name for thread in threading.enumerate()]
+
+
+def test_a_delivery_is_not_marked_if_asyncio_has_timed_a_transaction_out(endpoint):
+    async def main():
+        async with (
+            rasputin.aio.Client(endpoint) as client,
+            client.logs("log").member("busy", "group") as member,
+        ):
+            await anext(member)
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(client.transaction(lambda tx: tx.get("hang")), 0.1)
+            await anext(member)
+            assert (await client.get("processed")).version == 0
+            await anext(member)
+            assert (await client.get("processed")).version == 1
+
+    asyncio.run(main())

@@ -3,6 +3,7 @@
 All clients of a process share this, because another one may make the commit.
 """
 
+import asyncio
 import time
 import weakref
 
@@ -16,8 +17,15 @@ from rasputin.errors import (
 from rasputin.operations import SetPosition
 
 _Claim = tuple[str, bytes, str, int, int | None]
-# These pass by themselves, so a record cannot be their cause for ever.
-OUTAGES = (UnavailableError, DeadlineExceededError, OverloadedError, ConflictError)
+# These pass by themselves, so a record cannot be their cause for ever. The timeouts of asyncio
+# reach a transaction as a cancellation.
+OUTAGES = (
+    UnavailableError,
+    DeadlineExceededError,
+    OverloadedError,
+    ConflictError,
+    asyncio.CancelledError,
+)
 
 
 def _claim_of(position: SetPosition) -> _Claim:
