@@ -4,12 +4,16 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "client/route/full_key.h"
+#include "client/route/router.h"
 #include "etcd/rpc.pb.h"
+#include "kv/log/log_keys.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/object/v1/object.pb.h"
+#include "rasputin/storage/v1/log.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/testing/fake_cluster.h"
 
@@ -20,6 +24,14 @@ constexpr uint64_t kLostAt = 77;
 
 class StaleNamesTest : public testing::Test {
  protected:
+  uint64_t Create(const std::string& name, type::v1::CollectionType type) {
+    admin::v1::CreateCollectionRequest create;
+    create.set_name(name);
+    create.set_type(type);
+    const FakeCall created = cluster_.Call(1, Rpc::kCollectionCreateCollection, create);
+    return created.Body<admin::v1::CreateCollectionResponse>().collection().id();
+  }
+
   // Changes the collection's row, and lets node 1 read it.
   void Announce(const storage::v1::MetaCommand& command, const std::string& name) {
     cluster_.ApplyToMeta(command);
@@ -83,14 +95,38 @@ TEST_F(StaleNamesTest, ATransactionDoesNotWaitForTheEndOfASwap) {
   EXPECT_TRUE(cluster_.Call(1, Rpc::kTxnCommit, ReadOfBoth("default")).ok());
 }
 
+TEST_F(StaleNamesTest, ARetentionThatIsUnderWayDoesNotReadALostRange) {
+  bool has_begun = false;
+  bool is_closed = false;
+  int lost_reads = 0;
+  const std::string partition = kv::LogPartitionKey("stream", 0);
+  cluster_.intercept = [&](StoreId, const range::Request& request) {
+    std::optional<range::Response> answer;
+    if (request.operation != kv::Operation::kLogRead) return answer;
+    const bool is_lost = cluster_.RangeOf(request.first_key)->lost_at() != 0;
+    has_begun = true;
+    lost_reads += is_lost ? 1 : 0;
+    answer = range::Refuse(range::Outcome::kNotLeader, "the range is slow to start");
+    if (is_lost || !is_closed) return answer;
+    storage::v1::LogResult due;
+    due.add_names(partition);
+    answer.emplace().body = due.SerializeAsString();
+    return answer;
+  };
+  const uint64_t id = Create("events", type::v1::COLLECTION_TYPE_LOG);
+  cluster_.SplitSilently(client::FullKey(id, partition), 5000);
+  cluster_.Mark(client::KeyPrefix(id), 0, 0);
+  cluster_.Mark(client::FullKey(id, partition), kLostAt, 0);
+  cluster_.Advance(std::chrono::seconds(2));
+  ASSERT_TRUE(has_begun);
+  AnnounceLoss(id, "events");
+  is_closed = true;
+  cluster_.Advance(std::chrono::seconds(5));
+  EXPECT_EQ(lost_reads, 0);
+}
+
 TEST_F(StaleNamesTest, APutThatRestsDuringASwapFails) {
-  admin::v1::CreateCollectionRequest create;
-  create.set_name("files");
-  create.set_type(type::v1::COLLECTION_TYPE_OBJECT);
-  const uint64_t id = cluster_.Call(1, Rpc::kCollectionCreateCollection, create)
-                          .Body<admin::v1::CreateCollectionResponse>()
-                          .collection()
-                          .id();
+  const uint64_t id = Create("files", type::v1::COLLECTION_TYPE_OBJECT);
   object::v1::PutRequest first;
   first.set_collection("files");
   first.set_name("report");

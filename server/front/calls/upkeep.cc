@@ -41,6 +41,11 @@ UpkeepRange RangeToVisit(const type::v1::Collection& collection, const ReplicaSu
   return visited;
 }
 
+Task<> RunVisit(Scheduler* scheduler, uint64_t renames, Task<Duration> job, Duration* rest) {
+  scheduler->SetStamp(renames);
+  *rest = co_await job;
+}
+
 }  // namespace
 
 void Upkeep::OnLeader(RangeId range, StoreId leader) {
@@ -78,10 +83,17 @@ Task<> Upkeep::Tend(RangeId range) {
     const auto reading = readings_.find(id);
     // A job would take what is lost for gone, and remove what belongs to it.
     if (reading == readings_.end() || reading->second.has_loss()) continue;
+    const client::Router::Standing standing = router_->StandingOf(id);
+    if (standing.closed && reading->second.closed_by() == 0) continue;
     visited = state;
     visited_options = EncodeOptions(reading->second);
     const Job& job = jobs_.at(reading->second.type());
-    const Duration rest = co_await job(RangeToVisit(reading->second, *replica));
+    Duration rest{};
+    // Like a client's call, a visit must not outlast the closing of its collection.
+    TaskGroup visit(scheduler_, /*is_of_call=*/true);
+    visit.Spawn(RunVisit(scheduler_, router_->renames(),
+                         job(RangeToVisit(reading->second, *replica)), &rest));
+    co_await visit.Join();
     rests_until = now().boot + std::min(rest, kCentury);
     if (rest <= Duration::zero()) pause = kVisitPauseMin;
   }
