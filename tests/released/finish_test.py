@@ -275,9 +275,10 @@ class MixedTest(ClusterTest):
         self.finish()
         for words in "append s two", "trim s --before 1", "set-position s 2 --group g":
             self.do(f"log {words} --collection events")
+        for follower in followers.values():
+            follower.terminate()
+            follower.communicate()
         for name, programs in ("old", self.old), ("new", TODAY):
-            followers[name].terminate()
-            followers[name].communicate()
             done = self.cluster.run(programs, ["restore", f"{self.cluster.folder}/{name}",
                                                "--collection=events", "--into", name])
             self.assertEqual(done.returncode, 0, done.stderr)
