@@ -124,7 +124,7 @@ absl::StatusOr<service::SealCollectionResponse> BackupClient::Seal(
   service::SealCollectionRequest request;
   request.set_name(collection.name());
   request.set_id(collection.id());
-  return CallBackups(*caller_, &BackupStub::SealCollection, request, PlanOfChange());
+  return CallBackups(*caller_, &BackupStub::SealCollection, request, PlanOfRangeWalk(true));
 }
 
 absl::StatusOr<type::v1::Collection> BackupClient::CreateClosed(
