@@ -142,6 +142,29 @@ TEST_F(StaleNamesTest, APutThatRestsDuringASwapFails) {
   EXPECT_TRUE(cluster_.Call(1, Rpc::kObjectPut, first).ok());
 }
 
+TEST_F(StaleNamesTest, ANodeThatHasMissedASwapListsAndSplitsTheRightRanges) {
+  const uint64_t id = Create("copy", type::v1::COLLECTION_TYPE_KV);
+  storage::v1::MetaCommand command;
+  storage::v1::EndSwap& swap = *command.mutable_end_swap();
+  for (const uint64_t side : {uint64_t{2}, id}) {
+    swap.add_ids(side);
+    swap.add_fences(1);
+    swap.mutable_swap()->add_names((side == 2 ? "default@" : "copy@") + std::to_string(side));
+  }
+  cluster_.ApplyToMeta(command);
+  admin::v1::ListRangesRequest list;
+  list.set_collection("default");
+  const auto listed =
+      cluster_.Call(2, Rpc::kDirectoryListRanges, list).Body<admin::v1::ListRangesResponse>();
+  ASSERT_EQ(listed.routes_size(), 1);
+  EXPECT_EQ(listed.routes(0).range().collection_id(), id);
+  admin::v1::SplitRangeRequest split;
+  split.set_split_key("m");
+  const auto halves =
+      cluster_.Call(3, Rpc::kClusterSplitRange, split).Body<admin::v1::SplitRangeResponse>();
+  EXPECT_EQ(halves.right().collection_id(), id);
+}
+
 TEST_F(StaleNamesTest, AStreamOfEtcdNeverLearnsThatALostKeyspaceHasNoLeases) {
   const uint64_t id = cluster_.CreateKeyspace("space").id();
   etcdserverpb::LeaseKeepAliveRequest renewal;

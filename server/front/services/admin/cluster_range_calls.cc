@@ -51,7 +51,8 @@ Task<CallResult> ClusterRangeCalls::SplitRange(OpenCall call,
   std::string key = request.split_key();
   if (key.empty()) co_return RefuseInvalid(absl::InvalidArgumentError("the split key is empty"));
   if (const absl::Status valid = CheckKey(key); !valid.ok()) co_return RefuseInvalid(valid);
-  const auto collection = co_await meta_->FindCollection(request.collection(), call.deadline);
+  // No fence stops a split, so the cache is not asked.
+  const auto collection = co_await meta_->ReadCollection(request.collection(), call.deadline);
   if (!collection.ok()) co_return ToCallResult(collection, *router_);
   if (kv::IsNeverSplit(collection->type())) {
     co_return RefuseInvalid(absl::InvalidArgumentError(

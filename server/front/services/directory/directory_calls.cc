@@ -81,7 +81,8 @@ Task<CallResult> DirectoryCalls::ListRanges(OpenCall call, admin::v1::ListRanges
                                        : std::min(request.limit(), kRangesPerPageMax));
   uint64_t collection = 0;
   if (!request.collection().empty()) {
-    const auto found = co_await meta_->FindCollection(request.collection(), call.deadline);
+    // The cache may not know of a swap yet.
+    const auto found = co_await meta_->ReadCollection(request.collection(), call.deadline);
     if (!found.ok()) co_return ToCallResult(found, *router_);
     collection = found->id();
     query.set_ranges_from(std::max(request.from_key(), client::KeyPrefix(collection)));
