@@ -166,7 +166,7 @@ bool VersionClock::IsBacked(int64_t own, int64_t offset) const {
 // [T-99] The bound counts from the median, so that all stores follow the same clock. Counted from
 // the local one, a store that is 0.9 s behind would not follow one that is 0.2 s ahead.
 int64_t VersionClock::LeadOver(int64_t offset) const {
-  const int64_t median = LowerMedian(offset, latest_, offset, absent_);
+  const int64_t median = LowerMedian(offset, best_, offset, absent_);
   const int64_t highest = std::min(median, offset + kToleranceUs) + kToleranceUs;
   const int64_t slew = SlewUs(boot_);
   const auto beyond = std::upper_bound(ranks_.begin(), ranks_.end(), highest + slew);

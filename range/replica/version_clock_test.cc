@@ -277,6 +277,7 @@ TEST_F(SkewedMembers, ASlowStoreFollowsTheSameClockAndMayVoteAtItsTime) {
   EXPECT_EQ(VersionError(3000, {{2, 0}, {3, 900}}), 900);
   EXPECT_EQ((clock.Limit() - clock.Now()) >> 16, 1000u);
   EXPECT_TRUE(clock.IsConfirmed());
+  EXPECT_EQ(VersionError(500, {{2, -300}, {3, 900}}), 900) << "the median's readings are late";
 }
 
 TEST_F(SkewedMembers, OfTwoNodesTheFasterIsFollowedOnlyWithinASecond) {
