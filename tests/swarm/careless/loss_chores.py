@@ -171,7 +171,7 @@ class Rescuer(Archivist):
 
     def _list_damaged(self) -> set[str]:
         return {one["name"] for one in self._site.read("collection", "ls")
-                if one["state"].startswith("damaged")}
+                if one.get("loss") and one["loss"]["name"] == one["name"]}
 
     def _blunder(self, older: pathlib.Path, damaged: set[str]) -> None:
         """Takes a wrong step, which must be refused."""

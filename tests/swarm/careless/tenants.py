@@ -116,10 +116,18 @@ class Files(Names):
     def delete(self, name: bytes) -> None:
         self.call("ObjectService/Delete", name=name)
 
+    def _names(self, collection: str) -> Iterator[bytes]:
+        start = b""
+        while True:
+            (page,) = self.call("ObjectService/List", collection, start=start)
+            yield from (one.name for one in page.objects)
+            if not (start := page.next_start):
+                return
+
     def read(self, collection: str) -> list[str]:
         return [_fact_in(b"".join(page.data for page in
-                                  self.call("ObjectService/Get", collection, name=one.name)))
-                for one in self.call("ObjectService/List", collection)[0].objects]
+                                  self.call("ObjectService/Get", collection, name=name)))
+                for name in self._names(collection)]
 
 
 class Keyspace(Names):
