@@ -41,7 +41,7 @@ class LegacyTest(Test):
             with self.subTest(words):
                 self.ends(self.spawn([RASPUTIN, f"--endpoints={network.LOOPBACK}:{port}", *words]),
                           4, "below cluster version 15")
-        self.assertEqual(node.calls, {"OpenCollections"})
+        self.assertEqual(node.calls, {"GetStatus", "OpenCollections"})
         self.assertFalse(new.exists())
         self.assertEqual(sorted(os.listdir(self.backup)), files)
 
