@@ -31,9 +31,10 @@ std::optional<std::string> HistoryName::WhyForeignTo(const HistoryName& present)
   if (cluster == 0) return std::nullopt;
   if (cluster != present.cluster) return OtherClusterText(cluster, present.cluster);
   // Ids only grow. A higher one means that this node has yet to learn of the new collection.
+  // A swap may bring a lower one, whose ranges then disown the version.
   if (collection >= present.collection) return std::nullopt;
   return "the history of this position is gone: it belongs to an earlier collection, which was "
-         "dropped or lost; discard what you have read, and begin with a new snapshot";
+         "dropped, lost or swapped out; discard what you have read, and begin with a new snapshot";
 }
 
 std::string OtherClusterText(uint64_t expected, uint64_t present) {
