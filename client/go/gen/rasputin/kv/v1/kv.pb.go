@@ -446,8 +446,7 @@ type CasRequest struct {
 	// The key is deleted when this client lease ends. A value of 0 means no lease. The call fails
 	// with NOT_FOUND if the lease has ended.
 	LeaseId uint64 `protobuf:"varint,9,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// If the key exists, it keeps its expiry and its client lease, and `expires_after_ms` applies
-	// only if it does not. This cannot be combined with `lease_id`.
+	// See SetRequest. With `expected_absent`, it needs `expires_after_ms`.
 	KeepExpiry bool `protobuf:"varint,10,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 	// Your own name for this write, which makes it safe to repeat from any process for 24 hours; see
 	// rasputin.txn.v1.CommitRequest.
@@ -1538,8 +1537,9 @@ type SetOperation struct {
 	ExpiresAfterMs uint64 `protobuf:"varint,5,opt,name=expires_after_ms,json=expiresAfterMs,proto3" json:"expires_after_ms,omitempty"`
 	// See SetRequest. This field is allowed in a commit, but refused in a batch.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// See SetRequest, but a key that does not exist is written anyway, so compare it. This field is
-	// allowed in a commit, but refused in a batch.
+	// See SetRequest. If the comparisons hold and the key is missing, the whole commit fails. Without
+	// `expires_after_ms`, it is refused in `otherwise`, and a commit that writes in `otherwise` must
+	// compare the key as present. A batch refuses this field.
 	KeepExpiry bool `protobuf:"varint,7,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 }
 

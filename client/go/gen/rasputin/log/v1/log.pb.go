@@ -1817,7 +1817,8 @@ type SetPositionRequest struct {
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The group continues at this offset. 0 removes the position and the baseline.
+	// The group continues at this offset. 0 means the oldest record, and the group is owed all from
+	// there on.
 	NextOffset uint64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// The position is set only if the partition's current claim has this number. With 0, it is set
 	// only if no member has claimed the partition.
@@ -1963,7 +1964,8 @@ type isSetPositionRequest_Instead interface {
 
 type SetPositionRequest_Baseline struct {
 	// Stores this offset as the group's Baseline, and leaves its position alone. It cannot be
-	// combined with `next_offset`, `claim` or `expected_offset`.
+	// combined with `next_offset`, `claim` or `expected_offset`. The value 2^64 - 1 removes the
+	// group from the partition, unless that is claimed.
 	Baseline uint64 `protobuf:"varint,9,opt,name=baseline,proto3,oneof"`
 }
 
@@ -2918,7 +2920,7 @@ type Event_Position struct {
 }
 
 type Event_Baseline struct {
-	// The baseline of a group was stored.
+	// The baseline of a group was stored. Only a subscription with `baselines` gets it.
 	Baseline *Baseline `protobuf:"bytes,5,opt,name=baseline,proto3,oneof"`
 }
 

@@ -348,7 +348,8 @@ type LogPosition struct {
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The group continues at this offset. 0 removes the position and the log.v1.Baseline.
+	// The group continues at this offset. 0 means the oldest record, and leaves the log.v1.Baseline
+	// as it is.
 	NextOffset uint64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// The position is set only if the partition's current claim has this number. With 0, it is set
 	// only if no member has claimed the partition.
