@@ -332,6 +332,44 @@ def _split_brain(stage: Stage, watch: Watch) -> None:
     watch.see_end("split-brain")
 
 
+@scene("collection-damaged")
+def _collection_damaged(stage: Stage, watch: Watch) -> None:
+    """Leaves the collection set aside, for the next scene."""
+    stage.do("collection create lonely --replicas 1")
+    (lonely,) = stage.ranges("lonely")
+    stores = {replica["store_id"] for replica in lonely["replicas"]}
+    for verb, changed in (("add", {4} - stores), ("remove", stores - {4})):
+        for store in changed:
+            stage.do(f"range replicas {lonely['range_id']} {verb} {store}")
+    # A recovery would go on from a replica whose store has not yet noticed the removal.
+    listed = sum(len(one["replicas"]) for one in stage.do("range ls"))
+    until(lambda: listed == sum(stage.metrics(node).get("rasputin_replicas", 0)
+                                for node in range(stage.count)), "the stores to let go")
+    for node in range(stage.count):
+        stage.kill(node)
+    reports = [f"{stage.folder}/report{node}.json" for node in range(3)]
+    recovery = ["lost-majority", "--lost-stores=4", "--reports=" + ",".join(reports),
+                "--accept-loss-of-acknowledged-writes"]
+    for node, words in [*enumerate(["inspect", f"--report={one}"] for one in reports),
+                        *enumerate([recovery] * 3)]:
+        subprocess.run([stage.programs.rasputind, "recover", *words,
+                        f"--storage-dir={stage.storage(node)}"], check=True)
+    for node in range(3):
+        stage.restart(node)
+    stage.do("store forget 4")
+    watch.see("collection-damaged", r"Clients cannot use collection \d")
+    stage.do("collection create spare --replicas 1")
+    stage.do("collection swap lonely spare --yes")
+    watch.see_end("collection-damaged", remaining=["collection-set-aside"])
+
+
+@scene("collection-set-aside")
+def _collection_set_aside(stage: Stage, watch: Watch) -> None:
+    watch.see("collection-set-aside", r"set the damaged collection \d aside")
+    stage.do("collection drop spare --yes")
+    watch.see_end("collection-set-aside")
+
+
 @scene("flags-differ")
 def _flags_differ(stage: Stage, watch: Watch) -> None:
     stage.restart(2, "--store-dead-after-seconds=77")
