@@ -79,8 +79,8 @@ std::set<std::string> GroupsWithoutBaseline(const log::v1::DescribeResponse& str
   return groups;
 }
 
-// A partition whose head is lost must go on within the range that has the new head. Its earlier
-// offsets belong to other ranges, where an append cannot write [C-10].
+// The recovery has given a partition without an end a new head behind its surviving records, so
+// only a gap costs any of them.
 absl::Status FindBrokenPartitions(Log* log, const std::string& collection, const LostKeyList& lost,
                                   BrokenItems* items) {
   std::map<std::string, StreamBounds> streams;
@@ -99,10 +99,10 @@ absl::Status FindBrokenPartitions(Log* log, const std::string& collection, const
     std::map<uint32_t, uint64_t> oldest;
     for (const auto& one : described->partitions()) oldest[one.partition()] = one.oldest_offset();
     for (const auto& [partition, bounds] : partitions) {
-      const uint64_t before = std::max(bounds.last_start, bounds.last_end);
-      if (before <= oldest[partition]) continue;
-      items->partitions.push_back({stream, partition, oldest[partition], before,
-                                   /*has_lost_end=*/bounds.last_start >= bounds.last_end,
+      const uint64_t before = std::max(oldest[partition], bounds.last_end);
+      const bool has_lost_end = bounds.last_start >= bounds.last_end;
+      if (before == oldest[partition] && !has_lost_end) continue;
+      items->partitions.push_back({stream, partition, oldest[partition], before, has_lost_end,
                                    GroupsWithoutBaseline(*described, partition)});
     }
   }
@@ -120,6 +120,7 @@ absl::Status TrimPastGap(Log* log, const std::string& collection, const BrokenPa
     baseline.set_group(group);
     if (absl::Status status = log->SetPosition(baseline).status(); !status.ok()) return status;
   }
+  if (broken.before == broken.oldest) return absl::OkStatus();
   log::v1::TrimRequest trim;
   trim.set_collection(collection);
   trim.set_stream(broken.stream);

@@ -34,13 +34,13 @@ struct ItemPlace {
 // Returns nullopt if the bound names no item, as an open one does.
 std::optional<ItemPlace> ParseItemPlace(absl::string_view bound);
 
-// A partition that has to begin at `before`, because records or its end are lost.
+// A partition that has lost its end, or has to begin at `before` because of a gap.
 struct BrokenPartition {
   std::string stream;
   uint32_t partition = 0;
   uint64_t oldest = 0;
-  uint64_t before = 0;
-  bool has_lost_end = false;  // Its groups' positions are lost too, and `oldest` is not known.
+  uint64_t before = 0;        // Without a gap, it equals `oldest`.
+  bool has_lost_end = false;  // Its groups' positions are lost too.
   std::set<std::string> groups_without_baseline;
 };
 

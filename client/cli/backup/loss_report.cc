@@ -31,6 +31,8 @@ std::string LostBoundText(type::v1::CollectionType type, const std::string& boun
 
 std::string LostRunText(type::v1::CollectionType type, const std::string& start,
                         const std::string& end) {
+  if (type == type::v1::COLLECTION_TYPE_ETCD)
+    return "all its keys and users are lost, so it ASKS FOR NO PASSWORD until `auth enable`";
   if (start.empty() && end.empty()) return "all its data is lost";
   const bool has_journal =
       type == type::v1::COLLECTION_TYPE_TIMESERIES && (end.empty() || end >= "\xfe");
@@ -41,14 +43,18 @@ std::string LostRunText(type::v1::CollectionType type, const std::string& start,
 }
 
 std::string BrokenPartitionText(const backup::BrokenPartition& broken) {
-  const std::string name =
+  std::string text =
       absl::StrCat("partition ", broken.partition, " of the stream ", QuotedItem(broken.stream));
-  if (broken.has_lost_end) {
-    return absl::StrCat(name, " has lost its end and its groups' positions; opening removes its ",
-                        "earlier records, and it goes on empty at offset ", broken.before);
+  if (broken.before > broken.oldest) {
+    absl::StrAppend(&text, " has a gap; opening trims the offsets ", broken.oldest, " to ",
+                    broken.before - 1, ", which count as lost for groups that still need them",
+                    broken.has_lost_end ? "; it also" : "");
   }
-  return absl::StrCat(name, " has a gap; opening trims the offsets ", broken.oldest, " to ",
-                      broken.before - 1, ", which count as lost for groups that still need them");
+  if (broken.has_lost_end) {
+    absl::StrAppend(&text, " has lost its end and its groups' positions, so they GET ITS RECORDS ",
+                    "AGAIN; set their positions before they run");
+  }
+  return text;
 }
 
 }  // namespace
@@ -76,7 +82,7 @@ std::vector<std::string> BrokenItemsSentences(const backup::BrokenItems& items) 
 }
 
 void AddLossFields(const backup::LostKeyList& lost, const backup::BrokenItems& items, Json* json) {
-  for (const char* list : {"lost", "removed_objects", "trimmed_partitions"})
+  for (const char* list : {"lost", "removed_objects", "broken_partitions"})
     (*json)[list] = Json::array();
   for (const backup::service::LostKeys& keys : lost) {
     Json& one = (*json)["lost"].emplace_back();
@@ -89,7 +95,7 @@ void AddLossFields(const backup::LostKeyList& lost, const backup::BrokenItems& i
     one["size"] = hollow.size();
   }
   for (const backup::BrokenPartition& broken : items.partitions) {
-    Json& one = (*json)["trimmed_partitions"].emplace_back();
+    Json& one = (*json)["broken_partitions"].emplace_back();
     SetBytes(&one, "stream", broken.stream);
     one["partition"] = broken.partition;
     one["from_offset"] = broken.oldest;

@@ -19,7 +19,7 @@ std::vector<std::string> LostKeysSentences(type::v1::CollectionType type,
                                            const backup::LostKeyList& lost);
 // Returns a sentence for each item.
 std::vector<std::string> BrokenItemsSentences(const backup::BrokenItems& items);
-// Sets the fields `lost`, `removed_objects` and `trimmed_partitions`.
+// Sets the fields `lost`, `removed_objects` and `broken_partitions`.
 void AddLossFields(const backup::LostKeyList& lost, const backup::BrokenItems& items, Json* json);
 
 }  // namespace rasputin::client
