@@ -145,6 +145,16 @@ std::string FindNewerBackup(const LostCollection& lost, uint64_t newest, const M
                       "`rasputin backups forget`");
 }
 
+// A cluster that was put back to older disks gives ids out again. Only a swap or a recovery renames
+// a collection.
+bool IsCopyOf(const type::v1::Collection& saved, const LostCollection& lost) {
+  const type::v1::Collection& live = lost.live;
+  const bool may_be_renamed =
+      saved.fence() != live.fence() || live.name() == api::RecoveredName(lost.id);
+  return saved.id() == lost.id && saved.type() == live.type() &&
+         (saved.name() == live.name() || may_be_renamed);
+}
+
 // Sets `saved` and `mark`, or returns why the backup cannot restore the collection. A lost range
 // serves no backup, so all that is saved under this id is from before the loss.
 std::string ChooseState(const Manifest& manifest, uint64_t at,
@@ -154,7 +164,7 @@ std::string ChooseState(const Manifest& manifest, uint64_t at,
   uint64_t newest = 0;
   bool has_namesake = false;
   for (const SavedCollection& saved : manifest.collections()) {
-    const bool is_same = saved.collection().id() == lost->id;
+    const bool is_same = IsCopyOf(saved.collection(), *lost);
     has_namesake |= !is_same && saved.collection().name() == lost->live.name();
     if (!is_same || saved.version() == 0 || saved.complete_to() < manifest.first_mark()) continue;
     newest = std::max(newest, saved.complete_to());
@@ -166,6 +176,8 @@ std::string ChooseState(const Manifest& manifest, uint64_t at,
   if (newest == 0 && has_namesake)
     return absl::StrCat("the backup has only another collection of that name; use another backup",
                         lost->is_keyspace() ? ", or restore this one without --lost" : kSwapAdvice);
+  if (newest == 0 && manifest.first_mark() > lost->lost_at)
+    return "the backup begins after the loss; use the newest one from before it";
   if (newest == 0)
     return "the backup lacks it; use another, or accept the loss with `rasputin collection open`";
   if (lost->mark == 0) return "the backup lacks it at this restore point; leave out --at";

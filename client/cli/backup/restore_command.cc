@@ -122,6 +122,8 @@ std::string DescribeRestored(const Context& context, const backup::RestoredLosse
   std::string text;
   if (context.line.Has("lost")) {
     text = DescribeLosses(losses, dry_run, json);
+    if (losses.collections.empty() && context.line.Has("collection"))
+      return "no named collection waits for its lost ranges, so nothing was changed\n";
     if (losses.collections.empty()) return "no collection is damaged, so nothing was changed\n";
   } else {
     text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
