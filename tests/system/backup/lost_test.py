@@ -3,6 +3,7 @@
 
 import json
 import os
+import shutil
 import signal
 import struct
 import time
@@ -426,6 +427,26 @@ class KeysTest(OneLostStoreTest):
         cluster.fails(4, "of another cluster", "restore", self.folder / "other", "--lost")
         cluster.fails(4, "another collection of that name", *self.restore)
         self.assertFalse(cluster.collection("users").sealed)
+
+    def test_a_collection_whose_id_was_given_out_again_is_not_mistaken(self) -> None:
+        cluster = self.begin("first")
+        cluster.kill([1])
+        shutil.copytree(cluster.directory(1), self.folder / "disk")
+        cluster.kill([2])
+        cluster.launch([1])
+        cluster.run("collection", "create", "secrets", "--replicas=1")
+        cluster.set(b"key", collection="secrets")
+        saved_id = cluster.collection("secrets").id
+        cluster.run("backup", self.backup)
+        cluster.kill([1])
+        shutil.rmtree(cluster.directory(1))
+        shutil.move(self.folder / "disk", cluster.directory(1))
+        cluster.launch([1, 2])
+        cluster.run("collection", "create", "users", "--replicas=1")
+        self.assertEqual(cluster.collection("users").id, saved_id)
+        cluster.split_for_loss("users")
+        cluster.lose_store_2()
+        cluster.fails(4, "the backup lacks it", *self.restore)
 
     def test_a_collection_is_restored_beyond_the_common_restore_point(self):
         cluster = self.begin("slow")

@@ -73,12 +73,11 @@ class OpenTest(harness.Test):
         self.assertEqual(cluster.records(b"gap", from_group="fast"), [b"3"])
         self.assertEqual(len(cluster.records(b"whole")), 4)
         self.assertEqual(cluster.append(b"tail", b"new"), 2)
-        self.assertEqual(cluster.records(b"tail"), [b"new"])
-        for stream, group in ((b"gap", "slow"), (b"tail", "other")):
-            answer = until(lambda: (one := cluster.caller(1).call(
-                "LogService/Read", collection="events", stream=stream, from_group=group))
-                and one.code not in PASSING and one)
-            self.assertEqual(answer.code, "OUT_OF_RANGE", group)
+        self.assertEqual(cluster.records(b"tail", from_group="other"), [b"0", b"1", b"new"])
+        answer = until(lambda: (one := cluster.caller(1).call(
+            "LogService/Read", collection="events", stream=b"gap", from_group="slow"))
+            and one.code not in PASSING and one)
+        self.assertEqual(answer.code, "OUT_OF_RANGE")
 
     def assert_series_go_on(self, now_ms: int) -> None:
         """A series gets its first sample directly, and the later ones through the journal."""
@@ -119,8 +118,8 @@ class OpenTest(harness.Test):
         self.assertEqual([one["name"] for one in self.open("files")["removed_objects"]],
                          ["hollow", "torn"])
         self.assertEqual([(one["stream"], one["oldest_offset"], one["end_lost"])
-                          for one in self.open("events")["trimmed_partitions"]],
-                         [("gap", 3, False), ("tail", 2, True)])
+                          for one in self.open("events")["broken_partitions"]],
+                         [("gap", 3, False), ("tail", 0, True)])
         for name in ("users", "metrics", "events"):
             self.open(name)
 
@@ -140,7 +139,8 @@ class OpenTest(harness.Test):
         for name in ("keyspace", "users", f"closed@{made.collection.id}"):
             cluster.split_for_loss(name)
         cluster.lose_store_2()
-        self.open("keyspace")  # The cluster has most likely not recorded the loss yet.
+        # The cluster has most likely not recorded the loss yet.
+        cluster.fails(0, "NO PASSWORD", "collection", "open", "keyspace", "--yes")
         self.assertFalse(cluster.run("collection", "describe", "keyspace")["keyspace"]["loading"])
         self.open("closed")
         cluster.set(b"key", collection="closed")
