@@ -21,6 +21,9 @@
 
 namespace rasputin::api {
 
+// A swap raises the fences of its ranges before and after they begin their new history.
+inline constexpr uint64_t kFencesPerSwap = 2;
+
 // Returns whether an earlier call has done what the request asks for.
 inline bool IsSwapped(const backup::v1::SwapCollectionsRequest& request,
                       const std::vector<type::v1::Collection>& sides) {

@@ -194,7 +194,7 @@ absl::StatusOr<kv::Outcome> EndSwap(const storage::v1::EndSwap& command, kv::Ind
     const auto found = LoadCollection(command.ids(i), *batch);
     if (!found.ok()) return found.status();
     Collection& side = sides.emplace_back(found->value_or(Collection()));
-    was_given_up |= side.fence() >= command.fences(i);
+    was_given_up |= side.fence() + api::kFencesPerSwap > command.fences(i);
     side.set_fence(std::max(side.fence(), command.fences(i)));
   }
   if (!command.swap().names().empty()) {

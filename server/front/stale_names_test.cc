@@ -148,7 +148,7 @@ TEST_F(StaleNamesTest, ANodeThatHasMissedASwapListsAndSplitsTheRightRanges) {
   storage::v1::EndSwap& swap = *command.mutable_end_swap();
   for (const uint64_t side : {uint64_t{2}, id}) {
     swap.add_ids(side);
-    swap.add_fences(1);
+    swap.add_fences(2);
     swap.mutable_swap()->add_names((side == 2 ? "default@" : "copy@") + std::to_string(side));
   }
   cluster_.ApplyToMeta(command);

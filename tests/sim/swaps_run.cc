@@ -48,7 +48,7 @@ class PatientOperator {
                absl::StatusCode also = absl::StatusCode::kOk) {
     const auto last = std::make_shared<Reply>();
     // A swap takes several rounds over all its ranges.
-    const RealTime patience = (rpc == Rpc::kBackupSwapCollections ? 10 : 2) * kSecond;
+    const RealTime patience = (rpc == Rpc::kBackupSwapCollections ? 4 : 2) * kSecond;
     stage_.Insist(std::string(request.GetTypeName()), [&](const FrontStage::Tried& tried) {
       const auto note = [last, tried, also](const Reply& reply) {
         *last = reply;
@@ -162,9 +162,13 @@ class SwapsRun : private PatientOperator {
     KeepWriting();
     KeepReshaping();
     nemesis.Start();
+    // A swap needs all its ranges several times, which some plans of faults never allow.
+    const auto heal = [&] {
+      if (!std::exchange(stage_.ending, true)) nemesis.StopAndHeal();
+    };
+    stage_.After(15 * kSecond, heal);
     for (int round = 0; round < kRounds && !stage_.Failed(); ++round) Swap(round);
-    stage_.ending = true;
-    nemesis.StopAndHeal();
+    heal();
     ExpectEnded("R-38", lease);
     for (const auto& [side, key] : written_) {
       const std::string name = side == kRounds ? "default" : CopyName(side);
@@ -196,7 +200,7 @@ class SwapsRun : private PatientOperator {
     txn::v1::SnapshotRequest snapshot;
     snapshot.add_intervals()->set_collection(CopyName(round));
     snapshot.set_hold_ms(600'000);
-    Demand(Rpc::kTxnSnapshot, snapshot);  // The incoming side could now answer for a later version.
+    Demand(Rpc::kTxnSnapshot, snapshot);  // The incoming side could now answer for later versions.
     snapshot.mutable_intervals(0)->set_collection("default");
     auto past = AtKey<kv::v1::GetRequest>("default", SomeKey());
     past.set_at(
@@ -206,8 +210,12 @@ class SwapsRun : private PatientOperator {
     ++begun_;
     Demand(Rpc::kBackupSwapCollections, swap);
     ++ended_;
-    if (!stage_.Failed() && Demand(Rpc::kKvGet, past, absl::StatusCode::kOutOfRange).ok())
-      stage_.Violate("R-38", "a snapshot from before a swap shows the other collection");
+    // A replica of the outgoing side that lags may still give the true answer.
+    for (int reads = 0; reads < 3 && !stage_.Failed(); ++reads) {
+      const Reply read = Demand(Rpc::kKvGet, past, absl::StatusCode::kOutOfRange);
+      if (read.ok() && Parse<kv::v1::GetResponse>(read.body).value() != absl::StrCat(round))
+        stage_.Violate("R-38", "a snapshot from before a swap shows the other collection");
+    }
     Demand(Rpc::kBackupSwapCollections, swap);  // A repeat swaps nothing back.
     cluster_.RunFor(stage_.random.Between(100, 700) * kMillisecond);
   }
@@ -294,6 +302,7 @@ class LostRangeRun : private PatientOperator {
     for (const char* key : {"m", "t"}) Split("default", key);
     for (const char* key : {"a", "n"}) Set("default", key, "saved");
     const uint64_t lease = Lock("default", "o");
+    Set("default", "b", "leased", lease);
     ConfineToLastStore();
     if (stage_.Failed()) return Verdict();
     Recover(first_checkers);
@@ -311,6 +320,7 @@ class LostRangeRun : private PatientOperator {
     cluster_.RunFor(kSecond);
     is_over_ = true;
     ExpectEnded("R-37", lease);
+    stage_.Await([this] { return Get("default", "b").empty() ? "" : "a leased key stays"; });
     survivors_.insert("a");
     for (const std::string& key : std::set(survivors_)) {
       if (!stage_.Failed() && Get("default", key).empty())
@@ -436,7 +446,9 @@ class LostRangeRun : private PatientOperator {
     const Reply scanned = Demand(Rpc::kKvScan, scan);
     for (const absl::Cord& bytes : scanned.pages) {
       const auto page = Parse<kv::v1::ScanResponse>(bytes);
-      for (const kv::v1::KeyValue& row : page.rows()) Set(target, row.key(), row.value());
+      for (const kv::v1::KeyValue& row : page.rows()) {
+        if (row.lease_id() == 0) Set(target, row.key(), row.value());
+      }
     }
     Pause();
     backup::v1::SwapCollectionsRequest swap = SwapOf("default", "new");

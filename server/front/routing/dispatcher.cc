@@ -144,6 +144,10 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
     if (std::optional<Response> refusal = RefuseByFence(pending->call, *range, *router_))
       return OnFenced(now, pending, *range, *std::move(refusal));
   }
+  // A follower of this generation may not know yet that its range has a new history.
+  if (pending->call.any_replica &&
+      range->fence() < router_->StandingOf(range->collection_id()).fence)
+    pending->route.needs_leader = true;
   const StoreId store = chooser_.ForRange(now, pending->call, *range, &pending->route);
   if (!store.IsSet()) {
     Response none;

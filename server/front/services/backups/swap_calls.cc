@@ -90,7 +90,7 @@ Task<RangeAnswer> SwapCalls::ReadSides(Job* job) {
     if (!found.ok()) co_return found;
     job->sides.push_back(found->collections().empty() ? type::v1::Collection()
                                                       : found->collections(0));
-    job->command.add_fences(job->sides.back().fence() + 1);
+    job->command.add_fences(job->sides.back().fence() + api::kFencesPerSwap);
   }
   co_return RangeAnswer();
 }
@@ -157,6 +157,14 @@ Task<AnswerOr<uint64_t>> SwapCalls::Exchange(const Job* job) {
   close.set_renames(true);
   const AnswerOr<uint64_t> begun = co_await Close(job, close);
   if (!begun.ok()) co_return begun;
+  // A follower that has this fence has the new history too, so it may answer for a snapshot.
+  const RangeWalk walk(*this, job->deadline);
+  for (int i = 0; i < job->command.ids_size(); ++i) {
+    storage::v1::FenceRange last;
+    last.set_fence(job->command.fences(i));
+    const auto fenced = co_await walk.Fence(job->command.ids(i), last);
+    if (!fenced.ok()) co_return fenced;
+  }
   storage::v1::MetaCommand command;
   *command.mutable_end_swap() = job->command;
   const auto swapped =
