@@ -4,7 +4,7 @@
 # buf is taken from $RASPUTIN_BUF (set by test.sh), else from where third_party/buf.sh puts it;
 # without it the test fails. Outside of Bazel: `api/buf_test.sh --update-baseline` accepts what the
 # protos are now as the new baseline, which must be the last step of a change that only adds.
-# `--update-baseline RULE,...` leaves out rules of buf for that update, such as FILE_SAME_GO_PACKAGE.
+# `--update-baseline RULE,...` leaves out rules of buf for that update, such as FIELD_NO_DELETE.
 set -euo pipefail
 
 version=1.75.0
@@ -22,7 +22,8 @@ here="$(cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
 if [[ "${1:-}" == --update-baseline ]]; then
   cd "$here"
   config=buf.yaml
-  [[ -z "${2:-}" ]] || config='{"version":"v2","breaking":{"use":["FILE"],"except":["'"${2//,/\",\"}"'"]}}'
+  [[ -z "${2:-}" ]] ||
+    config='{"version":"v2","breaking":{"use":["FILE"],"except":["'"${2//,/\",\"}"'"]}}'
   "$buf" breaking --config "$config" --against baseline.binpb
   "$buf" build -o baseline.binpb
   exit

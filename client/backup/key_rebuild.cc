@@ -1,4 +1,6 @@
 // Rebuilds a collection of keys; see rebuild.h.
+//
+// Each key lies in one range, so it comes either from the backup or from the survivors.
 
 #include <memory>
 #include <utility>

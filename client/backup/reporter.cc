@@ -99,8 +99,7 @@ void Reporter::Send() {
   lock.unlock();
   const absl::Status status = client_.Report(report);
   const bool may_pass = MayPassWithTime(status) && !absl::IsResourceExhausted(status);
-  if (status.ok() || may_pass || report.overdue_after_ms() == 0 || noted_.exchange(true))
-    return;
+  if (status.ok() || may_pass || report.overdue_after_ms() == 0 || noted_.exchange(true)) return;
   on_note_(absl::StrCat("the cluster will not notice if this backup stops: ", status.message()));
 }
 

@@ -330,9 +330,7 @@ absl::StatusOr<kv::Outcome> ApplyMetaCommand(const absl::Cord& body, kv::Indexed
   switch (command.command_case()) {
     case MetaCommand::kPutRanges:
       for (const RangeDescriptor& range : command.put_ranges().ranges()) {
-        if (absl::Status status = meta::PutRange(range, batch); !status.ok()) {
-          return status;
-        }
+        if (absl::Status status = meta::PutRange(range, batch); !status.ok()) return status;
       }
       return Done(MetaResult());
     case MetaCommand::kAllocateIds:

@@ -69,6 +69,17 @@ std::map<uint64_t, Collection> FindAmended(const storage::v1::DirectoryReport& d
   return amended;
 }
 
+// Returns the name that a row of the directory has once the missed rows are entered.
+std::string NameAfterwards(const Collection& row, const MissedRows& missed) {
+  if (missed.amended.contains(row.id())) return missed.amended.at(row.id()).name();
+  for (const auto* entered : {&missed.amended, &missed.collections}) {
+    for (const auto& [id, other] : *entered) {
+      if (other.fence() != 0 && other.name() == row.name()) return api::RecoveredName(row.id());
+    }
+  }
+  return row.name();
+}
+
 }  // namespace
 
 MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdicts) {
@@ -126,21 +137,11 @@ MissedRows FindMissedRows(const Survivors& survivors, const RangeVerdicts& verdi
     return true;
   });
   missed.amended = FindAmended(directory, newest, newest_rows, verdicts);
-  std::map<std::string, uint64_t> swapped_to;
-  for (const auto* entered : {&missed.amended, &missed.collections}) {
-    for (const auto& [id, row] : *entered) {
-      if (row.fence() != 0) swapped_to[row.name()] = id;
-    }
-  }
-  const auto name_afterwards = [&](const Collection& row) {
-    if (missed.amended.contains(row.id())) return missed.amended.at(row.id()).name();
-    return swapped_to.contains(row.name()) ? api::RecoveredName(row.id()) : row.name();
-  };
   for (const Collection& row : directory.collections()) {
     if (!row.ready() || row.dropping() || row.id() <= kMetaCollectionId) continue;
     const bool is_unlisted = IsKnownTo(newest, directory, row) && !newest_rows.contains(row.id());
     if (is_unlisted || emptied.contains(row.id()) || has_successor(row.id()))
-      missed.seemingly_dropped.insert(name_afterwards(row));
+      missed.seemingly_dropped.insert(NameAfterwards(row, missed));
   }
   // Such a name now means the successor.
   for (const auto& [id, row] : missed.collections) {

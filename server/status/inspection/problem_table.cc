@@ -137,10 +137,11 @@ constexpr ProblemKind kProblemTable[] = {
                    "Check that the range's stores reach each other, and that they have the same "
                    "--lease-duration-ms.",
                    "rasputin range describe {range|RANGE}"),
-      AdviceInCase("all-lost", "No working store has a replica.",
-                   "If [all replicas of a range are lost for "
-                   "good](disasters.md#when-a-zone-is-lost), so are its keys: `rasputind recover "
-                   "lost-majority` makes it anew, and `rasputin restore --lost` fills it.")}},
+      AdviceInCase(
+          "all-lost", "No working store has a replica.",
+          "If [all replicas of a range are lost for "
+          "good](disasters.md#when-a-zone-is-lost), so are its keys: `rasputind recover "
+          "lost-majority` makes it anew, and `rasputin restore --lost` brings its data back.")}},
     {"collection-damaged",
      ProblemKind::kCritical,
      "Some ranges of a collection have [lost all replicas](disasters.md#when-a-zone-is-lost), so "
@@ -150,7 +151,7 @@ constexpr ProblemKind kProblemTable[] = {
                     "command shows the names:",
                     "rasputin collection ls"),
       AdviceInCase("unrecorded", "The cluster has not closed the collection yet.",
-                   "That takes a few seconds, and needs cluster version 16. Finish the upgrade "
+                   "That takes a few seconds, but waits for the end of an upgrade, so finish that "
                    "first. Then run `rasputin restore BACKUP --lost`, or give the data up with "
                    "`rasputin collection open NAME`.",
                    "rasputin cluster upgrade --finish"),
@@ -273,8 +274,8 @@ constexpr ProblemKind kProblemTable[] = {
                     "rasputin cluster status")}},
     {"backup-failing",
      ProblemKind::kWarning,
-     "A [backup](backup.md) reports an error, such as a full disk. If the backup has "
-     "--overdue-after, the error stays until its next run.",
+     "A [backup](backup.md) reports an error, such as a full disk. With --keep or "
+     "--overdue-after, and after broken items, the error stays until its next run.",
      {GeneralAdvice(
          "Remove the cause, and start `rasputin backup` again if it has ended. If a backup has "
          "ended for good, run `rasputin backups forget NAME`. This command shows all backups:",

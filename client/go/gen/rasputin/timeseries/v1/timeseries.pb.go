@@ -420,8 +420,8 @@ type RecordRequest struct {
 	KeepSamples bool `protobuf:"varint,6,opt,name=keep_samples,json=keepSamples,proto3" json:"keep_samples,omitempty"`
 	// With `replace`, a stored cell keeps its samples. If it has other values that no request with
 	// this field wrote, the new cell is refused. So is the deletion of a cell with a sender's samples
-	// or totals. Once `rasputin restore --lost` has ended in a collection whose levels have times,
-	// each request is refused. This is meant for writing back beside live senders.
+	// or totals. In a collection whose levels have times, and whose `restore_note` says that it was
+	// filled, each request is refused. This is meant for writing back beside live senders.
 	KeepRecorded bool `protobuf:"varint,7,opt,name=keep_recorded,json=keepRecorded,proto3" json:"keep_recorded,omitempty"`
 }
 
