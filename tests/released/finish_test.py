@@ -278,9 +278,9 @@ class MixedTest(ClusterTest):
         for follower in followers.values():
             follower.terminate()
             follower.communicate()
-        for name in followers:
-            done = self.call(f"restore {self.cluster.folder}/{name} --collection=events "
-                             f"--into={name}")
+        for name, programs in ("old", self.old), ("new", TODAY):
+            done = self.cluster.run(programs, ["restore", f"{self.cluster.folder}/{name}",
+                                               "--collection=events", "--into", name])
             self.assertEqual(done.returncode, 0, done.stderr)
             self.assertNotIn(b"one", self.call(f"log read s --collection {name}").stdout)
         described, = insist([Caller(self.cluster.endpoint(0))], "LogService/Describe", 10,

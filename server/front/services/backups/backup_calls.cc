@@ -14,6 +14,7 @@
 #include "absl/strings/str_split.h"
 #include "api/base/random/splitmix64.h"
 #include "kv/history/history_start.h"
+#include "kv/log/log_keys.h"
 #include "kv/timeseries/journal_rows.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "server/front/calls/admin_message.h"
@@ -64,6 +65,10 @@ backup::v1::CursorResult FailedCursor(const RangeAnswer& failure, const client::
   result.set_disowned(failure.outcome() == range::Outcome::kHistoryGone &&
                       kv::HistoryStart::IsRefusalAfterLoss(status.message()));
   return result;
+}
+
+bool IsOfBaseline(const change::v1::Change& change) {
+  return kv::ParseLogPosition(change.position()).row == kv::LogRow::kBaseline;
 }
 
 }  // namespace
@@ -172,6 +177,11 @@ Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,
     if (!changes.ok()) co_return changes;
     change::v1::SubscribeResponse parsed;
     result->set_complete(changes->has_value() && parsed.ParseFromString(**changes));
+    // [C-61] The backup then subscribes, and so says whether it knows baselines.
+    if (*kind == type::v1::COLLECTION_TYPE_LOG &&
+        std::any_of(parsed.changes().begin(), parsed.changes().end(), IsOfBaseline)) {
+      result->set_complete(false);
+    }
     if (result->complete()) result->mutable_changes()->Swap(parsed.mutable_changes());
   }
   if (order_->AppliesTo(id)) co_await order_->WhenPast(closed->floor);
