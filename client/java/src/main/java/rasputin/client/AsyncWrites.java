@@ -23,12 +23,14 @@ final class AsyncWrites {
     open.put(future, caller);
   }
 
-  /** Notes the outcome of a write, before its future gets it. The error is null after a success. */
+  /** Notes the first outcome of a write. The error is null after a success. */
   void end(WatchedFuture<?> future, Throwable error) {
-    if (error != null && !future.isGivenUp()) {
-      unread.add(future, error instanceof RasputinException own ? own : wrapped(error));
-    }
-    open.remove(future);
+    open.computeIfPresent(future, (same, caller) -> {
+      if (error != null && !future.isGivenUp()) {
+        unread.add(future, error instanceof RasputinException own ? own : wrapped(error));
+      }
+      return null;
+    });
   }
 
   /**

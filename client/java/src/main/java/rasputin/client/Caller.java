@@ -142,10 +142,10 @@ record Caller(Cluster cluster, String collection, long timeout, long deliveryTim
       }
     });
     abort.set(() -> {
-      running.cancel(true);
       if (writes != null) {
-        writes.end(future, null); // The code may never run.
+        writes.end(future, Failure.CANCELLED.toException(true)); // The code may never run.
       }
+      running.cancel(true);
     });
     return future;
   }
