@@ -2,6 +2,7 @@
 //
 // The C++ client detects conflicts, and runs the function again.
 
+#include <chrono>
 #include <forward_list>
 #include <optional>
 #include <string>
@@ -25,9 +26,16 @@ struct rasputin_transaction {
     return refusal.ok();
   }
 
+  // Returns the error of a read, and keeps its status.
+  rasputin_error* EndRead(const absl::Status& status) {
+    if (!status.ok()) failed_read = status;
+    return call.End(status);
+  }
+
   const rasputin::client::c::Call& call;
   rasputin::client::Transaction& run;
   absl::Status refusal{};
+  absl::Status failed_read{};
   rasputin::client::c::Effect effect = rasputin::client::c::Effect::kReads;
   // These hold what has been lent to the function.
   std::forward_list<std::string> values{};
@@ -130,6 +138,14 @@ void NotePositionsAsGiven(const rasputin_log_position* positions, size_t count) 
   }
 }
 
+// Tells members of an error that RunTransaction does not see, and returns it [L-16].
+rasputin_error* NoteFailure(std::chrono::steady_clock::time_point began, rasputin_error* error) {
+  const auto code = error->cancelled ? absl::StatusCode::kDeadlineExceeded
+                                     : static_cast<absl::StatusCode>(error->code);
+  PositionWatch::NoteFailedTransaction(began, absl::Status(code, ""));
+  return error;
+}
+
 const rasputin_write_options& OptionsOfWrite(const rasputin_write_options* options,
                                              Arguments* arguments) {
   const rasputin_write_options& given = arguments->Options(options);
@@ -195,20 +211,27 @@ rasputin_error* rasputin_transact_with(rasputin_client* client,
     wanted.collections.push_back(call.Collection(name));
   }
   wanted.needs_version = version != nullptr;
-  if (rasputin_error* error = call.Begin()) return error;
+  const auto began = std::chrono::steady_clock::now();
+  if (rasputin_error* error = call.Begin()) return NoteFailure(began, error);
   wanted.timeout = call.named_timeout();
   Client keys = call.keys();
   CallbackError failure;
   Effect effect = Effect::kReads;
+  absl::Status failed_read;
   const auto body = [&](Transaction* run) {
     rasputin_transaction transaction{call, *run};
     absl::Status status = failure.Keep(function(context, &transaction));
     status.Update(transaction.refusal);
+    failed_read = transaction.failed_read;
     effect = status.ok() ? transaction.effect : Effect::kReads;
     return status;
   };
   const absl::StatusOr<uint64_t> committed = RunTransaction(&keys, wanted, body);
-  if (rasputin_error* error = failure.ReleaseFor(committed.status())) return error;
+  if (rasputin_error* error = failure.ReleaseFor(committed.status())) {
+    // The C++ wrapper hides the code of its function's error, so the read itself is judged too.
+    PositionWatch::NoteFailedTransaction(began, failed_read);
+    return NoteFailure(began, error);
+  }
   if (committed.ok() && version != nullptr) *version = *committed;
   return call.End(committed.status(), effect);
 }
@@ -222,7 +245,7 @@ rasputin_error* rasputin_transaction_get(rasputin_transaction* transaction, cons
   const std::string wanted = arguments.Key(key);
   if (!arguments.status().ok()) return NewError(arguments.status());
   absl::StatusOr<std::optional<std::string>> found = transaction->run.Get(wanted, name);
-  if (!found.ok() || !found->has_value()) return transaction->call.End(found.status());
+  if (!found.ok() || !found->has_value()) return transaction->EndRead(found.status());
   *value = ViewOf(transaction->values.emplace_front(std::move(**found)));
   return nullptr;
 }
@@ -238,7 +261,7 @@ rasputin_error* rasputin_transaction_scan(rasputin_transaction* transaction, con
   const auto [start, end] = arguments.Bounds(keys);
   if (!arguments.status().ok()) return NewError(arguments.status());
   absl::StatusOr<Transaction::Rows> found = transaction->run.Scan(start, end, limit, name);
-  if (!found.ok()) return transaction->call.End(found.status());
+  if (!found.ok()) return transaction->EndRead(found.status());
   transaction->lists.Add(transaction->rows.emplace_front(*std::move(found)), rows, count,
                          [](const auto& row) {
                            return rasputin_pair{ViewOf(row.first), ViewOf(row.second)};
