@@ -559,6 +559,25 @@ TEST_F(Scripted, AMemberKeepsItsMarksUntilANodeHasThemAndDropsThemWithItsLease) 
   EXPECT_THAT(node_.Requests("Revoke"), ElementsAre("lease_id: 4", "lease_id: 5"));
 }
 
+TEST_F(Scripted, AMemberDoesNotConfirmADeliveryWhoseTransactionWasCancelled) {
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Revoke", {Say("")});
+  node_.On("Poll", {Say("deliveries {progress {next_offset: 2}}")});
+  LogMember member(client_, Log(options_), {"", "", "", kLong});
+  LogMember::Delivery delivery;
+  ASSERT_TRUE(member.Next(&delivery).value());
+  Cancellation cancellation;
+  cancellation.Cancel();
+  CallOptions call;
+  call.cancellation = &cancellation;
+  Client cancelled = client_.With(call);
+  const auto read = [](Transaction* transaction) { return transaction->Get("k").status(); };
+  EXPECT_TRUE(absl::IsCancelled(RunTransaction(&cancelled, read).status()));
+  ASSERT_TRUE(member.Next(&delivery).value());
+  EXPECT_THAT(node_.Requests("Poll"),
+              ElementsAre("lease_id: 4 limit: 500", "lease_id: 4 limit: 500"));
+}
+
 TEST_F(Scripted, AHandlerGetsAPageInPartsOfItsLimit) {
   node_.On("Grant", {Say("lease_id: 4")});
   node_.On("Describe", {Say("partitions {end_offset: 4}")});

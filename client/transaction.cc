@@ -587,7 +587,12 @@ absl::StatusOr<uint64_t> RunTransaction(Client* client, const TransactionOptions
   TransactionRunner runner(client, options, body);
   absl::StatusOr<uint64_t> version =
       options.read_only ? runner.ReadSnapshot() : runner.RunUntilDone();
-  if (!version.ok()) PositionWatch::NoteFailedTransaction(runner.began(), version.status());
+  if (version.ok()) return version;
+  // A cancellation counts as a timeout [L-16]. The code CANCELLED alone does not, because a body
+  // may return that to skip a record.
+  const bool cancelled = WaitOptions{client->cancellation()}.IsCancelled();
+  PositionWatch::NoteFailedTransaction(
+      runner.began(), cancelled ? absl::DeadlineExceededError("") : version.status());
   return version;
 }
 

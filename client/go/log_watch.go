@@ -3,6 +3,7 @@
 package rasputin
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -51,11 +52,13 @@ func (p LogPosition) noteGiven() {
 	}
 }
 
-// noteFailedTransaction takes the positions as given that an outage may have kept from it.
-func noteFailedTransaction(began time.Time, err error) {
+// noteFailedTransaction takes the positions as given that an outage or a cancellation may have kept
+// from it.
+func noteFailedTransaction(ctx context.Context, began time.Time, err error) {
 	var e *Error
-	if !errors.As(err, &e) || e.Code != codes.Unavailable && e.Code != codes.DeadlineExceeded &&
-		e.Reason != ReasonOverloaded && e.Reason != ReasonConflict {
+	passes := errors.As(err, &e) && (e.Code == codes.Unavailable || e.Code == codes.Canceled ||
+		e.Code == codes.DeadlineExceeded || e.Reason == ReasonOverloaded || e.Reason == ReasonConflict)
+	if !passes && ctx.Err() == nil {
 		return
 	}
 	positionWatches.Range(func(_, value any) bool {

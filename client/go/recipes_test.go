@@ -134,3 +134,31 @@ func TestAMemberKnowsAPositionThatWasCopiedFieldByField(t *testing.T) {
 	check(t, errorOf(m.Next(background)))
 	check(t, m.Close())
 }
+
+func TestACancelledTransactionLeavesItsDeliveryUnconfirmed(t *testing.T) {
+	c := connect(t, fakeNode{
+		leasev1.LeaseService_Grant_FullMethodName: always[leasev1.GrantRequest](
+			&leasev1.GrantResponse{LeaseId: 1}),
+		leasev1.LeaseService_Revoke_FullMethodName: always[leasev1.RevokeRequest](
+			&leasev1.RevokeResponse{}),
+		logv1.LogService_Poll_FullMethodName: unary(
+			func(_ context.Context, poll *logv1.PollRequest) (*logv1.PollResponse, error) {
+				if len(poll.Processed) != 0 {
+					t.Errorf("the poll %v confirms a delivery", poll)
+				}
+				return &logv1.PollResponse{
+					Deliveries: []*logv1.Delivery{{Progress: &logv1.Progress{Claim: 7}}}}, nil
+			}),
+	})
+	m := c.Log("l").Member("s", "g", WithTTL(100*tenantTTL))
+	check(t, errorOf(m.Next(background)))
+	ctx, cancel := context.WithCancel(background)
+	// The first run is cancelled while it works, and the second one before it begins.
+	for range 2 {
+		_, err := c.Transact(ctx, func(*Tx) error { cancel(); return ctx.Err() })
+		checkIs(t, err, context.Canceled)
+		check(t, errorOf(m.Next(background)))
+	}
+	cancel()
+	check(t, m.Close())
+}

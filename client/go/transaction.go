@@ -74,7 +74,7 @@ func (c *Client) Transact(ctx context.Context, function func(tx *Tx) error, opti
 	began := time.Now()
 	version, err := c.transact(ctx, began, function, options)
 	if err != nil {
-		noteFailedTransaction(began, err)
+		noteFailedTransaction(ctx, began, err)
 	}
 	return version, err
 }

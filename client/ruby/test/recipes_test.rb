@@ -36,6 +36,25 @@ module Rasputin
       assert_equal "1", @client.get("noted").value
     end
 
+    def test_a_timeout_of_a_transaction_keeps_its_delivery_but_a_break_does_not
+      @client.log("l").member("s", group: "g") do |delivery|
+        break if delivery.partition == 2
+        next @client.transaction { break } if delivery.partition == 1
+
+        assert_raises(Timeout::Error) { Timeout.timeout(0.1) { @client.transaction { sleep } } }
+      end
+      assert_equal "1", @client.get("noted").value
+    end
+
+    def test_a_killed_transaction_keeps_its_delivery
+      @client.log("l").member("s", group: "g") do |delivery|
+        break if delivery.partition == 2
+
+        hanging { @client.transaction { _1.get("hang") } }.kill.join if delivery.partition.zero?
+      end
+      assert_equal "1", @client.get("noted").value
+    end
+
     def test_another_thread_closes_a_member_that_waits
       member = @client.log("l").member("hang", group: "g")
       thread = hanging { member.to_a }

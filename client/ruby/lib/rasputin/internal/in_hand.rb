@@ -8,19 +8,32 @@ module Rasputin
     # because another one may make the commit.
     class InHand
       ALL = ObjectSpace::WeakMap.new
-      private_constant :ALL
+      # These pass by themselves, so a record cannot be their cause for ever.
+      OUTAGES = [UnavailableError, DeadlineExceededError, OverloadedError, ConflictError,
+                 Timeout::Error, SignalException,
+                 *(Timeout::ExitException if defined?(Timeout::ExitException))].freeze
+      private_constant :ALL, :OUTAGES
+
+      # Before Ruby 3.3, Timeout ends a block with a +throw+ from this method. Nothing else tells
+      # that from a +break+ or +return+, with which a program may skip a record.
+      if Timeout::Error.method_defined?(:exception, false)
+        TracePoint.new(:call) { Thread.current[:rasputin_timed_out_at] = Clock.now }
+                  .enable(target: Timeout::Error.instance_method(:exception))
+      end
 
       class << self
         # Takes the fields of a position, which may be a copy of that of a delivery.
         def note_given(fields) = all.each { _1.note_given(claim_of(fields)) }
 
-        # Runs a transaction, which an outage may end before it has got its position.
+        # Runs a transaction, which an outage or an interrupt may end before it has its position.
         def watching_outages
           began = Clock.now
-          yield
-        rescue UnavailableError, DeadlineExceededError, OverloadedError, ConflictError
-          all.each { _1.note_outage(began) }
+          yield.tap { began = nil }
+        rescue *OUTAGES
+          outage = true
           raise
+        ensure
+          all.each { _1.note_outage(began) } if began && (outage || interrupted_since?(began))
         end
 
         def claim_of(fields)
@@ -29,6 +42,10 @@ module Rasputin
         end
 
         private
+
+        def interrupted_since?(time)
+          Thread.current.status == "aborting" || Thread.current[:rasputin_timed_out_at]&.>=(time)
+        end
 
         # It is a copy, because other threads may make members meanwhile.
         def all = ALL.keys

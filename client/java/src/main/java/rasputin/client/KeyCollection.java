@@ -264,13 +264,13 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
 
     /** Starts {@link KeyCollection#inTransaction} on a thread of the client. */
     public <T> CompletableFuture<T> inTransaction(Transaction.Body<T, ?> body) {
-      return caller.writeOnThread(future -> KeyCollection.this.inTransaction(body));
+      return inTransaction(TransactionOptions.defaults(), body);
     }
 
     /** Does the same with options. */
     public <T> CompletableFuture<T> inTransaction(
         TransactionOptions options, Transaction.Body<T, ?> body) {
-      return caller.writeOnThread(future -> KeyCollection.this.inTransaction(options, body));
+      return TransactionRun.start(caller, options, body);
     }
 
     /** Starts {@link KeyCollection#snapshot(Snapshot)}. */

@@ -59,14 +59,35 @@ final class TransactionRun {
     long began = System.nanoTime();
     try {
       return repeat(caller, options, body, began);
-    } catch (RasputinException e) {
-      Reason reason = e.reason().orElse(null);
-      if (e.code() == Code.UNAVAILABLE || e.code() == Code.DEADLINE_EXCEEDED
-          || reason == Reason.OVERLOADED || reason == Reason.CONFLICT) {
-        LAST_OUTAGE_BEGAN.accumulateAndGet(began, Math::max);
+    } catch (Exception e) {
+      if (Thread.currentThread().isInterrupted() || causes(e).anyMatch(TransactionRun::isOutage)) {
+        noteOutage(began);
       }
       throw e;
     }
+  }
+
+  /** Does the same on a thread of the client, which may end only after its cancelled future. */
+  static <T> CompletableFuture<T> start(
+      Caller caller, TransactionOptions options, Transaction.Body<T, ?> body) {
+    long began = System.nanoTime();
+    var future = caller.<T>writeOnThread(own -> untilCommitted(caller, options, body));
+    ((UserFuture<T>) future).beforeUserEnds = () -> noteOutage(began);
+    return future;
+  }
+
+  /** A cancellation counts too, because it is how a program sets a timeout of its own. */
+  private static boolean isOutage(Throwable error) {
+    if (!(error instanceof RasputinException e)) {
+      return error instanceof InterruptedException;
+    }
+    Reason reason = e.reason().orElse(null);
+    return e.code() == Code.UNAVAILABLE || e.code() == Code.DEADLINE_EXCEEDED
+        || e.code() == Code.CANCELLED || reason == Reason.OVERLOADED || reason == Reason.CONFLICT;
+  }
+
+  private static void noteOutage(long began) {
+    LAST_OUTAGE_BEGAN.accumulateAndGet(began, Math::max);
   }
 
   /** Tells whether a transaction that began then or later has ended with an outage [L-16]. */
@@ -183,10 +204,13 @@ final class TransactionRun {
 
   /** An unknown outcome or an interrupt counts even if a future or the user has wrapped it. */
   private static boolean forbidsAnotherRun(Throwable error) {
+    return causes(error).anyMatch(link -> link instanceof RasputinException.OutcomeUnknown
+        || link instanceof InterruptedException);
+  }
+
+  private static Stream<Throwable> causes(Throwable error) {
     // The limit guards against causes that form a circle.
-    return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX).anyMatch(
-        link -> link instanceof RasputinException.OutcomeUnknown
-            || link instanceof InterruptedException);
+    return Stream.iterate(error, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
   }
 
   /** Commits if the run needs that, and in any case ends its turn. Returns false for a conflict. */

@@ -6,6 +6,9 @@ import java.util.concurrent.CompletableFuture;
 
 /** A future that ends its call when the user cancels it, or when {@code orTimeout} strikes. */
 sealed class UserFuture<T> extends CompletableFuture<T> permits WatchedFuture {
+  /** Unless it is null, this runs before anybody can see that the user has ended the future. */
+  volatile Runnable beforeUserEnds;
+
   private final Runnable abort;
   /** At most one of these two is ever set. */
   private T promised;
@@ -55,6 +58,8 @@ sealed class UserFuture<T> extends CompletableFuture<T> permits WatchedFuture {
     }
     if (value != null) {
       super.complete(value);
+    } else if (beforeUserEnds != null && !isDone()) {
+      beforeUserEnds.run();
     }
     return value == null;
   }

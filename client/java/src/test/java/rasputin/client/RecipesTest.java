@@ -12,7 +12,9 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import rasputin.client.internal.KvProto;
@@ -119,6 +121,46 @@ class RecipesTest {
         assertTrue(member.stream().parallel().anyMatch(delivery -> true));
         assertEquals(1, polls.size());
       }
+    }
+  }
+
+  @Test
+  void aCancelledTransactionLeavesItsDeliveryUnconfirmed() throws IOException {
+    try (FakeNode node = new FakeNode(); RasputinClient client = patient(node)) {
+      serveLeases(node);
+      List<LogProto.Progress> confirmed = new CopyOnWriteArrayList<>();
+      node.unary("LogService/Poll", LogProto.PollRequest.parser(), request -> {
+        confirmed.addAll(request.getProcessedList());
+        var response = LogProto.PollResponse.newBuilder();
+        response.addDeliveriesBuilder().getProgressBuilder().setClaim(7).setNextOffset(1);
+        return response.build();
+      });
+      var options = MemberOptions.defaults().timeToLive(Duration.ofHours(1));
+      try (Cursor<Delivery> member = client.logs("l").stream("s").member("g", options)) {
+        member.iterator().next();
+        Thread.currentThread().interrupt();
+        assertThrows(RasputinException.Cancelled.class,
+            () -> client.inTransaction(transaction -> transaction.get("k")));
+        assertTrue(Thread.interrupted());
+        member.iterator().next();
+        CompletableFuture<Void> late = new CompletableFuture<>();
+        assertTrue(client.async().inTransaction(transaction -> late.join()).cancel(true));
+        member.iterator().next();
+        late.complete(null);
+      }
+      assertEquals(List.of(), confirmed);
+    }
+  }
+
+  @Test
+  void closingReportsATransactionThatAnUnreadTimerHasEnded() throws IOException {
+    CompletableFuture<Void> late = new CompletableFuture<>();
+    try (FakeNode node = new FakeNode()) {
+      RasputinClient client = patient(node);
+      client.async().inTransaction(transaction -> late.join()).orTimeout(1, TimeUnit.MILLISECONDS);
+      assertThrows(RasputinException.OutcomeUnknown.class, client::close);
+    } finally {
+      late.complete(null);
     }
   }
 
