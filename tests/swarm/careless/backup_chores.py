@@ -240,7 +240,7 @@ class Archivist:
         for tenant in tenants:
             self._must("collection", "drop", tenant.name, "--yes")
             tenant.go_back(time_of(mark))
-        words = ("restore", self._place, f"--at={mark}",
+        words = ("restore", self._place, f"--at={mark}", "--with-retention",
                  "--collection=" + ",".join(one.name for one in tenants))
         with self._working():
             first = self._start(*words)

@@ -237,7 +237,7 @@ class Rescuer(Archivist):
         self._service.wait(120)
         site.kill(victim)
         lost = {one["collection"] for one in site.read("range", "ls")
-                if [replica["store_id"] for replica in one["replicas"]] == [store]}
+                if [replica["store_id"] for replica in one["replicas"]] == [store]} - {"(vacant)"}
         expect(_WATCHED in lost, "the watched range has not moved")
         self._witness.allowed = set()
         with self._working(), self._witness.watching():
@@ -265,7 +265,8 @@ class Rescuer(Archivist):
         copies = {name: f"copy{next(self._numbers)}"
                   for name in (_WATCHED, *(one.name for one in tenants))}
         for name, copy in copies.items():
-            self._must("restore", self._place, f"--at={mark}", "--collection", name, "--into", copy)
+            self._must("restore", self._place, f"--at={mark}", "--collection", name, "--into", copy,
+                       "--with-retention")
             ids = {one["name"]: one["id"] for one in self._site.read("collection", "ls")}
             words += [f"{name}@{ids[name]}", f"{copy}@{ids[copy]}"]
         with self._witness.watching():
