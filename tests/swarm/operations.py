@@ -121,7 +121,7 @@ def _copy_from(scene: Scene, load: Load, *backup: str) -> Iterator[None]:
         for suffix in load.suffixes:
             stack.enter_context(_undoing(scene, "collection drop", scene.name + suffix, "--yes"))
             scene.cluster.ask("restore", *backup, "--collection", load.collection + suffix,
-                              "--into", scene.name + suffix, seconds=30)
+                              "--into", scene.name + suffix, "--with-retention", seconds=30)
         yield
 
 
