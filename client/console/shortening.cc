@@ -80,8 +80,16 @@ bool Shorten(admin::v1::ListCollectionsResponse* answer) {
     collection.clear_options();
     collection.clear_replaces();
     collection.clear_seal();
+    collection.clear_fence();
+    collection.clear_created_version();
   }
   if (had_options) return true;
+  bool had_losses = false;
+  for (type::v1::Collection& collection : *answer->mutable_collections()) {
+    had_losses = had_losses || collection.has_loss();
+    collection.clear_loss();
+  }
+  if (had_losses) return true;
   answer->set_more(true);
   return KeepFirstHalf(answer->mutable_collections());
 }

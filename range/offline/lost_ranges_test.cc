@@ -152,6 +152,7 @@ TEST_F(LostRangesTest, KnowsWhatTheRevivedMetaRangeHasMissed) {
   directory()->mutable_collections(0)->mutable_options()->set_retention_ms(10);
   type::v1::Collection* seen = reports_[1].add_listed_collections();
   seen->set_id(2);
+  seen->set_name(directory()->collections(0).name());
   seen->set_ready(true);
   seen->mutable_options()->set_retention_ms(3000);
   (*directory()->mutable_collection_changes())[2] = 20;

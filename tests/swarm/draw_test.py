@@ -27,6 +27,8 @@ EXCUSES = {
     "Each step must wait for all nodes and clients; tests/system/security does that.": (
         "certs rotate", "secret rotate"),
     "It gives up data on purpose; tests/system/backup has it.": ("collection open",),
+    "It undoes what the loads have written; the careless operator does it.": ("collection swap",),
+    "It joins `kv export` to `kv import`; tests/system/backup has it.": ("kv copy",),
     "It needs Kubernetes; tests/packaging has it.": ("kubernetes start", "kubernetes stop"),
 }
 EXCUSED = {name for names in EXCUSES.values() for name in names}

@@ -618,8 +618,8 @@ int LogSetPosition(const Context& context) {
   request.set_group(flags.Group());
   const bool skips = context.line.Has("skip-trimmed");
   const bool has_offset = context.line.operands().size() > 1;
-  flags.Require(flags.Count({"skip-trimmed", "remove"}) == (has_offset ? 0 : 1),
-                "give either OFFSET or --skip-trimmed or --remove");
+  flags.Require(flags.Count({"skip-trimmed", "remove-group"}) == (has_offset ? 0 : 1),
+                "give either OFFSET or --skip-trimmed or --remove-group");
   flags.Require(has_offset || !request.group().empty(), "flag --group needs a name");
   if (has_offset) request.set_next_offset(flags.Take(context.line.OperandNumber(1, "OFFSET")));
   if (!flags.status().ok()) return context.FailUsage(flags.status());

@@ -224,7 +224,7 @@ TEST(CommandLine, ReadsSizesOnlyWhereBytesAreMeant) {
 
 TEST(WordCompletion, OffersCommandsFlagsAndChoices) {
   for (const auto& [typed, lines] :
-       std::map<std::string, std::string>{{"--timeout 1s kv c", "cas\ncount\n"},
+       std::map<std::string, std::string>{{"--timeout 1s kv c", "cas\ncount\ncopy\n"},
                                           {"help cluster i", "init\n"},
                                           {"kv ls --rev", "--reverse\n"},
                                           {"get k --output ", "table\njson\n"},

@@ -128,7 +128,7 @@ std::vector<CommandRow> LogCommands() {
        {collection,
         partition,
         {"group", "NAME", "", "Group of readers."},
-        {"remove", "", "",
+        {"remove-group", "", "",
          "Instead of OFFSET: removes the group from the whole stream, or from --partition."},
         {"skip-trimmed", "", "",
          "Instead of OFFSET: goes on at the oldest record in all partitions in which the group has "

@@ -81,7 +81,8 @@ const Fields kJudged = {
     {"Operation", "collection get set delete add"},
     {"SnapshotRequest", "intervals at hold_ms"},
     {"Interval", "collection start end prefix"},
-    {"SubscribeRequest", "collection start end after by_key keys_only late_samples prefix history"},
+    {"SubscribeRequest",
+     "collection start end after by_key keys_only late_samples prefix baselines history"},
     {"WatchRequest", "collection key end after to_end prefix history"},
     {"lease.GrantRequest", "ttl_ms"},
     {"lease.KeepAliveRequest", "lease_id"},
@@ -169,7 +170,7 @@ const Fields kJudged = {
     {"ReportBackupRequest", "backup"},
     {"Backup",
      "name collections first_mark last_mark overdue_after_ms running follows problem user "
-     "first_report_ms last_report_ms age_ms"},
+     "first_report_ms last_report_ms age_ms covers"},
     {"ListBackupsRequest", "after"},
     {"ForgetBackupRequest", "name"},
     {"ListCollectionsRequest", "after_id"},

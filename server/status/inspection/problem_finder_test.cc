@@ -208,7 +208,7 @@ TEST_F(ProblemFinderTest, ALostRangeIsReportedFromTheRecoveryUntilItsCollectionI
     FindCollectionProblems(survey_, &problems);
     return problems.size() == 1 ? problems[0].id() + ": " + problems[0].advice() : "";
   };
-  EXPECT_THAT(advice(), HasSubstr("Finish the upgrade"));
+  EXPECT_THAT(advice(), HasSubstr("the end of an upgrade"));
   collection.set_closed_by(1);
   EXPECT_THAT(advice(), HasSubstr("Repeat that restore"));
   collection.mutable_loss()->set_name("orders");

@@ -383,9 +383,10 @@ constexpr ProblemKind kProblemTable[] = {
     {"log-group-behind",
      ProblemKind::kWarning,
      "A consumer group has unread records that have used 80% of their retention.",
-     {GeneralAdvice("Start more members, or raise the retention with `rasputin collection update "
-                    "NAME` and --retention or --retention-bytes. For a group that nobody needs, "
-                    "remove it with `rasputin log set-position STREAM --group GROUP --remove`.")}},
+     {GeneralAdvice(
+         "Start more members, or raise the retention with `rasputin collection update "
+         "NAME` and --retention or --retention-bytes. For a group that nobody needs, "
+         "remove it with `rasputin log set-position STREAM --group GROUP --remove-group`.")}},
     {"log-stream-lopsided",
      ProblemKind::kWarning,
      "One partition of a stream is trimmed for its size while the others are empty, so the stream "

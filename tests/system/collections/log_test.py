@@ -268,9 +268,9 @@ class LogTest(cluster.ClusterCase):
         self.assertEqual(self.cli("set-position", "--group", "g", "--skip-trimmed"),
                          b"skipped 2 trimmed records\n")
         self.assertEqual(self.cli("read", "--group", "g", "--at-most-once"), b"c\n")
-        self.cli("set-position", "--group", "g", "--remove", "--partition", 1)
+        self.cli("set-position", "--group", "g", "--remove-group", "--partition", 1)
         self.assertEqual(self.baselines(), [0, 2, 0])
-        self.cli("set-position", "--group", "g", "--remove")
+        self.cli("set-position", "--group", "g", "--remove-group")
         self.assertEqual(self.baselines(), [])
 
     def test_a_rewound_group_is_owed_the_records_from_the_oldest_on(self):
