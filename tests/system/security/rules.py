@@ -52,7 +52,7 @@ NEUTRAL_FIELDS = {
     "Cursor": "after without_changes",
     # The meta range judges the name; see backups_test.py.
     "Backup": "name first_mark last_mark overdue_after_ms running follows problem user "
-              "first_report_ms last_report_ms age_ms",
+              "first_report_ms last_report_ms age_ms covers",
     "BatchRequest": "request_id consistency durability",
     "BatchOperation": "position",
     "CasRequest": "request_id expires_after_ms keep_expiry idempotency_key",
