@@ -244,9 +244,12 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
                                         ? Continue(&source, archive, &*manifest, *cluster_id)
                                         : Begin(&source, archive, &publisher, *cluster_id);
   if (!backup.ok() || !options.follow) return backup;
-  if (absl::Status pruned = PruneAtStart(options, archive, &publisher, &backup->manifest);
-      !pruned.ok())
-    return pruned;
+  // The files behind a damage, and those of a history that the cluster has lost, may be the only
+  // copy of some writes. The follower reports both.
+  if (found->damage.ok() && source.CheckHistory(backup->manifest.history()).ok()) {
+    const absl::Status pruned = PruneAtStart(options, archive, &publisher, &backup->manifest);
+    if (!pruned.ok()) return pruned;
+  }
   absl::StatusOr<Manifest> followed =
       Follower::Run(&source, archive, &publisher, std::move(backup->manifest));
   if (!followed.ok()) return followed.status();

@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_CLIENT_BACKUP_HOLES_H_
 #define RASPUTIN_CLIENT_BACKUP_HOLES_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -39,6 +40,17 @@ class Holes {
   type::v1::CollectionType type_;
   std::map<std::pair<std::string, uint32_t>, Hole> holes_;
 };
+
+// Returns whether something has broken between the two lists of one collection's holes.
+template <typename Later, typename Earlier>
+bool HasNewHole(const Later& later, const Earlier& earlier) {
+  return std::ranges::any_of(later, [&earlier](const Hole& hole) {
+    return std::ranges::none_of(earlier, [&hole](const Hole& known) {
+      return known.name() == hole.name() && known.partition() == hole.partition() &&
+             known.end_offset() == hole.end_offset();
+    });
+  });
+}
 
 // Returns a clause that names the broken item.
 std::string HoleText(const std::string& collection, const Hole& hole);

@@ -24,6 +24,7 @@
 #include "client/archive/publisher.h"
 #include "client/archive/reader_lease.h"
 #include "client/archive/record.h"
+#include "client/backup/holes.h"
 #include "client/backup/saved_rights.h"
 #include "client/storage/file_error.h"
 #include "client/versions.h"
@@ -348,7 +349,10 @@ absl::StatusOr<bool> Series::HasLastCopy(Archive* archive, const Manifest& old,
     if (copied.contains(name) || WasClosed(old, name)) continue;
     std::string why = "is closed; restore it, or drop it";
     if (HasHolesIn(newest, name)) {
-      if (!saved.holes().empty()) continue;
+      const auto is_worse = [&](const SavedCollection& now) {
+        return now.collection().name() == name && HasNewHole(now.holes(), saved.holes());
+      };
+      if (std::ranges::none_of(newest.collections(), is_worse)) continue;
       why = "has broken items now; restore or delete them";
     } else if (!WasClosed(newest, name)) {
       const absl::StatusOr<Source::Collections> found = source_->List({name});

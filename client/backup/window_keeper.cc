@@ -13,6 +13,7 @@
 #include "client/archive/pruning.h"
 #include "client/archive/reader_lease.h"
 #include "client/archive/threads.h"
+#include "client/backup/holes.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -127,7 +128,7 @@ absl::StatusOr<BaseCopy> WindowKeeper::CopyAndCheck(const Moment& moment) {
   absl::Status status;
   // [T-104] The base before must stay, since it has what has broken since.
   for (const SavedCollection& saved : moment.collections) {
-    if (std::ssize(copy->holes[saved.number()]) <= saved.holes_size()) continue;
+    if (!HasNewHole(copy->holes[saved.number()], saved.holes())) continue;
     status = absl::DataLossError(absl::StrCat(
         "items of the collection '", saved.collection().name(),
         "' have broken since the last one; the backup names them, so restore or delete them"));
