@@ -22,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -649,7 +650,12 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   for (const std::string& child : children) {
     if (child == "." || child == ".." || child == "FORMAT.new") continue;
     // A volume keeps these when its store is set aside, and `bulk` may be a mount point.
-    if (child == "lost+found" || child == "bulk" || absl::StartsWith(child, "quarantined-"))
+    if (child == "lost+found" || absl::StartsWith(child, "quarantined-")) continue;
+    // A new engine would delete the values there, which belong to a state that is not mounted.
+    const auto has_values = [](const std::string& name) { return absl::ascii_isdigit(name[0]); };
+    if (std::vector<std::string> names; child == "bulk" &&
+                                        env->GetChildren(options.path + "/bulk", &names).ok() &&
+                                        std::ranges::none_of(names, has_values))
       continue;
     return absl::FailedPreconditionError(
         absl::StrCat("the engine directory ", options.path, " holds ", child,

@@ -95,6 +95,10 @@ absl::Status SetEntriesAside(const std::string& folder, const std::vector<std::s
   for (const std::string& name : *names) {
     const std::string from = absl::StrCat(folder, "/", name);
     if (OutlivesStore(name) || std::ranges::count(fixed, from) > 0) continue;
+    // A log has no folders, so one on its volume is somebody else's.
+    struct stat entry = {};
+    if (absl::EndsWith(folder, "/log") && stat(from.c_str(), &entry) == 0 && S_ISDIR(entry.st_mode))
+      continue;
     if (rename(from.c_str(), absl::StrCat(partial, "/", name).c_str()) != 0)
       return Failed(absl::StrCat("rename ", from), errno);
   }
