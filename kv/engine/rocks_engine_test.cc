@@ -95,6 +95,13 @@ TEST_F(RocksEngineTest, RefusesADirectoryThatHoldsSomethingElseAndLeavesItAlone)
   EXPECT_NE(access((options_.path + "/FORMAT").c_str(), F_OK), 0);
 }
 
+TEST_F(RocksEngineTest, RefusesLargeValuesWithoutTheirState) {
+  for (const char* folder : {"", "/bulk", "/bulk/2"})
+    ASSERT_EQ(mkdir((options_.path + folder).c_str(), 0700), 0);
+  EXPECT_EQ(OpenError().code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_NE(access((options_.path + "/FORMAT").c_str(), F_OK), 0);
+}
+
 TEST_F(RocksEngineTest, RefusesANewerFormatAndNamesBoth) {
   Open();
   WriteFile("FORMAT", "rasputin engine, format 4\n");

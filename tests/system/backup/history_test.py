@@ -86,6 +86,28 @@ class HistoryTest(Test):
         cluster.run("restore", self.backup, "--into=copy")
         self.assertEqual(cluster.rows("copy"), {b"a": b"50", b"b": b"150", b"c": b"100"})
 
+    def test_a_refused_start_keeps_the_files_behind_a_missing_one(self):
+        cluster = Cluster(self)
+        cluster.set(b"first")
+        cluster.stop(0)
+        shutil.copytree(cluster.nodes.storage(0), self.folder / "snapshot")
+        cluster.restart(0)
+        follow = ("backup", self.backup, "--window=1h")
+        follower = cluster.start(*follow)
+        await_mark(follower)
+        for key in b"abcd":  # Such a value gets a file of its own.
+            await_mark(follower, cluster.set(bytes([key]), os.urandom(200_000)))
+        follower.kill()
+        follower.wait()
+        sorted(self.backup.glob("*-commit-*"))[-3].unlink()
+        files = set(os.listdir(self.backup))
+        cluster.stop(0)
+        shutil.rmtree(cluster.nodes.storage(0))
+        os.rename(self.folder / "snapshot", cluster.nodes.storage(0))
+        cluster.restart(0)
+        cluster.fails(4, "older disks", *follow)
+        self.assertEqual(files - set(os.listdir(self.backup)), set())
+
     def test_a_new_cluster_disowns_bare_positions(self):
         version = Cluster(self).set(b"k")
         self.refused(Cluster(self), "cluster was created or restored later",

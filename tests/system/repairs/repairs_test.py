@@ -137,6 +137,7 @@ class RepairsTest(unittest.TestCase):
             (volume / "lost+found").mkdir()
             subprocess.run(["mount", "--bind", volume, volume], check=True)
             self.addCleanup(subprocess.run, ["umount", "--lazy", volume], check=True)
+        (volumes[0] / "foreign").mkdir()
         (cluster.storage(2) / "DAMAGED").touch()
         cluster.start(2)
         until(lambda: {one["store_id"] for one in self.read("store", "ls")} == {1, 2, 4},
@@ -144,6 +145,7 @@ class RepairsTest(unittest.TestCase):
         self.restart(2)
         for volume in volumes:
             self.assertTrue(any(volume.glob("quarantined-3-*/OWNER")), volume)
+        self.assertTrue((volumes[0] / "foreign").exists())
 
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
