@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "server/node/storage/store_files.h"
 
 namespace rasputin::server {
 namespace {
@@ -48,12 +49,14 @@ absl::Status DepartureMarks::Recover() const {
 absl::Status DepartureMarks::EndReturn() const { return Remove(kReturningMark); }
 
 absl::Status DepartureMarks::DeleteStore() const {
+  if (absl::Status alone = CheckStateIsUnshared(path_); !alone.ok()) return alone;
   const absl::Status marked = Rename(kReturningMark, kRemovedMark);
   return marked.ok() ? FinishDeleting() : marked;
 }
 
 absl::Status DepartureMarks::FinishDeleting() const {
-  for (const char* name : {"/log", "/state", "/INITIALIZED", "/STORES", "/ACCESS", kRemovedMark}) {
+  for (const char* name :
+       {"/log", "/state/bulk", "/state", "/INITIALIZED", "/STORES", "/ACCESS", kRemovedMark}) {
     if (absl::Status removed = Remove(name); !removed.ok()) return removed;
   }
   return absl::OkStatus();
@@ -69,7 +72,7 @@ absl::Status DepartureMarks::Rename(const char* from, const char* to) const {
   return error ? MarkError("rename", path_ + from, error) : Sync();
 }
 
-// A folder may be a link to another disk, or a mount point. Then it is only emptied.
+// A folder may be a link to another disk, or a mount point. Then only the store's files go.
 absl::Status DepartureMarks::Remove(const char* name) const {
   namespace fs = std::filesystem;
   const std::string path = path_ + name;
@@ -77,7 +80,8 @@ absl::Status DepartureMarks::Remove(const char* name) const {
   std::error_code error;
   if (fs::is_directory(path, error)) {
     for (fs::directory_iterator it(path, error); !error && it != fs::directory_iterator();) {
-      fs::remove_all(it->path(), error);
+      const std::string entry = it->path().filename().string();
+      if (entry != "bulk" && IsStoreFile(path, entry)) fs::remove_all(it->path(), error);
       if (!error) it.increment(error);
     }
     if (error) return MarkError("empty", path, error);

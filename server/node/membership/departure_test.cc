@@ -139,6 +139,14 @@ TEST_F(DepartureTest, DeletesAMarkedStoreThatIsOffTheList) {
   EXPECT_THAT(asked_, IsEmpty());
 }
 
+TEST_F(DepartureTest, DeletesNoFileOfAnotherProgram) {
+  std::filesystem::create_directories(path + "/state/bulk/7");
+  for (const char* name : {"LEAVING", "log/notes", "state/bulk/notes"}) Touch(name);
+  EXPECT_FALSE(StartNode());
+  EXPECT_TRUE(Has("log/notes") && Has("state/bulk/notes"));
+  EXPECT_FALSE(Has("log/MANIFEST") || Has("state/bulk/7"));
+}
+
 TEST_F(DepartureTest, FinishesAnInterruptedDeletion) {
   Touch("REMOVED");
   EXPECT_FALSE(StartNode());

@@ -76,6 +76,8 @@ std::string Rejoiner::Obstacle() const {
     return "mount this node's own volumes, and run `rasputind verify --clear`; if these are its "
            "own, empty the file DAMAGED and restart the node";
   }
+  if (const absl::Status may = store_->quarantine().CheckMaySetAside(); !may.ok())
+    return std::string(may.message());
   const size_t kept = store_->quarantine().Kept().size();
   if (damage_.empty() || kept < Quarantine::kKeptMax) return "";
   return absl::StrCat(

@@ -28,6 +28,7 @@
 #include "api/base/files/durable_file.h"
 #include "consensus/log/frame.h"
 #include "server/node/storage/owner_marks.h"
+#include "server/node/storage/store_files.h"
 
 namespace rasputin::server {
 namespace {
@@ -78,12 +79,7 @@ std::vector<std::string> ListReadableEntries(const std::string& folder) {
   return ListEntries(folder).value_or(std::vector<std::string>());
 }
 
-// Such an entry of a volume is no part of the present store.
-bool OutlivesStore(absl::string_view name) {
-  return name == "lost+found" || absl::StartsWith(name, "quarantined");
-}
-
-// Moves the entries of a folder that cannot be renamed into a folder within it.
+// Moves the store's entries of a folder that cannot be renamed into a folder within it.
 absl::Status SetEntriesAside(const std::string& folder, const std::vector<std::string>& fixed) {
   const std::string partial = folder + kPartial;
   if (mkdir(partial.c_str(), kQuarantineMode) != 0 && errno != EEXIST)
@@ -94,11 +90,7 @@ absl::Status SetEntriesAside(const std::string& folder, const std::vector<std::s
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
     const std::string from = absl::StrCat(folder, "/", name);
-    if (OutlivesStore(name) || std::ranges::count(fixed, from) > 0) continue;
-    // A log has no folders, so one on its volume is somebody else's.
-    struct stat entry = {};
-    if (absl::EndsWith(folder, "/log") && stat(from.c_str(), &entry) == 0 && S_ISDIR(entry.st_mode))
-      continue;
+    if (!IsStoreFile(folder, name) || std::ranges::count(fixed, from) > 0) continue;
     if (rename(from.c_str(), absl::StrCat(partial, "/", name).c_str()) != 0)
       return Failed(absl::StrCat("rename ", from), errno);
   }
@@ -340,6 +332,11 @@ std::vector<std::string> Quarantine::ListFixedFolders() const {
 
 bool Quarantine::HasVolumes() const { return !ListFixedFolders().empty(); }
 
+absl::Status Quarantine::CheckMaySetAside() const {
+  const bool stays = std::ranges::count(ListFixedFolders(), path_ + "/state") > 0;
+  return stays ? CheckStateIsUnshared(path_) : absl::OkStatus();
+}
+
 bool Quarantine::IsSetAside() const {
   const std::string log = path_ + kStoreFiles[0];
   return !Exists(log) || Exists(log + kPartial);
@@ -403,7 +400,7 @@ uint64_t Quarantine::BytesOf(const std::string& folder) {
 
 bool HoldsStoreFiles(const std::string& folder) {
   return std::ranges::any_of(ListReadableEntries(folder), [&folder](const std::string& name) {
-    return name == "bulk" ? HoldsStoreFiles(folder + "/bulk") : !OutlivesStore(name);
+    return IsStoreFile(folder, name) && (name != "bulk" || HoldsStoreFiles(folder + "/bulk"));
   });
 }
 

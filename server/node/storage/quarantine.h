@@ -72,6 +72,8 @@ class Quarantine {
 
   // Returns whether the log or the state has a volume of its own.
   bool HasVolumes() const;
+  // Returns FAILED_PRECONDITION if no successor could begin on those volumes.
+  absl::Status CheckMaySetAside() const;
   // Returns whether the store's log has been moved away. The file DAMAGED may still be there.
   bool IsSetAside() const;
 

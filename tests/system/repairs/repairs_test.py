@@ -137,15 +137,21 @@ class RepairsTest(unittest.TestCase):
             (volume / "lost+found").mkdir()
             subprocess.run(["mount", "--bind", volume, volume], check=True)
             self.addCleanup(subprocess.run, ["umount", "--lazy", volume], check=True)
-        (volumes[0] / "foreign").mkdir()
+        own = {volume: set(os.listdir(volume)) - {"lost+found", "bulk"} for volume in volumes}
+        for volume in volumes:
+            (volume / "notes.txt").touch()
         (cluster.storage(2) / "DAMAGED").touch()
+        cluster.start(2)
+        cluster.await_page(2, "readyz", 503, "notes.txt is no file of a store")
+        cluster.stop(2)
+        (volumes[1] / "notes.txt").unlink()
         cluster.start(2)
         until(lambda: {one["store_id"] for one in self.read("store", "ls")} == {1, 2, 4},
               cluster.log_tails)
         self.restart(2)
         for volume in volumes:
-            self.assertTrue(any(volume.glob("quarantined-3-*/OWNER")), volume)
-        self.assertTrue((volumes[0] / "foreign").exists())
+            self.assertEqual({one.name for one in volume.glob("quarantined-3-*/*")}, own[volume])
+        self.assertTrue(all((volume / "notes.txt").exists() for volume in volumes[::2]))
 
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
