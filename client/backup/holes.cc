@@ -101,14 +101,19 @@ absl::Status CheckNoHoles(const Manifest& manifest) {
   return absl::OkStatus();
 }
 
-absl::Status CheckWhole(const Manifest& manifest) {
+absl::Status CheckNoneDamaged(const Manifest& manifest) {
   for (const archive::v1::Closure& closure : manifest.closures()) {
     if (!closure.damaged() || closure.until() != 0) continue;
     return absl::DataLossError(
         absl::StrCat("the backup is incomplete, because the collection '", closure.name(),
                      "' is damaged; keep the older backups, and see `rasputin doctor`"));
   }
-  return CheckNoHoles(manifest);
+  return absl::OkStatus();
+}
+
+absl::Status CheckWhole(const Manifest& manifest) {
+  const absl::Status none = CheckNoneDamaged(manifest);
+  return none.ok() ? CheckNoHoles(manifest) : none;
 }
 
 }  // namespace rasputin::client::backup

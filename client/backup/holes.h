@@ -60,6 +60,7 @@ std::string UnrestoredHoleText(const std::string& collection, const Hole& hole);
 // These give DATA_LOSS if the last restore point has a broken item, or lacks a damaged collection.
 // They name no item, because the cluster shows the text to other users.
 absl::Status CheckNoHoles(const Manifest& manifest);
+absl::Status CheckNoneDamaged(const Manifest& manifest);
 absl::Status CheckWhole(const Manifest& manifest);
 
 }  // namespace rasputin::client::backup

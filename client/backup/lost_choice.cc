@@ -190,6 +190,24 @@ std::string ChooseState(const Manifest& manifest, uint64_t at,
   return FindNewerBackup(*lost, newest, manifest, listed);
 }
 
+// [T-93] Returns whether the cluster has had all that the backup has saved.
+absl::StatusOr<bool> HasHistoryOf(const BackupClient& backups, const Manifest& manifest) {
+  if (manifest.history().empty()) return true;
+  service::ReadChangesRequest request;
+  request.set_history(manifest.history());
+  const absl::Status status = backups.ReadChanges(request).status();
+  if (!status.ok() && !absl::IsOutOfRange(status)) return status;
+  return status.ok();
+}
+
+std::string OtherHistoryText(const LostCollection& lost) {
+  return absl::StrCat(
+      "the backup may have writes that the cluster gave up when it was put back to older disks; use "
+      "a backup that was begun since, or give --at the time of those disks; if no disks were put "
+      "back, the recovery has lost these writes, so give --collection ",
+      lost.live.name(), " --at ", lost.mark);
+}
+
 }  // namespace
 
 std::string OccasionOf(const LostCollection& keyspace) {
@@ -230,9 +248,12 @@ absl::StatusOr<std::vector<LostCollection>> ChooseLost(Cluster* cluster, const B
   const auto listed = cluster->backups.List();
   if (!listed.ok()) return listed.status();
   const uint64_t at = options.at == 0 ? 0 : *mark;
+  const absl::StatusOr<bool> is_trusted = at != 0 ? true : HasHistoryOf(cluster->backups, reader.manifest());
+  if (!is_trusted.ok()) return is_trusted.status();
   std::vector<LostCollection> chosen;
   for (LostCollection& lost : damaged) {
-    const std::string why = ChooseState(reader.manifest(), at, *listed, &lost);
+    std::string why = ChooseState(reader.manifest(), at, *listed, &lost);
+    if (why.empty() && !*is_trusted) why = OtherHistoryText(lost);
     if (why.empty()) {
       chosen.push_back(std::move(lost));
     } else {

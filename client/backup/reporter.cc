@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "client/backup/cluster.h"
+#include "client/backup/holes.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -54,6 +55,7 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
                    std::function<void(const std::string&)> on_note)
     : client_(WithShortDeadline(cluster)),
       on_note_(std::move(on_note)),
+      name_(backup.name()),
       backup_(std::move(backup)) {
   backup_.set_running(true);
   Send();
@@ -63,9 +65,18 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
   sender_.emplace("backup-report", pause, [this] { Send(); });
 }
 
+bool Reporter::WouldHideEarlier(const Manifest& manifest) const {
+  if (CheckNoneDamaged(manifest).ok()) return false;
+  const auto listed = client_.List();
+  return !listed.ok() || std::ranges::any_of(*listed, [&](const service::Backup& one) {
+    return one.name() == name_ && one.last_mark() != 0 && one.last_mark() < manifest.first_mark();
+  });
+}
+
 void Reporter::SetMarks(const Manifest& manifest) {
+  if (!has_marks_ && WouldHideEarlier(manifest)) return;
   std::unique_lock<std::mutex> lock(mutex_);
-  const bool is_first = backup_.follows() && backup_.last_mark() == 0;
+  const bool is_first = !has_marks_.exchange(true) && backup_.follows();
   backup_.set_first_mark(manifest.first_mark());
   backup_.set_last_mark(manifest.last_mark());
   lock.unlock();

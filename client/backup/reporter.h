@@ -42,11 +42,15 @@ class Reporter {
   void End(const absl::Status& problem, bool stays_due);
 
  private:
+  // [T-102] The list must go on showing how far a damaged collection was saved under this name.
+  bool WouldHideEarlier(const Manifest& manifest) const;
   void Send();
 
   const BackupClient client_;
   const std::function<void(const std::string&)> on_note_;
+  const std::string name_;
   std::atomic<bool> noted_ = false;
+  std::atomic<bool> has_marks_ = false;
   std::mutex mutex_;  // It guards the next three.
   service::Backup backup_;
   absl::Status problem_;

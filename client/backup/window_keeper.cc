@@ -116,19 +116,24 @@ absl::Status WindowKeeper::BeginBase(uint64_t version) {
   }
   if (absl::Status status = journal_->BeginEpoch(version); !status.ok()) return status;
   copying_ =
-      Spawn("backup-base", [this, moment = std::move(moment)] { return CopyAndCheck(moment); });
+      Spawn("backup-base", [this, moment = std::move(moment), all = manifest_->collections()] { return CopyAndCheck(moment, all); });
   return absl::OkStatus();
 }
 
-absl::StatusOr<BaseCopy> WindowKeeper::CopyAndCheck(const Moment& moment) {
+absl::StatusOr<BaseCopy> WindowKeeper::CopyAndCheck(const Moment& moment, const Entries& all) {
   absl::StatusOr<BaseCopy> copy =
       CopyBase(source_, archive_, moment, [this] { return ShouldStop(); });
   if (IsOfSwap(copy.status())) return absl::CancelledError();
   if (!copy.ok()) return copy;
   absl::Status status;
-  // [T-104] The base before must stay, since it has what has broken since.
+  // [T-104] The base before must stay, since it has what has broken since. A collection that was
+  // copied anew has several entries.
   for (const SavedCollection& saved : moment.collections) {
-    if (!HasNewHole(copy->holes[saved.number()], saved.holes())) continue;
+    const auto was_better = [&](const SavedCollection& earlier) {
+      return earlier.collection().name() == saved.collection().name() && earlier.version() != 0 &&
+             HasNewHole(copy->holes[saved.number()], earlier.holes());
+    };
+    if (std::ranges::none_of(all, was_better)) continue;
     status = absl::DataLossError(absl::StrCat(
         "items of the collection '", saved.collection().name(),
         "' have broken since the last one; the backup names them, so restore or delete them"));

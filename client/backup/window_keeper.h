@@ -42,6 +42,7 @@ class WindowKeeper {
   void AfterCommit();
 
  private:
+  using Entries = google::protobuf::RepeatedPtrField<SavedCollection>;
   using Clock = std::chrono::steady_clock;
 
   void KeepPruning();
@@ -52,7 +53,7 @@ class WindowKeeper {
   TakeRecord UntilStop() const;
   void AdoptBase();
   absl::Status BeginBase(uint64_t version);
-  absl::StatusOr<BaseCopy> CopyAndCheck(const Moment& moment);
+  absl::StatusOr<BaseCopy> CopyAndCheck(const Moment& moment, const Entries& all);
   // Returns false if a reader still needs some of the files.
   absl::StatusOr<bool> Prune(const Base& oldest, uint64_t mark);
   // Keeps the outcome of a task in `problem`, and returns when the task may run again.

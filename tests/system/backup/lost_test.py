@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import struct
@@ -447,6 +448,43 @@ class KeysTest(OneLostStoreTest):
         cluster.split_for_loss("users")
         cluster.lose_store_2()
         cluster.fails(4, "the backup lacks it", *self.restore)
+
+    def test_writes_that_were_given_up_with_newer_disks_need_a_restore_point(self) -> None:
+        cluster = self.begin("users")
+        cluster.set(b"key", b"kept", collection="users")
+        cluster.split_for_loss("users")
+        cluster.kill([1, 2])
+        for store in (1, 2):
+            shutil.copytree(cluster.directory(store), self.folder / f"disk{store}")
+        cluster.launch([1, 2])
+        cluster.set(b"key", b"given up", collection="users")
+        cluster.run("backup", self.backup)
+        cluster.kill([1, 2])
+        for store in (1, 2):
+            shutil.rmtree(cluster.directory(store))
+            shutil.move(self.folder / f"disk{store}", cluster.directory(store))
+        cluster.launch([1, 2])
+        cluster.lose_store_2()
+        refused = cluster.start(*self.restore)
+        self.ends(refused, 4, "writes that the cluster gave up")
+        self.assertFalse(cluster.collection("users").sealed)
+        cluster.run(*self.restore, *re.findall(r"--at \d+", refused.err.read_text())[0].split())
+        self.assertEqual(cluster.rows("users"), {b"key": b"given up"})
+
+    def test_a_series_that_goes_on_after_the_loss_still_demands_its_newest_member(self) -> None:
+        cluster = self.begin("users")
+        cluster.split_for_loss("users")
+        series = ("backup", self.backup, "--keep=5")
+        for day in (b"monday", b"tuesday"):
+            cluster.set(b"key", day, collection="users")
+            cluster.run(*series)
+        cluster.lose_store_2()
+        until(lambda: cluster.collection("users").HasField("loss"))
+        cluster.fails(1, "is damaged", *series)
+        monday, tuesday, _ = sorted(self.backup.glob("backup-*"))
+        cluster.fails(4, "reaches to", "restore", monday, "--lost")
+        cluster.run("restore", tuesday, "--lost")
+        self.assertEqual(cluster.rows("users"), {b"key": b"tuesday"})
 
     def test_a_collection_is_restored_beyond_the_common_restore_point(self):
         cluster = self.begin("slow")

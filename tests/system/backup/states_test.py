@@ -167,6 +167,17 @@ class LossTest(Test):
         self.assertEqual([record.value for page in pages for batch in page.batches
                           for record in batch.records], [b"7", b"8"])
 
+        # A window keeps the whole items of a name that has got the broken ones.
+        cluster.run("collection", "create", "sound", "--type=object")
+        cluster.call("ObjectService/Put", collection="sound", name=b"film", data=b"whole")
+        follower = cluster.start("backup", self.folder / "w", "--window=1s", "--collection=sound")
+        await_mark(follower)
+        swap(cluster, "sound", "files")
+        until(lambda: "have broken since the last one" in follower.err.read_text())
+        follower.terminate()
+        follower.wait()
+        swap(cluster, "sound", "files")
+
         # A follower sees that the items are mended.
         follower = cluster.start("backup", self.folder / "new", "--follow")
         await_mark(follower)
