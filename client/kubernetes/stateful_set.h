@@ -1,8 +1,9 @@
-// Finds out from a pod's own StatefulSet whether the pod is removed for good.
+// Finds out from a pod's own StatefulSet whether the pod is removed for good, and which volume the
+// backups need.
 //
 // Kubernetes stops a pod in the same way for a restart and for a scale-down, so the pod has to
-// compare its ordinal with the wanted number. Only AskForObject and AskForFate read files and use
-// the network. The functions are thread-safe.
+// compare its ordinal with the wanted number. Only the functions that take an ApiServer read files
+// and use the network. The functions are thread-safe.
 
 #ifndef RASPUTIN_CLIENT_KUBERNETES_STATEFUL_SET_H_
 #define RASPUTIN_CLIENT_KUBERNETES_STATEFUL_SET_H_
@@ -49,6 +50,11 @@ absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::stri
 
 // Asks once for the pod's set and namespace, and judges by the answers.
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod);
+
+// Creates the claim that the set's annotation "rasputin-backup-claim" names, unless it exists. It
+// gets the storage class of the nodes' volumes, and twice their size. It is in no manifest and has
+// no owner, so it outlives the cluster. Returns a sentence if it has made the claim, and else "".
+absl::StatusOr<std::string> ClaimBackupVolume(const ApiServer& server, const Pod& pod);
 
 }  // namespace rasputin::client::kubernetes
 

@@ -1,4 +1,5 @@
-# Takes a backup every night, and keeps the last seven on the volume of backup_volume.yaml.
+# Takes a backup every night, and keeps the last seven on a volume of their own. The nodes' init
+# container claims that volume, because `kubectl delete -k` would delete a claim that stood here.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

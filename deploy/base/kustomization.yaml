@@ -11,6 +11,5 @@ resources:
   - network_policy.yaml
   - stateful_set.yaml
   - backup.yaml
-  - backup_volume.yaml
 configurations:
   - names.yaml

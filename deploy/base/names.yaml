@@ -13,6 +13,13 @@ nameReference:
         path: spec/template/metadata/annotations/rasputin-set
       - kind: Role
         path: rules/resourceNames
+  # The claim of the backups is no object here, so it takes the name of their CronJob.
+  - kind: CronJob
+    fieldSpecs:
+      - kind: CronJob
+        path: spec/jobTemplate/spec/template/spec/volumes/persistentVolumeClaim/claimName
+      - kind: StatefulSet
+        path: metadata/annotations/rasputin-backup-claim
   - kind: ConfigMap
     fieldSpecs:
       - kind: StatefulSet

@@ -1,5 +1,6 @@
-# Lets a pod read its own StatefulSet and namespace, and change the objects of founder.yaml and
-# secret.yaml. It can neither see nor create another Secret.
+# Lets a pod read its own StatefulSet and namespace, change the objects of founder.yaml and
+# secret.yaml, and claim the volume of backup.yaml. It can neither see nor create another Secret,
+# and can change or delete no claim.
 ---
 apiVersion: v1
 kind: ServiceAccount
@@ -50,6 +51,14 @@ rules:
       - namespaces
     verbs:
       - get
+  # Kubernetes cannot limit `create` to a name.
+  - apiGroups:
+      - ""
+    resources:
+      - persistentvolumeclaims
+    verbs:
+      - get
+      - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -6,6 +6,9 @@ metadata:
   labels:
     app.kubernetes.io/name: rasputin
     app.kubernetes.io/component: server
+  annotations:
+    # The init container creates this claim for backup.yaml, unless it exists.
+    rasputin-backup-claim: rasputin-backup
 spec:
   replicas: 3
   serviceName: rasputin-peer

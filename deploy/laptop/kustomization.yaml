@@ -17,10 +17,3 @@ patches:
       - op: replace
         path: /spec/template/spec/terminationGracePeriodSeconds
         value: 90
-  # A trial makes the volume of its backups itself, and leaves nothing behind.
-  - target:
-      kind: PersistentVolumeClaim
-      name: rasputin-backup
-    patch: |-
-      - op: remove
-        path: /metadata/annotations/config.kubernetes.io~1local-config

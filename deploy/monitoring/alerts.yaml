@@ -609,6 +609,21 @@ groups:
             in memory meanwhile.
           runbook: docs/operate/security.md#audit-log
 
+      # A backup that never starts cannot report a problem. A nightly one has its time in the wait.
+      - alert: RasputinBackupMissing
+        expr: |
+          group by (job) (up{job=~".*rasputin.*"} == 1)
+          unless group by (job) (rasputin_backup_last_mark_seconds)
+        for: 30h
+        labels: {severity: warning}
+        annotations:
+          summary: No backup has reported to {{ $labels.job }}, so its data may not be saved.
+          description: >-
+            Start a backup. In Kubernetes, `kubectl describe pod -l
+            app.kubernetes.io/component=backup` and `kubectl get pvc` show why none starts. Remove
+            this rule if the cluster needs no backup.
+          runbook: docs/operate/monitoring.md#backups
+
   # These alerts report events, and end an hour after the last one. increase() alone misses a series
   # that is not 0 when Prometheus first sees it, so each rule has a second condition for that case.
   - name: rasputin-losses

@@ -105,7 +105,18 @@ absl::StatusOr<std::string> PreparePod(const Context& context) {
   const absl::StatusOr<std::string> start =
       kubernetes::PrepareStart(pod->ordinal, context.line.Text("storage-dir"), ask);
   if (!start.ok()) return start.status();
-  return absl::StrCat(*start, secret->empty() ? "" : " ", *secret);
+  const absl::StatusOr<std::string> claim = kubernetes::ClaimBackupVolume(*server, *pod);
+  // A node must start without it, also while the API server is away.
+  if (!claim.ok()) {
+    context.Note(
+        absl::StrCat("the backups may have no volume: ", claim.status().message(),
+                     "; if `kubectl get pvc` shows none, remove the cause and run "
+                     "`rasputin kubernetes start` in a pod, or create the claim yourself"));
+  }
+  std::string text = *start;
+  for (const std::string& more : {*secret, claim.value_or("")})
+    absl::StrAppend(&text, more.empty() ? "" : " ", more);
+  return text;
 }
 
 int ExitCodeOfPod(const absl::Status& error) {

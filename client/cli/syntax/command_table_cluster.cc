@@ -180,8 +180,8 @@ std::vector<CommandRow> KubernetesCommands() {
       {"kubernetes start",
        "",
        "Runs as the init container of a pod. It ensures that only the first volume of pod 0 can "
-       "ever create the cluster, and gives all pods one secret. It reads the same variables as "
-       "`kubernetes stop`.",
+       "ever create the cluster, gives all pods one secret, and claims the volume of the backups. "
+       "It reads the same variables as `kubernetes stop`.",
        {storage,
         account,
         {"config-map", "NAME", "rasputin-founder", "Remembers that the cluster was created."},

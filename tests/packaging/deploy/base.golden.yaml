@@ -233,6 +233,13 @@ rules:
   - namespaces
   verbs:
   - get
+- apiGroups:
+  - ''
+  resources:
+  - persistentvolumeclaims
+  verbs:
+  - get
+  - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -353,6 +360,8 @@ metadata:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
+  annotations:
+    rasputin-backup-claim: rasputin-backup
   labels:
     app.kubernetes.io/component: server
     app.kubernetes.io/name: rasputin

@@ -249,7 +249,9 @@ class PolicyTest(unittest.TestCase):
             "verbs": ["get", "patch"]}, {
             "apiGroups": [""], "resources": ["secrets"], "resourceNames": ["rasputin-secret"],
             "verbs": ["get", "patch"]}, {
-            "apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}])
+            "apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}, {
+            "apiGroups": [""], "resources": ["persistentvolumeclaims"],
+            "verbs": ["get", "create"]}])
         self.assertEqual([pod.get("serviceAccountName") for pod in self.pods()],
                          ["rasputin", None, None])
 
@@ -279,12 +281,14 @@ class PolicyTest(unittest.TestCase):
         self.assertLess(self.backups["startingDeadlineSeconds"]
                         + self.backups["jobTemplate"]["spec"]["activeDeadlineSeconds"], 24 * 3600)
 
-    def test_deleting_the_kustomization_spares_the_volume_of_the_backups(self):
+    def test_the_nodes_claim_the_volume_of_the_backups_so_that_a_deletion_spares_it(self):
         objects = manifests.render_overlay(namePrefix="a-")
         self.assertFalse({"PersistentVolumeClaim", "Namespace"} & {one["kind"] for one in objects})
         (job,) = (one["spec"]["jobTemplate"] for one in objects if one["kind"] == "CronJob")
         volume, _ = job["spec"]["template"]["spec"]["volumes"]
         self.assertEqual(volume["persistentVolumeClaim"]["claimName"], "a-rasputin-backup")
+        (nodes,) = (one["metadata"] for one in objects if one["kind"] == "StatefulSet")
+        self.assertEqual(nodes["annotations"], {"rasputin-backup-claim": "a-rasputin-backup"})
 
 
 if __name__ == "__main__":

@@ -191,8 +191,7 @@ class ManifestsTest(unittest.TestCase):
             shutil.copytree(f"deploy/{name}", folder / name)
         (folder / "kustomization.yaml").write_text("resources: [laptop]")
         objects = {manifests.name_of(one): one for one in manifests.render(folder)}
-        self.assertEqual(set(objects) ^ set(OBJECTS),
-                         {"Namespace/rasputin", "PersistentVolumeClaim/rasputin-backup"})
+        self.assertEqual(set(objects) ^ set(OBJECTS), {"Namespace/rasputin"})
         pod = objects["StatefulSet/rasputin"]["spec"]["template"]["spec"]
         self.assertNotIn("affinity", pod)
         self.assertLess(pod["terminationGracePeriodSeconds"], 120)

@@ -58,8 +58,7 @@ class Cluster(unittest.TestCase):
     def apply(self, folder="deploy", **changes):
         self.overlay |= changes
         if machine.attempt(f"kubectl get namespace {self.namespace}")[0]:
-            machine.run(lines_of("create namespace", "apply -f deploy/base").replace(
-                "shop", self.namespace))
+            machine.run(lines_of("create namespace").replace("shop", self.namespace))
         (machine.share / "overlay").write_text(yaml.dump(self.overlay))
         machine.run(f"install -D /share/overlay {folder}/shop/kustomization.yaml\n"
                     f"kubectl apply -k {folder}/shop")

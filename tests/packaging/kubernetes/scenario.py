@@ -59,11 +59,7 @@ class Scenario(harness.TestCase):
         for name in ("base", "secure", "insecure", "tls_optional", "backups_without_secret"):
             shutil.copytree(f"deploy/{name}", self.folder / "deploy" / name)
         (self.folder / "deploy/shop").mkdir()
-        claim = self.folder / "claim.yaml"
-        claim.write_text((self.folder / "deploy/base/backup_volume.yaml").read_text().replace(
-            "name: rasputin-backup", f"name: {prefix}rasputin-backup"))
         self.kubectl("create", "namespace", "shop")
-        self.kubectl("apply", "-f", claim)
         self.overlay = {}
 
     def create(self, replicas=3, gates="", prefix="", **more):

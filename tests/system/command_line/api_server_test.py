@@ -20,6 +20,8 @@ from tests.harness import network, programs
 
 RECORD = "/api/v1/namespaces/shop/configmaps/rasputin-founder"
 SECRET = "/api/v1/namespaces/shop/secrets/shared"
+SET = "/apis/apps/v1/namespaces/shop/statefulsets/rasputin"
+CLAIMS = "/api/v1/namespaces/shop/persistentvolumeclaims"
 
 
 class ConfigMap(http.server.BaseHTTPRequestHandler):
@@ -27,6 +29,9 @@ class ConfigMap(http.server.BaseHTTPRequestHandler):
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         self.server.requests.append((self.command, self.path, self.headers["Authorization"],
                                      self.headers["Content-Type"]))
+        if self.path.startswith(CLAIMS):
+            self.serve_claim(body)
+            return
         record = self.server.records.setdefault(self.path, {"metadata": {"resourceVersion": "1"}})
         record.setdefault("data", {}).update(json.loads(body or "{}").get("data", {}))
         if self.server.code is None:
@@ -39,7 +44,19 @@ class ConfigMap(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(answer)
 
-    do_PATCH = do_GET
+    do_PATCH = do_POST = do_GET
+
+    def serve_claim(self, body):
+        code = 200 if self.path in self.server.records else 404
+        if self.command == "POST":
+            code, claim = self.server.creation_code, json.loads(body)
+            if code == 201:
+                self.server.records[f"{CLAIMS}/{claim['metadata']['name']}"] = claim
+        answer = b'{"message": "exceeded quota"}' if code == 403 else b"{}"
+        self.send_response(code)
+        self.send_header("Content-Length", str(len(answer)))
+        self.end_headers()
+        self.wfile.write(answer)
 
 
 class ApiServerTest(unittest.TestCase):
@@ -54,7 +71,7 @@ class ApiServerTest(unittest.TestCase):
         self.api = self.enterContext(http.server.HTTPServer((network.LOOPBACK, 0), ConfigMap))
         self.api.socket = tls.wrap_socket(self.api.socket, server_side=True)
         self.api.requests, self.api.code, self.api.missing_bytes = [], 200, 0
-        self.api.records = {}
+        self.api.records, self.api.creation_code = {}, 201
         threading.Thread(target=self.api.serve_forever).start()
         self.addCleanup(self.api.shutdown)
 
@@ -77,9 +94,35 @@ class ApiServerTest(unittest.TestCase):
     def test_a_record_is_read_and_patched_without_a_proxy(self):
         proxy = f"http://{network.LOOPBACK}:{self.api.server_port}"  # It is none.
         self.assertIn("founds the cluster", self.start_pod(0, https_proxy=proxy, all_proxy=proxy))
-        self.assertEqual(self.api.requests[-2:], [
+        self.assertEqual(self.api.requests[-3:], [
             ("GET", RECORD, "Bearer password", None),
-            ("PATCH", RECORD, "Bearer password", "application/merge-patch+json")])
+            ("PATCH", RECORD, "Bearer password", "application/merge-patch+json"),
+            ("GET", SET, "Bearer password", None)])
+
+    def test_the_backups_get_a_volume_like_the_nodes_once_and_a_refusal_stops_no_node(self):
+        def volume(name, size, **more):
+            return {"metadata": {"name": name},
+                    "spec": {"resources": {"requests": {"storage": size}}, **more}}
+
+        self.api.records[SET] = {
+            "metadata": {"annotations": {"rasputin-backup-claim": "a-backup"}},
+            "spec": {"volumeClaimTemplates": [
+                volume("other", "1Gi"), volume("data", "20Gi", storageClassName="encrypted")]}}
+        self.api.creation_code = 403
+        self.assertRegex(self.start_pod(0), "may have no volume: .* 403, exceeded quota")
+        self.api.creation_code = 409
+        self.assertNotIn("backups", self.start_pod(0))
+        self.api.creation_code = 201
+        self.assertIn("has made the claim a-backup", self.start_pod(0, POD_NAME="rasputin-2"))
+        self.assertEqual(self.api.requests[-1],
+                         ("POST", CLAIMS, "Bearer password", "application/json"))
+        claim = self.api.records[CLAIMS + "/a-backup"]
+        self.assertEqual(set(claim["metadata"]), {"name", "labels"}, "an owner would delete it")
+        self.assertEqual(claim["spec"], {
+            "accessModes": ["ReadWriteOnce"], "storageClassName": "encrypted",
+            "resources": {"requests": {"storage": "40Gi"}}})
+        self.api.creation_code = 403
+        self.assertNotIn("backups", self.start_pod(0))
 
     def test_a_store_that_ran_with_tls_off_gets_the_secret_back_only_with_tls_optional(self):
         copy = self.folder / "copy"

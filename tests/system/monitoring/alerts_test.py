@@ -138,6 +138,9 @@ def node_cases():
                {20: []})
     yield Case("a node keeps restarting", {of("process_start_time_seconds"): "0+60x5 300x40"},
                {4: [], 5: [alert("NodeKeepsRestarting", instance="a")], 32: []})
+    yield Case("the first backup starts after more than a night",
+               {of("backup_last_mark_seconds", "b", backup="nightly"): "_x1802 0 0"},
+               during(alert("BackupMissing"), 1800, 1802))
     yield Case("one of two stores is down",
                {of("store_up", store_number=1): "1x12",
                 of("store_up", store_number=2): "1 1 0x6 1"},
