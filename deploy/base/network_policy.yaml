@@ -39,28 +39,29 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: rasputin
+        # An overlay's common labels are added to every `matchLabels`, but clients do not have them.
         - podSelector:
-            matchLabels:
-              rasputin-client: "true"
+            matchExpressions:
+              - {key: rasputin-client, operator: In, values: ["true"]}
         - namespaceSelector:
             matchLabels:
               rasputin-client: "true"
           podSelector:
-            matchLabels:
-              rasputin-client: "true"
+            matchExpressions:
+              - {key: rasputin-client, operator: In, values: ["true"]}
     # The nodes listen here only with deploy/etcd.
     - ports:
         - port: 2379
       from:
         - podSelector:
-            matchLabels:
-              rasputin-client: "true"
+            matchExpressions:
+              - {key: rasputin-client, operator: In, values: ["true"]}
         - namespaceSelector:
             matchLabels:
               rasputin-client: "true"
           podSelector:
-            matchLabels:
-              rasputin-client: "true"
+            matchExpressions:
+              - {key: rasputin-client, operator: In, values: ["true"]}
     - ports:
         - port: 9090
       from:

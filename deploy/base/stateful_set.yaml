@@ -30,6 +30,8 @@ spec:
         rasputin-secured: "true"
       annotations:
         kubectl.kubernetes.io/default-container: rasputind
+        # For a headless Service, Linkerd takes the protocols from here. See services.yaml.
+        config.linkerd.io/opaque-ports: 2379,7770-7785,8880-8895
         # See names.yaml.
         rasputin-set: rasputin
         rasputin-peer-service: rasputin-peer

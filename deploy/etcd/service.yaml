@@ -15,3 +15,4 @@ spec:
     - name: etcd
       port: 2379
       targetPort: etcd
+      appProtocol: tcp

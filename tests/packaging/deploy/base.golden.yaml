@@ -128,14 +128,20 @@ spec:
         matchLabels:
           app.kubernetes.io/name: rasputin
     - podSelector:
-        matchLabels:
-          rasputin-client: 'true'
+        matchExpressions:
+        - key: rasputin-client
+          operator: In
+          values:
+          - 'true'
     - namespaceSelector:
         matchLabels:
           rasputin-client: 'true'
       podSelector:
-        matchLabels:
-          rasputin-client: 'true'
+        matchExpressions:
+        - key: rasputin-client
+          operator: In
+          values:
+          - 'true'
     ports:
     - port: 8880
     - port: 8881
@@ -155,14 +161,20 @@ spec:
     - port: 8895
   - from:
     - podSelector:
-        matchLabels:
-          rasputin-client: 'true'
+        matchExpressions:
+        - key: rasputin-client
+          operator: In
+          values:
+          - 'true'
     - namespaceSelector:
         matchLabels:
           rasputin-client: 'true'
       podSelector:
-        matchLabels:
-          rasputin-client: 'true'
+        matchExpressions:
+        - key: rasputin-client
+          operator: In
+          values:
+          - 'true'
     ports:
     - port: 2379
   - from:
@@ -275,12 +287,74 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: client
+  - appProtocol: tcp
+    name: client
     port: 8880
     targetPort: client
-  - name: http
+  - appProtocol: http
+    name: http
     port: 9090
     targetPort: http
+  - appProtocol: tcp
+    name: client-2
+    port: 8881
+    targetPort: 8881
+  - appProtocol: tcp
+    name: client-3
+    port: 8882
+    targetPort: 8882
+  - appProtocol: tcp
+    name: client-4
+    port: 8883
+    targetPort: 8883
+  - appProtocol: tcp
+    name: client-5
+    port: 8884
+    targetPort: 8884
+  - appProtocol: tcp
+    name: client-6
+    port: 8885
+    targetPort: 8885
+  - appProtocol: tcp
+    name: client-7
+    port: 8886
+    targetPort: 8886
+  - appProtocol: tcp
+    name: client-8
+    port: 8887
+    targetPort: 8887
+  - appProtocol: tcp
+    name: client-9
+    port: 8888
+    targetPort: 8888
+  - appProtocol: tcp
+    name: client-10
+    port: 8889
+    targetPort: 8889
+  - appProtocol: tcp
+    name: client-11
+    port: 8890
+    targetPort: 8890
+  - appProtocol: tcp
+    name: client-12
+    port: 8891
+    targetPort: 8891
+  - appProtocol: tcp
+    name: client-13
+    port: 8892
+    targetPort: 8892
+  - appProtocol: tcp
+    name: client-14
+    port: 8893
+    targetPort: 8893
+  - appProtocol: tcp
+    name: client-15
+    port: 8894
+    targetPort: 8894
+  - appProtocol: tcp
+    name: client-16
+    port: 8895
+    targetPort: 8895
   selector:
     app.kubernetes.io/component: server
     app.kubernetes.io/name: rasputin
@@ -295,52 +369,68 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: peer
+  - appProtocol: tcp
+    name: peer
     port: 7770
     targetPort: peer
-  - name: peer-2
+  - appProtocol: tcp
+    name: peer-2
     port: 7771
     targetPort: 7771
-  - name: peer-3
+  - appProtocol: tcp
+    name: peer-3
     port: 7772
     targetPort: 7772
-  - name: peer-4
+  - appProtocol: tcp
+    name: peer-4
     port: 7773
     targetPort: 7773
-  - name: peer-5
+  - appProtocol: tcp
+    name: peer-5
     port: 7774
     targetPort: 7774
-  - name: peer-6
+  - appProtocol: tcp
+    name: peer-6
     port: 7775
     targetPort: 7775
-  - name: peer-7
+  - appProtocol: tcp
+    name: peer-7
     port: 7776
     targetPort: 7776
-  - name: peer-8
+  - appProtocol: tcp
+    name: peer-8
     port: 7777
     targetPort: 7777
-  - name: peer-9
+  - appProtocol: tcp
+    name: peer-9
     port: 7778
     targetPort: 7778
-  - name: peer-10
+  - appProtocol: tcp
+    name: peer-10
     port: 7779
     targetPort: 7779
-  - name: peer-11
+  - appProtocol: tcp
+    name: peer-11
     port: 7780
     targetPort: 7780
-  - name: peer-12
+  - appProtocol: tcp
+    name: peer-12
     port: 7781
     targetPort: 7781
-  - name: peer-13
+  - appProtocol: tcp
+    name: peer-13
     port: 7782
     targetPort: 7782
-  - name: peer-14
+  - appProtocol: tcp
+    name: peer-14
     port: 7783
     targetPort: 7783
-  - name: peer-15
+  - appProtocol: tcp
+    name: peer-15
     port: 7784
     targetPort: 7784
-  - name: peer-16
+  - appProtocol: tcp
+    name: peer-16
     port: 7785
     targetPort: 7785
   publishNotReadyAddresses: true
@@ -378,6 +468,7 @@ spec:
   template:
     metadata:
       annotations:
+        config.linkerd.io/opaque-ports: 2379,7770-7785,8880-8895
         kubectl.kubernetes.io/default-container: rasputind
         rasputin-founder: rasputin-founder
         rasputin-peer-service: rasputin-peer

@@ -129,12 +129,25 @@ class PolicyTest(unittest.TestCase):
             "client": int(self.flags()["cli-port"]),
             "http": int(self.flags()["http-port"]),
         })
-        first, *further = self.objects["Service/rasputin-peer"]["spec"]["ports"]
-        for port in [first, *self.objects["Service/rasputin"]["spec"]["ports"]]:
+        peer, *further_peers = self.objects["Service/rasputin-peer"]["spec"]["ports"]
+        client, http, *further_clients = self.objects["Service/rasputin"]["spec"]["ports"]
+        for port in (peer, client, http):
             self.assertEqual(port["targetPort"], port["name"])
             self.assertEqual(port["port"], self.container_ports()[port["name"]])
-        self.assertEqual([(port["port"], port["targetPort"]) for port in further],
-                         [(first["port"] + step,) * 2 for step in range(1, 16)])
+        for first, further in ((peer, further_peers), (client, further_clients)):
+            self.assertEqual([(port["port"], port["targetPort"]) for port in further],
+                             [(first["port"] + step,) * 2 for step in range(1, 16)])
+
+    def test_a_mesh_passes_every_port_through_but_that_of_the_probes(self):
+        protocols = {port["port"]: port.get("appProtocol")
+                     for one in manifests.render_overlay("etcd") if one["kind"] == "Service"
+                     for port in one["spec"]["ports"]}
+        self.assertEqual(protocols.pop(self.container_ports()["http"]), "http")
+        self.assertEqual(set(protocols.values()), {"tcp"})
+        opaque = self.nodes["template"]["metadata"]["annotations"]["config.linkerd.io/opaque-ports"]
+        spans = [[int(port) for port in span.split("-")] for span in opaque.split(",")]
+        self.assertEqual({port for span in spans for port in range(span[0], span[-1] + 1)},
+                         set(protocols))
 
     def test_every_flag_is_one_of_rasputind(self):
         with open("server/os/flags/flag_table.cc", encoding="utf-8") as opened:

@@ -54,17 +54,20 @@ def secret_volumes(pod):
     return [volume for volume in pod["spec"]["volumes"] if "secret" in volume]
 
 
-def open_ports(pod_labels, other_namespace_labels=None):
+def open_ports(pod_labels, other_namespace_labels=None, policy=None):
     """Returns the ports that the policy opens to a pod of the nodes' namespace, or of another."""
     def selects(selector, labels):
-        return selector.get("matchLabels", {}).items() <= labels.items()
+        return selector.get("matchLabels", {}).items() <= labels.items() and all(
+            one["operator"] == "In" and labels.get(one["key"]) in one["values"]
+            for one in selector.get("matchExpressions", []))
 
     def admits(peer):
         in_namespace = (selects(peer["namespaceSelector"], other_namespace_labels or {})
                         if "namespaceSelector" in peer else other_namespace_labels is None)
         return in_namespace and selects(peer.get("podSelector", {}), pod_labels)
 
-    return {port["port"] for rule in OBJECTS["NetworkPolicy/rasputin"]["spec"]["ingress"]
+    policy = policy or OBJECTS["NetworkPolicy/rasputin"]
+    return {port["port"] for rule in policy["spec"]["ingress"]
             for port in rule["ports"] if not rule["from"] or any(map(admits, rule["from"]))}
 
 
@@ -81,6 +84,21 @@ class ManifestsTest(unittest.TestCase):
                 (client, {}, set()), ({}, client, set()), (node, client, set()),
                 ({}, {"rasputin-metrics": "true"}, {9090})):
             self.assertEqual(open_ports(pod, namespace), ports, (pod, namespace))
+
+    def test_common_labels_keep_two_clusters_apart_and_let_their_clients_in(self):
+        client, own = {"rasputin-client": "true"}, {"cluster": "second"}
+        peers, clients = set(range(7770, 7786)), set(range(8880, 8896))
+        for labels in ({"commonLabels": own},
+                       {"labels": [{"pairs": own, "includeSelectors": True}]}):
+            objects = manifests.render_overlay("etcd", "s3_backup", namePrefix="b-", **labels)
+            (policy,) = (one for one in objects if one["kind"] == "NetworkPolicy")
+            node, nightly, follower = (pod["metadata"]["labels"] for pod in pods_of(objects))
+            for pod, namespace, ports in (
+                    (client, None, {2379} | clients), (client, client, {2379} | clients),
+                    (node, None, peers | clients), (nightly, None, clients),
+                    (follower, None, clients), (node | {"cluster": "first"}, None, set()),
+                    (own, None, set()), ({}, {"rasputin-metrics": "true"}, {9090})):
+                self.assertEqual(open_ports(pod, namespace, policy), ports, (pod, namespace))
 
     def test_each_component_sets_the_policy_the_nodes_and_all_their_callers_alike(self):
         secret, certs = {"RASPUTIN_SECRET_FILE"}, {"RASPUTIN_CERTS_DIR"}
@@ -132,7 +150,7 @@ class ManifestsTest(unittest.TestCase):
         renamed = manifests.render_secure("etcd", namePrefix="a-", nameSuffix="-z")
         text = manifests.canonical_text(renamed)
         self.assertEqual(set(re.findall(r"([\w./-]*): rasputin(?:-[a-z]+)?\n", text)),
-                         {"app.kubernetes.io/name", "secretName", "name"})
+                         {"app.kubernetes.io/name", "secretName", "name", "key"})
         self.assertEqual(text.count("name: rasputin\n") - text.count("/name: rasputin\n"), 1,
                          "only the container of the backups keeps its name")
         self.assertNotRegex(text, r"- rasputin|=rasputin")
@@ -205,7 +223,8 @@ class ManifestsTest(unittest.TestCase):
         container["ports"].remove({"name": "etcd", "containerPort": 2379})
         self.assertEqual(objects, OBJECTS)
         self.assertEqual(service["selector"], OBJECTS["Service/rasputin"]["spec"]["selector"])
-        self.assertEqual(service["ports"], [{"name": "etcd", "port": 2379, "targetPort": "etcd"}])
+        self.assertEqual(service["ports"], [
+            {"name": "etcd", "port": 2379, "targetPort": "etcd", "appProtocol": "tcp"}])
         self.assertIn("rasputin-etcd.shop.svc", CREATE[-1].split("+"))
 
 
