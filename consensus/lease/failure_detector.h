@@ -18,7 +18,7 @@ class FailureDetector {
   // Silence counts only from a question on, because a peer with a stalled disk only answers.
   void OnAsked(Instant now) { asked_at_ = std::min(asked_at_, now); }
   void OnDisconnected(Instant now) { ended_at_ = std::min(ended_at_, now); }
-  // A connection is no answer, because the kernel also accepts one for a frozen process.
+  // A stream is no answer, because it stays open when its process freezes.
   void OnConnected() { ended_at_ = Instant::max(); }
   // Forgets the evidence. Call it when the peer is heard, or when this store could not listen.
   void Reset() { asked_at_ = ended_at_ = Instant::max(); }

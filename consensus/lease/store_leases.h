@@ -102,8 +102,8 @@ class StoreLeases {
   // (threads race for the lock) counts as the earlier one.
   void Tick(const ClockReading& now);
   void Step(const ClockReading& now, const LeaseMessage& message);
-  // Reports a change in whether any connection to or from `peer` is open [S-16]. Call it after Step
-  // for the last messages of a connection.
+  // Reports a change in whether any stream to or from `peer` is open [S-16], [S-17]. Call it after
+  // Step for the last messages of a stream.
   void SetConnected(const ClockReading& now, StoreId peer, bool is_connected);
   void OnPersisted(const ClockReading& now, uint64_t persist_sequence);
   // A write of the shared log, by the path of clients' writes, began at `started` and completed

@@ -2,7 +2,7 @@
 //
 // From version 1.22 on, c-ares merges all lines that share a name or an address (its issue 1049).
 // After the lines "10.0.0.1 n1 db" and "10.0.0.2 n2 db", it sends those who ask for n2 to n1.
-// Both the server and gRPC use c-ares. The functions are thread-safe.
+// gRPC uses c-ares. The functions are thread-safe.
 
 #ifndef RASPUTIN_CLIENT_ROUTE_HOSTS_SHARED_ALIASES_H_
 #define RASPUTIN_CLIENT_ROUTE_HOSTS_SHARED_ALIASES_H_

@@ -66,7 +66,6 @@ void LeaseThread::Link::Doubt() { doubted_until_ = Now() + kDoubtFor; }
 
 void LeaseThread::Link::OnDown(const std::string&) {
   is_down_ = true;
-  is_accepted_ = false;
   messages_.clear();
   if (Now() < doubted_until_) Doubt();
 }
@@ -264,10 +263,10 @@ void LeaseThread::DriveLeases() {
   if (!output.updates.empty()) ports_.updates(std::move(output.updates));
 }
 
-// The kernel accepts a connection at once, even if the peer is busy with a crowd's handshakes.
+// [S-17] Only a greeting or its receipt counts, because a proxy accepts connections for the dead.
 void LeaseThread::ReportConnections(const consensus::ClockReading& now) {
   for (const auto& [peer, link] : links_) {
-    const bool is_connected = link->is_accepted() || newest_inbound_.contains(peer);
+    const bool is_connected = link->stream->Up() || newest_inbound_.contains(peer);
     if (is_connected ? connected_.insert(peer).second : connected_.erase(peer) != 0) {
       store_->SetLeaseConnected(now, peer, is_connected);
     }

@@ -98,13 +98,11 @@ class LeaseThread final : public FrameSink {
     explicit Link(const consensus::wire::Hello& hello) : hello_(hello) {}
     void Send(const consensus::lease::LeaseMessage& message);
     absl::Cord NextFrame(bool first) override;
-    void OnAccepted() override { is_accepted_ = true; }
     void OnUp() override { is_down_ = false; }
     void OnDown(const std::string&) override;
     void Doubt();
     // The last stream has ended, or could not be opened.
     bool is_down() const { return is_down_; }
-    bool is_accepted() const { return is_accepted_; }
 
     std::unique_ptr<OutboundStream> stream;
 
@@ -115,7 +113,6 @@ class LeaseThread final : public FrameSink {
     consensus::Instant pads_at_{};
     consensus::Instant tells_clock_at_{};
     bool is_down_ = false;
-    bool is_accepted_ = false;
   };
 
   void Run();

@@ -120,10 +120,12 @@ absl::Cord ReplicateLink::NextFrame(bool first) {
   if (first) frame = wire::EncodeHelloFrame(hello_);
   if (!first && Empty()) return frame;
   size_t bytes = 0;
-  const std::vector<consensus::Message> messages = Take(&messages_, kFrameBytes, &bytes);
+  // The greeting travels alone, because its receipt is due soon even on a slow link [S-18].
+  const size_t room = first ? 0 : kFrameBytes;
+  const std::vector<consensus::Message> messages = Take(&messages_, room, &bytes);
   message_bytes_ -= bytes;
   // A frame has room for only one huge element.
-  const auto wanted = [](size_t taken) { return taken > 2 * kFrameBytes ? 0 : kFrameBytes; };
+  const auto wanted = [room](size_t taken) { return taken > 2 * kFrameBytes ? 0 : room; };
   size_t bytes_of_replies = 0;
   const std::vector<wire::ForwardReply> replies = Take(&replies_, wanted(bytes), &bytes_of_replies);
   reply_bytes_ -= bytes_of_replies;

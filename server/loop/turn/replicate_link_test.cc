@@ -92,12 +92,13 @@ class ReplicateLinkTest : public ::testing::Test {
   FakeStream* stream_;
 };
 
-TEST_F(ReplicateLinkTest, TheFirstFrameGreetsAndCarriesWhatWaits) {
+TEST_F(ReplicateLinkTest, TheFirstFrameOnlyGreetsAndTheNextCarriesWhatWaits) {
   link_.Send(Messages(3, 10));
   const wire::Frame frame = Next(true);
   ASSERT_TRUE(frame.hello.has_value());
   EXPECT_EQ(frame.hello->to_store, consensus::StoreId(2));
-  EXPECT_EQ(frame.messages.size(), 3u);
+  EXPECT_TRUE(frame.messages.empty());
+  EXPECT_EQ(Next(false).messages.size(), 3u);
   EXPECT_TRUE(link_.NextFrame(false).empty());
 }
 
@@ -193,7 +194,8 @@ TEST_F(ReplicateLinkTest, AReplyWaitsForTheFirstStreamThatComesUp) {
   reply.id = 8;
   link_.Send(reply);
   link_.OnDown("refused");
-  const wire::Frame frame = Next(true);
+  Next(true);
+  const wire::Frame frame = Next(false);
   ASSERT_EQ(frame.replies.size(), 1u);
   EXPECT_EQ(frame.replies[0].id, 8u);
 }

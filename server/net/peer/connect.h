@@ -14,7 +14,7 @@
 #include "consensus/core/types.h"
 #include "server/net/transport/dialer.h"
 #include "server/net/transport/event_queue.h"
-#include "server/net/transport/name_lookup.h"
+#include "server/net/transport/host_resolver.h"
 
 namespace rasputin::server {
 

@@ -20,6 +20,7 @@
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/client_connection.h"
 #include "server/net/transport/event_queue.h"
+#include "server/net/transport/host_resolver.h"
 #include "server/net/transport/name_lookup.h"
 #include "server/net/transport/socket.h"
 #include "server/os/clock/clock.h"
@@ -31,8 +32,8 @@ constexpr consensus::Duration kRetryMin = std::chrono::milliseconds(50);
 constexpr consensus::Duration kRetryMax = std::chrono::seconds(1);
 // After a break, attempts do not back off for so long, because the peer soon gives this store up.
 constexpr consensus::Duration kEagerTime = std::chrono::milliseconds(200);
-constexpr consensus::Duration kLookupMin = std::chrono::seconds(5);
-constexpr consensus::Duration kLookupMax = std::chrono::minutes(2);
+// A slower lookup goes on while the known addresses have their turn.
+constexpr consensus::Duration kLookupWait = std::chrono::seconds(5);
 constexpr consensus::Instant kLongAgo = consensus::Instant::min();
 // A connection that was replaced has so long to deliver its last frames.
 constexpr consensus::Duration kRetiredTime = std::chrono::seconds(10);
@@ -45,8 +46,13 @@ class Attempt;
 class Stream final : public OutboundStream {
  public:
   Stream(const std::string& address, const std::string& path, EventQueue* queue,
-         FrameSource* source, Handshaker* handshaker)
-      : address_(address), path_(path), queue_(queue), source_(source), handshaker_(handshaker) {}
+         FrameSource* source, Handshaker* handshaker, HostResolver* resolver)
+      : address_(address),
+        path_(path),
+        queue_(queue),
+        source_(source),
+        handshaker_(handshaker),
+        resolver_(resolver) {}
   ~Stream() override;
 
   void Tick(consensus::Instant now) override {
@@ -62,7 +68,6 @@ class Stream final : public OutboundStream {
   void Stop() override;
   bool Ended() const override { return stopping_ && attempt_ == nullptr; }
 
-  void OnAccepted() { source_->OnAccepted(); }
   void OnStarted(const Attempt* attempt);
   void OnWritable();
   void OnUp(const std::vector<SocketAddress>& addresses);
@@ -78,6 +83,7 @@ class Stream final : public OutboundStream {
   EventQueue* const queue_;
   FrameSource* const source_;
   Handshaker* const handshaker_;
+  HostResolver* const resolver_;
   std::shared_ptr<Attempt> attempt_;    // It is null between attempts.
   std::shared_ptr<Attempt> successor_;  // It replaces `attempt_` once it has connected.
   std::vector<SocketAddress> known_;    // The addresses of the last stream that was up.
@@ -93,7 +99,6 @@ class Stream final : public OutboundStream {
   consensus::Instant renews_at_{};
   consensus::Duration retry_after_ = kRetryMin;
   consensus::Duration opening_took_{};  // The last stream that was up needed so long for that.
-  consensus::Duration lookup_max_ = kLookupMin;
 };
 
 // Looks the name up, connects, and carries one stream. It reports its end exactly once, and last.
@@ -110,12 +115,12 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   void Detach() { stream_ = nullptr; }
   uint64_t generation() const { return generation_; }
 
-  void LookUp(consensus::Duration timeout) {
+  void LookUp(HostResolver* resolver) {
     const auto done = [self = shared_from_this()](const NameLookup::Result& found) {
       if (!found.ok()) return self->End(std::string(found.status().message()));
       self->Dial(*found);
     };
-    queue_->Add(std::make_unique<NameLookup>(target_.address, timeout, done));
+    queue_->Add(std::make_unique<NameLookup>(resolver, target_.address, kLookupWait, done));
   }
   void Dial(const std::vector<SocketAddress>& addresses) {
     if (ended_) return;
@@ -125,11 +130,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
       self->End(absl::StrCat("cannot connect to ", self->target_.address, ": ",
                              socket.status().message()));
     };
-    NodeTarget target = target_;
-    target.on_accepted = [self = shared_from_this()] {
-      if (!self->ended_) self->Report([](Stream* stream) { stream->OnAccepted(); });
-    };
-    ConnectToNode(queue_, target, done);
+    ConnectToNode(queue_, target_, done);
   }
   void Send(absl::Cord frame, bool report) {
     if (!ended_) connection_->Send(std::move(frame), report);
@@ -201,7 +202,7 @@ void Stream::Open() {
   if (tried_known_) {
     queue_->Post([attempt = attempt_, known = known_] { attempt->Dial(known); });
   } else {
-    queue_->Post([attempt = attempt_, timeout = lookup_max_] { attempt->LookUp(timeout); });
+    queue_->Post([attempt = attempt_, resolver = resolver_] { attempt->LookUp(resolver); });
   }
 }
 
@@ -272,11 +273,8 @@ void Stream::OnDown(const Attempt* attempt, const std::string& reason) {
   const bool was_up = std::exchange(up_, false);
   writable_ = false;
   attempt_.reset();
-  if (!tried_known_) {
-    // A name server that is silent is given longer: it may be one of several, and the slowest.
-    const bool no_answer = !was_up && Now() - opened_at_ >= lookup_max_;
-    lookup_max_ = no_answer ? std::min(kLookupMax, 2 * lookup_max_) : kLookupMin;
-  }
+  // A proxy would take the next connection to a vanished machine too, so the lookup comes first.
+  if (was_up && reason == ClientConnection::kSilent) tried_known_ = true;
   // What the attempt itself has taken was wait enough.
   retry_at_ = std::max(was_up ? kLongAgo : Now() + kRetryMin, opened_at_ + retry_after_);
   if (was_up) eager_until_ = Now() + kEagerTime;
@@ -292,8 +290,10 @@ bool SaysNobodyListens(const std::string& reason) {
 
 std::unique_ptr<OutboundStream> OutboundStream::Make(const std::string& address,
                                                      const std::string& path, EventQueue* queue,
-                                                     FrameSource* source, Handshaker* handshaker) {
-  return std::make_unique<Stream>(address, path, queue, source, handshaker);
+                                                     FrameSource* source, Handshaker* handshaker,
+                                                     HostResolver* resolver) {
+  return std::make_unique<Stream>(address, path, queue, source, handshaker,
+                                  resolver != nullptr ? resolver : HostResolver::OfSystem());
 }
 
 }  // namespace rasputin::server

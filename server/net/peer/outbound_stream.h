@@ -21,6 +21,7 @@ namespace rasputin::server {
 
 class EventQueue;
 class Handshaker;
+class HostResolver;
 
 class FrameSource {
  public:
@@ -28,8 +29,6 @@ class FrameSource {
   // The next frame; `first` of a stream carries the greeting and must not be empty. Empty: nothing
   // to send until OutboundStream::Wake.
   virtual absl::Cord NextFrame(bool first) = 0;
-  // The other machine took the connection, which shows that some process listens there.
-  virtual void OnAccepted() {}
   // The other side took the greeting.
   virtual void OnUp() = 0;
   // The stream ended; `reason` is for the log. Called once per stream, whether it was up or not.
@@ -43,10 +42,11 @@ bool SaysNobodyListens(const std::string& reason);
 class OutboundStream {
  public:
   // `path`: "/package.Service/Method". Queue and source outlive it. Without a handshaker, it speaks
-  // plaintext.
+  // plaintext. Without a resolver, it uses the system's.
   static std::unique_ptr<OutboundStream> Make(const std::string& address, const std::string& path,
                                               EventQueue* queue, FrameSource* source,
-                                              Handshaker* handshaker = nullptr);
+                                              Handshaker* handshaker = nullptr,
+                                              HostResolver* resolver = nullptr);
   virtual ~OutboundStream() = default;  // Only when Ended().
 
   // Opens the stream when it is due. To be called at NextDeadline or more often.

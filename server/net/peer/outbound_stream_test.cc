@@ -1,6 +1,6 @@
 // How a stream finds the other side: by names that appear late, by IPv6, and that nobody is there.
 //
-// With a real port for peers and a name server of the test's own, on the loopback.
+// With a real port for peers and a resolver of the test's own, on the loopback.
 
 #include "server/net/peer/outbound_stream.h"
 
@@ -27,7 +27,7 @@
 #include "server/net/rpc/port_options.h"
 #include "server/net/transport/dialer.h"
 #include "server/net/transport/event_queue.h"
-#include "server/net/transport/name_lookup.h"
+#include "server/net/transport/host_resolver.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -56,58 +56,28 @@ SocketAddress Loopback(int port) {
   return address;
 }
 
-// Knows every name as 127.0.0.1, but not before it was asked for addresses so many times.
-class NameServer {
+// Knows every name as 127.0.0.1, but not before it was asked so many times.
+class Names {
  public:
-  explicit NameServer(int unknown_at_first) : unknown_(unknown_at_first) {
-    fd_ = socket(AF_INET, SOCK_DGRAM, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    EXPECT_EQ(bind(fd_, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
-    port_ = PortOf(fd_);
-    thread_ = std::thread([this] { Run(); });
-  }
-  ~NameServer() {
-    shutdown(fd_, SHUT_RDWR);  // Ends the wait.
-    thread_.join();
-    close(fd_);
-  }
-  int port() const { return port_; }
+  explicit Names(int unknown_at_first) : unknown_(unknown_at_first) {}
+
+  HostResolver* resolver() { return &resolver_; }
   int asked() const { return asked_; }
   void Forget() { unknown_ = std::numeric_limits<int>::max(); }
 
+  std::mutex answering;  // Lookups hang while a test holds it.
+
  private:
-  // RFC 1035, 4.1: a header of 12 bytes, the question, and here one record that points to its name.
-  void Run() {
-    char message[512];
-    sockaddr_in from{};
-    socklen_t size = sizeof(from);
-    ssize_t length = 0;
-    while ((length = recvfrom(fd_, message, sizeof(message), 0, reinterpret_cast<sockaddr*>(&from),
-                              &size)) > 12) {
-      size_t end = 12;
-      while (message[end] != 0) end += static_cast<size_t>(message[end]) + 1;
-      const bool is_a = message[end + 2] == 1;
-      const bool known = asked_ >= unknown_;
-      if (is_a) ++asked_;
-      std::string answer(message, end + 5);
-      answer[2] = '\x84';
-      answer[3] = static_cast<char>(known ? 0 : 3);
-      answer.replace(6, 6, std::string(6, '\0'));
-      if (known && is_a) {
-        answer[7] = 1;
-        answer.append("\xc0\x0c\0\1\0\1\0\0\0\0\0\4\x7f\0\0\1", 16);
-      }
-      sendto(fd_, answer.data(), answer.size(), 0, reinterpret_cast<sockaddr*>(&from), size);
-    }
+  HostResolver::Result Resolve(const client::HostPort& name) {
+    const bool is_known = asked_++ >= unknown_;
+    const std::lock_guard<std::mutex> lock(answering);
+    if (!is_known) return absl::NotFoundError("no such name");
+    return std::vector{Loopback(name.port)};
   }
 
   std::atomic<int> unknown_;
-  int fd_ = -1;
-  int port_ = 0;
   std::atomic<int> asked_{0};
-  std::thread thread_;
+  HostResolver resolver_{[this](const client::HostPort& name) { return Resolve(name); }};
 };
 
 // A port for peers, and one stream to wherever; two threads drive them as a node does.
@@ -135,8 +105,8 @@ class Peers final : public FrameSink, public FrameSource {
   }
 
   int port() const { return port_; }
-  void Connect(const std::string& address) {
-    stream_ = OutboundStream::Make(address, kPath, &queue_, this);
+  void Connect(const std::string& address, HostResolver* resolver = nullptr) {
+    stream_ = OutboundStream::Make(address, kPath, &queue_, this, nullptr, resolver);
     port_thread_ = std::thread([this] {
       while (!over_) Step(listener_->queue());
     });
@@ -178,9 +148,7 @@ class Peers final : public FrameSink, public FrameSource {
     if (frames_sent_ < frames_wanted_) return LargeFrame(frames_sent_++);
     return absl::Cord(std::exchange(ends_, false) ? "bye" : "");
   }
-  void OnAccepted() override { is_accepted_ = true; }
   void OnUp() override {
-    EXPECT_TRUE(std::exchange(is_accepted_, false));
     Change([this] { up_ = true; });
   }
   void OnDown(const std::string& reason) override {
@@ -220,7 +188,6 @@ class Peers final : public FrameSink, public FrameSource {
   EventQueue queue_;  // The connection moves here from the queue of the port.
   std::unique_ptr<PeerListener> listener_;
   std::unique_ptr<OutboundStream> stream_;  // Of the thread, once it runs.
-  bool is_accepted_ = false;
   std::atomic<bool> stopping_{false};
   std::atomic<bool> over_{false};
   std::mutex mutex_;  // Guards what follows.
@@ -237,17 +204,17 @@ class Peers final : public FrameSink, public FrameSource {
 };
 
 TEST(OutboundStream, LooksUpANameThatIsNotThereYetAgainAndAgain) {
-  NameServer names(kUnknownAtFirst);
+  Names names(kUnknownAtFirst);
   Peers peers("127.0.0.1");
-  peers.Connect(absl::StrCat("dns://127.0.0.1:", names.port(), "/store9.test:", peers.port()));
+  peers.Connect(absl::StrCat("store9.test:", peers.port()), names.resolver());
   EXPECT_TRUE(peers.AwaitUp()) << "asked " << names.asked() << " times";
   EXPECT_GT(names.asked(), kUnknownAtFirst);
 }
 
 TEST(OutboundStream, GoesOnWithTheAddressThatItHasWhileNamesCannotBeLookedUp) {
-  NameServer names(0);
+  Names names(0);
   Peers peers("127.0.0.1");
-  peers.Connect(absl::StrCat("dns://127.0.0.1:", names.port(), "/store9.test:", peers.port()));
+  peers.Connect(absl::StrCat("store9.test:", peers.port()), names.resolver());
   ASSERT_TRUE(peers.AwaitUp());
   names.Forget();
   EXPECT_TRUE(peers.AwaitUpAgain());
@@ -261,15 +228,35 @@ TEST(OutboundStream, CarriesMoreThanAllWindowsInOrder) {
 }
 
 TEST(OutboundStream, StopsWhileANameServerIsSilent) {
-  const Socket silent(socket(AF_INET, SOCK_DGRAM, 0));
-  const SocketAddress address = Loopback(0);
-  ASSERT_EQ(bind(silent.fd(), reinterpret_cast<const sockaddr*>(&address.bytes), address.size), 0);
+  Names names(0);
+  const std::lock_guard<std::mutex> silence(names.answering);
   Peers peers("127.0.0.1");
-  peers.Connect(absl::StrCat("dns://127.0.0.1:", PortOf(silent.fd()), "/store9.test:1"));
-  char question[512];
-  ASSERT_GT(recv(silent.fd(), question, sizeof(question), 0), 0);
+  peers.Connect("store9.test:1", names.resolver());
+  while (names.asked() == 0) std::this_thread::yield();
   peers.Stop();
   EXPECT_EQ(peers.AwaitDown(), "this node has closed the stream");
+}
+
+TEST(HostResolver, CallersShareALookupThatHangsAndAnIpAddressNeedsNone) {
+  Names names(0);
+  std::unique_lock<std::mutex> silence(names.answering);
+  const auto first = names.resolver()->Ask({"store9.test", 1});
+  const auto second = names.resolver()->Ask({"store9.test", 1});
+  EXPECT_FALSE(HostResolver::HasCome(second));
+  EXPECT_TRUE(names.resolver()->Ask({"::1", 1}).get().result.ok());
+  silence.unlock();
+  EXPECT_TRUE(first.get().result.ok() && second.get().result.ok());
+  EXPECT_EQ(names.asked(), 1);
+}
+
+TEST(HostResolver, AddressesGoStaleAndAFailureIsNotKept) {
+  Names names(1);
+  EXPECT_FALSE(names.resolver()->Ask({"store9.test", 1}).get().result.ok());
+  const HostResolver::Answer found = names.resolver()->Ask({"store9.test", 1}).get();
+  EXPECT_TRUE(found.result.ok());
+  names.Forget();
+  while (Now() < found.fresh_until) std::this_thread::yield();
+  EXPECT_FALSE(names.resolver()->Ask({"store9.test", 1}).get().result.ok());
 }
 
 TEST(Dialer, TriesEveryAddress) {

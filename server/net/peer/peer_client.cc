@@ -18,6 +18,7 @@
 #include "server/net/peer/damaged_messages.h"
 #include "server/net/peer/peer_caller.h"
 #include "server/net/transport/event_queue.h"
+#include "server/net/transport/host_resolver.h"
 #include "server/net/transport/name_lookup.h"
 #include "server/net/transport/socket.h"
 #include "server/net/transport/unary_connection.h"
@@ -47,7 +48,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
       if (!found.ok()) return self->End(absl::UnavailableError(found.status().message()));
       self->Connect(*found);
     };
-    queue_->Add(std::make_unique<NameLookup>(call_.authority, call_.deadline - Now(), done));
+    queue_->Add(std::make_unique<NameLookup>(HostResolver::OfSystem(), call_.authority,
+                                             call_.deadline - Now(), done));
   }
   void Cancel() {
     if (connection_ != nullptr) connection_->Close("the call was given up");

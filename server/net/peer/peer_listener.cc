@@ -22,19 +22,12 @@ namespace {
 
 // A frame is at most 96 MiB (peer.proto).
 constexpr uint64_t kFrameBytesMax = (96 << 20) + (1 << 20);
-// After so many frames the other side is told how many arrived.
-constexpr uint64_t kFramesPerReceipt = 1024;
 // After so many bytes a stream waits until its sink has caught up.
 constexpr size_t kBytesPerPause = 8 << 20;
 constexpr size_t kFrameOverheadBytes = 512;
 
-// Field 1, a varint: the same in ReplicateResponse and LeasesResponse.
-absl::Cord EncodeReceipt(uint64_t frames) {
-  std::string bytes(1, '\x08');
-  for (; frames >= 0x80; frames >>= 7) bytes.push_back(static_cast<char>(frames | 0x80));
-  bytes.push_back(static_cast<char>(frames));
-  return absl::Cord(bytes);
-}
+// This encodes frames_received = 1, the same in ReplicateResponse and LeasesResponse.
+constexpr char kReceiptOfGreeting[] = "\x08\x01";
 
 // A ClaimCheck for one stream.
 using FirstMessageCheck = std::function<absl::Status(const absl::Cord& message)>;
@@ -70,17 +63,19 @@ class FrameFeed {
 
   void OnFrame(const absl::Cord& frame) {
     if (ended_) return;
-    absl::Status status = frames_ == 0 ? check_(frame) : absl::OkStatus();
-    if (status.ok()) status = sink_->OnFrame(id_, frames_ == 0, frame);
+    absl::Status status = !greeted_ ? check_(frame) : absl::OkStatus();
+    if (status.ok()) status = sink_->OnFrame(id_, !greeted_, frame);
     if (!status.ok()) return End(status);
-    if (++frames_ != 1 && frames_ % kFramesPerReceipt != 0) return;
-    handle_.Post([frames = frames_](ServerStream* stream) {
-      if (stream->unsent_bytes() == 0) stream->Send(EncodeReceipt(frames));
+    if (std::exchange(greeted_, true)) return;
+    handle_.Post([](ServerStream* stream) {
+      stream->Send(absl::Cord(kReceiptOfGreeting));
+      stream->Send(absl::Cord());  // From now on, the sender may count on heartbeats.
+      stream->ReviewEverySecond();
     });
   }
   void End(const absl::Status& status) {
     if (std::exchange(ended_, true)) return;
-    if (frames_ > 0) sink_->OnEnd(id_);
+    if (greeted_) sink_->OnEnd(id_);
     handle_.Post([status](ServerStream* stream) { stream->Finish(status); });
   }
 
@@ -89,7 +84,7 @@ class FrameFeed {
   const uint64_t id_;
   const StreamHandle handle_;
   const FirstMessageCheck check_;
-  uint64_t frames_ = 0;
+  bool greeted_ = false;
   bool ended_ = false;
 };
 
@@ -126,6 +121,10 @@ class InboundStream final : public StreamHandler {
     bytes_since_pause_ += bytes + kFrameOverheadBytes;
     if (bytes_since_pause_ >= kBytesPerPause) Pause();
     return true;
+  }
+  // The heartbeat needs no frame, because a large one may take long on a slow link [S-18].
+  void OnReview() override {
+    if (stream_->unsent_bytes() == 0) stream_->Send(absl::Cord());
   }
   void OnGone() override {
     handle_.Clear();

@@ -14,7 +14,6 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/host_port.h"
 #include "consensus/core/types.h"
@@ -241,8 +240,7 @@ void Handshaker::ReviewConnections() {
 }
 
 std::string HostOfAddress(const std::string& address) {
-  const size_t begin = absl::StartsWith(address, "dns://") ? address.rfind('/') + 1 : 0;
-  return client::SplitHostPort(address.substr(begin)).value_or(client::HostPort()).host;
+  return client::SplitHostPort(address).value_or(client::HostPort()).host;
 }
 
 }  // namespace rasputin::server

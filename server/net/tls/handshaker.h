@@ -81,7 +81,7 @@ class Handshaker {
   QueueThread thread_{"handshakes"};
 };
 
-// Returns the host of an address in any form that NameLookup takes, or an empty string.
+// Returns the host of HOST:PORT, or an empty string.
 std::string HostOfAddress(const std::string& address);
 
 }  // namespace rasputin::server

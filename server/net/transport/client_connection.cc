@@ -5,8 +5,11 @@
 #include <glog/logging.h>
 #include <nghttp2/nghttp2.h>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iterator>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -17,6 +20,8 @@ namespace {
 
 // The other side sends only receipts of a few bytes.
 constexpr size_t kAnswerBytesMax = 1 << 20;
+constexpr consensus::Duration kSilenceLookInterval = std::chrono::seconds(1);
+constexpr int kSilentLooksMax = 15;
 
 }  // namespace
 
@@ -63,13 +68,19 @@ void ClientConnection::OnStreamClosed(StreamState*, uint32_t error) {
 
 void ClientConnection::OnTimer(consensus::Instant now) {
   if (now >= closes_at_) return Close("this node has closed the stream");
-  WakeAt(closes_at_);
+  if (now >= looks_at_) {
+    looks_at_ = now + kSilenceLookInterval;
+    if ((has_heartbeats_ || !answered_) && ++silent_looks_ > kSilentLooksMax) return Close(kSilent);
+  }
+  WakeAt(std::min(closes_at_, looks_at_));
   Connection::OnTimer(now);
 }
 
 void ClientConnection::Dispatch() {
   if (greeted() && !std::exchange(started_, true)) hooks_.started();
-  while (TakeMessage(&stream_, Encoding::kIdentity).has_value()) {
+  while (const std::optional<absl::Cord> message = TakeMessage(&stream_, Encoding::kIdentity)) {
+    silent_looks_ = 0;
+    has_heartbeats_ |= message->empty();
     if (!std::exchange(answered_, true)) hooks_.answered();
   }
   if (stream_.reader.AtEnd()) Close("the other side closed the stream");

@@ -1,5 +1,9 @@
 // A connection to another node that carries exactly one gRPC stream, and ends with it.
 //
+// A proxy may accept the connection and answer its pings, so only messages show that the other node
+// lives [S-18]. The first one is due within 15 s. A node that has sent an empty one, a heartbeat,
+// must then never be silent for that long. Other nodes are only pinged.
+//
 // The class belongs to the socket side of its queue. It does not reconnect.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_
@@ -27,6 +31,9 @@ class ClientConnection final : public Connection {
     std::function<void(const std::string& reason)> ended;
   };
 
+  // This is the reason of the end if the other node has been silent for too long.
+  static constexpr char kSilent[] = "the other node has sent nothing for 15 s";
+
   ClientConnection(Socket socket, const std::string& authority, const std::string& path,
                    Hooks hooks);
 
@@ -48,6 +55,10 @@ class ClientConnection final : public Connection {
   bool answered_ = false;
   bool report_ = false;
   consensus::Instant closes_at_ = consensus::Instant::max();
+  bool has_heartbeats_ = false;
+  // Counting looks instead of time keeps a pause of this process from passing for silence.
+  int silent_looks_ = 0;
+  consensus::Instant looks_at_{};
   std::string reason_;  // Why the other side ended the stream, if it has said so.
 };
 

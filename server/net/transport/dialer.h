@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/core/types.h"
 #include "server/net/transport/event_queue.h"
-#include "server/net/transport/name_lookup.h"
+#include "server/net/transport/host_resolver.h"
 #include "server/net/transport/socket.h"
 
 namespace rasputin::server {

@@ -1,57 +1,41 @@
-// Finds the addresses of HOST:PORT with c-ares, without blocking and without a thread.
+// Waits in an event queue for the addresses of HOST:PORT, without blocking it.
 //
-// Each lookup reads the system's hosts and resolver settings anew, and nothing is cached. The form
-// "dns://SERVER:PORT/HOST:PORT" asks a given name server. The class belongs to the socket side of
-// its queue, and removes itself when it is done.
+// The class belongs to the socket side of its queue, and removes itself when it is done.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_NAME_LOOKUP_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_NAME_LOOKUP_H_
 
-#include <ares.h>
-#include <sys/socket.h>
-
 #include <cstdint>
 #include <functional>
-#include <optional>
-#include <set>
+#include <future>
 #include <string>
-#include <vector>
 
-#include "absl/status/statusor.h"
 #include "consensus/core/types.h"
 #include "server/net/transport/event_queue.h"
+#include "server/net/transport/host_resolver.h"
 
 namespace rasputin::server {
 
-struct SocketAddress {
-  sockaddr_storage bytes{};
-  socklen_t size = 0;
-};
-
 class NameLookup final : public Watcher {
  public:
-  // It holds at least one address. DEADLINE_EXCEEDED means that no name server answered in time.
-  using Result = absl::StatusOr<std::vector<SocketAddress>>;
+  using Result = HostResolver::Result;
 
-  // `done` is called once, in a round of the queue.
-  NameLookup(std::string target, consensus::Duration timeout, std::function<void(Result)> done);
-  ~NameLookup() override;
+  // `done` is called once, in a round of the queue. After `timeout` it gets an error, while the
+  // resolver goes on for whoever asks next.
+  NameLookup(HostResolver* resolver, std::string target, consensus::Duration timeout,
+             std::function<void(Result)> done);
 
  private:
-  static void OnSocket(void* self, int fd, int reads, int writes);
-  static void OnAnswer(void* self, int status, int timeouts, ares_addrinfo* answer);
-
   void OnAdded() override { Schedule(); }
   void OnReady(uint32_t events) override;
   void OnTimer(consensus::Instant) override { OnReady(0); }
-  void Start();
+  void End(const Result& result);
 
   const std::string target_;
-  const consensus::Instant deadline_;
+  const consensus::Instant began_;
+  const consensus::Duration timeout_;
   const std::function<void(Result)> done_;
-  ares_channel channel_ = nullptr;
-  std::set<int> sockets_;
-  std::optional<Result> result_;
+  std::shared_future<HostResolver::Answer> answer_;  // It is empty if the target is malformed.
 };
 
 }  // namespace rasputin::server
