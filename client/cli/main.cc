@@ -138,6 +138,8 @@ int main(int argc, char** argv) {
   signal(SIGPIPE, SIG_IGN);
   // gRPC's own log would distract from the program's one-line error message.
   setenv("GRPC_VERBOSITY", "NONE", 0);
+  // gRPC's own resolver misses names that the system finds, for example after a SERVFAIL.
+  setenv("GRPC_DNS_RESOLVER", "native", 0);
   unsetenv("GRPC_TRACE");  // Its tracers print tokens, keys and values.
   std::ios::sync_with_stdio(false);
   const rasputin::client::Streams streams = StandardStreams();

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "client/internal/name_lookup.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/request_stamp.h"
@@ -83,6 +84,7 @@ bool AddressBook::Update(Clock::time_point now) {
     if (!entry.lookup.valid() || !HasEnded(entry.lookup)) continue;
     --running_;
     std::vector<std::string> found = entry.lookup.get();
+    entry.was_found = !found.empty();
     if (found.empty() || std::is_permutation(found.begin(), found.end(), entry.addresses.begin(),
                                              entry.addresses.end())) {
       continue;
@@ -99,8 +101,23 @@ void AddressBook::BeginLookups() {
     if (entry.lookup.valid() || !HasHostName(entry.endpoint)) continue;
     const BlockedSignals blocked;
     entry.lookup = std::async(std::launch::async, AddressesOfName, entry.endpoint);
+    entry.asked_at = *looked_up_at_;
     ++running_;
   }
+}
+
+std::string AddressBook::BlameNames(Clock::time_point now) const {
+  std::vector<std::string> hosts;
+  for (const Entry& entry : entries_) {
+    const bool hangs = entry.lookup.valid() && !HasEnded(entry.lookup) &&
+                       now >= entry.asked_at + kFirstNameLookupWait;
+    if (!HasHostName(entry.endpoint) || (entry.was_found && !hangs)) continue;
+    std::string host = SplitHostPort(entry.endpoint)->host;
+    if (std::count(hosts.begin(), hosts.end(), host) == 0) hosts.push_back(std::move(host));
+  }
+  if (hosts.empty()) return "";
+  return absl::StrCat(", and DNS gives no address for ", absl::StrJoin(hosts, ", "),
+                      " (check the spelling and this machine's name servers)");
 }
 
 // The client stays with its address. If that is gone, it goes on with another one of the same name.

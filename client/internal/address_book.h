@@ -48,6 +48,9 @@ class AddressBook {
   bool IsSettling(Clock::time_point now) const { return running_ > 0 && now < settled_by_; }
   // Has the names looked up again, at most once a second.
   void Doubt() { doubted_ = true; }
+  // Returns the end of an error's sentence that lists the names whose lookup has failed or hangs.
+  // It is empty if there are none.
+  std::string BlameNames(Clock::time_point now) const;
 
   size_t size() const { return addresses_.size(); }
   const std::vector<std::string>& addresses() const { return addresses_; }
@@ -63,6 +66,8 @@ class AddressBook {
     std::string endpoint;
     std::vector<std::string> addresses;  // There is at least one.
     std::future<std::vector<std::string>> lookup;
+    Clock::time_point asked_at{};
+    bool was_found = false;  // The last lookup that has ended gave an address.
   };
 
   size_t IndexOf(const std::string& address) const;

@@ -158,8 +158,11 @@ class Attempts {
     if (finding.everywhere) return CredentialsError(finding.misfit);
     const std::string where = absl::StrCat("no node could be reached at ", endpoints_->ToString());
     if (!finding.misfit.empty()) return NotReachedError(absl::StrCat(where, ": ", finding.misfit));
-    if (judge_.reached()) return NotReachedError(where);
-    return NotReachedError(absl::StrCat(where, " within ", ConnectTimeoutText(), WrongPortHint()));
+    const std::string names = endpoints_->BlameNames();
+    if (judge_.reached()) return NotReachedError(absl::StrCat(where, names));
+    // The check of the ports would wait for a silent name server.
+    return NotReachedError(absl::StrCat(where, " within ", ConnectTimeoutText(),
+                                        names.empty() ? WrongPortHint() : names));
   }
 
   // Formats the longest time that the call could wait for a connection.

@@ -381,6 +381,13 @@ void Endpoints::Leave(const grpc::Channel* channel) {
 
 std::string Endpoints::ToString() const { return text_; }
 
+std::string Endpoints::BlameNames() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const Clock::time_point now = Clock::now();
+  UpdateBook(now);
+  return book_.BlameNames(now);
+}
+
 bool AcceptsConnections(const std::string& address, std::chrono::milliseconds timeout) {
   const std::optional<HostPort> where = SplitHostPort(address);
   if (!where.has_value()) return false;

@@ -84,6 +84,8 @@ class Endpoints {
   void Leave(const grpc::Channel* channel);
   // Returns the configured addresses, separated by commas.
   std::string ToString() const;
+  // See AddressBook::BlameNames.
+  std::string BlameNames();
   // Each address of a name counts.
   size_t size() const { return size_; }
   std::vector<std::string> NodeAddresses();

@@ -200,7 +200,8 @@ void Dispatcher::RouteUnconnected() {
     } else {
       Fail(std::move(operation),
            NotReachedError(absl::StrCat("no node could be reached at ", endpoints_text_,
-                                        finding.misfit.empty() ? "" : ": ", finding.misfit)));
+                                        finding.misfit.empty() ? book_.BlameNames(now_) : ": ",
+                                        finding.misfit)));
     }
   }
 }

@@ -68,7 +68,8 @@ std::vector<std::string> EnvironmentWith(const std::map<std::string, std::string
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string text = *entry;
-    if (text == "GRPC_VERBOSITY=NONE") continue;  // main.cc has set this for its own sake.
+    // main.cc has set these for its own sake.
+    if (text == "GRPC_VERBOSITY=NONE" || text == "GRPC_DNS_RESOLVER=native") continue;
     if (variables.count(text.substr(0, text.find('='))) == 0) environment.push_back(text);
   }
   for (const auto& [name, value] : variables) environment.push_back(absl::StrCat(name, "=", value));
