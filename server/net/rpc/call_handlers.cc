@@ -61,8 +61,24 @@ uint64_t NewStreamNumber() {
   return ++last;
 }
 
-// Senders of metrics drop their data after most codes, but keep it and try again after UNAVAILABLE.
-// So that stands for all that time or an operator can mend, such as a missing collection.
+bool WritesMetrics(const MethodTraits& method) {
+  return method.rpc == Rpc::kMetricsExport || method.rpc == Rpc::kRemoteStorageWritePrometheus;
+}
+
+// Returns whether a call of etcd's API does no harm if it is executed twice.
+bool IsRepeatable(const MethodTraits& method) {
+  return method.shape == CallShape::kDuplex || RowOf(*method.rpc).rule.effect == Effect::kNone;
+}
+
+// Returns whether etcd's client for Go makes such a call again after UNAVAILABLE.
+bool IsRetriedByEtcd(const MethodTraits& method) {
+  return IsRepeatable(method) || method.rpc == Rpc::kEtcdLeaseGrant ||
+         method.rpc == Rpc::kEtcdLeaseRevoke;
+}
+
+// [C-64] Senders of metrics drop their data after most codes, but keep it and try again after
+// UNAVAILABLE. So that stands for all that time or an operator can mend, such as a missing
+// collection.
 CallResult WordForSender(CallResult result, bool awaits_rights) {
   using Code = absl::StatusCode;
   const bool is_final = result.code == Code::kInvalidArgument ||
@@ -172,9 +188,6 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   virtual void UpdateWatch() {}
 
   bool refused() const { return !refusal_.ok(); }
-  bool WritesMetrics() const {
-    return method_.rpc == Rpc::kMetricsExport || method_.rpc == Rpc::kRemoteStorageWritePrometheus;
-  }
   CallResult Refusal() const {
     return method_.of_etcd ? WordAccessForEtcd(refusal_, guard_->credentials())
                            : ToRefusal(refusal_);
@@ -268,8 +281,10 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     End(std::move(result));
   }
   void End(CallResult result) {
-    if (WritesMetrics())
+    if (WritesMetrics(method_))
       result = WordForSender(std::move(result), guard_.has_value() && guard_->AwaitsRights());
+    if (method_.of_etcd && IsRetriedByEtcd(method_))
+      result = ToRetriedEtcdResult(std::move(result));
     stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
   }
 
@@ -350,16 +365,16 @@ class OneRequestHandler final : public CallHandler {
     if (!HasTurn()) return;
     std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
     if (stream_->finished()) {
-      if (WritesMetrics()) return TellOfLostMetrics(stream_->status());
+      if (WritesMetrics(method_)) return TellOfLostMetrics(stream_->status());
       NewCall()->ReportRefusal(stream_->status().code());
     }
     if (!request.has_value()) return;
-    if (WritesMetrics() || method_.rpc == Rpc::kRemoteStorageReadPrometheus) {
+    if (WritesMetrics(method_) || method_.rpc == Rpc::kRemoteStorageReadPrometheus) {
       request =
           SealOtlp(stream_->headers().collection, *std::move(request), stream_->remote().address);
     }
     if (!Allows(&*request)) {
-      if (WritesMetrics() && absl::IsPermissionDenied(refusal_)) TellOfLostMetrics(refusal_);
+      if (WritesMetrics(method_) && absl::IsPermissionDenied(refusal_)) TellOfLostMetrics(refusal_);
       return Refuse();
     }
     if (std::optional<CallResult> answer = guard_ ? guard_->AnswerAtPort(*request) : std::nullopt) {
@@ -643,12 +658,11 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
       stream->Finish(std::move(unserved));
       return nullptr;
     }
-    if (method.shape == CallShape::kDuplex || RowOf(*method.rpc).rule.effect == Effect::kNone) {
-      stream->MarkAsRepeatable();
-    }
+    if (IsRepeatable(method)) stream->MarkAsRepeatable();
   } else if (method.path == kKeyspaceLoadPath) {
     stream->AllowMessagesOf(kKeyspaceLoadBytesMax);
   }
+  if (method.of_etcd || WritesMetrics(method)) stream->MarkAsForeign();
   if (!stream->TakePlace(method.endless)) return nullptr;
   std::unique_ptr<CallHandler> handler;
   if (method.shape == CallShape::kUnary || method.shape == CallShape::kServerStream) {

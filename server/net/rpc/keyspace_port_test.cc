@@ -13,6 +13,7 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -266,6 +267,16 @@ TEST_F(KeyspacePortTest, ACancelledPutStaysWithTheSinkOnlyIfTheFrontEndHasIt) {
   EXPECT_EQ(AwaitHeld(1), begun);
 }
 
+TEST_F(KeyspacePortTest, AnOverloadedNodeTellsAReaderToTryAgainAndAWriterThatNothingHappened) {
+  RawClient client(door_);
+  for (const auto& [path, code] : {std::pair(kRange, "14"), std::pair(kPut, "8")}) {
+    const uint32_t id = client.Call(path, "hold");
+    ServerCall* const call = AwaitHeld(1);
+    InLoop([call] { call->Done({absl::StatusCode::kResourceExhausted, "busy", {}, {}}); });
+    EXPECT_EQ(client.AwaitStatus(id), code) << path;
+  }
+}
+
 TEST_F(KeyspacePortTest, WatchesFillThePortUpToARefusalAndLeavePlacesForPuts) {
   const size_t count = DoorBudget(kMemoryBytes).streams_max / 8 * 7;
   RawClient client(door_);
@@ -273,7 +284,7 @@ TEST_F(KeyspacePortTest, WatchesFillThePortUpToARefusalAndLeavePlacesForPuts) {
   for (size_t i = 0; i < count; ++i) ids.push_back(client.Call(kWatch, "hold"));
   AwaitHeld(count);
   RawClient::Stream& refused = client.AwaitEnd(client.Call(kWatch, "hold"));
-  EXPECT_EQ(refused.headers["grpc-status"], "8");
+  EXPECT_EQ(refused.headers["grpc-status"], "14");
   EXPECT_TRUE(absl::StrContains(refused.headers["grpc-message"], "--client-memory-bytes"));
   EXPECT_EQ(client.AwaitStatus(client.Call(kPut, "")), "0");
   for (const uint32_t id : ids) {

@@ -44,7 +44,7 @@ absl::Status DoorAccount::CheckPlace(bool endless, size_t streams) const {
   if (!endless && streams <= kAssuredStreams) return absl::OkStatus();
   const size_t streams_max = door_->streams_max - (endless ? door_->streams_max / 8 : 0);
   if (door_->streams + streams - reported_streams_ <= streams_max) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
+  return absl::UnavailableError(absl::StrCat(
       "the ports of keyspaces have ", streams_max,
       " streams open, all that this node takes: put several watches on one stream, use other "
       "nodes as well, or raise --client-memory-bytes"));

@@ -24,7 +24,7 @@ class DoorAccount {
 
   // Takes the connection's present numbers. The last report must have 0 for both.
   void Report(size_t streams, size_t unsent_bytes);
-  // Returns RESOURCE_EXHAUSTED if the door has no place for a new stream. `streams` counts those of
+  // Returns UNAVAILABLE [C-64] if the door has no place for a new stream. `streams` counts those of
   // the connection, including the new one.
   absl::Status CheckPlace(bool endless, size_t streams) const;
 

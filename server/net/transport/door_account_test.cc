@@ -41,7 +41,7 @@ TEST_F(DoorAccountTest, EndlessStreamsLeaveAnEighthOfThePlacesToOthers) {
   other_.Report(500, 0);
   own_.Report(150, 0);
   EXPECT_TRUE(own_.CheckPlace(/*endless=*/true, 200).ok());
-  EXPECT_TRUE(absl::IsResourceExhausted(own_.CheckPlace(/*endless=*/true, 201)));
+  EXPECT_TRUE(absl::IsUnavailable(own_.CheckPlace(/*endless=*/true, 201)));
   EXPECT_TRUE(own_.CheckPlace(/*endless=*/false, 300).ok());
   EXPECT_FALSE(own_.CheckPlace(/*endless=*/false, 301).ok());
 }

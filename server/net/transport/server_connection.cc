@@ -500,7 +500,7 @@ void ServerConnection::Shed(size_t bytes) {
   for (ServerStream* stream : holders) {
     if (buffered_bytes() <= kept_max) break;
     owner_->OnTrouble(remote(), stream->headers_.path, kBuffersFull, 1);
-    stream->Abort(absl::ResourceExhaustedError(kBuffersFull), NGHTTP2_ENHANCE_YOUR_CALM);
+    stream->GiveWay(kBuffersFull);
   }
   if (buffered_bytes() > kept_max) {
     owner_->OnTrouble(remote(), "", kBuffersFull, 1);
@@ -605,8 +605,7 @@ void ServerConnection::ReviewOutput(ServerStream* stream, Instant now) {
   if (!account_.ReviewReader(stream, mark, now)) return;
   owner_->OnTrouble(remote(), stream->headers_.path, kStoppedReading, 1);
   if (is_open) return Close("the client has stopped reading");
-  stream->Abort(absl::UnavailableError(kStoppedReading),
-                stream->repeatable_ ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
+  stream->GiveWay(kStoppedReading);
 }
 
 }  // namespace rasputin::server

@@ -347,6 +347,11 @@ void ServerStream::Abort(absl::Status status, uint32_t error) {
   if (!was_finished) Finish(std::move(status));
 }
 
+void ServerStream::GiveWay(absl::string_view why) {
+  if (!foreign_) return Abort(absl::ResourceExhaustedError(why), NGHTTP2_ENHANCE_YOUR_CALM);
+  Abort(absl::UnavailableError(why), repeatable_ ? NGHTTP2_REFUSED_STREAM : NGHTTP2_CANCEL);
+}
+
 void ServerStream::Reset(uint32_t error) {
   reset_ = true;
   message_begun_ = false;

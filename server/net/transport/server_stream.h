@@ -16,6 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
+#include "absl/strings/string_view.h"
 #include "consensus/core/types.h"
 #include "server/net/transport/connection.h"
 #include "server/net/transport/door_budget.h"
@@ -99,6 +100,8 @@ class ServerStream : public ListedStream<ServerStream>,
   void AllowMessagesOf(size_t bytes) { reader.Allow(bytes); }
   // Says that a client may repeat the call, even if it was executed.
   void MarkAsRepeatable() { repeatable_ = true; }
+  // Says that the client takes RESOURCE_EXHAUSTED for final, and tries again after UNAVAILABLE.
+  void MarkAsForeign() { foreign_ = true; }
   // Says whether the call lasts as long as its client likes. If the ports of keyspaces have no
   // place for another stream of that kind, this finishes the stream and returns false.
   bool TakePlace(bool is_endless);
@@ -173,6 +176,8 @@ class ServerStream : public ListedStream<ServerStream>,
   void TellGone(absl::StatusCode code = absl::StatusCode::kCancelled);
   // Ends the stream with `status` if nothing stands before it, and else resets it with `error`.
   void Abort(absl::Status status, uint32_t error);
+  // [C-64] Ends the stream because others need its memory, in a way that its client tries again.
+  void GiveWay(absl::string_view why);
   void Reset(uint32_t error);
 
   ServerConnection* const connection_;
@@ -198,6 +203,7 @@ class ServerStream : public ListedStream<ServerStream>,
   bool reset_ = false;
   bool probe_ = false;
   bool repeatable_ = false;
+  bool foreign_ = false;
   bool limits_body_time_ = false;
   bool reviewed_ = false;       // The handler takes part in every review.
   bool reviewed_once_ = false;  // The handler takes part in the next one.

@@ -47,7 +47,7 @@ Task<CallResult> LeaseService::LeaseGrant(KeyspaceCall call,
   if (keyspaces_->ReportOf(call.keyspace).state.leases() >= kKeyspaceLeasesMax) {
     // The read refreshes this node's count, which would otherwise refuse grants for good.
     co_await keyspaces_->Read(call.keyspace, storage::v1::KeyspaceRead(), deadline);
-    co_return EtcdRefusal(EtcdError::kTooManyRequests,
+    co_return EtcdRefusal(EtcdError::kTooManyLeases,
                           "the keyspace has all the leases that it may have: let keys share "
                           "leases, or revoke some");
   }

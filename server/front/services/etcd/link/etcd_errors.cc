@@ -59,6 +59,8 @@ constexpr Wording kWordings[] = {
     {EtcdError::kRequestTooLarge, Code::kInvalidArgument, "etcdserver: request is too large"},
     {EtcdError::kTooManyRequests, Code::kResourceExhausted, "etcdserver: too many requests",
      reasons::ERROR_REASON_OVERLOADED},
+    {EtcdError::kTooManyLeases, Code::kResourceExhausted, "etcdserver: too many requests",
+     reasons::ERROR_REASON_QUOTA_EXCEEDED},
     {EtcdError::kUserEmpty, Code::kInvalidArgument, "etcdserver: user name is empty",
      reasons::ERROR_REASON_UNAUTHENTICATED},
     {EtcdError::kAuthFailed, Code::kInvalidArgument,
@@ -261,6 +263,20 @@ CallResult ToEtcdResult(CallResult result) {
   const bool is_callers =
       error == EtcdError::kPermissionDenied || error == EtcdError::kInvalidAuthToken;
   return is_callers ? translated : WithCause(std::move(translated), result.message);
+}
+
+CallResult ToRetriedEtcdResult(CallResult result) {
+  if (!IsEtcdRefusal(result, EtcdError::kTooManyRequests)) return result;
+  google::rpc::Status status;
+  if (!status.ParseFromString(result.details) || LacksRoom(result, status)) return result;
+  // The client knows etcd's own texts, and would put their usual code in the place of this one.
+  result.code = Code::kUnavailable;
+  result.message += " for now; try again";
+  if (result.details.empty()) return result;
+  status.set_code(static_cast<int>(result.code));
+  status.set_message(result.message);
+  result.details = status.SerializeAsString();
+  return result;
 }
 
 bool IsDeniedEtcdWatch(const absl::Cord& response) {

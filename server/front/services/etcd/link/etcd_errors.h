@@ -31,6 +31,7 @@ enum class EtcdError : uint8_t {
   kLeaseTtlTooLarge,
   kRequestTooLarge,
   kTooManyRequests,
+  kTooManyLeases,  // It has the text of kTooManyRequests, but does not pass by itself.
   kUserEmpty,
   kAuthFailed,
   kAuthNotEnabled,
@@ -74,6 +75,9 @@ CallResult EtcdMalformed(absl::string_view why);
 // Translates a refusal of Rasputin's own by its code and its ErrorDetail. A success and an error of
 // this file stay as they are.
 CallResult ToEtcdResult(CallResult result);
+// [C-64] Turns kTooManyRequests into UNAVAILABLE, for a call that etcd's client then makes again.
+// Any other result stays as it is.
+CallResult ToRetriedEtcdResult(CallResult result);
 // Returns whether an encoded WatchResponse refuses a watch for a missing right.
 bool IsDeniedEtcdWatch(const absl::Cord& response);
 

@@ -51,6 +51,19 @@ TEST(EtcdErrors, DetailsHaveEtcdsTextAndOurReason) {
   EXPECT_EQ(detail.reason(), rasputin::v1::ERROR_REASON_SESSION_EXPIRED);
 }
 
+TEST(EtcdErrors, OnlyOverloadThatPassesIsWordedForARetry) {
+  const CallResult retried = ToRetriedEtcdResult(Translated(range::Outcome::kOverloaded));
+  EXPECT_EQ(retried.code, absl::StatusCode::kUnavailable);
+  EXPECT_EQ(retried.message, "etcdserver: too many requests for now; try again");
+  google::rpc::Status status;
+  ASSERT_TRUE(status.ParseFromString(retried.details));
+  EXPECT_EQ(status.code(), static_cast<int>(retried.code));
+  EXPECT_EQ(status.message(), retried.message);
+  for (const EtcdError lasting : {EtcdError::kTooManyLeases, EtcdError::kNoSpace}) {
+    EXPECT_TRUE(IsEtcdRefusal(ToRetriedEtcdResult(EtcdRefusal(lasting)), lasting));
+  }
+}
+
 TEST(EtcdErrors, AValueDoesNotPassForTheDenialOfAWatch) {
   const std::string text = EtcdRefusal(EtcdError::kPermissionDenied).message;
   etcdserverpb::WatchResponse denial, event;
