@@ -539,7 +539,7 @@ void Store::Submit(const ClockReading& now, Request request) {
 }
 void Store::OnLeaseUpdates(const ClockReading& now,
                            std::vector<consensus::lease::LeaseUpdate> updates) {
-  impl_->watcher.OnUpdates(now, updates);
+  if (impl_->watcher.OnUpdates(now, updates)) impl_->timers.OnContactGained();
   impl_->reads.OnLeasesChanged(now);
 }
 void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {

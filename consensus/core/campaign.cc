@@ -90,24 +90,28 @@ void Campaign::GiveWayTo(ReplicaId prober) {
 }
 
 bool Campaign::IsDue(const ClockReading& now) const {
-  return now.boot >= election_at_ && !state_->damaged && state_->role == Role::kFollower &&
-         state_->AmVoter() && !state_->IsBound() && state_->leases->MayVote(now);
+  return now.boot >= election_at_ && !IsPostponed() && !state_->damaged &&
+         state_->role == Role::kFollower && state_->AmVoter() && !state_->IsBound();
+}
+
+void Campaign::Delay(const ClockReading& now) {
+  state_->Advance(now);
+  CHECK(IsDue(now)) << "there is a campaign, or no need of one";
+  Arm();
 }
 
 void Campaign::Postpone(const ClockReading& now) {
   state_->Advance(now);
-  CHECK(state_->role == Role::kFollower) << "there is a campaign, or no need of one";
-  Arm();
-  postponed_ = true;
+  CHECK(IsDue(now)) << "there is a campaign, or no need of one";
+  postponed_at_ = election_at_;
 }
 
 bool Campaign::Resume(const ClockReading& now) {
   state_->Advance(now);
-  if (!postponed_ || state_->damaged) return false;
+  if (!IsPostponed()) return false;
   CHECK(state_->role == Role::kFollower && !state_->IsBound())
       << "a postponement has outlived its reason";
-  postponed_ = false;
-  election_at_ = state_->now.boot;
+  postponed_at_ = Instant::min();
   return true;
 }
 
@@ -121,7 +125,7 @@ void Campaign::Tick() {
                    state_->now.boot + state_->RandomBetween(state_->options.election_delay_min,
                                                             state_->options.election_delay_max));
     }
-    if (state_->now.boot < election_at_) return;
+    if (state_->now.boot < election_at_ || IsPostponed()) return;
     if (IsAllowed()) {
       StartProbe();
     } else {
@@ -153,7 +157,6 @@ void Campaign::SeeLeader() {
 void Campaign::Stop() {
   if (state_->role == Role::kLeader) return;
   state_->role = Role::kFollower;
-  postponed_ = false;
   ++attempt_;
   attempt_ends_ = attempt_resend_ = Instant::max();
   probe_answers_.clear();

@@ -28,13 +28,20 @@ class Campaign {
   // [H-20] Sets the timer for the first campaign after a binding has expired.
   void BeginSuccession();
   void GiveWayTo(ReplicaId prober);
-  // See Core::IsDueToCampaign and the two methods behind it.
+  // See Core::IsDueToCampaign and the methods behind it.
   bool IsDue(const ClockReading& now) const;
+  void Delay(const ClockReading& now);
   void Postpone(const ClockReading& now);
   bool Resume(const ClockReading& now);
+  bool IsPostponed() const { return postponed_at_ == election_at_; }
+  bool HasContactQuorum() const;
   // Begins, repeats and ends the attempts of a replica that does not lead.
   void Tick();
   Instant election_at() const { return election_at_; }
+  // Returns when Tick next has work, or Instant::max().
+  Instant NextDeadline() const {
+    return std::min(IsPostponed() ? Instant::max() : election_at_, attempt_deadline());
+  }
   // Returns when the present attempt ends or repeats its requests, or Instant::max().
   Instant attempt_deadline() const { return std::min(attempt_ends_, attempt_resend_); }
   Instant attempt_ends() const { return attempt_ends_; }
@@ -60,6 +67,7 @@ class Campaign {
   // Returns true if this replica leads, and must now judge the answers to its probe.
   [[nodiscard]] bool OnProbeReply(const Message& m, const ProbeReply& reply);
   void OnPullReply(const Message& m, const PullReply& reply);
+  void ProlongPull() { attempt_ends_ = state_->now.boot + AttemptWait(); }
   // Returns whether the reply is a vote for the present attempt. It is not counted yet.
   [[nodiscard]] bool OnVoteReply(const Message& m, const VoteReply& reply);
   void AddVote(ReplicaId voter) { votes_[voter] = true; }
@@ -89,7 +97,6 @@ class Campaign {
     Nonce nonce;
   };
 
-  bool HasContactQuorum() const;
   Duration AttemptWait() const;
   void StartProbe();
   void SendProbes();
@@ -104,8 +111,10 @@ class Campaign {
 
   Instant election_at_ = Instant::max();  // It is max while bound, leading, or not a voter.
   int failed_attempts_ = 0;               // So many have failed since the last leader or vote.
-  bool patient_ = false;    // The timer waits longer, because no quorum of stores is in contact.
-  bool postponed_ = false;  // The owner has put off a campaign that is still wanted.
+  bool patient_ = false;  // The timer waits longer, because no quorum of stores is in contact.
+  // [H-29] The value of `election_at_` that the owner has put off. So whatever sets the timer ends
+  // the postponement, and nothing else can leave a voter without both a timer and a place in line.
+  Instant postponed_at_ = Instant::min();
   // [H-20] The leader whose binding has expired. It is set until a campaign fails or a leader is
   // heard of. Probes that meet a binding to it are repeated until `repeats_until_`.
   ReplicaId lost_leader_;

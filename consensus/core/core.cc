@@ -196,7 +196,7 @@ Instant Core::Impl::NextDeadline() const {
   if (state_.role == Role::kLeader) return std::min(releases, leadership_.NextDeadline());
   if (state_.was_bound)
     return state_.IsBound() ? std::min(releases, follower_.NextDeadline()) : state_.now.boot;
-  return std::min({releases, campaign_.election_at(), campaign_.attempt_deadline()});
+  return std::min(releases, campaign_.NextDeadline());
 }
 
 void Core::Impl::PrefetchTables() const {
@@ -282,6 +282,8 @@ bool Core::log_damaged() const { return impl_->state_.damaged; }
 bool Core::releasing(bool alive) const { return impl_->releases_.IsReleasing(alive); }
 Instant Core::NextDeadline() const { return impl_->NextDeadline(); }
 bool Core::IsDueToCampaign(const ClockReading& now) const { return impl_->campaign_.IsDue(now); }
+bool Core::HasContactQuorum() const { return impl_->campaign_.HasContactQuorum(); }
+void Core::DelayCampaign(const ClockReading& now) { impl_->campaign_.Delay(now); }
 void Core::PostponeCampaign(const ClockReading& now) { impl_->campaign_.Postpone(now); }
 bool Core::ResumeCampaign(const ClockReading& now) { return impl_->campaign_.Resume(now); }
 void Core::PrefetchState() const { PrefetchObject(impl_.get()); }

@@ -221,10 +221,14 @@ class Core {
   bool releasing(bool alive) const;
   // Earliest instant at which Tick() has something to do; Instant::max(): only an input wakes it.
   Instant NextDeadline() const;
-  // The next Tick begins a campaign, for lack of a leader.
+  // The next Tick begins a campaign for lack of a leader, if the store may vote.
   bool IsDueToCampaign(const ClockReading& now) const;
-  // Draws a new election delay instead. For an owner of many groups: campaigns beyond what it can
-  // finish in time would all fail.
+  // Whether the stores of a quorum support this one. Otherwise a campaign is probably in vain.
+  bool HasContactQuorum() const;
+  // Draws a new election delay for a campaign that is due (CHECK).
+  void DelayCampaign(const ClockReading& now);
+  // [H-29] Puts a campaign that is due (CHECK) off without a timer, so the owner must resume it.
+  // For an owner of many groups: campaigns beyond what it can finish in time would all fail.
   void PostponeCampaign(const ClockReading& now);
   // Makes a postponed campaign due at once. Returns false if there is none, or if another replica's
   // campaign or leadership has made it needless.

@@ -28,12 +28,13 @@ LeaseWatcher::LeaseWatcher(consensus::lease::LeaseTable* leases, ReplicaTable* r
                            const ClockReading& now)
     : leases_(leases), replicas_(replicas), last_reading_(now) {}
 
-void LeaseWatcher::OnUpdates(const ClockReading& now, const std::vector<LeaseUpdate>& updates) {
+bool LeaseWatcher::OnUpdates(const ClockReading& now, const std::vector<LeaseUpdate>& updates) {
   std::set<StoreId> touched = {replicas_->store()};
   for (const LeaseUpdate& update : updates) {
     leases_->Apply(update);
     if (update.peer.IsSet()) touched.insert(update.peer);
   }
+  bool has_begun = false;
   for (const StoreId store : touched) {
     PeerLease& peer = peers_[store];
     const consensus::Support support = leases_->HeldSupportFrom(store);
@@ -41,10 +42,12 @@ void LeaseWatcher::OnUpdates(const ClockReading& now, const std::vector<LeaseUpd
     const bool wake_leaders = peer.own_epoch != leases_->OwnEpoch(store) ||
                               peer.supported_epoch != support.epoch || peer.passed != passed;
     const bool wake_bound = peer.lowest_accepted != leases_->LowestAccepted(store);
+    has_begun = has_begun || (peer.passed != 0 && passed == 0);
     peer = {support.until, leases_->OwnEpoch(store), support.epoch, leases_->LowestAccepted(store),
             passed};
     if (wake_leaders || wake_bound) WakeAfterLeaseChange(store, wake_leaders, wake_bound);
   }
+  return has_begun;
 }
 
 void LeaseWatcher::WatchWallClock(const ClockReading& now) {

@@ -25,8 +25,8 @@ class LeaseWatcher {
   LeaseWatcher(consensus::lease::LeaseTable* leases, ReplicaTable* replicas,
                const ClockReading& now);
 
-  // Applies updates from the lease side, in order.
-  void OnUpdates(const ClockReading& now,
+  // Applies updates from the lease side, in order. Returns whether some support has begun.
+  bool OnUpdates(const ClockReading& now,
                  const std::vector<consensus::lease::LeaseUpdate>& updates);
   // Suspends the peers' support if the wall clock has jumped ahead. A pause of the whole machine
   // may show only there [S-8]. The lease thread notices it within its period, and the event loop

@@ -3,7 +3,6 @@
 #include "range/turn/replica_timers.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "range/types/descriptor.h"
@@ -13,11 +12,8 @@ namespace {
 
 using consensus::Instant;
 
-bool IsCampaigning(const Replica* replica) {
-  if (replica == nullptr || !replica->started()) return false;
-  const consensus::Role role = replica->group().core().role();
-  return role != consensus::Role::kFollower && role != consensus::Role::kLeader;
-}
+// The hopeless lane has this part of the other's places.
+constexpr size_t kHopelessShare = 8;
 
 }  // namespace
 
@@ -25,7 +21,9 @@ ReplicaTimers::ReplicaTimers(const StoreOptions* options, ReplicaTable* replicas
     : options_(options), replicas_(replicas) {}
 
 void ReplicaTimers::Reschedule(Replica* replica) {
-  if (!campaigners_.empty() && !IsCampaigning(replica)) campaigners_.erase(replica->range());
+  for (Lane* lane : {&hopeful_, &hopeless_}) {
+    if (!lane->running.empty() && !KeepsPlace(replica)) lane->running.erase(replica->range());
+  }
   const Instant at = std::min(replica->group().core().NextDeadline(),
                               replica->WaiterDeadline(2 * options_->lease_duration));
   if (at >= replica->scheduled) return;  // The earlier timer leads here again.
@@ -34,7 +32,9 @@ void ReplicaTimers::Reschedule(Replica* replica) {
 }
 
 void ReplicaTimers::WakeDue(const ClockReading& now) {
-  ResumeCampaigns(now);
+  may_vote_ = replicas_->context().leases->MayVote(now);
+  ResumeCampaigns(now, &hopeful_);
+  ResumeCampaigns(now, &hopeless_);
   while (!timers_.empty() && timers_.top().at <= now.boot) {
     const Timer due = timers_.top();
     timers_.pop();
@@ -52,17 +52,42 @@ void ReplicaTimers::LimitCampaign(const ClockReading& now, Replica* replica) {
   consensus::Core& core = replica->group().core();
   if (replica->halt() != nullptr) core.Abdicate(now);  // A handover elects even a halted replica.
   if (!core.IsDueToCampaign(now)) return;
-  if (replica->halt() != nullptr) return core.PostponeCampaign(now);
+  if (replica->halt() != nullptr) return core.DelayCampaign(now);
   const RangeId range = replica->range();
+  if (hopeful_.running.contains(range) || hopeless_.running.contains(range)) return;
   if (core.configuration().voters.size() > 1 && YieldsElection(now.boot, range)) {
-    return core.PostponeCampaign(now);
+    return core.DelayCampaign(now);
   }
-  if (range.value() == kMetaRangeId || HasFreePlace() || campaigners_.count(range) != 0) {
-    campaigners_.insert(range);
+  Lane* lane = LaneOf(*replica);
+  if (range.value() == kMetaRangeId || HasFreePlace(*lane)) {
+    lane->running.insert(range);
     return;
   }
   core.PostponeCampaign(now);
-  if (queued_.insert(range).second) postponed_.push_back(range);
+  if (queued_.insert(range).second) lane->waiting.push_back(range);
+}
+
+// Those that are still hopeless go back when their turn comes.
+void ReplicaTimers::OnContactGained() {
+  hopeful_.waiting.insert(hopeful_.waiting.end(), hopeless_.waiting.begin(),
+                          hopeless_.waiting.end());
+  hopeless_.waiting.clear();
+}
+
+ReplicaTimers::Lane* ReplicaTimers::LaneOf(const Replica& replica) {
+  return replica.group().core().HasContactQuorum() ? &hopeful_ : &hopeless_;
+}
+
+bool ReplicaTimers::HasFreePlace(const Lane& lane) const {
+  return lane.running.size() * (&lane == &hopeless_ ? kHopelessShare : 1) < options_->campaigns_max;
+}
+
+// While the store may not vote, a core that is due looks again and again. Only those with a place
+// do so, and none gives it up, because the next one could do no better.
+bool ReplicaTimers::KeepsPlace(const Replica* replica) const {
+  if (replica == nullptr || !replica->started()) return false;
+  const consensus::Role role = replica->group().core().role();
+  return !may_vote_ || (role != consensus::Role::kFollower && role != consensus::Role::kLeader);
 }
 
 // It must not yield for ever, because it may be the only one that reaches a quorum.
@@ -76,18 +101,20 @@ bool ReplicaTimers::YieldsElection(Instant now, RangeId range) {
   return now < yield.since + options_->lease_duration / 2;
 }
 
-void ReplicaTimers::ResumeCampaigns(const ClockReading& now) {
-  for (auto it = campaigners_.begin(); it != campaigners_.end();) {
-    it = IsCampaigning(replicas_->Find(*it)) ? std::next(it) : campaigners_.erase(it);
-  }
-  while (CanResume()) {
-    const RangeId range = postponed_.front();
-    postponed_.pop_front();
-    queued_.erase(range);
+void ReplicaTimers::ResumeCampaigns(const ClockReading& now, Lane* lane) {
+  std::erase_if(lane->running, [this](RangeId id) { return !KeepsPlace(replicas_->Find(id)); });
+  while (CanResume(*lane)) {
+    const RangeId range = lane->waiting.front();
+    lane->waiting.pop_front();
     Replica* replica = replicas_->Find(range);
-    if (replica == nullptr || !replica->started()) continue;
-    if (!replica->group().core().ResumeCampaign(now)) continue;
-    campaigners_.insert(range);
+    const bool runs = replica != nullptr && replica->started();
+    if (runs && lane == &hopeful_ && LaneOf(*replica) == &hopeless_) {
+      hopeless_.waiting.push_back(range);
+      continue;
+    }
+    queued_.erase(range);
+    if (!runs || !replica->group().core().ResumeCampaign(now)) continue;
+    lane->running.insert(range);
     replicas_->Wake(replica);
   }
 }

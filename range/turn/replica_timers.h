@@ -1,6 +1,7 @@
 // Wakes replicas when their timers are due, and limits how many of them campaign at once.
 //
-// An idle replica has no timer. The class is not thread-safe.
+// An idle replica has no timer, and neither has one that waits for a place [H-29]. The class is not
+// thread-safe.
 
 #ifndef RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
 #define RASPUTIN_RANGE_TURN_REPLICA_TIMERS_H_
@@ -31,8 +32,10 @@ class ReplicaTimers {
   void WakeDue(const ClockReading& now);
   // Postpones the campaign that the replica's next tick would begin, unless a place is free.
   void LimitCampaign(const ClockReading& now, Replica* replica);
+  // Reports that a store has begun to support this one, so that more ranges may reach a quorum.
+  void OnContactGained();
   consensus::Instant NextDeadline() const {
-    if (CanResume()) return consensus::Instant::min();
+    if (CanResume(hopeful_) || CanResume(hopeless_)) return consensus::Instant::min();
     return timers_.empty() ? consensus::Instant::max() : timers_.top().at;
   }
 
@@ -45,9 +48,16 @@ class ReplicaTimers {
     }
   };
 
-  bool HasFreePlace() const { return campaigners_.size() < options_->campaigns_max; }
-  bool CanResume() const { return !postponed_.empty() && HasFreePlace(); }
-  void ResumeCampaigns(const ClockReading& now);
+  struct Lane {
+    std::set<RangeId> running;    // The ranges that hold a place.
+    std::deque<RangeId> waiting;  // The ranges that wait for one.
+  };
+
+  Lane* LaneOf(const Replica& replica);
+  bool HasFreePlace(const Lane& lane) const;
+  bool CanResume(const Lane& lane) const { return !lane.waiting.empty() && HasFreePlace(lane); }
+  bool KeepsPlace(const Replica* replica) const;
+  void ResumeCampaigns(const ClockReading& now, Lane* lane);
   // Returns whether a sick store still leaves the election to the others.
   bool YieldsElection(consensus::Instant now, RangeId range);
 
@@ -56,9 +66,11 @@ class ReplicaTimers {
 
   // An entry is stale, and is skipped, unless it equals its replica's `scheduled`.
   std::priority_queue<Timer, std::vector<Timer>, std::greater<Timer>> timers_;
-  std::set<RangeId> campaigners_;  // The ranges that hold a place.
-  std::deque<RangeId> postponed_;  // The ranges that wait for one.
-  std::set<RangeId> queued_;       // The same ranges, so that none is queued twice.
+  // [H-30] A range is hopeless while the stores of no quorum support this one.
+  Lane hopeful_;
+  Lane hopeless_;
+  std::set<RangeId> queued_;  // The ranges that wait in either lane, so that none does so twice.
+  bool may_vote_ = true;      // See LeaseView::MayVote. It is read at the start of a turn.
   struct Yield {
     consensus::Instant since;
     consensus::Instant last = consensus::Instant::min();
