@@ -189,8 +189,10 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
 
   bool refused() const { return !refusal_.ok(); }
   CallResult Refusal() const {
-    return method_.of_etcd ? WordAccessForEtcd(refusal_, guard_->credentials())
-                           : ToRefusal(refusal_);
+    if (!method_.of_etcd) return ToRefusal(refusal_);
+    if (!has_too_many_entries_) return WordAccessForEtcd(refusal_, guard_->credentials());
+    return EtcdRefusal(method_.rpc == Rpc::kEtcdTxn ? EtcdError::kTooManyOperations
+                                                    : EtcdError::kRequestTooLarge);
   }
   // This replaces a refusal, which would say that nothing was executed.
   CallResult LostOutcome() const {
@@ -210,8 +212,16 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     silent_seconds_ = 0;
     if (stream_->unsent_bytes() == 0) stream_->Send(absl::Cord());
   }
-  // Returns whether a request may be executed. Every request passes here before anything else reads
-  // it. The refused operations of a pipeline are answered, and removed from the request.
+  // [T-114] Every message of a client passes here before anything else reads it.
+  bool MayParse(const absl::Cord& message) {
+    absl::Status counted = method_.entries.Check(message);
+    if (counted.ok()) return true;
+    refusal_ = std::move(counted);
+    has_too_many_entries_ = true;
+    return false;
+  }
+  // Returns whether a request may be executed. Every request passes here before it is served.
+  // The refused operations of a pipeline are answered, and removed from the request.
   bool Allows(absl::Cord* request) {
     if (!guard_.has_value()) return true;
     absl::Cord results;
@@ -302,6 +312,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   OpenCalls* const calls_;
   DirectServer* const direct_;
   const bool has_heartbeats_;
+  bool has_too_many_entries_ = false;
 };
 
 // Serves kUnary and kServerStream.
@@ -369,6 +380,10 @@ class OneRequestHandler final : public CallHandler {
       NewCall()->ReportRefusal(stream_->status().code());
     }
     if (!request.has_value()) return;
+    if (!MayParse(*request)) {
+      if (WritesMetrics(method_)) TellOfLostMetrics(refusal_);
+      return Refuse();
+    }
     if (WritesMetrics(method_) || method_.rpc == Rpc::kRemoteStorageReadPrometheus) {
       request =
           SealOtlp(stream_->headers().collection, *std::move(request), stream_->remote().address);
@@ -446,7 +461,7 @@ class ClientStreamHandler : public CallHandler {
     std::optional<absl::Cord> request = stream_->TakeFirstRequest();
     if (stream_->finished()) NewCall()->ReportRefusal(stream_->status().code());
     if (!request.has_value()) return;
-    if (!Allows(&*request)) return Refuse();
+    if (!MayParse(*request) || !Allows(&*request)) return Refuse();
     call_ = NewCall();
     ended_ = stream_->input().AtEnd() && stream_->input().status().ok();
     if (ended_) call_->EndInput();
@@ -460,6 +475,7 @@ class ClientStreamHandler : public CallHandler {
     for (size_t bytes = 0; bytes < kFeedBytes && input.messages.size() < count;) {
       std::optional<absl::Cord> message = stream_->Take();
       if (!message.has_value()) break;
+      if (!MayParse(*message)) return CutOff(Refusal());
       // Each of these may begin another watch.
       if (method_.rpc == Rpc::kEtcdWatch && !Allows(&*message)) return CutOff(Refusal());
       bytes += message->size();
@@ -615,7 +631,7 @@ class ManyRequestsHandler final : public CallHandler {
   void TakeRequest() {
     std::optional<absl::Cord> request = stream_->Take();
     if (!request.has_value()) return;
-    if (!Allows(&*request)) {
+    if (!MayParse(*request) || !Allows(&*request)) {
       // An unreadable message costs the caller no right, so his other messages may take their time.
       if (absl::IsInvalidArgument(refusal_)) error_ = ToRefusal(std::exchange(refusal_, {}));
       return;

@@ -1,8 +1,8 @@
 // Turns the messages of a client's stream into calls, according to the shape of its method.
 //
-// A request passes the guard, if the port has one. Then it is offered to the executor's
-// DirectServer, and otherwise relayed into the event loop. The handlers belong to the socket side
-// of the stream's queue.
+// A request passes the limit of entries, and the guard if the port has one. Then it is offered to
+// the executor's DirectServer, and otherwise relayed into the event loop. The handlers belong to
+// the socket side of the stream's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_CALL_HANDLERS_H_
 #define RASPUTIN_SERVER_NET_RPC_CALL_HANDLERS_H_
@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 
+#include "server/front/calls/entry_limit.h"
 #include "server/front/ports/rpc.h"
 #include "server/net/rpc/call_watch.h"
 #include "server/net/rpc/relayed_call.h"
@@ -39,6 +40,7 @@ struct MethodTraits {
   bool endless = false;
   bool of_etcd = false;  // It is served only at the ports of keyspaces.
   WatchedMethod watched = {};
+  EntryLimit entries = {};
 };
 
 // `method` must outlive the handler. `direct` and `guard` may be null. If the guard does not know

@@ -65,6 +65,7 @@ class Port final : public ClientPort, public ServerPort::Service {
     for (auto& [path, method] : methods_) {  // Any order will do.
       method.path = path;
       method.rpc = FindRpc(path);
+      method.entries = EntryLimit(path);
       method.watched = WatchedMethod::Of(path, method.endless, options.troubles);
       CHECK(method.rpc.has_value() || !(guard.has_value() || method.of_etcd))
           << path << " has no rule";

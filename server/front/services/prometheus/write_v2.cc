@@ -31,7 +31,15 @@ absl::Status MalformedWriteV2() {
 
 class WriteTranslator {
  public:
-  explicit WriteTranslator(std::vector<absl::string_view> symbols) : symbols_(std::move(symbols)) {}
+  // The message must be well-formed, have so many symbols, and outlive the translator.
+  WriteTranslator(absl::string_view message, size_t symbols) : message_(message) {
+    symbols_.reserve(symbols);
+    for (api::FlatFields fields(message); fields.Next();) {
+      if (fields.tag() != api::BytesTag(RequestV2::kSymbolsFieldNumber)) continue;
+      symbols_.push_back({static_cast<uint32_t>(fields.bytes().data() - message.data()),
+                          static_cast<uint32_t>(fields.bytes().size())});
+    }
+  }
 
   absl::Status AddSeries(absl::string_view series) {
     using From = RequestV2::Series;
@@ -66,6 +74,16 @@ class WriteTranslator {
   absl::Cord Finish() { return absl::Cord(std::move(request_)); }
 
  private:
+  // A message can have millions of them, so they are half as large as a string_view.
+  struct Symbol {
+    uint32_t offset = 0;
+    uint32_t size = 0;
+  };
+
+  absl::string_view TextOf(const Symbol& symbol) const {
+    return message_.substr(symbol.offset, symbol.size);
+  }
+
   static void AddField(uint32_t field, absl::string_view bytes, std::string* out) {
     kv::AppendBytesHeader(field, bytes.size(), out);
     out->append(bytes.data(), bytes.size());
@@ -90,14 +108,15 @@ class WriteTranslator {
       return true;
     }
     label_.clear();
-    AddField(prometheus::Label::kNameFieldNumber, *std::exchange(name_, nullptr), &label_);
-    AddField(prometheus::Label::kValueFieldNumber, symbols_[reference], &label_);
+    AddField(prometheus::Label::kNameFieldNumber, TextOf(*std::exchange(name_, nullptr)), &label_);
+    AddField(prometheus::Label::kValueFieldNumber, TextOf(symbols_[reference]), &label_);
     AddField(prometheus::TimeSeries::kLabelsFieldNumber, label_, &series_);
     return true;
   }
 
-  const std::vector<absl::string_view> symbols_;
-  const absl::string_view* name_ = nullptr;  // This label awaits its value.
+  const absl::string_view message_;
+  std::vector<Symbol> symbols_;
+  const Symbol* name_ = nullptr;  // This label awaits its value.
   std::string label_;
   std::string series_;
   std::string request_;
@@ -108,19 +127,18 @@ class WriteTranslator {
 absl::Status TranslateWriteV2(absl::Cord* message) {
   constexpr uint64_t kSeriesV2Tag = api::BytesTag(RequestV2::kTimeseriesFieldNumber);
   const absl::string_view bytes = message->Flatten();
-  std::vector<absl::string_view> symbols;
+  size_t symbols = 0;
   bool has_v1 = false;
   bool has_v2 = false;
   api::FlatFields fields(bytes);
   while (fields.Next()) {
-    if (fields.tag() == api::BytesTag(RequestV2::kSymbolsFieldNumber))
-      symbols.push_back(fields.bytes());
+    symbols += fields.tag() == api::BytesTag(RequestV2::kSymbolsFieldNumber) ? 1 : 0;
     has_v1 |= fields.tag() == api::BytesTag(prometheus::WriteRequest::kTimeseriesFieldNumber);
     has_v2 |= fields.tag() == kSeriesV2Tag;
   }
-  if (symbols.empty() && !has_v2) return absl::OkStatus();
+  if (symbols == 0 && !has_v2) return absl::OkStatus();
   if (!fields.ok() || has_v1) return MalformedWriteV2();
-  WriteTranslator translator(std::move(symbols));
+  WriteTranslator translator(bytes, symbols);
   for (fields = api::FlatFields(bytes); fields.Next();) {
     if (fields.tag() != kSeriesV2Tag) continue;
     if (absl::Status status = translator.AddSeries(fields.bytes()); !status.ok()) return status;
