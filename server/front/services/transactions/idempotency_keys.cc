@@ -9,12 +9,15 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/wire/flat_fields.h"
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/history/history_start.h"
+#include "kv/log/log_keys.h"
 #include "kv/txn/answer.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/collection_checks.h"
 #include "server/front/directory/meta_client.h"
@@ -57,31 +60,59 @@ CallResult RefuseWithoutRows(absl::string_view why) {
                                  "): try again; not executed"));
 }
 
-// A repeat asks the ranges of these keys. A log's records leave the range of their head, and many
-// keys would make the row large, so neither is listed.
-void ListWrittenKeys(const storage::v1::Transaction& transaction, uint64_t collection,
-                     IdempotencyRow* row) {
-  constexpr size_t kListedBytesMax = 1 << 10;
-  std::vector<std::string> keys;
-  size_t bytes = 0;
-  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
-    if (!kv::Writes(operation) || client::CollectionOf(operation.key()) != collection) continue;
-    bytes += operation.key().size();
-    if (bytes > kListedBytesMax || operation.kind() == storage::v1::TxnOperation::KIND_APPEND)
-      return;
-    keys.push_back(client::FullKey(row->collections.size(), client::UserKeyOf(operation.key())));
-  }
-  row->keys.insert(row->keys.end(), keys.begin(), keys.end());
+bool IsAppend(const storage::v1::TxnOperation& operation) {
+  return operation.kind() == storage::v1::TxnOperation::KIND_APPEND;
 }
 
-// `position` is that of the collection in the row.
-void AddWrittenKeys(const IdempotencyRow& row, size_t position, uint64_t collection,
+uint64_t CountRecords(const storage::v1::TxnOperation& append) {
+  uint64_t count = 0;
+  for (api::FlatFields batches(append.value());
+       batches.Find(storage::v1::LogAppendCommand::kAppendsFieldNumber);) {
+    count += api::FindNumber(batches.bytes(), storage::v1::LogAppend::kCountFieldNumber);
+  }
+  return count;
+}
+
+// [T-116] Adds a collection to the row, with the keys by which a repeat finds its written ranges.
+void ListWrittenKeys(const storage::v1::Transaction& transaction,
+                     const TxnRequest::Collection& collection, IdempotencyRow* row) {
+  const bool has_records =
+      std::any_of(row->places.begin(), row->places.end(),
+                  [&](const auto& place) { return place.collection() == collection.name; });
+  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
+    if (!kv::Writes(operation) || IsAppend(operation) ||
+        client::CollectionOf(operation.key()) != collection.id) {
+      continue;
+    }
+    (has_records ? row->log_keys : row->keys)
+        .push_back(client::FullKey(row->collections.size(), client::UserKeyOf(operation.key())));
+  }
+  row->collections.push_back(collection.name);
+}
+
+// `position` is that of the collection in the row. Of a collection of which an older row lists
+// nothing, any key may have been written.
+void AddWrittenKeys(const IdempotencyRow& row, const txn::v1::CommitResponse& answer,
+                    size_t position, uint64_t collection,
                     std::vector<CollectionInterval>* written) {
   const size_t before = written->size();
-  for (const std::string& listed : row.keys) {
-    if (!absl::StartsWith(listed, client::KeyPrefix(position))) continue;
-    const std::string key(client::UserKeyOf(listed));
+  const auto add = [&](const std::string& key) {
     written->push_back({collection, key, key + '\0'});
+  };
+  for (const std::vector<std::string>* list : {&row.keys, &row.log_keys}) {
+    for (const std::string& listed : *list) {
+      if (absl::StartsWith(listed, client::KeyPrefix(position)))
+        add(std::string(client::UserKeyOf(listed)));
+    }
+  }
+  for (size_t i = 0; i < std::min(row.record_counts.size(), row.places.size()); ++i) {
+    const txn::v1::LogAppended& place = answer.appended(static_cast<int>(i));
+    if (place.collection() != row.collections[position]) continue;
+    // No split divides a row [C-9], so a record stays in the range of its offset when it is packed.
+    const std::string partition = kv::LogPartitionKey(place.stream(), place.partition());
+    written->push_back({collection, kv::LogOffsetKey(partition, place.first_offset()),
+                        kv::LogOffsetKey(partition, place.first_offset() + row.record_counts[i])});
+    add(kv::LogHeadKey(partition));
   }
   if (written->size() == before) written->push_back({collection, "", ""});
 }
@@ -140,9 +171,11 @@ Task<CallResult> IdempotencyKeys::AddSteps(const KeyedCommit* commit,
   uint64_t newest = 0;
   for (const TxnRequest::Collection& collection : request->collections) {
     if (!written.contains(collection.id)) continue;
-    ListWrittenKeys(transaction, collection.id, &row);
-    row.collections.push_back(collection.name);
+    ListWrittenKeys(transaction, collection, &row);
     newest = std::max(newest, collection.id);
+  }
+  for (const storage::v1::TxnOperation& operation : transaction.operations()) {
+    if (IsAppend(operation)) row.record_counts.push_back(CountRecords(operation));
   }
   row.setting = SettingOf(rows->id(), newest);
 
@@ -234,7 +267,7 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
                      "commit's writes are there; not executed"));
   }
   const RefusalOr<bool> ordered_by_time =
-      co_await CheckCollections(&*row, answer.version(), commit->deadline);
+      co_await CheckCollections(&*row, &answer, commit->deadline);
   if (!ordered_by_time.ok()) co_return ordered_by_time.refusal;
   if (!commit->only_asks && row->digest != commit->digest) {
     co_return RefuseCall(
@@ -256,7 +289,8 @@ Task<CallResult> IdempotencyKeys::AnswerFromRow(const KeyedCommit* commit, std::
 // Ids only grow, and a restore creates the collection of the rows last. So a collection with a
 // lower id than that was either there when the row was written, or restored together with it. A
 // cached name could still stand for the collection that was replaced.
-Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* row, uint64_t version,
+Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* row,
+                                                        const txn::v1::CommitResponse* answer,
                                                         Instant deadline) {
   const AnswerOr<type::v1::Collection> rows =
       co_await meta_->ReadCollection(kIdempotencyCollection, deadline);
@@ -271,7 +305,7 @@ Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* ro
     if (!found.ok()) co_return ToCallResult(found, *router_);
     newest = std::max(newest, found->id());
     ordered_by_time |= order_->AppliesTo(*found);
-    AddWrittenKeys(*row, i, found->id(), &written);
+    AddWrittenKeys(*row, *answer, i, found->id(), &written);
   }
   if (newest > rows->id() && row->setting != SettingOf(rows->id(), newest))
     co_return RefuseReplaced();
@@ -280,7 +314,8 @@ Task<RefusalOr<bool>> IdempotencyKeys::CheckCollections(const IdempotencyRow* ro
   const AnswerOr<RangeCloser::Result> closed =
       co_await closer_->Close(std::move(written), RangeCloser::Request(), deadline);
   if (!closed.ok()) co_return ToCallResult(closed, *router_);
-  if (closed->start.cause != kv::HistoryStart::Cause::kNewCluster && closed->start.Disowns(version))
+  if (closed->start.cause != kv::HistoryStart::Cause::kNewCluster &&
+      closed->start.Disowns(answer->version()))
     co_return RefuseReplaced();
   co_return ordered_by_time;
 }

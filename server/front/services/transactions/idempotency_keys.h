@@ -59,10 +59,9 @@ class IdempotencyKeys : public FrontPart {
   // Waits for the lock of an earlier attempt. The value is empty if there is no row.
   Task<RefusalOr<std::optional<std::string>>> ReadRow(const KeyedCommit* commit);
   Task<CallResult> AnswerFromRow(const KeyedCommit* commit, std::string value);
-  // Refuses a row whose writes of this version may be gone. The value says whether [T-26] applies
-  // to them.
-  Task<RefusalOr<bool>> CheckCollections(const IdempotencyRow* row, uint64_t version,
-                                         Instant deadline);
+  // Refuses a row whose writes may be gone. The value says whether [T-26] applies to them.
+  Task<RefusalOr<bool>> CheckCollections(const IdempotencyRow* row,
+                                         const txn::v1::CommitResponse* answer, Instant deadline);
   // `newest` is the highest id among the collections that the commit writes.
   std::string SettingOf(uint64_t collection_of_rows, uint64_t newest) const;
 

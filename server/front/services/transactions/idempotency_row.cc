@@ -21,6 +21,8 @@ enum IdempotencyField : uint8_t {
   kRowCollectionField = 4,
   kRowPlaceField = 5,
   kRowKeyField = 6,
+  kRowLogKeyField = 7,
+  kRowRecordCountField = 8,
 };
 
 }  // namespace
@@ -46,6 +48,9 @@ std::optional<IdempotencyRow> IdempotencyRow::Decode(absl::string_view value,
     if (fields.tag() == api::BytesTag(kRowSettingField)) row.setting = bytes;
     if (fields.tag() == api::BytesTag(kRowCollectionField)) row.collections.push_back(bytes);
     if (fields.tag() == api::BytesTag(kRowKeyField)) row.keys.push_back(bytes);
+    if (fields.tag() == api::BytesTag(kRowLogKeyField)) row.log_keys.push_back(bytes);
+    if (fields.tag() == api::NumberTag(kRowRecordCountField))
+      row.record_counts.push_back(fields.number());
     if (fields.tag() == api::BytesTag(kRowPlaceField) &&
         !row.places.emplace_back().ParseFromString(bytes)) {
       return std::nullopt;
@@ -70,6 +75,9 @@ std::string IdempotencyRow::Encode() const {
   for (const txn::v1::LogAppended& place : places)
     kv::AppendBytesField(kRowPlaceField, place.SerializeAsString(), &head);
   for (const std::string& key : keys) kv::AppendBytesField(kRowKeyField, key, &head);
+  for (const std::string& key : log_keys) kv::AppendBytesField(kRowLogKeyField, key, &head);
+  for (const uint64_t count : record_counts)
+    kv::AppendNumberField(kRowRecordCountField, count, &head);
   std::string value;
   kv::AppendBytesHeader(kRowHeadField, head.size(), &value);
   return value + head;
