@@ -28,7 +28,12 @@ bool ComparisonHolds(const etcdserverpb::Compare& compare, absl::string_view key
     order = OrderOf(row.lease, compare.lease());
   } else if (compare.target() == Compare::VALUE) {
     if (!row.lives()) return false;
-    order = rows->Value(key, row.mod).compare(compare.value());
+    // [T-115] Values of different sizes are unequal without being read.
+    const bool asks_equal =
+        compare.result() == Compare::EQUAL || compare.result() == Compare::NOT_EQUAL;
+    order = asks_equal && row.value_bytes != compare.value().size()
+                ? 1
+                : rows->Value(key, row.mod).compare(compare.value());
   }
   if (compare.result() == Compare::EQUAL) return order == 0;
   if (compare.result() == Compare::NOT_EQUAL) return order != 0;

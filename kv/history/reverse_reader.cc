@@ -34,7 +34,10 @@ std::string EndOfLock(const Lock& lock) {
 class WorkCursor {
  public:
   WorkCursor(const RangeScope& scope, const RowScan& scan, const Engine& engine)
-      : collection_(scope.collection_id), at_(scan.at), empty_(scan.empty) {
+      : collection_(scope.collection_id),
+        at_(scan.at),
+        empty_(scan.empty),
+        heads_only_(scan.heads_only) {
     data_ = engine.NewPausingIterator(
         DataKey(collection_, scan.start),
         scan.end.empty() ? DataEnd(collection_) : DataKey(collection_, scan.end), kRunEntries);
@@ -89,7 +92,8 @@ class WorkCursor {
 
   // Returns the engine key at which the iterator stands or has paused, or else an empty one.
   std::string Weigh(const EngineIterator& rows, Place* place) {
-    place->steps = StepsOf(rows.Valid() ? rows.value_size() : 0) + rows.passed() - place->passed;
+    place->steps = StepsOf(rows.Valid() && !heads_only_ ? rows.value_size() : 0) + rows.passed() -
+                   place->passed;
     place->passed = rows.passed();
     place->key.clear();
     std::string key = rows.Valid() ? std::string(rows.key()) : rows.paused_at();
@@ -122,6 +126,7 @@ class WorkCursor {
   const uint64_t collection_;
   const uint64_t at_;
   const EmptySpans* const empty_;
+  const bool heads_only_;
   std::unique_ptr<EngineIterator> data_;
   std::unique_ptr<EngineIterator> history_;  // It is null if the scan needs no history.
   Place new_;
@@ -239,7 +244,8 @@ class DescendingScanner {
     };
     for (std::optional<std::string> from = starts_.back(); from.has_value();) {
       absl::StatusOr<RowScanEnd> stop =
-          ScanRowsAt(scope_, {*from, end_, scan_.at, kPartPassesMax, scan_.empty}, engine_, keep);
+          ScanRowsAt(scope_, {*from, end_, scan_.at, kPartPassesMax, scan_.empty, scan_.heads_only},
+                     engine_, keep);
       if (!stop.ok() || stop->refusal.has_value()) return stop;
       from = std::move(stop->resume_key);
     }

@@ -32,6 +32,23 @@ OwnedRow Own(const RowView& view, std::string bytes) {
   return {view, std::move(bytes), payload_offset};
 }
 
+absl::StatusOr<std::optional<OwnedRow>> TakeWhole(absl::StatusOr<std::optional<std::string>> row) {
+  if (!row.ok()) return row.status();
+  return TakeRow(*std::move(row));
+}
+
+absl::StatusOr<std::optional<OwnedRow>> TakeHead(absl::StatusOr<std::optional<ValueHead>> head) {
+  if (!head.ok()) return head.status();
+  if (!head->has_value()) return std::optional<OwnedRow>();
+  absl::StatusOr<std::optional<OwnedRow>> row = TakeRow(std::move((*head)->bytes));
+  if (row.ok()) (*row)->unread_bytes = (*head)->size - (*row)->bytes.size();
+  return row;
+}
+
+absl::string_view BytesToScan(const EngineIterator& rows, bool heads_only) {
+  return heads_only ? rows.value_head() : rows.value();
+}
+
 std::optional<Outcome> RefuseVersion(const RangeScope& scope, uint64_t at) {
   if (at == 0) return std::nullopt;
   if (at > scope.floor) return RefuseNotClosed(at);
@@ -67,6 +84,7 @@ class HistoryCursor {
   HistoryCursor(uint64_t collection_id, const RowScan& scan, const Engine& engine)
       : collection_id_(collection_id),
         at_(scan.at),
+        heads_only_(scan.heads_only),
         rows_(engine.NewPausingIterator(HistoryKey(collection_id, scan.start, 0),
                                         HistoryEnd(collection_id, scan.end),
                                         std::min(scan.passes_max, kHistoryPassesMax))) {}
@@ -83,7 +101,7 @@ class HistoryCursor {
       rows_->Seek(target);
       steps_ += kStepsOfSeek;
       if (rows_->Valid()) {
-        steps_ += StepsOf(rows_->value().size()) - 1;
+        steps_ += heads_only_ ? 0 : StepsOf(rows_->value_size()) - 1;
         return DecodeHistoryKey(rows_->key(), &key_, &until_);
       }
       target = rows_->paused_at();
@@ -100,7 +118,8 @@ class HistoryCursor {
       if (at_end_ || key_ != key) return false;
     }
     bool deleted = false;
-    if (absl::Status status = DecodeHistoryRow(rows_->value(), row, &deleted); !status.ok())
+    if (absl::Status status = DecodeHistoryRow(BytesToScan(*rows_, heads_only_), row, &deleted);
+        !status.ok())
       return status;
     return row->version <= at_;
   }
@@ -108,6 +127,7 @@ class HistoryCursor {
  private:
   const uint64_t collection_id_;
   const uint64_t at_;
+  const bool heads_only_;
   const std::unique_ptr<EngineIterator> rows_;
   bool at_end_ = false;
   std::string key_;
@@ -207,7 +227,8 @@ class RowScanner {
 
   absl::Status TakeData(absl::string_view key) {
     RowView row;
-    if (absl::Status status = DecodeRow(data_->value(), &row); !status.ok()) return status;
+    if (absl::Status status = DecodeRow(BytesToScan(*data_, scan_.heads_only), &row); !status.ok())
+      return status;
     // A row that has expired at the horizon is garbage, which no scan will ever show again [T-7].
     if (empty_from_.has_value() && !row.ExpiredAt(HorizonOf(scope_))) NoteEmpty();
     Offer(key, row);
@@ -294,16 +315,11 @@ absl::Status ForEachRowHead(const RangeScope& scope, absl::string_view start, ab
 
 absl::StatusOr<std::optional<OwnedRow>> SparingReader::Read(absl::string_view key, uint64_t version,
                                                             uint64_t needed_bytes) {
-  // Up to here, a second lookup for each row would cost more than it saves.
-  constexpr uint64_t kUnsparedBytes = 8 << 20;
-  if (read_bytes_ >= kUnsparedBytes) {
-    auto head = batch_->GetHead(DataKey(scope_.collection_id, key));
-    if (!head.ok()) return head.status();
-    if (!head->has_value()) return std::optional<OwnedRow>();
-    absl::StatusOr<std::optional<OwnedRow>> row = TakeRow(std::move((*head)->bytes));
-    if (!row.ok()) return row;
+  if (read_bytes_ >= unspared_bytes_) {
+    absl::StatusOr<std::optional<OwnedRow>> row =
+        TakeHead(batch_->GetHead(DataKey(scope_.collection_id, key)));
+    if (!row.ok() || !row->has_value()) return row;
     if ((*row)->ExpiredAt(version)) return std::optional<OwnedRow>();
-    (*row)->unread_bytes = (*head)->size - (*row)->bytes.size();
     if ((*row)->unread_bytes == 0 || (*row)->payload_size() > needed_bytes) return row;
   }
   absl::StatusOr<std::optional<OwnedRow>> row = ReadRow(scope_, key, /*version=*/0, *batch_);
@@ -337,7 +353,7 @@ Outcome RefuseNotClosed(uint64_t version) {
 }
 
 absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key, uint64_t at,
-                                  const Engine& engine) {
+                                  const Engine& engine, bool head_only) {
   RowRead read;
   read.refusal = RefuseVersion(scope, at);
   if (read.refusal.has_value()) return read;
@@ -351,9 +367,9 @@ absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key
     read.refusal = RefuseLocked();
     return read;
   }
-  absl::StatusOr<std::optional<std::string>> bytes = engine.Get(DataKey(scope.collection_id, key));
-  if (!bytes.ok()) return bytes.status();
-  absl::StatusOr<std::optional<OwnedRow>> row = TakeRow(*std::move(bytes));
+  const std::string data_key = DataKey(scope.collection_id, key);
+  absl::StatusOr<std::optional<OwnedRow>> row =
+      head_only ? TakeHead(engine.GetHead(data_key)) : TakeWhole(engine.Get(data_key));
   if (row.ok() && NeedsHistory(scope, at) && (!row->has_value() || (*row)->version > at)) {
     row = ReadOldValue(scope, key, at, engine);
   }

@@ -28,7 +28,7 @@ namespace rasputin::kv {
 struct OwnedRow : RowHeader {
   std::string bytes;  // The whole row.
   size_t payload_offset = 0;
-  uint64_t unread_bytes = 0;  // A SparingReader has left out so much of the row's end.
+  uint64_t unread_bytes = 0;  // So much of the row's end was left out.
 
   uint64_t payload_size() const { return payload().size() + unread_bytes; }
   absl::string_view payload() const { return absl::string_view(bytes).substr(payload_offset); }
@@ -49,6 +49,9 @@ absl::Status ForEachRow(const RangeScope& scope, absl::string_view start, absl::
 absl::Status ForEachRowHead(const RangeScope& scope, absl::string_view start, absl::string_view end,
                             const IndexedBatch& batch, RowVisitor visit);
 
+// Up to so many bytes of rows, a second lookup for each would cost more than it saves.
+inline constexpr uint64_t kUnsparedBytes = 8 << 20;
+
 // Reads the rows of one command. Once they have been large, it skips the values that the command
 // does not need, so that its time follows its request and answer [H-23].
 class SparingReader {
@@ -60,10 +63,13 @@ class SparingReader {
   // Works like ReadRow. A payload of more than `needed_bytes` may have `unread_bytes`.
   absl::StatusOr<std::optional<OwnedRow>> Read(absl::string_view key, uint64_t version,
                                                uint64_t needed_bytes);
+  // Replaces kUnsparedBytes.
+  void SpareAfter(uint64_t bytes) { unspared_bytes_ = bytes; }
 
  private:
   const RangeScope& scope_;
   const IndexedBatch* const batch_;
+  uint64_t unspared_bytes_ = kUnsparedBytes;
   uint64_t read_bytes_ = 0;
 };
 
@@ -82,8 +88,9 @@ struct RowRead {
 //   row's expiry;
 // - kHistoryGone if `at` lies below the horizon;
 // - kLocked if a write lock could still change the answer [T-14].
+// With `head_only`, the row may have `unread_bytes`.
 absl::StatusOr<RowRead> ReadRowAt(const RangeScope& scope, absl::string_view key, uint64_t at,
-                                  const Engine& engine);
+                                  const Engine& engine, bool head_only = false);
 
 struct RowScan {
   absl::string_view start;
@@ -93,6 +100,7 @@ struct RowScan {
   uint64_t passes_max = 0;
   // If this is not null, the deleted span before the first row is recorded there and later skipped.
   EmptySpans* empty = nullptr;
+  bool heads_only = false;  // Payloads are cut short, so that no bulk file is read [T-115].
 };
 struct RowScanEnd {
   std::optional<Outcome> refusal;  // If this is set, the rows that were visited do not count.

@@ -67,6 +67,27 @@ absl::StatusOr<absl::Cord> SubBatch(const absl::Cord& request, absl::Span<const 
   return batch;
 }
 
+void SetShare(uint64_t bytes, absl::Cord* batch) {
+  std::string share;
+  AppendNumberField(kShareField, bytes, &share);
+  batch->Append(share);
+}
+
+uint64_t SizeBeyondShare(const absl::Cord& result) {
+  WireReader reader(result);
+  return reader.Next() && reader.field() == kShareField ? reader.number() : 0;
+}
+
+absl::Cord GetWithoutRoom() {
+  constexpr int kResourceExhausted = 8;
+  std::string detail;
+  AppendNumberField(1, 3, &detail);  // ERROR_REASON_OVERLOADED.
+  return ErrorResult(kResourceExhausted,
+                     absl::StrCat("the answers of the batch would have over ", kBatchAnswerBytesMax,
+                                  " bytes: get this key by itself"),
+                     absl::Cord(detail));
+}
+
 absl::StatusOr<std::vector<absl::Cord>> BatchResults(const absl::Cord& response, uint32_t count) {
   const CordBytes bytes(response);
   std::vector<absl::Cord> results;
@@ -114,15 +135,7 @@ absl::Cord WithoutValue(const absl::Cord& result) {
     }
   }
   if (!has_value) return result;
-  if (kind == kGet) {
-    constexpr int kResourceExhausted = 8;
-    std::string detail;
-    AppendNumberField(1, 3, &detail);  // ERROR_REASON_OVERLOADED.
-    return ErrorResult(kResourceExhausted,
-                       absl::StrCat("the answers of the batch would have over ",
-                                    kBatchAnswerBytesMax, " bytes: get this key by itself"),
-                       absl::Cord(detail));
-  }
+  if (kind == kGet) return GetWithoutRoom();
   AppendNumberField(kOmitted, 1, &rest);
   absl::Cord without;
   AppendBytesCord(kind, absl::Cord(rest), &without);

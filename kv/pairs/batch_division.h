@@ -28,6 +28,12 @@ absl::StatusOr<std::vector<std::string>> BatchKeys(const absl::Cord& request);
 // be empty. It keeps the collection, the RequestId and the consistency. Returns INVALID_ARGUMENT if
 // the request is malformed or an index is out of range.
 absl::StatusOr<absl::Cord> SubBatch(const absl::Cord& request, absl::Span<const uint32_t> indexes);
+// Gives a batch of gets its share of the answer; see kShareField. `bytes` must not be 0.
+void SetShare(uint64_t bytes, absl::Cord* batch);
+// Returns the size of the value for which a result's share had no room, or 0.
+uint64_t SizeBeyondShare(const absl::Cord& result);
+// Returns the result of a get for whose value the response has no room.
+absl::Cord GetWithoutRoom();
 
 // Returns the encoded BatchResults of a BatchResponse in order. Returns INTERNAL if the response is
 // malformed or does not hold `count` results.

@@ -81,6 +81,10 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
         absl::StrCat("field ", kOwnIdField,
                      " of BatchOperation is not for clients: give the batch one request_id"));
   }
+  if (parsed.share_bytes.has_value()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("field ", kShareField, " of BatchRequest is only for nodes: leave it out"));
+  }
   const CordBytes bytes(request);
   RequestFields fields;
   fields.collection = Copy(bytes, parsed.collection);

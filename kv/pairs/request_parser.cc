@@ -279,6 +279,8 @@ absl::Status ParseBatch(const absl::Cord& request, ParsedRequest* parsed) {
       }
     } else if (field == 5 && IsNumber(reader)) {
       status = ParseDurability(reader, parsed);
+    } else if (field == kShareField && IsNumber(reader)) {
+      parsed->share_bytes = static_cast<uint32_t>(reader.number());
     } else {
       return UnknownField("BatchRequest", field);
     }

@@ -29,6 +29,10 @@ inline constexpr uint32_t kOwnIdField = 85;
 // [T-29] With this field of a ScanRequest, a node has a range leave out the waiters of locks. No
 // client may send it.
 inline constexpr uint32_t kWithoutWaitersField = 85;
+// [T-115] With this field of a BatchRequest, a node gives a range its share of the answer's bytes.
+// A get beyond that has only its value's size as its result, in this field of BatchResult. No
+// client may send it.
+inline constexpr uint32_t kShareField = 85;
 
 enum class Expectation : uint8_t { kNone = 0, kValue = 1, kVersion = 2, kAbsent = 3 };
 
@@ -55,7 +59,8 @@ struct ParsedRequest {
   uint64_t at = 0;  // Only a single get has this and the next two.
   uint64_t staleness_max_ms = 0;
   uint64_t at_least_version = 0;
-  bool wants_quorum = false;  // The request asks for DURABILITY_QUORUM.
+  bool wants_quorum = false;            // The request asks for DURABILITY_QUORUM.
+  std::optional<uint32_t> share_bytes;  // See kShareField.
   absl::InlinedVector<ParsedOperation, 1> operations;
   std::vector<RequestId> own_ids;
 };

@@ -70,7 +70,7 @@ absl::StatusOr<Outcome> ScanPage(const RangeScope& scope, absl::string_view star
   uint64_t rows = 0;
   uint64_t waiters = 0;
   absl::StatusOr<RowScanEnd> stop = (scan.reverse ? ScanRowsInReverse : ScanRowsAt)(
-      read_scope, {page.begin, page.end, scan.at, passes_max, empty}, engine,
+      read_scope, {page.begin, page.end, scan.at, passes_max, empty, scan.keys_only}, engine,
       [&](absl::string_view key, const RowView& row) {
         if (rows == page.rows_max) return false;
         if (scan.without_waiters && IsWaiterRow(key, row.lease_id)) return waiters++ <= passes_max;

@@ -84,6 +84,11 @@ class BatchAnswer {
     response_.Append(std::exchange(tail_, {}));
     response_.Append(result);
   }
+  void AddSize(uint64_t value_bytes) {
+    std::string result;
+    AppendNumberField(kShareField, value_bytes, &result);
+    AppendBytesField(1, result, &tail_);
+  }
   Outcome Take() {
     response_.Append(std::move(tail_));
     return Answer(std::move(response_));
@@ -123,7 +128,9 @@ class CommandApplier {
       if (absl::Status admitted = Admit(&*command_.session); !admitted.ok()) return admitted;
       if (refusal_.has_value()) return *std::move(refusal_);
     }
-    absl::StatusOr<Outcome> outcome = command_.operation == Operation::kBatch
+    absl::StatusOr<Outcome> outcome = parsed_.share_bytes.has_value()
+                                          ? RunShare(*parsed_.share_bytes)
+                                      : command_.operation == Operation::kBatch
                                           ? RunAll()
                                           : RunOne(parsed_.operations[0], kBatchResponseBytesMax);
     sessions_.Save();
@@ -138,6 +145,28 @@ class CommandApplier {
     if (!refusal.ok()) return refusal.status();
     refusal_ = *std::move(refusal);
     return absl::OkStatus();
+  }
+
+  // [T-115] The batch has only gets, and the other ranges share the answer's bytes.
+  absl::StatusOr<Outcome> RunShare(uint64_t share_bytes) {
+    reader_.SpareAfter(std::min(share_bytes, kUnsparedBytes));
+    BatchAnswer answer;
+    std::string scratch;
+    for (const ParsedOperation& get : parsed_.operations) {
+      if (get.kind != Operation::kGet)
+        return Refuse(OutcomeCode::kInvalidArgument, "a batch with a share may only get");
+      absl::StatusOr<std::optional<OwnedRow>> row =
+          reader_.Read(bytes_.View(get.key, &scratch), command_.version, share_bytes);
+      if (!row.ok()) return row.status();
+      const uint64_t size = row->has_value() ? (*row)->payload_size() : 0;
+      if (size > share_bytes) {
+        answer.AddSize(size);
+      } else {
+        share_bytes -= size;
+        answer.Add(get.kind, Answer(EncodeGetResponse(*std::move(row))));
+      }
+    }
+    return answer.Take();
   }
 
   absl::StatusOr<Outcome> RunAll() {

@@ -109,7 +109,17 @@ std::optional<OwnedRow> Judge::Read(absl::string_view key, uint64_t needed_bytes
     status_.Update(row.status());
     return row.ok() ? *std::move(row) : std::nullopt;
   }
-  absl::StatusOr<RowRead> read = ReadRowAt(scope_, UserPart(key), /*at=*/0, *engine_);
+  if (read_bytes_ >= kUnsparedBytes) {  // [T-115]
+    std::optional<OwnedRow> head = ReadNewest(key, /*head_only=*/true);
+    if (!head || head->unread_bytes == 0 || head->payload_size() > needed_bytes) return head;
+  }
+  std::optional<OwnedRow> row = ReadNewest(key, /*head_only=*/false);
+  if (row.has_value()) read_bytes_ += row->bytes.size();
+  return row;
+}
+
+std::optional<OwnedRow> Judge::ReadNewest(absl::string_view key, bool head_only) {
+  absl::StatusOr<RowRead> read = ReadRowAt(scope_, UserPart(key), /*at=*/0, *engine_, head_only);
   status_.Update(read.status());
   if (!read.ok()) return std::nullopt;
   if (read->refusal.has_value()) refusal_ = std::move(read->refusal);
@@ -122,7 +132,8 @@ void Judge::ReadRows(const std::string& start, const std::string& end, RowVisito
   std::optional<std::string> from(UserPart(start));
   while (goes_on && from.has_value() && !refusal_.has_value()) {
     absl::StatusOr<RowScanEnd> scan = ScanRowsAt(
-        scope_, {*from, UserPart(end), /*at=*/0, kPassesPerScan}, *engine_,
+        scope_, {*from, UserPart(end), /*at=*/0, kPassesPerScan, nullptr, /*heads_only=*/true},
+        *engine_,
         [&](absl::string_view key, const RowView& row) { return goes_on = visit(key, row); });
     status_.Update(scan.status());
     if (!scan.ok()) return;

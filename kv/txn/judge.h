@@ -72,6 +72,7 @@ class Judge {
   // Gets the user's key of a row, and returns whether to go on.
   using Visitor = absl::FunctionRef<bool(absl::string_view key, const RowHeader& row)>;
 
+  std::optional<OwnedRow> ReadNewest(absl::string_view key, bool head_only);
   // Visits the rows in [start, end). Each span is read from the engine only once, or overlapping
   // intervals could cross the same deleted rows thousands of times in one turn.
   void Walk(const std::string& start, const std::string& end, Visitor visit);
@@ -90,6 +91,7 @@ class Judge {
   IndexedBatch* const batch_ = nullptr;
   const Engine* const engine_ = nullptr;
   SparingReader reader_{scope_, batch_};
+  uint64_t read_bytes_ = 0;  // It counts the rows of a read, as `reader_` does for a command.
   absl::Status status_;
   std::optional<Outcome> refusal_;
   std::map<std::string, std::string>

@@ -11,10 +11,12 @@
 #include "absl/strings/string_view.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
+#include "kv/history/row_writer.h"
 #include "kv/history/window.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
 #include "kv/pairs/request_parser.h"
+#include "kv/pairs/state_machine.h"
 #include "kv/range_state/session_table.h"
 #include "kv/types/table.h"
 #include "rasputin/storage/v1/history.pb.h"
@@ -37,6 +39,7 @@ class RowLister {
         AddPairs();
         break;
       case Family::kTransactions:
+        LimitValues(kBatchResponseBytesMax, /*writes=*/true);
         if (operation == Operation::kCommit) AddCommit();
         if (operation == Operation::kPrepare) AddPrepare();
         if (operation == Operation::kResolve) AddResolve();
@@ -62,6 +65,12 @@ class RowLister {
     return message;
   }
 
+  // A command needs the values that it answers with, that it compares, and that it keeps.
+  void LimitValues(uint64_t answer_bytes, bool writes) {
+    read_.whole_bytes_max =
+        answer_bytes + command_.body.size() + (writes && keeps_history_ ? kKeptBytesMax : 0);
+  }
+
   void AddFull(const std::string& full_key) { read_.rows.push_back({kDataSpace + full_key}); }
 
   void AddRequestId(const RequestId& id, absl::Span<const uint32_t> positions = {0}) {
@@ -82,6 +91,7 @@ class RowLister {
       }
       if (operation.kind != Operation::kGet) positions.push_back(operation.position);
     }
+    LimitValues(parsed.share_bytes.value_or(kBatchResponseBytesMax), !positions.empty());
     for (const RequestId& id : parsed.own_ids) AddRequestId(id);
     if (command_.session && parsed.own_ids.empty()) {
       AddRequestId(*command_.session, positions);

@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_KV_TYPES_ROWS_READ_H_
 #define RASPUTIN_KV_TYPES_ROWS_READ_H_
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,8 @@ struct RowsRead {
   };
 
   std::vector<Row> rows;
+  // [T-115] Once the rows add up to this size, the heads of the further ones are enough.
+  uint64_t whole_bytes_max = UINT64_MAX;
   // The command also reads rows that it finds through other rows. Only a trial reveals those.
   bool finds_more = false;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,41 +43,73 @@ constexpr size_t kTrialBytesMax = 64 << 10;
 constexpr uint64_t kLoadQueues = uint64_t{1} << 63;
 
 // Returns whether `read` would have to wait for the disk. A damaged value needs no load.
-bool NeedsDisk(absl::FunctionRef<void()> read) {
+// `unread_bytes` gets the size of the first value in a bulk file that could not be read.
+bool NeedsDisk(absl::FunctionRef<void()> read, uint64_t* unread_bytes = nullptr) {
   const kv::NoWait no_wait;
   const kv::ValueWatch watch(kv::ValueWatch::Files::kIfInMemory);
   read();
+  if (unread_bytes != nullptr && !watch.failure().ok()) *unread_bytes = watch.name().size;
   return no_wait.refused() || absl::IsUnavailable(watch.failure());
 }
 
 using Rows = absl::Span<const kv::RowsRead::Row>;
 
-// Ignores errors, because applying will meet them again.
-void TouchRows(const kv::Engine& engine, Rows rows) {
-  std::vector<absl::string_view> keys;
-  for (const kv::RowsRead::Row& row : rows) {
-    if (row.whole) {
-      keys.push_back(row.key);
-    } else {
-      engine.GetHead(row.key).IgnoreError();
+// [T-115] Reads rows whole until they add up to a size, and then only their heads. It ignores
+// errors, because applying will meet them again.
+class RowToucher {
+ public:
+  RowToucher(const kv::Engine* engine, uint64_t whole_bytes_max)
+      : engine_(engine), bytes_left_(whole_bytes_max) {}
+
+  bool ReadsWhole(const kv::RowsRead::Row& row) const { return row.whole && bytes_left_ > 0; }
+
+  void Touch(Rows rows) {
+    std::vector<absl::string_view> keys;
+    for (const kv::RowsRead::Row& row : rows) {
+      if (ReadsWhole(row)) {
+        keys.push_back(row.key);
+      } else {
+        engine_->GetHead(row.key).IgnoreError();
+      }
     }
+    if (keys.size() == 1) Count(engine_->Get(keys[0]));
+    if (keys.size() <= 1) return;
+    for (const auto& value : engine_->GetMany(keys)) Count(value);
   }
-  if (keys.size() == 1) engine.Get(keys[0]).IgnoreError();
-  if (keys.size() > 1) engine.GetMany(keys);
-}
+
+  // Touches the rows, and returns whether that would have to wait for the disk.
+  bool Misses(Rows rows) {
+    uint64_t unread_bytes = 0;
+    const bool misses = NeedsDisk([&] { Touch(rows); }, &unread_bytes);
+    Spend(unread_bytes);
+    return misses;
+  }
+
+ private:
+  void Count(const absl::StatusOr<std::optional<std::string>>& value) {
+    if (value.ok() && value->has_value()) Spend((*value)->size());
+  }
+  void Spend(uint64_t bytes) { bytes_left_ -= std::min(bytes_left_, bytes); }
+
+  const kv::Engine* const engine_;
+  uint64_t bytes_left_;
+};
 
 // Divides the rows that need the disk among jobs.
-std::vector<std::vector<kv::RowsRead::Row>> ShareMissing(const kv::Engine& engine, Rows rows,
+std::vector<std::vector<kv::RowsRead::Row>> ShareMissing(const kv::Engine& engine,
+                                                         const kv::RowsRead& read,
                                                          size_t together) {
   std::vector<std::vector<kv::RowsRead::Row>> shares;
+  RowToucher toucher(&engine, read.whole_bytes_max);
   size_t missing = 0;
-  for (size_t first = 0; first < rows.size(); first += together) {
-    const Rows some = rows.subspan(first, together);
-    if (some.size() > 1 && !NeedsDisk([&] { TouchRows(engine, some); })) continue;
+  for (size_t first = 0; first < read.rows.size(); first += together) {
+    const Rows some = Rows(read.rows).subspan(first, together);
+    if (some.size() > 1 && !toucher.Misses(some)) continue;
     for (const kv::RowsRead::Row& row : some) {
-      if (!NeedsDisk([&] { TouchRows(engine, {&row, 1}); })) continue;
+      const bool whole = toucher.ReadsWhole(row);
+      if (!toucher.Misses({&row, 1})) continue;
       if (missing < kJobsPerEntryMax) shares.emplace_back();
-      shares[missing++ % kJobsPerEntryMax].push_back(row);
+      shares[missing++ % kJobsPerEntryMax].push_back({row.key, whole});
     }
   }
   return shares;
@@ -89,9 +122,9 @@ void TryCommand(const kv::Engine& engine, const kv::Command& command, consensus:
   copy->data.Apply(consensus::Instant(), term, command, &scratch).IgnoreError();
 }
 
-void LoadRows(const kv::Engine& engine, Rows rows) {
+void LoadRows(RowToucher toucher, Rows rows) {
   const kv::ReadAhead ahead;
-  for (const kv::RowsRead::Row& row : rows) TouchRows(engine, {&row, 1});
+  for (const kv::RowsRead::Row& row : rows) toucher.Touch({&row, 1});
 }
 
 }  // namespace
@@ -170,8 +203,11 @@ void RowLoader::ProbeEntry(consensus::Instant now, const Ports& ports, const Ran
   const kv::RowsRead read = kv::ListRowsRead(scope, *command);
   const size_t together = command->operation == kv::Operation::kRecord ? kSeriesRowsPerLookup : 1;
   const kv::ReadAhead ahead;
-  for (std::vector<kv::RowsRead::Row>& share : ShareMissing(*engine, read.rows, together)) {
-    start([engine, rows = std::move(share)] { LoadRows(*engine, rows); });
+  std::vector<std::vector<kv::RowsRead::Row>> shares = ShareMissing(*engine, read, together);
+  for (std::vector<kv::RowsRead::Row>& share : shares) {
+    // The sizes of these rows may still be unknown.
+    const RowToucher toucher(engine, std::max<uint64_t>(read.whole_bytes_max / shares.size(), 1));
+    start([toucher, rows = std::move(share)] { LoadRows(toucher, rows); });
   }
   if (ahead.misses() >= kColdMissesMin) OnRefusal(now, scope.collection_id);
   // A trial needs a state to which the command could be applied.

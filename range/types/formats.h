@@ -20,6 +20,10 @@ inline constexpr uint32_t kDownloadNotesVersion = 16;
 inline constexpr uint32_t kLogBaselinesVersion = 16;
 // Ranges can be marked as lost, and can be fenced.
 inline constexpr uint32_t kFencesVersion = 16;
+// A program that knows this version takes pieces [H-28] and inquiries, in any cluster.
+inline constexpr uint32_t kPiecesVersion = 16;
+// The ranges of a batch share the bytes of its answer [T-115].
+inline constexpr uint32_t kBatchSharesVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.
