@@ -186,7 +186,7 @@ class FrontEnd::Impl {
   TurnCalls turn_calls{context};
   IdempotencyKeys idempotency_keys{context, &inner_calls, &order, &closer};
   TxnCalls txn_calls{context, &coordinator, &order, &lease_ranges, &turn_calls, &idempotency_keys};
-  KvCalls kv_calls{context, &kv_sender, &combiner, &holds, &inner_calls, &txn_calls};
+  KvCalls kv_calls{context, &kv_sender, &combiner, &holds, &inner_calls, &txn_calls, &version};
   KvPipelineCalls pipeline_calls{context, &kv_calls};
   SnapshotCalls snapshot_calls{context, &holds, &order};
   HoldCalls hold_calls{context, &closer};

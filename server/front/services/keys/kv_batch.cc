@@ -4,6 +4,9 @@
 // to span several ranges is divided again. Operations keep their position in the client's batch, so
 // their RequestIds mean the same however the batch is divided. The size limit of one range's answer
 // also applies to all answers together, so more ranges do not mean a larger response.
+//
+// [T-115] A part that only gets has a share of that limit, so no range sends values in vain. The
+// gets beyond a share are sent again if the whole answer has room for them.
 
 #include "server/front/services/keys/kv_batch.h"
 
@@ -33,9 +36,27 @@ Task<CallResult> KvBatch::Run() {
   std::iota(all.begin(), all.end(), 0);
   Divide(all);
   co_await parts_under_way_.Join();
+  gives_shares_ = false;
+  Divide(ChooseLargeGets());
+  co_await parts_under_way_.Join();
   CallResult result;
   result.body = kv::BatchResponseOf(results_);
   co_return result;
+}
+
+KvBatch::Indexes KvBatch::ChooseLargeGets() {
+  Indexes chosen;
+  uint64_t bytes = result_bytes_;
+  for (uint32_t index = 0; index < results_.size(); ++index) {
+    const uint64_t size = kv::SizeBeyondShare(results_[index]);
+    if (size == 0) continue;
+    const bool fits = bytes + size <= kv::kBatchAnswerBytesMax;
+    results_[index] = fits ? absl::Cord() : kv::GetWithoutRoom();
+    if (!fits) continue;
+    bytes += size;
+    chosen.push_back(index);
+  }
+  return chosen;
 }
 
 void KvBatch::Divide(const Indexes& indexes) {
@@ -72,6 +93,8 @@ RangeCall KvBatch::CallForPart(const Indexes& indexes) const {
   CHECK(body.ok()) << "ReadFields has accepted the batch: " << body.status();
   const absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(kv::Operation::kBatch, *body);
   CHECK(fields.ok()) << "a part of a batch is a batch: " << fields.status();
+  if (gives_shares_ && !fields->mutates)
+    kv::SetShare(kv::kBatchAnswerBytesMax * indexes.size() / keys_.size(), &*body);
   RangeCall call =
       KvRangeCall(kv::Operation::kBatch, *std::move(body), *fields, collection_, call_.deadline);
   call.id = fields_.request_id;  // Unlike the id in the body, this one is masked.

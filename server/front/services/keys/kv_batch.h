@@ -20,19 +20,24 @@ namespace rasputin::server {
 
 class KvBatch : public FrontContext {
  public:
+  // `gives_shares` says whether all ranges know kv::kShareField.
   KvBatch(const FrontContext& context, KvSender* sender, OpenCall call, kv::RequestFields fields,
-          uint64_t collection)
+          uint64_t collection, bool gives_shares)
       : FrontContext(context),
         sender_(sender),
         call_(std::move(call)),
         fields_(std::move(fields)),
-        collection_(collection) {}
+        collection_(collection),
+        gives_shares_(gives_shares) {}
 
   Task<CallResult> Run();
 
  private:
   using Indexes = std::vector<uint32_t>;  // These are positions in the batch, and they ascend.
 
+  // Returns the gets that had no room in their share, but have it in the whole answer. It refuses
+  // the others.
+  Indexes ChooseLargeGets();
   // Groups the operations by range, and has them sent.
   void Divide(const Indexes& indexes);
   Task<> SendUnrouted(Indexes indexes);
@@ -44,6 +49,7 @@ class KvBatch : public FrontContext {
   const OpenCall call_;
   const kv::RequestFields fields_;
   const uint64_t collection_;
+  bool gives_shares_;
   bool maybe_executed_ = false;
   std::vector<std::string> keys_;    // The user key of each operation.
   std::vector<absl::Cord> results_;  // The encoded BatchResult of each operation.

@@ -13,8 +13,10 @@
 #include "kv/format/wire.h"
 #include "kv/pairs/limits.h"
 #include "kv/pairs/pairs_type.h"
+#include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"
@@ -175,7 +177,8 @@ Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint6
 Task<CallResult> KvCalls::Batch(OpenCall call, kv::RequestFields fields, uint64_t collection,
                                 uint64_t renames) {
   scheduler_->SetStamp(renames);
-  KvBatch batch(*this, sender_, std::move(call), std::move(fields), collection);
+  KvBatch batch(*this, sender_, std::move(call), std::move(fields), collection,
+                version_->in_force() >= range::kBatchSharesVersion);
   co_return co_await batch.Run();
 }
 

@@ -21,19 +21,21 @@
 
 namespace rasputin::server {
 
+class ClusterVersion;
 class InnerCalls;
 class TxnCalls;
 
 class KvCalls : public FrontPart {
  public:
   KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner, Holds* holds,
-          InnerCalls* inner, TxnCalls* txn_calls)
+          InnerCalls* inner, TxnCalls* txn_calls, const ClusterVersion* version)
       : FrontPart(context),
         sender_(sender),
         combiner_(combiner),
         holds_(holds),
         inner_(inner),
-        txn_calls_(txn_calls) {}
+        txn_calls_(txn_calls),
+        version_(version) {}
 
   // Serves Get, Set, Cas, Delete, Scan and Batch. Only a scan may have the deadline Instant::max().
   void Start(const ClockReading& now, OpenCall call);
@@ -59,6 +61,7 @@ class KvCalls : public FrontPart {
   Holds* const holds_;
   InnerCalls* const inner_;
   TxnCalls* const txn_calls_;
+  const ClusterVersion* const version_;
 };
 
 }  // namespace rasputin::server
