@@ -545,6 +545,18 @@ void Store::OnLeaseUpdates(const ClockReading& now,
 void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
   impl_->versions.OnPeer(peer, received, wall_us);
 }
+void Store::OnTransfer(const ClockReading& now, StoreId peer,
+                       const consensus::wire::Transfer& transfer) {
+  using consensus::wire::Cargo;
+  if (transfer.cargo == Cargo::kSnapshotChunk) {
+    return impl_->outgoing.OnChunkAdvanced(now, transfer.range, peer);
+  }
+  if (transfer.cargo == Cargo::kRepair) return impl_->repairer.OnAnswerAdvanced(now);
+  Replica* replica = impl_->replicas.Find(transfer.range);
+  if (replica == nullptr || !replica->started()) return;
+  replica->group().core().OnEntriesAdvanced(now);
+  impl_->replicas.Wake(replica);
+}
 void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {
   impl_->siblings = Siblings(impl_->replicas.store(), stores);
   impl_->versions.SetSiblings(impl_->siblings);

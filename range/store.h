@@ -23,6 +23,7 @@
 #include "consensus/core/core.h"
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
+#include "consensus/wire/transfer.h"
 #include "kv/engine/engine.h"
 #include "range/load/review.h"
 #include "range/load/split_rules.h"
@@ -95,6 +96,8 @@ class Store {
   // unknown) when the local boot clock showed `received`. Call it often, because clocks can be
   // stepped. VersionClock uses the readings. The call wakes no replica.
   void OnPeerClock(StoreId peer, consensus::Instant received, uint64_t wall_us);
+  // Reports that the link to or from `peer` has carried a further part of a large message [H-27].
+  void OnTransfer(const ClockReading& now, StoreId peer, const consensus::wire::Transfer& transfer);
   // Tells the store which stores share a node. Call it with the last known list of all stores
   // before the first input of either side, and with each new one.
   void SetStores(const std::vector<type::v1::StoreDescriptor>& stores);

@@ -42,7 +42,7 @@ struct CoreOptions {
   // after a binding has expired goes by turns instead [H-20].
   Duration election_delay_min = std::chrono::milliseconds(250);
   Duration election_delay_max = std::chrono::milliseconds(1000);
-  // Retransmission of an append that was not answered, and back-off of a failed campaign's probe.
+  // An unanswered append is asked after so long [H-27], and a failed campaign's probe backs off.
   Duration retry_interval = std::chrono::milliseconds(200);
   uint64_t max_append_bytes = 1 << 20;        // Payload bytes per AppendRequest.
   uint64_t max_inflight_bytes = 16 << 20;     // Per follower, sent and not yet answered.
@@ -148,6 +148,9 @@ class Core {
   // A transfer to `to` that Ready::snapshots_wanted asked for has ended. `installed`: the receiver
   // holds the state that was sent, or a newer one. Until then empty appends go on, which bind.
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
+  // A slow link has carried a further part of an append from this replica, or of the answer to its
+  // pull. That is progress, although no message shows it yet [H-27].
+  void OnEntriesAdvanced(const ClockReading& now);
   // Answers Ready::entries_wanted, however late. `entries` is empty if the log no longer held them.
   void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 

@@ -253,6 +253,12 @@ void Leadership::OnCommitted() {
   LeaveIfRemoved();
 }
 
+void Leadership::OnEntriesAdvanced(const ClockReading& now) {
+  state_->Advance(now);
+  if (state_->role == Role::kLeader) progress_at_ = state_->now.boot;
+  if (state_->role == Role::kPulling) campaign_->ProlongPull();
+}
+
 void Leadership::OnApplied() {
   replicator_->FlushSoon();  // It may be announced now [H-15].
   LeaveJoint();

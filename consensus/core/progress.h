@@ -29,7 +29,7 @@ struct Progress {
   Mode mode = Mode::kProbe;
   // Durable at the follower and equal to our log. Only grows.
   Index match;
-  // First entry to send next; > match. Falls back on a refusal or a time-out.
+  // First entry to send next; > match. Falls back when entries are known to be lost.
   Index next;
 
   // The epoch to which it last said it is durably bound in this term [H-4]; 0: none.
@@ -48,7 +48,7 @@ struct Progress {
   // First round that carried it; 0: the follower has answered to an append that did.
   uint64_t commit_round = 0;
 
-  Instant retry_at = Instant::max();  // When to give up waiting for an answer.
+  Instant retry_at = Instant::max();  // When to ask for an answer again.
   int failures = 0;                   // Time-outs since it was last heard.
   // Unheard for long and its store does not support ours: nothing is sent on a timer; a lease
   // update (Tick) or an answer wakes it.
@@ -101,9 +101,12 @@ struct Progress {
     next = next_index > match ? next_index : match.Next();
     probe_round = 0;
     refusals_from_round = last_round + 1;
+    ForgetInFlight();
+    if (sent_commit > match) sent_commit = match;
+  }
+  void ForgetInFlight() {
     in_flight_.clear();
     in_flight_bytes_ = 0;
-    if (sent_commit > match) sent_commit = match;
   }
 
  private:

@@ -118,7 +118,9 @@ bool Replicator::FlushFollower(const Member& member, Progress* progress) {
   if (progress->absent) return true;
   bool sent = false;
   if (progress->mode == Progress::Mode::kReplicate) {
-    while (progress->in_flight_bytes() < state_->options.max_inflight_bytes &&
+    // What follows a lost append would only be refused, so a silent member must answer first.
+    while (progress->failures == 0 &&
+           progress->in_flight_bytes() < state_->options.max_inflight_bytes &&
            PrepareEntries(member, progress)) {
       if (!SendAppend(member, progress, /*with_entries=*/true)) return false;
       sent = true;
@@ -317,6 +319,7 @@ void Replicator::TickFollower(const Member& member, Progress* progress) {
     if (!supported) return;
     progress->dormant = false;
     progress->failures = 0;
+    progress->ForgetInFlight();  // Its store was gone, and the connection with it.
   } else if (state_->now.boot < progress->retry_at) {
     return;
   } else if (++progress->failures >= 4 && !supported) {
@@ -331,11 +334,13 @@ void Replicator::TickFollower(const Member& member, Progress* progress) {
     progress->absent = true;
     return;
   }
+  progress->must_send = true;
+  // [H-27] An empty append follows the entries that are under way. Its answer shows their fate.
+  if (progress->in_flight_bytes() > 0) return;
   // While it is not known where the logs match, the place that was tried last is tried again: from
   // the first entry on, a member that comes back would be sent the whole log.
   const bool known = progress->mode == Progress::Mode::kReplicate;
   progress->Probe(known ? progress->match.Next() : progress->next, round_);
-  progress->must_send = true;
 }
 
 Instant Replicator::NextDeadline() const {
@@ -376,6 +381,7 @@ bool Replicator::OnAppendReply(Progress* progress, const AppendReply& reply) {
     } else if (progress->probe_round != 0 && reply.read_context >= progress->probe_round) {
       progress->probe_round = 0;
       progress->mode = Progress::Mode::kReplicate;
+      progress->ForgetInFlight();  // What the probe carried has arrived by now, or is lost.
     }
     return advanced;
   }
@@ -417,8 +423,8 @@ bool Replicator::IsCaughtUp(ReplicaId id) const {
   const auto found = progress_.find(id);
   if (found == progress_.end()) return false;
   const Progress& progress = found->second;
-  return progress.mode == Progress::Mode::kReplicate && !progress.NeedsSnapshot() &&
-         progress.match.Plus(kCaughtUpEntries) >= state_->commit;
+  return progress.mode == Progress::Mode::kReplicate && progress.failures == 0 &&
+         !progress.NeedsSnapshot() && progress.match.Plus(kCaughtUpEntries) >= state_->commit;
 }
 
 bool Replicator::IsServedFromDisk(ReplicaId id) const {

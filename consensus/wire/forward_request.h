@@ -72,6 +72,9 @@ enum class ForwardKind : uint8_t {
   // `body` has the id of a keyspace in 8 bytes. Returns the lowest revision of it that the store's
   // answers still read, likewise, or nothing [E-10].
   kPinnedRevision = 13,
+  // Succeeds if the sender's request with the id in `body`, 8 bytes, will still be answered. With
+  // an empty body it always succeeds. Programs before cluster version 16 must not get it.
+  kInquiry = 14,
 };
 
 template <typename Operation, typename RequestId>

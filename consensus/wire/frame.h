@@ -24,6 +24,7 @@
 #include "consensus/core/types.h"
 #include "consensus/lease/message.h"
 #include "consensus/wire/forward_request.h"
+#include "consensus/wire/transfer.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::consensus::wire {
@@ -75,12 +76,22 @@ struct ForwardReply {
   Duration retry_after{};  // As ForwardRequest::time_left.
 };
 
+// A part of an encoded frame that holds one large element [H-28].
+struct Piece {
+  Cargo cargo = Cargo::kOtherMessage;
+  uint64_t lane = 0;  // With `cargo` it names the element. For a message it is the id of the range.
+  absl::Cord data;
+  bool last = false;
+};
+
 // A decoded frame of PeerService.Replicate.
 struct Frame {
   std::optional<Hello> hello;
   std::vector<Message> messages;
   std::vector<ForwardRequest> requests;
   std::vector<ForwardReply> replies;
+  // A lane has at most one piece in a frame. It comes before the whole elements of that lane.
+  std::vector<Piece> pieces;
 };
 
 // An encoded ReplicateRequest. Limits are the caller's business (see EncodedBytes).
@@ -89,6 +100,7 @@ absl::Cord EncodeFrame(absl::Span<const Message> messages,
                        absl::Span<const ForwardReply> replies = {});
 // The first frame of a stream.
 absl::Cord EncodeHelloFrame(const Hello& hello);
+absl::Cord EncodePieceFrame(const Piece& piece);
 // What one element adds to a frame, in bytes.
 size_t EncodedBytes(const Message& message);
 size_t EncodedBytes(const ForwardRequest& request);

@@ -104,6 +104,18 @@ Enum ReadEnum(FrameReader& reader, Enum last) {
   return static_cast<Enum>(value);
 }
 
+Piece ReadPiece(FrameReader& reader) {
+  Piece piece;
+  reader.ReadNested([&](Field field) {
+    if (field.type == kWireBytes && field.number == 3) piece.data = reader.ReadBytes();
+    if (field.type != kWireVarint) return;
+    if (field.number == 1) piece.cargo = ReadEnum(reader, Cargo::kReply);
+    if (field.number == 2) piece.lane = reader.ReadVarint();
+    if (field.number == 4) piece.last = reader.ReadVarint() != 0;
+  });
+  return piece;
+}
+
 Hello ReadHello(FrameReader& reader) {
   Hello hello;
   hello.format = 0;
@@ -532,7 +544,7 @@ bool ReadRequestNumber(FrameReader& reader, uint32_t number, ForwardRequest* req
       request->hops = ReadUint32(reader);
       return true;
     case 3:
-      request->kind = ReadEnum(reader, ForwardKind::kPinnedRevision);
+      request->kind = ReadEnum(reader, ForwardKind::kInquiry);
       return true;
     case 4:
       request->payload.range = ReadId<RangeId>(reader);
@@ -681,7 +693,7 @@ absl::StatusOr<Frame> DecodeFrame(const absl::Cord& bytes) {
   Budget budget;
   Frame frame;
   reader.ReadNested([&](Field field) {
-    if (field.type != kWireBytes || field.number > 4) return;
+    if (field.type != kWireBytes || field.number > 5) return;
     if (!Budget::Take(reader, &budget.elements)) return;
     if (field.number == 1) {
       frame.hello = ReadHello(reader);
@@ -690,8 +702,10 @@ absl::StatusOr<Frame> DecodeFrame(const absl::Cord& bytes) {
       if (message.has_value()) frame.messages.push_back(*std::move(message));
     } else if (field.number == 3) {
       frame.requests.push_back(ReadRequest(reader));
-    } else {
+    } else if (field.number == 4) {
       frame.replies.push_back(ReadReply(reader, budget));
+    } else {
+      frame.pieces.push_back(ReadPiece(reader));
     }
   });
   if (!reader.ok()) return Malformed("messages", bytes.size());

@@ -15,6 +15,7 @@ constexpr uint32_t kHelloField = 1;
 constexpr uint32_t kMessagesField = 2;
 constexpr uint32_t kRequestsField = 3;
 constexpr uint32_t kRepliesField = 4;
+constexpr uint32_t kPiecesField = 5;
 
 uint64_t ToMicroseconds(Duration duration) {
   if (duration <= Duration::zero()) return 0;
@@ -300,6 +301,17 @@ absl::Cord EncodeFrame(absl::Span<const Message> messages,
 absl::Cord EncodeHelloFrame(const Hello& hello) {
   WireWriter writer(kCopiedBytesMax);
   writer.Nested(kHelloField, [&](auto& sink) { PutHello(sink, hello); });
+  return writer.Finish();
+}
+
+absl::Cord EncodePieceFrame(const Piece& piece) {
+  WireWriter writer(kCopiedBytesMax);
+  writer.Nested(kPiecesField, [&](auto& sink) {
+    sink.Varint(1, static_cast<uint64_t>(piece.cargo));
+    sink.Varint(2, piece.lane);
+    sink.Bytes(3, piece.data);
+    sink.Varint(4, piece.last ? 1 : 0);
+  });
   return writer.Finish();
 }
 

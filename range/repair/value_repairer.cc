@@ -78,6 +78,10 @@ void ValueRepairer::TakeMessages(std::vector<Message>* messages) {
   messages->erase(std::remove_if(messages->begin(), messages->end(), take), messages->end());
 }
 
+void ValueRepairer::OnAnswerAdvanced(const ClockReading& now) {
+  if (due_ != Instant::max()) due_ = std::max(due_, now.boot + options_->lease_duration / 16);
+}
+
 Instant ValueRepairer::NextDeadline() const {
   if (!inbox_.empty()) return Instant::min();
   if (bulk_ == nullptr) return Instant::max();

@@ -45,6 +45,8 @@ class ValueRepairer {
 
   // Takes the messages with a consensus::Repair out of the list, for the next Run.
   void TakeMessages(std::vector<consensus::Message>* messages);
+  // A further part of a large answer has arrived, so no question is repeated yet [H-27].
+  void OnAnswerAdvanced(const ClockReading& now);
   // An error must stop the store. DATA_LOSS has it replaced [H-18].
   absl::Status Run(const ClockReading& now);
   consensus::Instant NextDeadline() const;

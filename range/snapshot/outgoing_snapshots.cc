@@ -91,6 +91,12 @@ absl::Status OutgoingSnapshots::PumpTransfers(const ClockReading& now) {
   return absl::OkStatus();
 }
 
+void OutgoingSnapshots::OnChunkAdvanced(const ClockReading& now, RangeId range, StoreId to) {
+  for (auto& [transfer, outgoing] : transfers_) {
+    if (transfer.first == range && outgoing.to_store == to) outgoing.sender->OnAdvanced(now.boot);
+  }
+}
+
 void OutgoingSnapshots::OnAck(const ClockReading& now, const Message& message) {
   const auto found = transfers_.find({message.range, message.from});
   if (found == transfers_.end()) return;

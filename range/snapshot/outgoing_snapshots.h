@@ -49,6 +49,8 @@ class OutgoingSnapshots {
   // Sends the chunks that are due, and reports finished transfers to their groups.
   absl::Status PumpTransfers(const ClockReading& now);
   void OnAck(const ClockReading& now, const consensus::Message& message);
+  // The link to the store `to` has carried a further part of a chunk of the range.
+  void OnChunkAdvanced(const ClockReading& now, RangeId range, StoreId to);
   // Returns the index up to which the log may be truncated. A member that is receiving a snapshot
   // needs the entries after it.
   consensus::Index TruncationLimit(RangeId range) const;

@@ -52,6 +52,8 @@ class SnapshotSender {
   // Returns the chunks to send now, as far as the bucket allows.
   std::vector<consensus::SnapshotChunk> Pump(consensus::Instant now, TokenBucket* bucket);
   void OnAck(consensus::Instant now, const consensus::SnapshotAck& ack);
+  // The link is still carrying chunks, so none is repeated yet [H-27].
+  void OnAdvanced(consensus::Instant now) { retry_at_ = now + options_.retry_interval; }
 
   // The source has more to give, so it need not be left alone any longer.
   void OnSourceReady() { source_due_ = consensus::Instant::min(); }

@@ -76,6 +76,7 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
     case ForwardKind::kRange:
     case ForwardKind::kChangeReplicas:
     case ForwardKind::kTurn:
+    case ForwardKind::kInquiry:
       break;
   }
   LOG(FATAL) << "this kind cannot be answered at once: " << static_cast<int>(kind);

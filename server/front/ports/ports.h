@@ -244,6 +244,9 @@ class PeerPort {
   virtual bool Forward(StoreId to, ForwardRequest request) = 0;
   // Answers a request that came through FrontEnd::OnForward. The reply may get lost.
   virtual void Reply(StoreId to, ForwardReply reply) = 0;
+  // Returns whether the request or reply with this id still waits for the link, so that a small one
+  // which is sent now may overtake it [H-28].
+  virtual bool IsHeldBack(StoreId /*to*/, uint64_t /*id*/) const { return false; }
 };
 
 // Learns where the stores of the cluster are.

@@ -65,7 +65,7 @@ Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Sch
       reach_(self_, options.attempt_wait / 2, router),
       peers_(options.attempt_wait, ports.peers, &reach_, &ids_),
       local_(admission, handler, &ids_),
-      receiver_(self_, router, ports.peers, handler, &local_, &peers_),
+      receiver_(self_, router, ports.store, ports.peers, handler, &local_, &peers_),
       chooser_(self_, router, &reach_, &peers_),
       patience_(router, ports.store, &reach_),
       calls_(options.parked_requests_max, options.parked_bytes_max) {}
@@ -184,12 +184,25 @@ void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreI
 
   ++counters_->forwarded;
   pending->attempt_id = request.id;
-  calls_.SetTimer(pending,
-                  std::min(call.deadline, now.boot + options_.attempt_wait + call.extra_wait));
+  AwaitPeer(pending, now.boot + options_.attempt_wait + call.extra_wait);
   if (peers_.SendAttempt(store, pending->id, std::move(request))) return;
   chooser_.OnSilence(now, pending->call, pending->route);
   router_->ForgetLeadersOn(store.value());
   OnFailure(now, pending, Failure::kNotSent, false, Unreachable(store));
+}
+
+void Dispatcher::AwaitPeer(PendingCall* pending, Instant silent_at) {
+  pending->silent_at = silent_at;
+  pending->inquire_at = silent_at - options_.attempt_wait / 2;
+  SetPeerTimer(pending);
+}
+
+void Dispatcher::SetPeerTimer(PendingCall* pending) {
+  Instant at = std::min({pending->call.deadline, pending->inquire_at, pending->silent_at});
+  if (pending->attempt_id == pending->outdated_attempt && !stopping_) {
+    at = std::min(at, pending->outdated_at);
+  }
+  calls_.SetTimer(pending, at);
 }
 
 void Dispatcher::LookUp(PendingCall* pending) {
@@ -227,10 +240,15 @@ void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardRe
   const std::optional<PeerRequests::Sent> sent = peers_.TakeAnswered(now, from, reply.id);
   if (!sent.has_value()) return;  // The request may have been given up meanwhile.
   if (sent->is_relayed()) return receiver_.OnRelayAnswered(*sent, std::move(reply));
-  if (!sent->is_attempt()) return;
   PendingCall* pending = calls_.Find(sent->call_id);
-  if (pending == nullptr || pending->attempt_id != reply.id) return;
-  OnAnswer(now, pending, from, std::move(reply.response));
+  if (pending == nullptr) return;
+  if (sent->is_attempt()) {
+    if (pending->attempt_id == reply.id) OnAnswer(now, pending, from, std::move(reply.response));
+  } else if (pending->attempt_id == sent->inquires_about &&
+             reply.response.outcome == Outcome::kOk) {
+    pending->seems_busy = true;
+    AwaitPeer(pending, std::max(pending->silent_at, now.boot + options_.attempt_wait));
+  }
 }
 
 void Dispatcher::OnPeerBroken(const ClockReading& now, StoreId peer,
@@ -414,28 +432,26 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
-  const bool silent =
-      pending->state == PendingCall::State::kSent && pending->route.next_hop != self_ &&
-      now.boot >= pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
+  const bool is_sent = pending->state == PendingCall::State::kSent;
+  const bool at_peer = is_sent && pending->route.next_hop != self_;
+  const bool silent = at_peer && now.boot >= pending->silent_at;
   if (silent) chooser_.OnSilence(now, pending->call, pending->route);
   pending->seems_busy |= silent;
   calls_.Unpark(pending);
-  const bool was_due = now.boot >= pending->call.deadline;
   Prolong(now, pending);
   if (now.boot >= pending->call.deadline) return Expire(pending);
   calls_.SetTimer(pending, pending->call.deadline);
-  if (was_due && !silent && pending->state == PendingCall::State::kSent) {
-    // The deadline has moved, so the attempt goes on.
-    if (pending->route.next_hop == self_) return;
-    const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
-    return calls_.SetTimer(pending, std::min(pending->call.deadline, silent_at));
-  }
-  const bool outdated =
-      pending->attempt_id != 0 && pending->attempt_id == pending->outdated_attempt && !silent;
-  if (outdated && stopping_) {
-    // No other attempt will follow, so this one gets its usual time.
-    const Instant silent_at = pending->sent_at + options_.attempt_wait + pending->call.extra_wait;
-    return calls_.SetTimer(pending, std::min(pending->call.deadline, silent_at));
+  if (is_sent && !at_peer) return;  // The deadline has moved, so the attempt goes on.
+  // At a stop no other attempt will follow, so an outdated one gets its usual time.
+  const bool outdated = at_peer && !silent && !stopping_ &&
+                        pending->attempt_id == pending->outdated_attempt &&
+                        now.boot >= pending->outdated_at;
+  if (at_peer && !silent && !outdated) {
+    if (now.boot >= pending->inquire_at) {
+      pending->inquire_at = Instant::max();
+      peers_.Inquire(now, pending->attempt_id);
+    }
+    return SetPeerTimer(pending);
   }
   if (outdated) {
     peers_.GiveUp(std::exchange(pending->attempt_id, 0));
@@ -445,7 +461,7 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   }
   if (pending->state == PendingCall::State::kBackingOff) return TrySend(now, pending, nullptr);
   if (pending->state != PendingCall::State::kSent || !pending->call.repeatable) return;
-  // The peer is silent although its connection has not broken. Another store may know more.
+  // The connection has not broken, but nobody vouches for the attempt. Another store may know more.
   peers_.GiveUp(pending->attempt_id);
   pending->attempt_id = 0;
   router_->ForgetLeadersOn(pending->route.next_hop.value());
@@ -499,6 +515,7 @@ void Dispatcher::WakeNewlyLed(const ClockReading& now) {
           std::max(now.boot, pending->sent_at + patience + pending->call.extra_wait);
       if (repeat_at + patience > pending->call.deadline) continue;
       pending->outdated_attempt = pending->attempt_id;
+      pending->outdated_at = repeat_at;
       calls_.Hasten(pending, repeat_at);
     }
     pending->backoff = client::Backoff(options_.retry, options_.seed ^ pending->id);

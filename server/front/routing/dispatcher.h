@@ -103,6 +103,9 @@ class Dispatcher {
                    const range::RangeDescriptor* range);
   void SendTo(const ClockReading& now, PendingCall* pending, StoreId store);
   void ForwardTo(const ClockReading& now, PendingCall* pending, StoreId store);
+  // Gives the attempt at another store until `silent_at`, and plans an inquiry before that.
+  void AwaitPeer(PendingCall* pending, Instant silent_at);
+  void SetPeerTimer(PendingCall* pending);
   void LookUp(PendingCall* pending);
 
   void OnLocalAnswer(const ClockReading& now, LocalAttempts::Origin* origin,

@@ -42,7 +42,7 @@ wire::ForwardReply ToFrame(const ForwardReply& reply) {
 }
 
 absl::StatusOr<ForwardRequest> FromFrame(wire::ForwardRequest frame) {
-  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kPinnedRevision) {
+  if (frame.kind < wire::ForwardKind::kRange || frame.kind > wire::ForwardKind::kInquiry) {
     return absl::InvalidArgumentError("a forwarded request of an unknown kind");
   }
   const bool needs_operation = frame.kind == wire::ForwardKind::kRange;

@@ -6,8 +6,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 #include <utility>
 
+#include "api/wire/big_endian.h"
 #include "client/route/retry_policy.h"
 #include "server/front/routing/range_call.h"
 
@@ -24,12 +26,37 @@ constexpr Duration kTimeLeftMax = std::chrono::hours(24);
 }  // namespace
 
 void ForwardReceiver::OnForward(const ClockReading& now, StoreId from, ForwardRequest&& request) {
+  if (request.kind == ForwardKind::kInquiry) return OnInquiry(now, from, request);
   const Instant deadline = now.boot + std::min(request.time_left, kTimeLeftMax);
   const bool for_other = request.target.IsSet() && request.target != self_;
   if (request.kind != ForwardKind::kRange && (!IsAnsweredLater(request.kind) || for_other)) {
     return OnStoreRequest(now, from, deadline, std::move(request));
   }
   local_->SubmitForwarded(now, from, deadline, std::move(request));
+}
+
+void ForwardReceiver::OnInquiry(const ClockReading& now, StoreId from,
+                                const ForwardRequest& inquiry) {
+  ForwardReply reply;
+  reply.id = inquiry.id;
+  if (!inquiry.payload.body.empty()) {
+    const uint64_t about = api::ReadBigEndian(std::string(inquiry.payload.body.Subcord(0, 8)));
+    if (peers_->RelayInquiry(now, from, inquiry.id, about)) return;
+    if (!port_->IsHeldBack(from, about) && !WorksOn(now, from, about)) {
+      reply.response.outcome = Outcome::kNotFound;
+    }
+  }
+  port_->Reply(from, std::move(reply));
+}
+
+// Only a leader vouches for a request to its range. If any other replica takes so long, for example
+// because its disk hangs, then the leader will do better.
+bool ForwardReceiver::WorksOn(const ClockReading& now, StoreId from, uint64_t id) const {
+  const ForwardRequest* request = local_->FindForwarded(from, id);
+  if (request == nullptr) return false;
+  if (request->kind != ForwardKind::kRange) return true;
+  const auto replica = store_->FindReplica(now, request->payload.range);
+  return replica.has_value() && replica->leader_store == self_;
 }
 
 void ForwardReceiver::OnStoreRequest(const ClockReading& now, StoreId from, Instant deadline,

@@ -18,10 +18,12 @@ namespace rasputin::server {
 class ForwardReceiver {
  public:
   // All pointers must outlive the object.
-  ForwardReceiver(StoreId self, const client::Router* router, PeerPort* port,
-                  StoreRequestHandler* handler, LocalAttempts* local, PeerRequests* peers)
+  ForwardReceiver(StoreId self, const client::Router* router, const StorePort* store,
+                  PeerPort* port, StoreRequestHandler* handler, LocalAttempts* local,
+                  PeerRequests* peers)
       : self_(self),
         router_(router),
+        store_(store),
         port_(port),
         handler_(handler),
         local_(local),
@@ -36,6 +38,8 @@ class ForwardReceiver {
   void OnRelayBroken(const PeerRequests::Sent& relayed, bool was_sent);
 
  private:
+  void OnInquiry(const ClockReading& now, StoreId from, const ForwardRequest& inquiry);
+  bool WorksOn(const ClockReading& now, StoreId from, uint64_t id) const;
   // Answers a store request at once, or relays it.
   void OnStoreRequest(const ClockReading& now, StoreId from, Instant deadline,
                       ForwardRequest request);
@@ -44,6 +48,7 @@ class ForwardReceiver {
 
   const StoreId self_;
   const client::Router* const router_;
+  const StorePort* const store_;
   PeerPort* const port_;
   StoreRequestHandler* const handler_;
   LocalAttempts* const local_;

@@ -40,7 +40,7 @@ class ForwardReceiverTest : public testing::Test, protected RoutingBench {
     return port.replies.at(port.replies.size() - 1).second.response;
   }
 
-  ForwardReceiver receiver_{self, &router, &port, &handler, &local, &peers};
+  ForwardReceiver receiver_{self, &router, &store, &port, &handler, &local, &peers};
 };
 
 TEST_F(ForwardReceiverTest, TheReplyOfTheLeaderGoesBackToTheOriginAndNamesThatLeader) {

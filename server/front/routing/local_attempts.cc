@@ -26,7 +26,15 @@ std::unique_ptr<LocalAttempts::Attempt> LocalAttempts::Remove(uint64_t attempt_i
   CHECK(entry != attempts_.end()) << "the store answered twice";
   std::unique_ptr<Attempt> attempt = std::move(entry->second);
   attempts_.erase(entry);
+  if (const std::optional<Forwarded>& forwarded = attempt->origin.forwarded) {
+    forwarded_.erase({forwarded->from.value(), forwarded->request.id});
+  }
   return attempt;
+}
+
+const ForwardRequest* LocalAttempts::FindForwarded(StoreId from, uint64_t id) const {
+  const auto entry = forwarded_.find({from.value(), id});
+  return entry == forwarded_.end() ? nullptr : entry->second;
 }
 
 LocalAttempts::Ticket LocalAttempts::Submit(const ClockReading& now, uint64_t call_id,
@@ -55,6 +63,7 @@ void LocalAttempts::SubmitForwarded(const ClockReading& now, StoreId from, Insta
   forwarded.from = from;
   forwarded.deadline = deadline;
   forwarded.request = std::move(request);
+  forwarded_[{from.value(), forwarded.request.id}] = &forwarded.request;
   const ForwardKind kind = forwarded.request.kind;
   const range::RangeRequest& payload = forwarded.request.payload;
   if (IsAnsweredLater(kind)) return handler_->AnswerLater(now, kind, payload, attempt);

@@ -52,6 +52,8 @@ class LocalAttempts {
                        ForwardRequest&& request);
   // Returns true if the store has not received the request. After its deadline it never will.
   bool IsQueued(uint64_t admission_id) const { return admission_->IsQueued(admission_id); }
+  // Returns the request of `from` with this id, or null if its answer has been taken.
+  const ForwardRequest* FindForwarded(StoreId from, uint64_t id) const;
 
   bool HasAnswers() const { return !answers_.empty(); }
   // Calls `take(Origin*, range::Response&&)` for each answer in the order of arrival, and returns
@@ -89,6 +91,8 @@ class LocalAttempts {
   StoreRequestHandler* const handler_;
   IdSequence* const ids_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<Attempt>> attempts_;  // It is never iterated.
+  // The key is the sender's store and id. The map is never iterated.
+  absl::flat_hash_map<std::pair<uint64_t, uint64_t>, const ForwardRequest*> forwarded_;
   Answers answers_;
   Answers spare_answers_;  // It is empty, and keeps memory for `answers_`.
 };

@@ -7,12 +7,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "api/wire/big_endian.h"
+
 namespace rasputin::server {
 
 bool PeerRequests::Send(const Sent& sent, ForwardRequest&& request) {
   const auto [entry, is_new] = sent_.emplace(sent.id, sent);
   CHECK(is_new) << "two requests have the same id";
   if (!sent.is_attempt()) due_.insert({sent.expires_at, sent.id});
+  if (sent.is_relayed()) relayed_[{sent.relay_from, sent.relay_id}] = sent.id;
   if (port_->Forward(sent.peer, std::move(request))) return true;
   Take(entry);
   return false;
@@ -22,6 +25,7 @@ PeerRequests::Sent PeerRequests::Take(std::map<uint64_t, Sent>::iterator entry) 
   const Sent sent = entry->second;
   sent_.erase(entry);
   if (sent.is_attempt()) return sent;
+  relayed_.erase({sent.relay_from, sent.relay_id});
   const size_t timers = due_.erase({sent.expires_at, sent.id});
   CHECK_EQ(timers, 1u) << "a relayed request or a probe had no timeout";
   return sent;
@@ -52,6 +56,38 @@ bool PeerRequests::Relay(const ClockReading& now, StoreId from, StoreId to, Inst
   if (Send(sent, std::move(request))) return true;
   reach_->OnSilent(now.boot, to);
   return false;
+}
+
+bool PeerRequests::SendInquiry(const ClockReading& now, const Sent& about, Sent inquiry) {
+  ForwardRequest request;
+  request.id = ids_->Next();
+  request.hops = inquiry.is_relayed() ? 2 : 1;
+  request.kind = ForwardKind::kInquiry;
+  request.time_left = probe_wait_;
+  // The peer cannot know a request that is still on its way, so any answer of it will do.
+  if (!port_->IsHeldBack(about.peer, about.id)) request.payload.body = api::BigEndian(about.id, 8);
+  inquiry.id = request.id;
+  inquiry.peer = about.peer;
+  inquiry.expires_at = now.boot + probe_wait_;
+  return Send(inquiry, std::move(request));
+}
+
+void PeerRequests::Inquire(const ClockReading& now, uint64_t attempt_id) {
+  const Sent& attempt = sent_.at(attempt_id);
+  Sent inquiry;
+  inquiry.call_id = attempt.call_id;
+  inquiry.inquires_about = attempt_id;
+  SendInquiry(now, attempt, inquiry);
+}
+
+bool PeerRequests::RelayInquiry(const ClockReading& now, StoreId from, uint64_t inquiry_id,
+                                uint64_t about) {
+  const auto relayed = relayed_.find({from, about});
+  if (relayed == relayed_.end()) return false;
+  Sent inquiry;
+  inquiry.relay_from = from;
+  inquiry.relay_id = inquiry_id;
+  return SendInquiry(now, sent_.at(relayed->second), inquiry);
 }
 
 void PeerRequests::Probe(const ClockReading& now, StoreId peer) {

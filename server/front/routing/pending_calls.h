@@ -52,6 +52,10 @@ struct PendingCall {
   CallRoute route;
   Instant began;
   Instant sent_at;
+  // These two are valid for an attempt at another store. It is given up at `silent_at`, unless an
+  // inquiry shows that it is under way. `inquire_at` is max while the inquiry is unanswered.
+  Instant silent_at;
+  Instant inquire_at;
   range::RangeDescriptor descriptor;
   bool must_split = false;
   bool wrong_collection = false;
@@ -60,6 +64,7 @@ struct PendingCall {
   bool fenced = false;
   bool seems_busy = false;        // The last attempt met silence or a full queue.
   uint64_t outdated_attempt = 0;  // The range got a new leader while this attempt was under way.
+  Instant outdated_at;            // That attempt is given up then.
   std::optional<range::Response> last_failure;
 };
 

@@ -203,6 +203,9 @@ void EventLoop::Turn() {
   const ClockReading now = ReadClocks();
   const kv::TableWaits waits;
   DrainInbox(now);
+  for (const auto& [store, link] : links_) {
+    for (const wire::Transfer& sent : link->TakeAdvanced()) store_->OnTransfer(now, store, sent);
+  }
   if (!messages_.empty()) {
     std::vector<consensus::Message> messages;
     messages.swap(messages_);
@@ -463,6 +466,11 @@ void EventLoop::Reply(StoreId to, ForwardReply reply) {
   if (link != nullptr) link->Send(reply);
 }
 
+bool EventLoop::IsHeldBack(StoreId to, uint64_t id) const {
+  const auto link = links_.find(to);
+  return link != links_.end() && link->second->IsHeldBack(id);
+}
+
 void EventLoop::OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                          const range::RangeDescriptor& meta_range) {
   hooks_.stores(stores, meta_range);
@@ -475,7 +483,7 @@ absl::Status EventLoop::Greet(uint64_t stream, const wire::Hello& hello) {
   const absl::Status status =
       greetings_.Check(store_->manifest(), known, hello, server::Now(), hooks_.versions);
   if (!status.ok()) return status;
-  inbound_[stream] = hello.store;
+  inbound_[stream] = {hello.store, hello.known_version};
   newest_inbound_[hello.store] = stream;
   hooks_.greeted(hello.store, hello.peer_address);
   if (ReplicateLink* link = LinkTo(hello.store)) link->stream()->RetrySoon();
@@ -493,7 +501,8 @@ absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& f
     const absl::Status status = Greet(stream, *decoded->hello);
     if (!status.ok()) return status;
   }
-  const StoreId from = inbound_.at(stream);
+  Inbound& inbound = inbound_.at(stream);
+  const StoreId from = inbound.store;
   if (links_.count(from) == 0) return absl::FailedPreconditionError(kRetired);
   links_.at(from)->OnReceived(frame.size());
   // A clone's greeting has turned the links to its address. The original must greet again, to get
@@ -501,6 +510,10 @@ absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& f
   if (newest_inbound_[from] != stream) {
     return absl::FailedPreconditionError("a newer stream of the same store has replaced this one");
   }
+  links_.at(from)->SetPeerVersion(inbound.known_version);
+  const absl::StatusOr<std::vector<wire::Transfer>> advanced = inbound.joiner.Join(&*decoded);
+  if (!advanced.ok()) return advanced.status();
+  for (const wire::Transfer& received : *advanced) store_->OnTransfer(ReadClocks(), from, received);
   if (messages_.empty()) messages_.reserve(decoded->messages.size());
   for (consensus::Message& message : decoded->messages) {
     if (message.from_store == from) messages_.push_back(std::move(message));
@@ -529,10 +542,13 @@ absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& f
 void EventLoop::OnEnd(uint64_t stream) {
   const auto found = inbound_.find(stream);
   if (found == inbound_.end()) return;
-  const StoreId store = found->second;
+  const StoreId store = found->second.store;
   inbound_.erase(found);
   // A stream that a newer one has replaced takes no replies with it that are still awaited.
-  if (newest_inbound_[store] == stream) OnPeerBroken(store, {});
+  if (newest_inbound_[store] != stream) return;
+  // The store may come back with an older program.
+  if (links_.contains(store)) links_.at(store)->SetPeerVersion(0);
+  OnPeerBroken(store, {});
 }
 
 }  // namespace rasputin::server

@@ -23,6 +23,7 @@
 #include "absl/status/status.h"
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
+#include "consensus/wire/piece_joiner.h"
 #include "range/store.h"
 #include "range/types/ports.h"
 #include "server/front/front_end.h"
@@ -157,6 +158,7 @@ class EventLoop final : public range::Transport,
   ClockReading Now() override;
   bool Forward(StoreId to, ForwardRequest request) override;
   void Reply(StoreId to, ForwardReply reply) override;
+  bool IsHeldBack(StoreId to, uint64_t id) const override;
   void OnDecision(const type::v1::Decision& decision) override;
   void OnStores(const std::vector<type::v1::StoreDescriptor>& stores,
                 const range::RangeDescriptor& meta_range) override;
@@ -219,7 +221,12 @@ class EventLoop final : public range::Transport,
   std::vector<std::unique_ptr<ReplicateLink>> ending_links_;  // Until their streams have ended.
   bool look_for_stores_ = false;
   GreetingCheck greetings_;
-  std::map<uint64_t, StoreId> inbound_;         // Stream to the store that speaks.
+  struct Inbound {
+    StoreId store;
+    uint32_t known_version = 0;  // The store has named it in its greeting.
+    consensus::wire::PieceJoiner joiner{};
+  };
+  std::map<uint64_t, Inbound> inbound_;         // The key is the stream.
   std::map<StoreId, uint64_t> newest_inbound_;  // Store to its newest stream.
   std::vector<consensus::Message> messages_;
   std::vector<std::pair<ServerCall*, Rpc>> calls_;

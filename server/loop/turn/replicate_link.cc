@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "range/types/formats.h"
 #include "server/front/routing/forward_frame.h"
 #include "server/os/clock/clock.h"
 
@@ -19,33 +20,6 @@ namespace {
 
 // Nodes that start together find each other within this time.
 constexpr std::chrono::seconds kStartTogether{10};
-
-// Moves elements out of `queue` until `bytes` reaches `bytes_max`.
-template <typename T>
-std::vector<T> Take(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_t* bytes) {
-  std::vector<T> taken;
-  taken.reserve(queue->size());
-  while (!queue->empty() && *bytes < bytes_max) {
-    *bytes += queue->front().second;
-    taken.push_back(std::move(queue->front().first));
-    queue->pop_front();
-  }
-  return taken;
-}
-
-// Drops the oldest until `bytes` is at most `bytes_max`. The newest stays, however large. So does
-// one huge element at the front, or a small one behind it could keep it from ever leaving.
-template <typename T>
-void DropOldest(std::deque<std::pair<T, size_t>>* queue, size_t bytes_max, size_t* bytes,
-                Counter* dropped) {
-  while (*bytes > bytes_max && queue->size() > 1) {
-    const size_t oldest = queue->front().second;
-    if (oldest > bytes_max / 2 && *bytes - oldest <= bytes_max) return;
-    *bytes -= oldest;
-    queue->pop_front();
-    dropped->Increment();
-  }
-}
 
 }  // namespace
 
@@ -62,11 +36,11 @@ ReplicateLink::Sent::Sent(MetricsRegistry* registry)
 
 ReplicateLink::ReplicateLink(const wire::Hello& hello, const Dropped& dropped, const Sent& sent,
                              OnBroken on_broken, size_t queued_bytes_max)
-    : queued_bytes_max_(queued_bytes_max),
-      hello_(hello),
+    : hello_(hello),
       dropped_(dropped),
       sent_(sent),
       on_broken_(std::move(on_broken)),
+      queue_(queued_bytes_max),
       starts_until_(Now() + kStartTogether) {}
 
 void ReplicateLink::SetStream(std::unique_ptr<OutboundStream> stream) {
@@ -78,67 +52,48 @@ void ReplicateLink::Stop() {
   stream_->Stop();
 }
 
+void ReplicateLink::SetPeerVersion(uint32_t known_version) {
+  peer_knows_pieces_ = known_version >= range::kPiecesVersion;
+}
+
 void ReplicateLink::Send(std::vector<consensus::Message> messages) {
   for (consensus::Message& message : messages) {
-    const size_t bytes = wire::EncodedBytes(message);
-    message_bytes_ += bytes;
-    messages_.emplace_back(std::move(message), bytes);
+    if (!queue_.Add(std::move(message))) dropped_.messages->Increment();
   }
-  DropOldest(&messages_, queued_bytes_max_, &message_bytes_, dropped_.messages);
 }
 
 bool ReplicateLink::Send(ForwardRequest request) {
-  if (!stream_->Up()) return false;
-  wire::ForwardRequest frame = ToFrame(std::move(request));
-  const size_t bytes = wire::EncodedBytes(frame);
-  if (!requests_.empty() && request_bytes_ + bytes > queued_bytes_max_) {
-    dropped_.requests->Increment();
+  if (!stream_->Up() || (request.kind == ForwardKind::kInquiry && !peer_knows_pieces_))
     return false;
-  }
-  request_bytes_ += bytes;
-  requests_.emplace_back(std::move(frame), bytes);
-  return true;
+  if (queue_.Add(ToFrame(std::move(request)))) return true;
+  dropped_.requests->Increment();
+  return false;
 }
 
 // A reply may be ready before the stream to the asking store is up for the first time, and nobody
 // would tell that store that its answer is lost: the reply waits.
 void ReplicateLink::Send(const ForwardReply& reply) {
-  wire::ForwardReply frame = ToFrame(reply);
-  const size_t bytes = wire::EncodedBytes(frame);
-  reply_bytes_ += bytes;
-  replies_.emplace_back(std::move(frame), bytes);
-  DropOldest(&replies_, queued_bytes_max_, &reply_bytes_, dropped_.replies);
+  if (!queue_.Add(ToFrame(reply))) dropped_.replies->Increment();
 }
 
 void ReplicateLink::Flush() {
-  if (!Empty()) stream_->Wake();
+  if (!queue_.empty()) stream_->Wake();
 }
 
 absl::Cord ReplicateLink::NextFrame(bool first) {
-  absl::Cord frame;
-  // Two encoded messages of a kind, one behind the other, are one with the fields of both.
-  if (first) frame = wire::EncodeHelloFrame(hello_);
-  if (!first && Empty()) return frame;
-  size_t bytes = 0;
   // The greeting travels alone, because its receipt is due soon even on a slow link [S-18].
-  const size_t room = first ? 0 : kFrameBytes;
-  const std::vector<consensus::Message> messages = Take(&messages_, room, &bytes);
-  message_bytes_ -= bytes;
-  // A frame has room for only one huge element.
-  const auto wanted = [room](size_t taken) { return taken > 2 * kFrameBytes ? 0 : room; };
-  size_t bytes_of_replies = 0;
-  const std::vector<wire::ForwardReply> replies = Take(&replies_, wanted(bytes), &bytes_of_replies);
-  reply_bytes_ -= bytes_of_replies;
-  const size_t bytes_of_messages = bytes;
-  const std::vector<wire::ForwardRequest> requests =
-      Take(&requests_, wanted(bytes + bytes_of_replies), &bytes);
-  request_bytes_ -= bytes - bytes_of_messages;
-  frame.Append(wire::EncodeFrame(messages, requests, replies));
+  if (first) {
+    queue_.Rewind();
+    return wire::EncodeHelloFrame(hello_);
+  }
+  if (queue_.empty()) return absl::Cord();
+  wire::SendQueue::Taken taken = queue_.Take(stream_->FrameRoom(), peer_knows_pieces_);
+  advanced_.insert(advanced_.end(), taken.advanced.begin(), taken.advanced.end());
   sent_.frames->Increment();
-  sent_.messages->Add(messages.size() + requests.size() + replies.size());
-  sent_.bytes->Add(frame.size());
-  sent_bytes_ += frame.size();
-  return frame;
+  sent_.messages->Add(taken.elements);
+  sent_.bytes->Add(taken.frame.size());
+  sent_bytes_ += taken.frame.size();
+  return std::move(taken.frame);
 }
 
 void ReplicateLink::OnUp() {
@@ -158,19 +113,12 @@ void ReplicateLink::OnDown(const std::string& reason) {
     LOG(WARNING) << "Store " << hello_.to_store << " cannot be reached: " << reason
                  << ". This node keeps trying. event=store-unreachable";
   }
-  dropped_.messages->Add(messages_.size());
-  messages_.clear();
-  message_bytes_ = 0;
-  std::vector<uint64_t> not_sent;
-  for (const auto& [request, bytes] : requests_) not_sent.push_back(request.id);
-  requests_.clear();
-  request_bytes_ = 0;
+  dropped_.messages->Add(queue_.DropMessages());
+  const std::vector<uint64_t> not_sent = queue_.DropRequests();
   if (was_up_) {
     was_up_ = false;
     // The other side has seen the end, too, and waits for no reply from before it.
-    dropped_.replies->Add(replies_.size());
-    replies_.clear();
-    reply_bytes_ = 0;
+    dropped_.replies->Add(queue_.DropReplies());
     on_broken_(not_sent);
   }
 }

@@ -21,6 +21,7 @@ class FakeStream final : public OutboundStream {
   void Tick(consensus::Instant) override {}
   consensus::Instant NextDeadline() const override { return consensus::Instant::max(); }
   void Wake() override { ++wakes; }
+  size_t FrameRoom() const override { return 4 << 20; }
   bool Up() const override { return up; }
   void RetrySoon() override {}
   void Stop() override {}

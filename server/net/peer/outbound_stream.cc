@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "consensus/wire/checksum.h"
 #include "server/net/peer/connect.h"
+#include "server/net/peer/send_allowance.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/transport/client_connection.h"
 #include "server/net/transport/event_queue.h"
@@ -38,8 +39,6 @@ constexpr consensus::Instant kLongAgo = consensus::Instant::min();
 // A connection that was replaced has so long to deliver its last frames.
 constexpr consensus::Duration kRetiredTime = std::chrono::seconds(10);
 constexpr consensus::Duration kRenewalInterval = std::chrono::seconds(2);
-// After so many bytes the stream waits until the network has taken them.
-constexpr size_t kSentBytesPerPause = 2 << 20;
 
 class Attempt;
 
@@ -63,13 +62,14 @@ class Stream final : public OutboundStream {
     return attempt_ != nullptr || stopping_ ? consensus::Instant::max() : retry_at_;
   }
   void Wake() override;
+  size_t FrameRoom() const override { return allowance_.bytes(); }
   bool Up() const override { return up_; }
   void RetrySoon() override { retry_at_ = kLongAgo; }
   void Stop() override;
   bool Ended() const override { return stopping_ && attempt_ == nullptr; }
 
   void OnStarted(const Attempt* attempt);
-  void OnWritable();
+  void OnWritten(consensus::Duration blocked);
   void OnUp(const std::vector<SocketAddress>& addresses);
   void OnDown(const Attempt* attempt, const std::string& reason);
 
@@ -92,7 +92,7 @@ class Stream final : public OutboundStream {
   bool writable_ = false;
   bool up_ = false;
   bool stopping_ = false;
-  size_t bytes_since_pause_ = 0;
+  SendAllowance allowance_;
   consensus::Instant opened_at_{};
   consensus::Instant retry_at_{};
   consensus::Instant eager_until_{};
@@ -132,8 +132,10 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     };
     ConnectToNode(queue_, target_, done);
   }
-  void Send(absl::Cord frame, bool report) {
-    if (!ended_) connection_->Send(std::move(frame), report);
+  void Send(absl::Cord frame, size_t allowance, bool report) {
+    if (ended_) return;
+    if (std::exchange(allowance_, allowance) != allowance) connection_->LimitUnsent(allowance);
+    connection_->Send(std::move(frame), report);
   }
   void Retire() {
     if (!ended_) connection_->CloseAt(Now() + kRetiredTime);
@@ -152,7 +154,9 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     hooks.started = [self] {
       self->Report([self](Stream* stream) { stream->OnStarted(self.get()); });
     };
-    hooks.written = [self] { self->Report([](Stream* stream) { stream->OnWritable(); }); };
+    hooks.written = [self](consensus::Duration blocked) {
+      self->Report([blocked](Stream* stream) { stream->OnWritten(blocked); });
+    };
     hooks.answered = [self] {
       self->Report([addresses = self->target_.found](Stream* stream) { stream->OnUp(addresses); });
     };
@@ -180,6 +184,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const std::string path_;
   const uint64_t generation_;  // The node's certificates were at least this new at the handshake.
   ClientConnection* connection_ = nullptr;
+  size_t allowance_ = 0;  // The socket was last told this one.
   bool ended_ = false;
 };
 
@@ -225,11 +230,10 @@ void Stream::Wake() {
     absl::Cord frame = source_->NextFrame(std::exchange(first_frame_, false));
     if (frame.empty()) return;
     frame = consensus::wire::AddChecksum(std::move(frame));
-    bytes_since_pause_ += frame.size();
-    writable_ = bytes_since_pause_ < kSentBytesPerPause;
-    queue_->Post([attempt = attempt_, frame = std::move(frame), report = !writable_]() mutable {
-      attempt->Send(std::move(frame), report);
-    });
+    writable_ = !allowance_.Spend(frame.size());
+    queue_->Post(
+        [attempt = attempt_, frame = std::move(frame), allowance = allowance_.bytes(),
+         report = !writable_]() mutable { attempt->Send(std::move(frame), allowance, report); });
   }
 }
 
@@ -246,12 +250,14 @@ void Stream::OnStarted(const Attempt* attempt) {
     attempt_ = std::exchange(successor_, nullptr);
     first_frame_ = true;
   }
-  OnWritable();
+  allowance_ = SendAllowance();
+  writable_ = true;
+  Wake();
 }
 
-void Stream::OnWritable() {
+void Stream::OnWritten(consensus::Duration blocked) {
+  allowance_.Renew(Now(), blocked);
   writable_ = true;
-  bytes_since_pause_ = 0;
   Wake();
 }
 

@@ -11,6 +11,7 @@
 #ifndef RASPUTIN_SERVER_NET_PEER_OUTBOUND_STREAM_H_
 #define RASPUTIN_SERVER_NET_PEER_OUTBOUND_STREAM_H_
 
+#include <cstddef>
 #include <memory>
 #include <string>
 
@@ -55,6 +56,8 @@ class OutboundStream {
   virtual consensus::Instant NextDeadline() const = 0;
   // The source has something to send.
   virtual void Wake() = 0;
+  // The source should keep a frame within so many bytes, so that later ones do not wait long.
+  virtual size_t FrameRoom() const = 0;
   // The other side took the greeting and the stream has not ended.
   virtual bool Up() const = 0;
   // There is a sign that the other side is there: the next Tick opens the stream if it is not open.

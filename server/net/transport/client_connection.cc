@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "server/net/transport/grpc_headers.h"
+#include "server/os/clock/clock.h"
 
 namespace rasputin::server {
 namespace {
@@ -54,8 +55,16 @@ void ClientConnection::OnHeader(StreamState*, absl::string_view name, absl::stri
   if (name == "grpc-message") reason_ = PercentDecode(value);
 }
 
-void ClientConnection::OnWritten(StreamState*) {
-  if (std::exchange(report_, false)) hooks_.written();
+void ClientConnection::OnFlush() {
+  Connection::OnFlush();
+  if (!report_ || ended()) return;
+  if (HasOutput()) {
+    if (!blocked_since_.has_value() && IsCongested()) blocked_since_ = Now();
+    return;
+  }
+  report_ = false;
+  const std::optional<consensus::Instant> since = std::exchange(blocked_since_, std::nullopt);
+  hooks_.written(since.has_value() ? Now() - *since : consensus::Duration::zero());
 }
 
 void ClientConnection::OnStreamClosed(StreamState*, uint32_t error) {

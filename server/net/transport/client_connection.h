@@ -9,8 +9,10 @@
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_CLIENT_CONNECTION_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "absl/strings/cord.h"
@@ -27,7 +29,7 @@ class ClientConnection final : public Connection {
   struct Hooks {
     std::function<void()> started;   // The other side speaks HTTP/2, and Send may be called.
     std::function<void()> answered;  // The first message has arrived. All messages are dropped.
-    std::function<void()> written;   // See Send.
+    std::function<void(consensus::Duration blocked)> written;  // See Send.
     std::function<void(const std::string& reason)> ended;
   };
 
@@ -37,13 +39,17 @@ class ClientConnection final : public Connection {
   ClientConnection(Socket socket, const std::string& authority, const std::string& path,
                    Hooks hooks);
 
-  // With `report`, the hook `written` is called when no message waits any more.
+  // With `report`, the hook `written` is called when the socket has taken all messages. It learns
+  // for how long they have waited for room there.
   void Send(absl::Cord message, bool report);
+  // The socket is full once it holds so many bytes that it has not begun to send.
+  void LimitUnsent(size_t bytes) { socket().LimitUnsentBytes(static_cast<int>(bytes)); }
   void CloseAt(consensus::Instant at) { WakeAt(closes_at_ = at); }
 
  private:
   void OnHeader(StreamState* stream, absl::string_view name, absl::string_view value) override;
-  void OnWritten(StreamState* stream) override;
+  void OnWritten(StreamState*) override {}
+  void OnFlush() override;
   void OnStreamClosed(StreamState* stream, uint32_t error) override;
   void OnTimer(consensus::Instant now) override;
   void Dispatch() override;
@@ -54,6 +60,7 @@ class ClientConnection final : public Connection {
   bool started_ = false;
   bool answered_ = false;
   bool report_ = false;
+  std::optional<consensus::Instant> blocked_since_;  // It is set only while a report is owed.
   consensus::Instant closes_at_ = consensus::Instant::max();
   bool has_heartbeats_ = false;
   // Counting looks instead of time keeps a pause of this process from passing for silence.

@@ -100,11 +100,13 @@ class Connection : public Watcher {
   bool between_nodes() const { return options_.between_nodes; }
   bool at_door() const { return at_door_; }
   size_t held_bytes() const { return stream_bytes_ + output_.size() + unparsed_.size(); }
+  bool HasOutput() const { return unsent_bytes_ > 0 || !output_.empty(); }
   // These two are sums over the streams. The second includes those that have closed.
   size_t unsent_bytes() const { return unsent_bytes_; }
   uint64_t sent_bytes() const { return sent_bytes_; }
   int fd() const { return socket_.fd(); }
   const Socket& socket() const { return socket_; }
+  Socket& socket() { return socket_; }
   // Returns whether the other side has sent its first frame.
   bool greeted() const { return greeted_; }
   // Returns when the last bytes were read.
