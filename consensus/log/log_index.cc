@@ -5,6 +5,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace rasputin::consensus::log {
@@ -22,6 +23,29 @@ const EntryRef& RangeIndex::At(Index index) const {
 
 Term RangeIndex::TermAt(Index index) const {
   return index == start_.index ? start_.term : At(index).term;
+}
+
+uint64_t RangeIndex::BytesBetween(Index after, Index last) const {
+  after = std::max(after, start_.index);
+  last = std::min(last, last_index());
+  if (after >= last) return 0;
+  return BytesBefore(head_ + (last.value() - start_.index.value())) -
+         BytesBefore(head_ + (after.value() - start_.index.value()));
+}
+
+uint64_t RangeIndex::BytesBefore(size_t end) const {
+  const size_t sums = std::min(end / kEntriesPerSum, sums_.size());
+  uint64_t bytes = sums == 0 ? 0 : sums_[sums - 1];
+  for (size_t i = sums * kEntriesPerSum; i < end; ++i) {
+    bytes += EntryRecordBytes(entries_[i].payload_bytes);
+  }
+  return bytes;
+}
+
+void RangeIndex::FitSums() {
+  const size_t count = entries_.size() / kEntriesPerSum;
+  if (sums_.size() > count) sums_.resize(count);
+  while (sums_.size() < count) sums_.push_back(BytesBefore((sums_.size() + 1) * kEntriesPerSum));
 }
 
 const RangeIndex* LogIndex::Find(RangeId range) const {
@@ -79,8 +103,10 @@ void LogIndex::AppendEntry(RangeId id, Index index, const EntryRef& entry) {
   if (kept < range.entries_.size()) {
     DropEntries(&range, kept, range.entries_.size() - kept);
     range.entries_.resize(kept);
+    range.FitSums();
   }
   range.entries_.push_back(entry);
+  if (range.entries_.size() % RangeIndex::kEntriesPerSum == 0) range.FitSums();
 }
 
 LogStartRecord LogIndex::SetStart(RangeId id, const LogPosition& start, uint64_t sequence) {
@@ -92,12 +118,16 @@ LogStartRecord LogIndex::SetStart(RangeId id, const LogPosition& start, uint64_t
   const size_t dropped = matches ? start.index.value() - range.start_.index.value() : held;
   DropEntries(&range, range.head_, dropped);
   range.head_ += static_cast<uint32_t>(dropped);
-  if (range.head_ == range.entries_.size()) {
-    std::vector<EntryRef>().swap(range.entries_);
-    range.head_ = 0;
-  } else if (range.head_ > range.entries_.size() / 2) {
+  if (range.head_ > range.entries_.size() / 4) {
     range.entries_.erase(range.entries_.begin(), range.entries_.begin() + range.head_);
     range.head_ = 0;
+    range.sums_.clear();
+    // Otherwise each range would hold the memory of its longest log for good.
+    if (range.entries_.size() < range.entries_.capacity() / 4 || range.entries_.empty()) {
+      range.entries_.shrink_to_fit();
+      range.sums_.shrink_to_fit();
+    }
+    range.FitSums();
   }
   if (!matches) range.floor_ = sequence;
   range.start_ = start;
@@ -191,6 +221,7 @@ void LogIndex::Restore(RangeId id, const LogPosition& start, uint64_t floor, Rec
   range.hard_state_ = hard_state;
   range.log_start_ = log_start;
   range.entries_ = std::move(entries);
+  range.FitSums();
   AddLive(hard_state.place, kHardStateRecordBytes);
   AddLive(log_start.place, kLogStartRecordBytes);
   for (const EntryRef& entry : range.entries_) {

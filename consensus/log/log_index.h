@@ -57,15 +57,26 @@ class RangeIndex {
   const EntryRef& At(Index index) const;  // CHECK: held.
   Index last_index() const { return start_.index.Plus(entries_.size() - head_); }
   Term TermAt(Index index) const;  // CHECK: held, or the start.
+  // Returns the size of the records of the held entries in (after, last]. The cost does not depend
+  // on their number.
+  uint64_t BytesBetween(Index after, Index last) const;
 
  private:
   friend class LogIndex;
+
+  static constexpr size_t kEntriesPerSum = 64;
+
+  // Returns the size of the records of entries_[0, end).
+  uint64_t BytesBefore(size_t end) const;
+  // Fits sums_ to the length of entries_. The entries that both cover must be unchanged.
+  void FitSums();
 
   LogPosition start_;
   uint64_t floor_ = 0;
   RecordRef hard_state_;
   RecordRef log_start_;
   std::vector<EntryRef> entries_;  // [head_, size): the entries held.
+  std::vector<uint64_t> sums_;     // Element i is BytesBefore((i + 1) * kEntriesPerSum).
   uint32_t head_ = 0;
 };
 

@@ -4,6 +4,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <vector>
+
 namespace rasputin::consensus::log {
 namespace {
 
@@ -44,6 +47,25 @@ TEST_F(LogIndexTest, OnlyWrittenAndCurrentRecordsAreLive) {
   EXPECT_FALSE(index_.SetPlace(first, {4, 100})) << "overwritten while it was written";
   EXPECT_TRUE(index_.SetPlace(second, {5, 100}));
   EXPECT_EQ(index_.LiveIn(5), kEntryBytes);
+}
+
+TEST_F(LogIndexTest, SizesStayRightThroughOverwritesAndCuts) {
+  std::vector<uint64_t> sums = {0};  // Element i is the size of the entries up to index i.
+  uint64_t start = 0;
+  for (uint64_t step = 1; step <= 2000; ++step) {
+    if (step % 170 == 0) sums.resize(std::max(start + 1, sums.size() - 70));
+    const auto payload = static_cast<uint32_t>(step * 7 % 100);
+    index_.AppendEntry(RangeId(1), Index(sums.size()), {Term(1), ++sequence_, Place(), payload});
+    sums.push_back(sums.back() + EntryRecordBytes(payload));
+    if (step % 300 == 0) {
+      start += (sums.size() - start) / (step % 600 == 0 ? 2 : 9);
+      index_.SetStart(RangeId(1), {Term(1), Index(start)}, ++sequence_);
+    }
+    const RangeIndex& range = *index_.Find(RangeId(1));
+    const uint64_t middle = (start + sums.size()) / 2;
+    ASSERT_EQ(range.BytesBetween(Index(), Index(middle)), sums[middle] - sums[start]) << step;
+    ASSERT_EQ(range.BytesBetween(Index(middle), Index(9999)), sums.back() - sums[middle]) << step;
+  }
 }
 
 TEST_F(LogIndexTest, AMoveCountsOnlyFromWhereTheRecordIs) {

@@ -97,6 +97,12 @@ bool Gatherer::Take(const RecordView& record, const RecordRef& ref) {
       if (!id.IsSet() || !DecodeLogStart(record.payload, &start)) return false;
       GatheredRange& range = ranges_[id];
       TakeLatest(start, ref, &range.log_start, &range.log_start_ref);
+      // One range's long log keeps segments full of the others' void entries, which must not cost
+      // memory. Only the first may go, because whatever it voids was written before it.
+      while (!range.entries.empty() && range.entries.front().index <= start.start.index &&
+             range.entries.front().entry.sequence < record.sequence) {
+        range.entries.pop_front();
+      }
       return true;
     }
     case RecordType::kRemoved: {

@@ -90,6 +90,7 @@ class SharedLog::Impl {
   Lsn AppendNote(uint64_t key, const std::string& note);
   void Cut(RangeId range, Index index);
   Index KeepingBytes(RangeId range, Index last, uint64_t bytes) const;
+  uint64_t BytesBetween(RangeId range, Index after, Index last) const;
 
   bool HasPending() const;
   bool IsWriting() const {
@@ -350,15 +351,23 @@ Index SharedLog::Impl::KeepingBytes(RangeId range, Index last, uint64_t bytes) c
   const RangeIndex* known = index_.Find(range);
   CHECK(known != nullptr) << "range " << range << " is not known";
   CHECK(last <= known->last_index()) << "range " << range;
-  uint64_t left = bytes;
-  Index kept = last;
-  while (known->Holds(kept)) {
-    const uint64_t size = kRecordHeaderBytes + kEntryHeaderBytes + known->At(kept).payload_bytes;
-    if (size > left) break;
-    left -= size;
-    kept = kept.Previous();
+  uint64_t low = known->start().index.value();
+  uint64_t high = last.value();
+  while (low < high) {
+    const uint64_t middle = low + (high - low) / 2;
+    if (known->BytesBetween(Index(middle), last) <= bytes) {
+      high = middle;
+    } else {
+      low = middle + 1;
+    }
   }
-  return std::max(kept, known->start().index);
+  return Index(low);
+}
+
+uint64_t SharedLog::Impl::BytesBetween(RangeId range, Index after, Index last) const {
+  std::lock_guard<std::mutex> lock(mutex_);
+  const RangeIndex* known = index_.Find(range);
+  return known == nullptr ? 0 : known->BytesBetween(after, last);
 }
 
 bool SharedLog::Impl::HasPending() const {
@@ -681,6 +690,9 @@ uint64_t SharedLog::StartsRevision() const { return impl_->StartsRevision(); }
 LogPosition SharedLog::Last(RangeId range) const { return impl_->Last(range); }
 Index SharedLog::KeepingBytes(RangeId range, Index last, uint64_t bytes) const {
   return impl_->KeepingBytes(range, last, bytes);
+}
+uint64_t SharedLog::BytesBetween(RangeId range, Index after, Index last) const {
+  return impl_->BytesBetween(range, after, last);
 }
 void SharedLog::Cut(RangeId range, Index index) { impl_->Cut(range, index); }
 SharedLog::Stats SharedLog::stats() const { return impl_->stats(); }

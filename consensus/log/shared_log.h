@@ -154,8 +154,10 @@ class SharedLog {
   uint64_t StartsRevision() const;
 
   // The lowest index, not below the start, behind which the entries up to `last` (held, or the
-  // start: CHECK) have at most `bytes`, some for each entry itself. Costs a look at each of them.
+  // start: CHECK) have at most `bytes`, some for each entry itself. It is a binary search.
   Index KeepingBytes(RangeId range, Index last, uint64_t bytes) const;
+  // Returns the size of those entries in (after, last] that are held, counted in the same way.
+  uint64_t BytesBetween(RangeId range, Index after, Index last) const;
 
   // Entries of `range` up to `index` are applied, flushed and held by all members: space may be
   // reclaimed (the start moves to `index`, recorded with the next write). `index` is held (CHECK)
