@@ -49,6 +49,11 @@ bool IsCutOff(const ClockReading& now, const RangeCall& call, StoreId self,
          client::HasMember(*range, self.value()) && store.ListSupporting(now).empty();
 }
 
+bool HasSoughtEnough(const ClockReading& now, const RangeCall& call, Failure failure) {
+  return now.boot >= call.seeks_leader_until && !(call.mutates && call.maybe_executed) &&
+         failure != Failure::kOverloaded && failure != Failure::kRangeMismatch;
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
@@ -413,6 +418,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   const client::RetryDecision decision = pending->backoff.Next(result);
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
       IsCutOff(now, pending->call, self_, *router_, *store_) ||
+      (!better_route && HasSoughtEnough(now, pending->call, failure)) ||
       (failure == Failure::kOverloaded && !calls_.Park(pending))) {
     return calls_.Finish(pending, std::move(response));
   }

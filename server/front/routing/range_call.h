@@ -50,6 +50,8 @@ struct RangeCall : range::RangeRequest {
   // [E-10] While the range has a leader, `deadline` moves on up to this time, but by two minutes at
   // most. So a repeatable call outlasts a range that is busy, and not one that is down.
   Instant patient_until = Instant::min();
+  // From this time on, the call ends when it finds no leader, unless it may have changed something.
+  Instant seeks_leader_until = Instant::max();
 };
 
 struct RangeAnswer {
