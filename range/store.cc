@@ -51,6 +51,7 @@
 #include "range/state/replica_table.h"
 #include "range/turn/applier.h"
 #include "range/turn/bulk_gate.h"
+#include "range/turn/copy_gate.h"
 #include "range/turn/effect_handler.h"
 #include "range/turn/group_runner.h"
 #include "range/turn/log_truncator.h"
@@ -212,6 +213,7 @@ class Store::Impl {
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
   BulkGate gate{&options, &replicas, &intake};
   PaceGate pace_gate{&applier.pacer(), &replicas, &outbox, &gate};
+  CopyGate copy_gate{&outgoing.receivers(), &outbox, &pace_gate};
   HealthMonitor monitor{options.steps_aside, lease_driver.vitals(), &siblings, &replicas.context()};
   StepAside step_aside{&replicas};
   Sweeper sweeper{&options, ports.engine, &replicas, &intake, opened_at};
@@ -338,6 +340,7 @@ void Store::Impl::TendHealth(const ClockReading& now) {
   monitor.Run(now.boot, applier.stalled());
   replicas.context().is_log_overgrown = applier.stalled() && truncator.IsLogTooLong();
   step_aside.Run(now, applier.stalled());
+  copy_gate.Run(now);
   pace_gate.Run(now);
 }
 
@@ -417,7 +420,8 @@ Instant Store::NextDeadline() const {
        parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline(),
        bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline(),
        parts.healer.NextDeadline(), parts.comparer.NextDeadline(), parts.monitor.NextDeadline(),
-       parts.step_aside.NextDeadline(), parts.pace_gate.NextDeadline()});
+       parts.step_aside.NextDeadline(), parts.pace_gate.NextDeadline(),
+       parts.copy_gate.NextDeadline()});
   if (parts.applier.stalled()) return std::min(at, parts.applier.pacer().retry_at());
   return std::min({at, parts.removals.NextDeadline(), parts.checks.NextDeadline(),
                    parts.sweeper.NextDeadline(), parts.rewinder.NextDeadline(),
@@ -445,6 +449,7 @@ StoreCounters Store::counters() const {
   counters.load_jobs = context.loader.started_count();
   counters.sick_handovers = impl_->step_aside.begun_count();
   counters.paced_time = impl_->pace_gate.paced_time();
+  counters.copy_paced_time = impl_->copy_gate.paced_time();
   counters.changes = impl_->changes.counters();
   counters.early = impl_->early.counters();
   if (counters.early.window_bytes > 0) {
@@ -531,7 +536,7 @@ void Store::Step(const ClockReading& now, std::vector<consensus::Message> messag
 void Store::Submit(const ClockReading& now, Request request) {
   if (request.operation == kv::Operation::kComparisonRead)
     return impl_->comparer.Submit(now, std::move(request));
-  if (!impl_->handover.closed()) return impl_->pace_gate.Submit(now, std::move(request));
+  if (!impl_->handover.closed()) return impl_->copy_gate.Submit(now, std::move(request));
   Response response;
   response.outcome = Outcome::kNotLeader;
   response.message = "the node of the range is stopping: try again when it is back; not executed";
@@ -602,6 +607,7 @@ void Store::BeginShutdown(const ClockReading& now) {
 }
 void Store::RefuseRequests() {
   impl_->handover.Close();
+  impl_->copy_gate.Clear();
   impl_->pace_gate.Clear();
   if (impl_->witness.Save()) impl_->log->AppendDiskProbe();
 }

@@ -52,14 +52,15 @@ struct StoreCounters {
   uint64_t damaged_values_found = 0;
   ChangeCounters changes;
   EarlyCounters early;
-  uint64_t lock_waits = 0;              // Counts requests that began to wait for a lock.
-  uint64_t locks_met_when_applied = 0;  // Counts own proposals that a lock made void.
-  uint64_t closes_on_demand = 0;        // Counts closes that the store proposed for its readers.
-  uint64_t follower_reads = 0;          // Counts gets and pages that were answered as a follower.
-  uint64_t read_jobs = 0;               // Counts the reads that needed the disk.
-  uint64_t load_jobs = 0;               // Counts the jobs that loaded rows for applying.
-  uint64_t sick_handovers = 0;          // Counts the handovers that began because of sickness.
-  consensus::Duration paced_time{};     // For so long, writes were waiting for an engine.
+  uint64_t lock_waits = 0;                // Counts requests that began to wait for a lock.
+  uint64_t locks_met_when_applied = 0;    // Counts own proposals that a lock made void.
+  uint64_t closes_on_demand = 0;          // Counts closes that the store proposed for its readers.
+  uint64_t follower_reads = 0;            // Counts gets and pages that were answered as a follower.
+  uint64_t read_jobs = 0;                 // Counts the reads that needed the disk.
+  uint64_t load_jobs = 0;                 // Counts the jobs that loaded rows for applying.
+  uint64_t sick_handovers = 0;            // Counts the handovers that began because of sickness.
+  consensus::Duration paced_time{};       // For so long, writes were waiting for an engine.
+  consensus::Duration copy_paced_time{};  // The same for new copies of ranges.
 };
 
 class Store {

@@ -109,7 +109,8 @@ struct MemberProgress {
   bool bound = false;      // To this leader, at the epoch that its store supports now [H-6].
   bool supported = false;  // Its store supports the leader's store now.
   bool needs_snapshot =
-      false;  // Lacks entries that are not in the log any more, or does not exist.
+      false;               // Lacks entries that are not in the log any more, or does not exist.
+  bool caught_up = false;  // It is close enough to become a voter.
 };
 
 class Core {
@@ -151,6 +152,8 @@ class Core {
   // A slow link has carried a further part of an append from this replica, or of the answer to its
   // pull. That is progress, although no message shows it yet [H-27].
   void OnEntriesAdvanced(const ClockReading& now);
+  // Makes a leader tell its followers held_by_all() without waiting for the next entry.
+  void AnnounceHeldByAll();
   // Answers Ready::entries_wanted, however late. `entries` is empty if the log no longer held them.
   void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 

@@ -418,6 +418,11 @@ Index Replicator::HeldByAll() const {
   return slowest;
 }
 
+void Replicator::AnnounceHeldByAll() {
+  for (auto& [id, progress] : progress_) progress.must_send = true;
+  flush_needed_ = true;
+}
+
 bool Replicator::IsCaughtUp(ReplicaId id) const {
   if (id == state_->options.self) return true;
   const auto found = progress_.find(id);
@@ -490,6 +495,7 @@ std::vector<MemberProgress> Replicator::ListProgress(const ClockReading& now) co
     out.bound = progress.bound_epoch.IsSet() && progress.bound_epoch == support.epoch;
     out.supported = !support.until.EndedForHolder(now);
     out.needs_snapshot = progress.NeedsSnapshot();
+    out.caught_up = IsCaughtUp(member.replica);
     list.push_back(out);
   }
   return list;

@@ -46,6 +46,7 @@ class Replicator {
   bool OnAppendReply(Progress* progress, const AppendReply& reply);
   void ArmRetry(const Member& member, Progress* progress);
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
+  void AnnounceHeldByAll();
   void OnEntriesRead(ReplicaId member, std::vector<Entry> entries);
 
   // These return null for this replica, for strangers, and unless this replica leads.

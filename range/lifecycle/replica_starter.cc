@@ -64,6 +64,7 @@ absl::StatusOr<bool> ReplicaStarter::CreateChild(const ClockReading& now, SplitE
   applied.term = kFirstTerm;
   applied.version_floor = split.version_floor;
   Replica* child = replicas_->Add(std::move(split.right), applied);
+  child->made_at = child->applied();
   if (!child->scope().window->empty()) {
     replicas_->context().changes->OnSplit(RangeId(split.left.range_id()), &child->state());
   }

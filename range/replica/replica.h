@@ -91,6 +91,7 @@ class Replica {
   consensus::Instant scheduled = consensus::Instant::max();  // See ReplicaTimers.
   StoreId reported_leader;          // GroupRunner told the observer of this leader last.
   uint64_t installed_snapshot = 0;  // The id of the snapshot that made the replica, or 0.
+  consensus::Index made_at;         // A snapshot or a split made it there. See IncomingSnapshots.
 
  private:
   // Returns why the replica can do nothing with the request.

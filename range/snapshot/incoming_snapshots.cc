@@ -183,6 +183,8 @@ std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReadi
   std::optional<SnapshotStatus> refusal =
       admission_->Check(now, message, header, chunk.position, &staged.superseded);
   if (refusal.has_value()) return refusal;
+  if (IsOfferOutdated(message.range)) return SnapshotStatus::kRefused;
+  if (IsReceivingKeysOf(now, header.range())) return SnapshotStatus::kBusy;
   auto found = transfers_.find(message.range);
   if (found != transfers_.end()) {
     const bool anew = found->second.envelope.from == message.from &&
@@ -211,6 +213,26 @@ std::optional<SnapshotStatus> IncomingSnapshots::BeginReceiving(const ClockReadi
                 absl::Cord(staged.writer->reply())};
   transfers_.emplace(message.range, std::move(staged));
   return std::nullopt;
+}
+
+// The leader may have decided on a snapshot before this replica was made, and sends nothing
+// else until that is answered. After a refusal it tries its log, and offers again if it must.
+bool IncomingSnapshots::IsOfferOutdated(RangeId range) {
+  Replica* replica = replicas_->Find(range);
+  if (replica == nullptr || !replica->started() || replica->halt() != nullptr) return false;
+  const consensus::Index made_at = std::exchange(replica->made_at, consensus::Index());
+  return made_at.IsSet() && replica->group().core().last_index() == made_at;
+}
+
+// A range may split while it is copied. If the child's snapshot came first, the parent's
+// would no longer fit. The receiver gets the child from the parent's log instead.
+bool IncomingSnapshots::IsReceivingKeysOf(const ClockReading& now,
+                                          const RangeDescriptor& descriptor) const {
+  return std::any_of(transfers_.begin(), transfers_.end(), [&](const auto& transfer) {
+    const auto& [range, staged] = transfer;
+    return range.value() != descriptor.range_id() && !IsSilent(now, staged) &&
+           Overlaps(staged.header.range(), descriptor);
+  });
 }
 
 absl::Status IncomingSnapshots::TakePieces(const ClockReading& now, const SnapshotChunk& chunk,

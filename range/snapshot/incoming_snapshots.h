@@ -66,6 +66,10 @@ class IncomingSnapshots {
   absl::StatusOr<bool> TryInstall(const ClockReading& now, consensus::log::Lsn durable,
                                   StagedSnapshot* staged);
   // A silent sender may be gone, so another one may take over.
+  // Returns true at most once for each replica.
+  bool IsOfferOutdated(RangeId range);
+  // Returns whether the snapshot of another range is arriving that has keys of this one.
+  bool IsReceivingKeysOf(const ClockReading& now, const RangeDescriptor& descriptor) const;
   bool IsSilent(const ClockReading& now, const StagedSnapshot& staged) const;
   consensus::Duration Timeout() const;
 

@@ -106,16 +106,6 @@ void OutgoingSnapshots::OnAck(const ClockReading& now, const Message& message) {
   found->second.sender->OnAck(now.boot, ack);
 }
 
-consensus::Index OutgoingSnapshots::TruncationLimit(RangeId range) const {
-  consensus::Index needed(~uint64_t{0});
-  for (auto it = transfers_.lower_bound({range, ReplicaId()});
-       it != transfers_.end() && it->first.first == range; ++it) {
-    const SnapshotSender& sender = *it->second.sender;
-    if (sender.wanted()) needed = std::min(needed, sender.position().index);
-  }
-  return needed;
-}
-
 Instant OutgoingSnapshots::NextDeadline() const {
   Instant at = Instant::max();
   for (const auto& [transfer, outgoing] : transfers_) {
@@ -176,10 +166,14 @@ absl::Status OutgoingSnapshots::PumpTransfer(const ClockReading& now, const Tran
     outbox_->Post(message);
     sent_last_ = transfer;
   }
+  if (sender.wanted()) {
+    receivers_.OnCopying(now.boot, range, member, sender.position().index, sender.bytes_sent());
+  }
   if (sender.state() == SnapshotSender::State::kSending) return absl::OkStatus();
   if (sender.state() == SnapshotSender::State::kFailed) return sender.failure();
   const bool installed = sender.state() == SnapshotSender::State::kInstalled;
   if (installed) ++sent_count_;
+  receivers_.OnCopyEnded(now.boot, range, member, installed);
   replica->group().core().OnSnapshotSent(now, member, installed);
   replicas_->Wake(replica);
   transfers_.erase(found);
@@ -201,6 +195,7 @@ void OutgoingSnapshots::Cancel(RangeId range) {
   const Transfer end{range.Next(), ReplicaId()};
   transfers_.erase(transfers_.lower_bound(first), transfers_.lower_bound(end));
   queued_.erase(queued_.lower_bound(first), queued_.lower_bound(end));
+  receivers_.Forget(range);
 }
 
 }  // namespace rasputin::range

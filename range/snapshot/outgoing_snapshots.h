@@ -19,6 +19,7 @@
 #include "kv/engine/indexed_batch.h"
 #include "range/lifecycle/absorbed_ranges.h"
 #include "range/snapshot/copy_pace.h"
+#include "range/snapshot/receivers.h"
 #include "range/snapshot/snapshot_sender.h"
 #include "range/snapshot/snapshot_source.h"
 #include "range/snapshot/token_bucket.h"
@@ -51,9 +52,7 @@ class OutgoingSnapshots {
   void OnAck(const ClockReading& now, const consensus::Message& message);
   // The link to the store `to` has carried a further part of a chunk of the range.
   void OnChunkAdvanced(const ClockReading& now, RangeId range, StoreId to);
-  // Returns the index up to which the log may be truncated. A member that is receiving a snapshot
-  // needs the entries after it.
-  consensus::Index TruncationLimit(RangeId range) const;
+  Receivers& receivers() { return receivers_; }
   consensus::Instant NextDeadline() const;
 
   // See StoreCounters.
@@ -88,6 +87,7 @@ class OutgoingSnapshots {
   TokenBucket bucket_;
   std::set<Transfer> queued_;
   std::map<Transfer, Outgoing> transfers_;
+  Receivers receivers_{options_, log_, replicas_};
   Transfer sent_last_;
   uint64_t origin_sequence_;  // The context's, which each proposal advances, as it was last seen.
   consensus::Instant writes_until_ = consensus::Instant::min();  // Appends are expected until then.

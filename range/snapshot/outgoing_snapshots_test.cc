@@ -40,9 +40,10 @@ TEST_F(OutgoingSnapshotsTest, AQueuedTransferBeginsWhenAnotherEnds) {
 
 TEST_F(OutgoingSnapshotsTest, OnlyAnAcceptedSnapshotHoldsTheLogBack) {
   const auto header = TakeOnly<SnapshotChunk>();
-  EXPECT_GT(outgoing.TruncationLimit(RangeId(5)), header.position.index);
+  EXPECT_FALSE(outgoing.receivers().NeededAfter(RangeId(5)).has_value());
   outgoing.OnAck(now, From(2, 5, SnapshotAck{header.snapshot_id, 1, SnapshotStatus::kReceiving}));
-  EXPECT_EQ(outgoing.TruncationLimit(RangeId(5)), header.position.index);
+  ASSERT_TRUE(outgoing.PumpTransfers(now).ok());
+  EXPECT_EQ(outgoing.receivers().NeededAfter(RangeId(5)), header.position.index);
 }
 
 TEST_F(OutgoingSnapshotsTest, RowsLeaveWhenTheirJobHasEnded) {

@@ -88,6 +88,7 @@ absl::StatusOr<bool> SnapshotInstaller::Install(const ClockReading& now, Lsn dur
       starter_->CreateFromSnapshot(staged->header.range(), staged->applied, hard_state,
                                    outbox_->MakeReply(staged->envelope, staged->envelope.body));
   replica->installed_snapshot = staged->receiver->snapshot_id();
+  replica->made_at = position.index;
   ++installed_count_;
   observer_->OnInstalled(range, position);
   observer_->OnDescriptor(staged->header.range(), false);

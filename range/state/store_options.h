@@ -41,11 +41,18 @@ struct StoreOptions {
   uint64_t append_bytes_max = 1 << 20;    // Limits the payload of one message to a follower.
   uint64_t flush_bytes = 32 << 20;        // More unflushed engine bytes start a flush.
   uint64_t log_live_bytes_max = 1 << 30;  // More live log bytes start a flush.
-  // A range keeps this much log for members that lag; beyond it they get a snapshot. The second
-  // limit applies once a member's store has been silent for `dead_after`.
+  // For members that lag, a range keeps `log_retain_sizes` times its size of log, and at
+  // least `log_retain_bytes`. Once a member's store has been silent for `dead_after`, it keeps an
+  // eighth of the former, and at least `log_retain_dead_bytes`.
+  uint64_t log_retain_sizes = 2;
   uint64_t log_retain_bytes = 64 << 20;
   uint64_t log_retain_dead_bytes = 4 << 20;
   consensus::Duration dead_after = std::chrono::seconds(10);
+  // All ranges together keep at most this much. Each entry takes 32 bytes of memory.
+  uint64_t log_kept_bytes_max = uint64_t{4} << 30;
+  uint64_t log_kept_entries_max = 2 << 20;
+  // A receiver slows the writers of its range to no less than this.
+  uint64_t copy_paced_bytes_per_second_min = 1 << 20;
   // All outgoing snapshots share one rate. It starts at the first of these, and grows up to the
   // second while the store fares well. If the second is lower, it is the rate.
   uint64_t snapshot_bytes_per_second = 32 << 20;

@@ -6,15 +6,19 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <tuple>
+#include <utility>
 
 #include "kv/range_state/range_rows.h"
 #include "kv/range_state/range_snapshot.h"
-#include "kv/types/survey.h"
 #include "range/replica/disk_rules.h"
+#include "range/types/descriptor.h"
 
 namespace rasputin::range {
 namespace {
 
+using consensus::Index;
 using consensus::Instant;
 
 constexpr consensus::Duration kRunInterval = std::chrono::milliseconds(500);
@@ -23,17 +27,19 @@ constexpr size_t kRangesPerRun = 128;
 // limit and force a flush in every run.
 constexpr consensus::Duration kBusyRunInterval = std::chrono::milliseconds(10);
 constexpr consensus::Duration kSmallFlushInterval = std::chrono::seconds(15);
-constexpr uint64_t kLongerLogBytesMax = uint64_t{4} << 30;
-// Each entry takes 32 bytes of memory, and `log_live_bytes_max` is fitted to the node's memory. So
-// a longer log may have one entry for so many bytes of that limit.
-constexpr uint64_t kLiveBytesPerKeptEntry = 512;
+// A range keeps this many times less for a dead member than for one that answers.
+constexpr uint64_t kDeadWindowDivisor = 8;
+// Void records between the kept ones can triple their room on the disk.
+constexpr uint64_t kFreeBytesPerKeptByte = 8;
+// `log_live_bytes_max` is fitted to the memory that entries of this size take in the log's index.
+constexpr uint64_t kLiveBytesPerEntry = 320;
 
 }  // namespace
 
 LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
                            consensus::log::SharedLog* log,
                            const consensus::lease::LeaseTable* leases, ReplicaTable* replicas,
-                           AbsorbedRanges* absorbed, const OutgoingSnapshots* outgoing,
+                           AbsorbedRanges* absorbed, OutgoingSnapshots* outgoing,
                            const ClockReading& now)
     : options_(options),
       engine_(engine),
@@ -41,12 +47,12 @@ LogTruncator::LogTruncator(const StoreOptions* options, kv::Engine* engine,
       leases_(leases),
       replicas_(replicas),
       absorbed_(absorbed),
-      outgoing_(outgoing),
+      receivers_(&outgoing->receivers()),
       opened_at_(now.boot),
       next_run_(now.boot) {
   replicas_->OnDrop([this](Replica* replica) {
     EraseReplica(replica, &dirty_);
-    longer_logs_.erase(replica->range());
+    TakeKept(replica->range());
   });
 }
 
@@ -78,66 +84,126 @@ absl::Status LogTruncator::Run(const ClockReading& now) {
     if (replica->dirty) dirty_.push_back(replica);
   }
   if (skips && cuts_ > cuts_before) next_run_ = now.boot + kBusyRunInterval;
+  if (kept_.empty() && receivers_->empty()) return absl::OkStatus();
+  const LogAmount budget = Budget();
+  CutToBudget(budget);
+  receivers_->Review(now, budget, [this](const Replica& replica) {
+    return WindowBytes(replica, Absences(), /*has_lost_member=*/false, ~uint64_t{0});
+  });
   return absl::OkStatus();
 }
 
-// Only entries that the engine would still have after a crash may go. Members that lag hold the
-// truncation back up to a limit; beyond it they need a snapshot.
+// Only entries that the engine would still have after a crash may go.
 absl::StatusOr<bool> LogTruncator::Truncate(const ClockReading& now, Replica* replica) {
   const RangeId range = replica->range();
-  longer_logs_.erase(range);
   if (!replica->started()) return true;
   absl::StatusOr<kv::AppliedState> flushed = kv::ReadPersistedAppliedState(range.value(), *engine_);
   if (!flushed.ok()) return flushed.status();
-  const consensus::Index up_to(flushed->index);
-  const consensus::Index start = log_->Start(range).index;
-  if (up_to > start) {
-    consensus::Index safe = std::min(up_to, replica->group().core().held_by_all());
-    if (safe < up_to) {
-      const uint64_t limit = UsualLogBytes(now, replica->descriptor());
-      if (const uint64_t longer = LongerLogBytes(*replica, std::max(safe, start), up_to, limit)) {
-        longer_logs_[range] = longer;
-      } else {
-        safe = std::max(safe, log_->KeepingBytes(range, up_to, limit));
-      }
-      safe = std::min(safe, outgoing_->TruncationLimit(range));
-    }
-    if (safe > start) {
-      log_->Cut(range, safe);
-      ++cuts_;
-    }
-  }
-  // A longer log stays under watch, because it must yield when the disk fills.
-  return flushed->index == replica->applied().value() && longer_logs_.count(range) == 0;
+  receivers_->AdoptLearners(now, *replica);
+  const Index up_to(flushed->index);
+  if (up_to >= log_->Start(range).index) CutAndKeep(now, replica, up_to);
+  return flushed->index == replica->applied().value() &&
+         !receivers_->NeededAfter(range).has_value();
 }
 
-// A log that has outgrown its limit is cut to the usual one, because the member needs a snapshot
-// anyway. It then grows again: a new leader does not know how far an absent member has come.
-uint64_t LogTruncator::LongerLogBytes(const Replica& replica, consensus::Index after,
-                                      consensus::Index up_to, uint64_t usual_bytes) const {
+void LogTruncator::CutAndKeep(const ClockReading& now, Replica* replica, Index up_to) {
+  const RangeId range = replica->range();
+  consensus::Core& core = replica->group().core();
+  const Index start = log_->Start(range).index;
+  const Index held = std::clamp(core.held_by_all(), start, up_to);
+  const std::optional<Index> needed = receivers_->NeededAfter(range);
+  Kept kept = TakeKept(range);
+  kept.has_lost_member &= core.held_by_all() < start;
+  Index cut = held;
+  Absences absences;
+  if (held < up_to) {
+    absences = AbsencesOf(now, replica->descriptor());
+    const uint64_t window = WindowBytes(*replica, absences, kept.has_lost_member,
+                                        log_->BytesBetween(range, held, up_to));
+    cut = std::max(held, log_->KeepingBytes(range, up_to, window));
+  }
+  cut = std::min(cut, needed.value_or(cut));
+  if (cut > start) {
+    log_->Cut(range, cut);
+    ++cuts_;
+  }
+  if (core.held_by_all() >= up_to && std::exchange(kept.was_long, false)) {
+    // Followers learn this only from appends, so those of an idle range would keep their logs.
+    core.AnnounceHeldByAll();
+    replicas_->Wake(replica);
+  }
+  if (held == up_to && cut == up_to) return;
+  cut = std::max(cut, start);
+  kept.amount = {log_->BytesBetween(range, cut, up_to), up_to.value() - cut.value()};
+  kept.up_to = up_to;
+  kept.has_lost_member |= cut > held;
+  kept.was_long |= held < up_to && kept.amount.bytes > options_->log_retain_dead_bytes;
+  const bool is_lost = kept.has_lost_member && !absences.has_live_learner;
+  kept.claim = needed.has_value() ? Claim::kReceiver
+               : is_lost          ? Claim::kLostMember
+                                  : Claim::kMember;
+  kept_total_.bytes += kept.amount.bytes;
+  kept_total_.entries += kept.amount.entries;
+  kept_.emplace(range, kept);
+}
+
+LogTruncator::Kept LogTruncator::TakeKept(RangeId range) {
+  const auto node = kept_.extract(range);
+  if (node.empty()) return {};
+  kept_total_.bytes -= node.mapped().amount.bytes;
+  kept_total_.entries -= node.mapped().amount.entries;
+  return node.mapped();
+}
+
+// Only the leader knows where a receiver stands. So the window slides, and never starts afresh.
+uint64_t LogTruncator::WindowBytes(const Replica& replica, const Absences& absences,
+                                   bool has_lost_member, uint64_t lacked_bytes) const {
   const RangeDescriptor& descriptor = replica.descriptor();
-  if (!kv::IsNeverSplit(descriptor.collection_type()) || descriptor.dropped()) return 0;
-  if (up_to.value() - after.value() > options_->log_live_bytes_max / kLiveBytesPerKeptEntry) {
-    return 0;
-  }
-  if (IsShortOfSpace(replicas_->context())) return 0;
-  const kv::KeySpan rows =
-      kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()})[0];
-  const uint64_t limit =
-      std::min(engine_->ApproximateBytes(rows.begin, rows.end) / 4, kLongerLogBytesMax);
-  if (limit <= usual_bytes) return 0;
-  // KeepingBytes looks at every entry, so it is spared while the whole log fits.
-  const bool fits = log_->stats().bytes_live <= limit ||
-                    log_->KeepingBytes(replica.range(), up_to, limit) <= after;
-  return fits ? limit : 0;
-}
-
-uint64_t LogTruncator::UsualLogBytes(const ClockReading& now,
-                                     const RangeDescriptor& descriptor) const {
   // [C-34] A full member may lack the room for the entries before a drop, but not for a snapshot.
   if (descriptor.dropped() && HasFullPeer(replicas_->context())) return 0;
-  return HasDeadMember(now, descriptor) || log_->OutOfSpace() ? options_->log_retain_dead_bytes
-                                                              : options_->log_retain_bytes;
+  if (log_->OutOfSpace()) return options_->log_retain_dead_bytes;
+  const bool is_for_dead = absences.has_dead_member && !absences.has_live_learner;
+  const uint64_t least = is_for_dead ? options_->log_retain_dead_bytes : options_->log_retain_bytes;
+  // A dead member that has lost its place gets a snapshot of a later state, whatever is kept now.
+  if (lacked_bytes <= least || descriptor.dropped() || (is_for_dead && has_lost_member)) {
+    return least;
+  }
+  const kv::KeySpan rows =
+      kv::SpansOf({descriptor.range_id(), descriptor.start_key(), descriptor.end_key()})[0];
+  const uint64_t bytes =
+      options_->log_retain_sizes * engine_->ApproximateBytes(rows.begin, rows.end);
+  return std::max(least, is_for_dead ? bytes / kDeadWindowDivisor : bytes);
+}
+
+LogAmount LogTruncator::Budget() const {
+  LogAmount budget{options_->log_kept_bytes_max, options_->log_kept_entries_max};
+  // The disk is not asked as long as the least budget is enough.
+  if (kept_total_.bytes <= options_->log_retain_bytes && receivers_->empty()) return budget;
+  const ReplicaContext& context = replicas_->context();
+  const uint64_t free =
+      IsShortOfSpace(context) ? 0 : context.ports->directory->FreeBytes().value_or(0);
+  budget.bytes =
+      std::min(budget.bytes, std::max(free / kFreeBytesPerKeptByte, options_->log_retain_bytes));
+  return budget;
+}
+
+// A part of what a member lacks is of no use to it. So a few ranges lose all, and not all a little.
+void LogTruncator::CutToBudget(const LogAmount& budget) {
+  if (kept_total_.ShareOf(budget) <= 1) return;
+  std::vector<std::tuple<Claim, double, RangeId>> order;
+  for (const auto& [range, kept] : kept_) {
+    if (kept.amount.entries > 0)
+      order.emplace_back(kept.claim, -kept.amount.ShareOf(budget), range);
+  }
+  std::sort(order.begin(), order.end());
+  for (const auto& [claim, share, range] : order) {
+    if (kept_total_.ShareOf(budget) <= 1) return;
+    Kept kept = TakeKept(range);
+    log_->Cut(range, kept.up_to);
+    kept.amount = {};
+    kept.has_lost_member = true;
+    kept_.emplace(range, kept);
+  }
 }
 
 bool LogTruncator::IsLogTooLong() const {
@@ -147,10 +213,9 @@ bool LogTruncator::IsLogTooLong() const {
       IsShortOfSpace(replicas_->context())) {
     return true;
   }
-  // A flush would not shorten the longer logs.
-  uint64_t limit = options_->log_live_bytes_max;
-  for (const auto& [range, bytes] : longer_logs_) limit += bytes;
-  return log_->stats().bytes_live > limit;
+  // A flush would not shorten the kept logs, so only the memory of their entries counts.
+  const uint64_t counted = std::min(kept_total_.bytes, kept_total_.entries * kLiveBytesPerEntry);
+  return log_->stats().bytes_live > options_->log_live_bytes_max + (kept_total_.bytes - counted);
 }
 
 // No flush shortens a log that members or the own backlog still need. One in each run would flood
@@ -161,14 +226,18 @@ bool LogTruncator::ShouldFlushForLog(const ClockReading& now) const {
          now.boot >= next_small_flush_ || IsShortOfSpace(replicas_->context());
 }
 
-bool LogTruncator::HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const {
+LogTruncator::Absences LogTruncator::AbsencesOf(const ClockReading& now,
+                                                const RangeDescriptor& descriptor) const {
+  Absences absences;
   for (const auto& member : descriptor.replicas()) {
     const StoreId store(member.store_id());
     if (store == replicas_->store()) continue;
     const Instant heard = std::max(opened_at_, leases_->HeldSupportFrom(store).until.boot);
-    if (now.boot >= heard + options_->dead_after) return true;
+    const bool is_dead = now.boot >= heard + options_->dead_after;
+    absences.has_dead_member |= is_dead;
+    absences.has_live_learner |= !is_dead && IsLearner(member);
   }
-  return false;
+  return absences;
 }
 
 }  // namespace rasputin::range

@@ -20,6 +20,7 @@
 #include "range/lifecycle/absorbed_ranges.h"
 #include "range/replica/replica.h"
 #include "range/snapshot/outgoing_snapshots.h"
+#include "range/snapshot/receivers.h"
 #include "range/state/replica_table.h"
 #include "range/state/store_options.h"
 #include "range/types/ports.h"
@@ -32,8 +33,7 @@ class LogTruncator {
   // Arguments passed by pointer must outlive the object.
   LogTruncator(const StoreOptions* options, kv::Engine* engine, consensus::log::SharedLog* log,
                const consensus::lease::LeaseTable* leases, ReplicaTable* replicas,
-               AbsorbedRanges* absorbed, const OutgoingSnapshots* outgoing,
-               const ClockReading& now);
+               AbsorbedRanges* absorbed, OutgoingSnapshots* outgoing, const ClockReading& now);
   LogTruncator(const LogTruncator&) = delete;
   LogTruncator& operator=(const LogTruncator&) = delete;
 
@@ -44,26 +44,51 @@ class LogTruncator {
     dirty_.push_back(replica);
   }
   consensus::Instant NextDeadline() const {
-    if (dirty_.empty() && !absorbed_->HasRetiredLogs()) return consensus::Instant::max();
+    // A long log stays under watch, because it must yield when the disk fills.
+    const bool watches = kept_total_.bytes > options_->log_retain_bytes || !receivers_->empty();
+    if (dirty_.empty() && !watches && !absorbed_->HasRetiredLogs())
+      return consensus::Instant::max();
     const bool grew = item_bytes() - item_bytes_at_run_ > options_->flush_bytes / 4;
     return grew ? consensus::Instant::min() : next_run_;
   }
   // Call this when NextDeadline() has come.
   absl::Status Run(const ClockReading& now);
-  // Returns how much log any range may keep for a member that lags.
-  uint64_t UsualLogBytes(const ClockReading& now, const RangeDescriptor& descriptor) const;
   bool IsLogTooLong() const;
 
  private:
+  // Says for whom entries are kept. The lowest loses them first.
+  enum class Claim : uint8_t { kLostMember, kMember, kReceiver };
+  // The flushed entries that a range keeps.
+  struct Kept {
+    LogAmount amount;
+    consensus::Index up_to;
+    Claim claim = Claim::kMember;
+    // Entries were cut that some member lacks. A new leader does not know how far an absent member
+    // has come, so only a cut shows this.
+    bool has_lost_member = false;
+    bool was_long = false;
+  };
+  struct Absences {
+    bool has_dead_member = false;
+    bool has_live_learner = false;
+  };
+
   bool ShouldFlushForLog(const ClockReading& now) const;
   uint64_t item_bytes() const { return replicas_->context().item_bytes_applied; }
   // Returns true if nothing is left to do until more is applied or the slowest member advances.
   absl::StatusOr<bool> Truncate(const ClockReading& now, Replica* replica);
-  // [E-17] Returns how much log the range may keep for a member that lags, if that is more than
-  // `usual_bytes` and holds all entries in (after, up_to]. Returns 0 otherwise.
-  uint64_t LongerLogBytes(const Replica& replica, consensus::Index after, consensus::Index up_to,
-                          uint64_t usual_bytes) const;
-  bool HasDeadMember(const ClockReading& now, const RangeDescriptor& descriptor) const;
+  // Cuts the log up to `up_to`, except for what members lack and the range may keep.
+  void CutAndKeep(const ClockReading& now, Replica* replica, consensus::Index up_to);
+  // Removes the range from kept_, and returns what stood there.
+  Kept TakeKept(RangeId range);
+  // Returns how many of its newest flushed bytes the range keeps for members that lag.
+  // `lacked_bytes` spares the engine a question if any answer would do.
+  uint64_t WindowBytes(const Replica& replica, const Absences& absences, bool has_lost_member,
+                       uint64_t lacked_bytes) const;
+  Absences AbsencesOf(const ClockReading& now, const RangeDescriptor& descriptor) const;
+  // Returns how much all ranges together may keep.
+  LogAmount Budget() const;
+  void CutToBudget(const LogAmount& budget);
 
   const StoreOptions* const options_;
   kv::Engine* const engine_;
@@ -71,7 +96,7 @@ class LogTruncator {
   const consensus::lease::LeaseTable* const leases_;
   ReplicaTable* const replicas_;
   AbsorbedRanges* const absorbed_;
-  const OutgoingSnapshots* const outgoing_;
+  Receivers* const receivers_;
 
   const consensus::Instant opened_at_;
   consensus::Instant next_run_;
@@ -82,7 +107,8 @@ class LogTruncator {
   uint64_t item_bytes_at_run_ = 0;
   uint64_t item_bytes_at_flush_ = 0;
   std::vector<Replica*> dirty_;
-  std::map<RangeId, uint64_t> longer_logs_;  // It has the results of LongerLogBytes that are not 0.
+  std::map<RangeId, Kept> kept_;  // It has the ranges of which a member lacks flushed entries.
+  LogAmount kept_total_;
 };
 
 }  // namespace rasputin::range

@@ -19,15 +19,19 @@ namespace {
 
 constexpr double kPacedBytesPerSecondMin = 1 << 20;
 constexpr int kPaceHalvings = 7;
-// The gate opens this often, and writes may run as far ahead of the rate.
-constexpr consensus::Duration kPaceGrain = std::chrono::milliseconds(5);
+
+}  // namespace
+
+// A lease must not outlast its time [T-61].
+bool MayBePaced(kv::Operation operation) {
+  return kv::IsWrite(operation) && kv::IsOfClients(operation) &&
+         !kv::HasTrait(operation, kv::Trait::kUrgent);
+}
 
 uint64_t PacedBytesOf(const Request& request) {
   constexpr uint64_t kRowOverheadBytes = 128;
   return request.body.size() + kRowOverheadBytes;
 }
-
-}  // namespace
 
 double PacedBytesPerSecond(double pressure) {
   return kPacedBytesPerSecondMin * std::exp2(kPaceHalvings * (1 - pressure));
@@ -50,10 +54,7 @@ PaceGate::Bottleneck PaceGate::BottleneckOf(RangeId range) const {
 }
 
 void PaceGate::Submit(const ClockReading& now, Request&& request) {
-  const kv::Operation operation = request.operation;
-  // A lease must not outlast its time [T-61].
-  const bool may_wait = kv::IsWrite(operation) && kv::IsOfClients(operation) &&
-                        !kv::HasTrait(operation, kv::Trait::kUrgent);
+  const bool may_wait = MayBePaced(request.operation);
   const Replica* const replica = may_wait ? replicas_->Find(request.range) : nullptr;
   if (replica == nullptr) return next_->Submit(now, std::move(request));
   const uint64_t collection = replica->descriptor().collection_id();

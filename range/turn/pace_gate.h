@@ -7,11 +7,13 @@
 #ifndef RASPUTIN_RANGE_TURN_PACE_GATE_H_
 #define RASPUTIN_RANGE_TURN_PACE_GATE_H_
 
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <map>
 
 #include "consensus/core/types.h"
+#include "kv/format/operation.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
 #include "range/turn/bulk_gate.h"
@@ -20,6 +22,12 @@
 
 namespace rasputin::range {
 
+// A gate opens this often, and writes may run as far ahead of the rate.
+inline constexpr consensus::Duration kPaceGrain = std::chrono::milliseconds(5);
+
+bool MayBePaced(kv::Operation operation);
+// Returns what the write counts against a rate.
+uint64_t PacedBytesOf(const Request& request);
 // Returns the rate for a pressure above 0. It halves seven times on the way to a pressure of 1, so
 // the debt settles where the rate equals what compactions drain.
 double PacedBytesPerSecond(double pressure);

@@ -1,4 +1,4 @@
-// The refusal of a write that has to wait for an engine.
+// The refusal of a write that has to wait for an engine or for a new copy.
 //
 // A front end repeats such a write until its deadline. It knows the refusal by its text. The
 // functions are pure.
@@ -14,6 +14,7 @@
 namespace rasputin::range {
 
 inline constexpr char kPacedText[] = "flushes or compactions are behind at store ";
+inline constexpr char kPacedForCopyText[] = "a new copy of the range is catching up at store ";
 
 inline Response RefusePaced(StoreId store, consensus::Duration retry_after) {
   Response response =
@@ -25,8 +26,19 @@ inline Response RefusePaced(StoreId store, consensus::Duration retry_after) {
   return response;
 }
 
+inline Response RefuseForCopy(StoreId store, consensus::Duration retry_after) {
+  Response response = Refuse(
+      Outcome::kOverloaded,
+      absl::StrCat(kPacedForCopyText, store.value(),
+                   ", so writes wait: write less until it is done; not executed, retry later"));
+  response.retry_after = retry_after;
+  return response;
+}
+
 inline bool IsPaced(const Response& response) {
-  return response.outcome == Outcome::kOverloaded && absl::StartsWith(response.message, kPacedText);
+  return response.outcome == Outcome::kOverloaded &&
+         (absl::StartsWith(response.message, kPacedText) ||
+          absl::StartsWith(response.message, kPacedForCopyText));
 }
 
 }  // namespace rasputin::range

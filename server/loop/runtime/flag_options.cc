@@ -189,6 +189,8 @@ range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
   options.bulk_beside_keys_bytes = flags.object_piece_bytes;
   options.async_window_bytes = flags.async_window_bytes;
   options.log_live_bytes_max = flags.log_live_bytes_max;
+  // That flag is fitted to the memory of one entry in 320 bytes. Unflushed entries need a part.
+  options.log_kept_entries_max = flags.log_live_bytes_max / 512;
   options.snapshot_bytes_per_second_max = flags.copy_bytes_per_second_max;
   options.compare_interval = std::chrono::seconds(flags.compare_interval_seconds);
   options.compare_bytes_per_second = flags.compare_bytes_per_second;

@@ -98,6 +98,10 @@ void MetricsPage::AddSicknessAndDebt() {
       "rasputin_debt_paced_seconds_total",
       "Time for which this store delayed writes so that a replica's storage engine could catch up.",
       [this] { return paced_seconds_.load(); });
+  registry_->AddCounterSource(
+      "rasputin_copy_paced_seconds_total",
+      "Time for which this store delayed writes so that a new copy of a range could catch up.",
+      [this] { return copy_paced_seconds_.load(); });
   registry_->AddGauge("rasputin_debt_unapplied_entries",
                       "Committed log entries that wait for an engine that is behind.",
                       [this] { return static_cast<double>(unapplied_entries_.load()); });
@@ -167,6 +171,7 @@ void MetricsPage::Sample() {
   is_sick_ = range::IsSick(store->health().own.fitness);
   sick_handovers_ = counters.sick_handovers;
   paced_seconds_ = std::chrono::duration<double>(counters.paced_time).count();
+  copy_paced_seconds_ = std::chrono::duration<double>(counters.copy_paced_time).count();
   unapplied_entries_ = store->health().own.pressure > 0 ? store->CountUnapplied() : 0;
   directory_reads_ = loop->front()->counters().directory_reads;
   logs_.Update(loop->front()->counters());

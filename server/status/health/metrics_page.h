@@ -58,6 +58,7 @@ class MetricsPage {
   std::atomic<bool> is_sick_{false};
   std::atomic<uint64_t> sick_handovers_{0};
   std::atomic<double> paced_seconds_{0};
+  std::atomic<double> copy_paced_seconds_{0};
   std::atomic<uint64_t> unapplied_entries_{0};
   std::atomic<uint64_t> directory_reads_{0};
   std::mutex activity_mutex_;
