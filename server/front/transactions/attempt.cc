@@ -5,6 +5,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -24,6 +25,8 @@ using Kind = AttemptResult::Kind;
 constexpr uint64_t kDatedBackMs = 4 * 60 * 1000;
 // If each range may use the whole size of the answer, so many with gets are asked at a time.
 constexpr size_t kLargeReadsMax = 16;
+// This outlasts a handover of the lease, but not an election.
+constexpr Duration kLeaderSearchTime = std::chrono::milliseconds(50);
 
 Kind KindOf(TxnVotes::Verdict verdict) {
   switch (verdict) {
@@ -85,15 +88,18 @@ void CombineResults(AttemptResult one, AttemptResult* all) {
   }
 }
 
-Task<AttemptResult> VotedAttempt::Decide(Plan* plan, Instant deadline) {
+Task<AttemptResult> VotedAttempt::Decide(Plan* plan, const AnswerWatch* watch, Instant deadline) {
   plan_ = plan;
+  watch_ = watch;
   Begin();
   // All answers are awaited, because a prepare under way could take a lock that stays [T-12].
   while (true) {
     while (MayPrepareNext()) PrepareNext(deadline);
     if (prepares_.under_way() == 0) break;
     auto vote = co_await prepares_.Next();
-    CountVotes(*vote.subject, std::move(vote.answer));
+    const auto [part, sent_at] = vote.subject;
+    watch->on_answer(*part, vote.answer, now().boot - sent_at);
+    CountVotes(*part, std::move(vote.answer));
   }
   if (sent_ < plan->parts.size()) has_no_ = true;  // The remaining ranges are never asked.
   result_.objections = std::move(objections_);
@@ -183,13 +189,13 @@ void VotedAttempt::PrepareNext(Instant deadline) {
   if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
     part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
   }
-  RangeCall prepare =
-      CallTo(part->extent, kv::Operation::kPrepare, part->body.SerializeAsString(), deadline);
+  RangeCall prepare = CallFor(*part, kv::Operation::kPrepare, now().boot, deadline);
   prepare.renames = plan_->renames;
-  prepares_.Send(std::move(prepare), part);
+  prepares_.Send(std::move(prepare), {part, now().boot});
 }
 
 void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
+  const uint64_t answer_bytes = answer.response.body.size();
   const bool sent_before = answer.maybe_executed || answer.outcome() == Outcome::kDataLoss;
   AttemptResult one = InterpretAnswer(part, std::move(answer));
   if (one.votes.verdict() == TxnVotes::VERDICT_FORGOTTEN) ++counters_->transactions.votes_forgotten;
@@ -202,6 +208,14 @@ void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {
     NoteLocks(part, one.votes);
   } else {
     has_no_ = true;
+  }
+  // The last vote waits for no other. A yes whose values are dropped counts as missing [T-12].
+  const bool is_last = sent_ == plan_->parts.size() && prepares_.under_way() == 0;
+  const bool is_kept = one.kind != Kind::kDone || (is_last && result_.kind == Kind::kDone) ||
+                       watch_->may_keep(answer_bytes);
+  if (!is_kept) {
+    one.kind = Kind::kNoMemory;
+    TxnVotes().Swap(&one.votes);
   }
   for (TxnVotes& objection : *one.votes.mutable_objections()) {
     if (objection.verdict() != TxnVotes::VERDICT_NO) one.kind = Kind::kStale;  // It met no lock.
@@ -252,6 +266,12 @@ RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string b
   call.repeatable = true;
   call.wants_descriptor = !extent.end.empty();
   call.deadline = deadline;
+  return call;
+}
+
+RangeCall CallFor(const Plan::Part& part, kv::Operation operation, Instant now, Instant deadline) {
+  RangeCall call = CallTo(part.extent, operation, part.body.SerializeAsString(), deadline);
+  call.seeks_leader_until = now + kLeaderSearchTime;
   return call;
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -36,12 +37,13 @@ struct AttemptResult {
     kCannotAdd = 2,
     kStale = 3,        // A route or the attempt's numbers were out of date.
     kConflict = 4,     // Other transactions were in the way.
-    kUnavailable = 5,  // `failure` may pass.
-    kTooLarge = 6,
-    kGuardFailed = 7,
-    kComparisonFailed = 8,  // `votes` says which, and at which version.
-    kRefused = 9,           // `failure` is final.
-    kAnswered = 10,         // The request has ended with the outcome in `votes`.
+    kNoMemory = 5,     // The values that it has read were dropped [T-112].
+    kUnavailable = 6,  // `failure` may pass.
+    kTooLarge = 7,
+    kGuardFailed = 8,
+    kComparisonFailed = 9,  // `votes` says which, and at which version.
+    kRefused = 10,          // `failure` is final.
+    kAnswered = 11,         // The request has ended with the outcome in `votes`.
   };
 
   Kind kind = Kind::kDone;
@@ -72,6 +74,14 @@ struct VoteOrder {
   bool reads_much = false;  // Each range may use all that is left of the answer's size.
 };
 
+// Lets the owner of an attempt follow the answers of the ranges.
+struct AnswerWatch {
+  // It sees each answer first, with the time since the request was sent.
+  std::function<void(const Plan::Part& part, const RangeAnswer& answer, Duration took)> on_answer;
+  // It returns whether so many further bytes of values may be held.
+  std::function<bool(uint64_t bytes)> may_keep;
+};
+
 // Runs a branch by two-phase commit. Its task takes the three public steps in their order, and must
 // not be cancelled, because the locks would be left to a finisher.
 class VotedAttempt : public FrontContext {
@@ -80,9 +90,9 @@ class VotedAttempt : public FrontContext {
                VoteOrder order)
       : FrontContext(context), resolver_(resolver), numbers_(numbers), order_(std::move(order)) {}
 
-  // Collects the votes until `deadline`, and returns as soon as the result is certain. The plan is
-  // not needed afterwards.
-  Task<AttemptResult> Decide(Plan* plan, Instant deadline);
+  // Collects the votes until `deadline`, and returns as soon as the result is certain. The plan and
+  // the watch are not needed afterwards.
+  Task<AttemptResult> Decide(Plan* plan, const AnswerWatch* watch, Instant deadline);
   // Returns true if the attempt has committed, and its home knows that now.
   Task<bool> CommitAtHome();
   // Ends when the locks are gone or left to others. Its resolves leave before it first waits.
@@ -101,9 +111,10 @@ class VotedAttempt : public FrontContext {
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
   const VoteOrder order_;
-  Plan* plan_ = nullptr;  // It is valid during Decide.
+  Plan* plan_ = nullptr;  // These two are valid during Decide.
+  const AnswerWatch* watch_ = nullptr;
   storage::v1::TxnAttempt attempt_;
-  ParallelCalls<const Plan::Part*> prepares_{*this};
+  ParallelCalls<std::pair<const Plan::Part*, Instant>> prepares_{*this};
   bool first_goes_alone_ = false;
   size_t sent_ = 0;   // So many parts have been asked.
   size_t reads_ = 0;  // So many parts with gets are under way.
@@ -124,6 +135,8 @@ void CombineResults(AttemptResult one, AttemptResult* all);
 // Returns a repeatable call to the range that holds the extent.
 RangeCall CallTo(const KeyExtent& extent, kv::Operation operation, std::string body,
                  Instant deadline);
+// Returns a prepare or a read of the part. It ends soon if the range has no leader [T-110].
+RangeCall CallFor(const Plan::Part& part, kv::Operation operation, Instant now, Instant deadline);
 // Returns true if the call was refused because the extent lies in several ranges.
 bool IsDivided(const KeyExtent& extent, const RangeAnswer& answer);
 

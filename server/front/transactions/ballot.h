@@ -14,6 +14,7 @@
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/commit_call.h"
+#include "server/front/transactions/commit_gate.h"
 #include "server/front/transactions/plan.h"
 
 namespace rasputin::server {
@@ -32,7 +33,7 @@ struct Voted {
   enum class Next : uint8_t {
     kJudge = 1,   // `plan` could not be made, or has had `result`.
     kAnswer = 2,  // The transaction is committed with `answer`.
-    kAgain = 3,   // Another member has made the group fail, and the group cannot try again.
+    kAgain = 3,   // The group was not tried, or another member has made it fail for good.
     kAlone = 4,   // The transaction needs an attempt of its own.
     kDoubt = 5,   // No attempt was made, because a comparison would fail after an earlier commit.
   };
@@ -52,6 +53,7 @@ struct Ballot {
 
   CommitCall call;
   Branch branch;
+  std::shared_ptr<CommitGate::Pass> pass;
   Instant until;  // The attempt must be decided by then.
   Contention contention;
   // Only ballots of one lane wait for each other. A range that does not vote has its id as a lane.

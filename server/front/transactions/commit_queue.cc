@@ -226,7 +226,7 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
   while (!members.empty()) {
     is_single = members.size() == 1;
     const Instant began = now().boot;
-    attempt = std::make_unique<GroupAttempt>(*this, resolver_, numbers_, group->common);
+    attempt = std::make_unique<GroupAttempt>(*this, resolver_, numbers_, gate_, group->common);
     const AttemptResult::Kind kind = co_await attempt->Decide(&members, expects_locks);
     NoteResult(kind, now().boot - began, group.get());
     if (members.empty()) break;

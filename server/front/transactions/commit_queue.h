@@ -25,8 +25,8 @@ class CommitQueue : public FrontContext {
  public:
   // The attempts run in `tasks`. All pointers must outlive the queue.
   CommitQueue(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
-              TaskGroup* tasks)
-      : FrontContext(context), resolver_(resolver), numbers_(numbers), tasks_(tasks) {}
+              CommitGate* gate, TaskGroup* tasks)
+      : FrontContext(context), resolver_(resolver), numbers_(numbers), gate_(gate), tasks_(tasks) {}
 
   // Returns true if the ballot has to wait for others. Only a task may call this.
   bool Enter(std::shared_ptr<Ballot> ballot);
@@ -55,6 +55,7 @@ class CommitQueue : public FrontContext {
 
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
+  CommitGate* const gate_;
   TaskGroup* const tasks_;
   uint64_t last_group_ = 0;
   // Ballots without a common key share a group up to this size. One of them can make all fail, so

@@ -13,16 +13,33 @@
 #include "kv/locks/lock_rows.h"
 #include "server/front/ports/wait_tally.h"
 #include "server/front/transactions/attempt.h"
+#include "server/front/transactions/commit_gate.h"
 #include "server/front/transactions/commit_queue.h"
 #include "server/front/transactions/job.h"
 #include "server/front/transactions/plan.h"
 
 namespace rasputin::server {
+namespace {
+
+// A step that takes a few bytes on the wire takes far more as a message.
+uint64_t MemoryOfJob(const storage::v1::Transaction& transaction) {
+  constexpr uint64_t kJobBytes = 2 << 10;
+  constexpr uint64_t kBytesOfStep = 256;
+  constexpr uint64_t kBytesOfComparedRow = 48;
+  uint64_t bytes = kJobBytes + transaction.ByteSizeLong() +
+                   kBytesOfStep * (transaction.operations_size() + transaction.otherwise_size());
+  for (const storage::v1::TxnComparison& comparison : transaction.comparisons())
+    bytes += kBytesOfStep + kBytesOfComparedRow * comparison.interval().keys_size();
+  return bytes;
+}
+
+}  // namespace
 
 Coordinator::Coordinator(const FrontContext& context, Resolver* resolver)
     : FrontPart(context),
       numbers_(options_->seed ^ (self_.value() << 48), options_->transactions.crowded_sequences),
-      queue_(std::make_unique<CommitQueue>(context, resolver, &numbers_, &tasks_)) {}
+      gate_(std::make_unique<CommitGate>(context, &tasks_)),
+      queue_(std::make_unique<CommitQueue>(context, resolver, &numbers_, gate_.get(), &tasks_)) {}
 
 Coordinator::~Coordinator() = default;
 
@@ -60,11 +77,13 @@ Task<RangeAnswer> Coordinator::CommitAsJob(CommitCall call, bool maybe_executed)
                                    " and ", limits.bytes_max, ": try again later; not executed"));
     refusal.response.retry_after = std::chrono::milliseconds(100);
     if (maybe_executed) AdmitUnknown(&refusal);
+    if (call.was_turned_away != nullptr) *call.was_turned_away = !maybe_executed;
     co_return refusal;
   }
   const uint64_t ticket = next_ticket_++;
-  call.share = TakeShare(call.transaction->ByteSizeLong());
-  Job job(*this, queue_.get(), ticket, std::move(call), maybe_executed);
+  call.bytes = MemoryOfJob(*call.transaction);
+  call.share = TakeShare(call.bytes);
+  Job job(*this, gate_.get(), queue_.get(), ticket, std::move(call), maybe_executed);
   jobs_.emplace_hint(jobs_.end(), ticket, &job);
   const absl::Cleanup forget = [this, ticket] { jobs_.erase(ticket); };
   co_return co_await job.Run();

@@ -19,6 +19,7 @@
 
 namespace rasputin::server {
 
+class CommitGate;
 class CommitQueue;
 class Job;
 class Resolver;
@@ -43,6 +44,7 @@ class Coordinator : public FrontPart {
   std::shared_ptr<void> TakeShare(uint64_t bytes);
 
   AttemptNumbers numbers_;
+  const std::unique_ptr<CommitGate> gate_;
   const std::unique_ptr<CommitQueue> queue_;
   uint64_t next_ticket_ = 1;
   std::map<uint64_t, const Job*> jobs_;  // They go by ticket, until they are answered.

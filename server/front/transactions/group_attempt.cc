@@ -83,12 +83,14 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
   const Members members = std::exchange(*undecided, {});
   CHECK(!members.empty() && !attempt_.has_value());
   const Instant began = now().boot;
-  const Instant deadline = DeadlineFor(members);
   for (const auto& member : members) member->is_voting = true;
   const auto plan = std::make_shared<Plan>(PlanFor(members));
   for (const auto& member : members) plan->renames = std::min(plan->renames, member->call.renames);
   Voted common;
   common.plan = plan;
+  // [T-111] A range may have gone down while the members stood in the queue.
+  if (absl::c_any_of(members, [](const auto& one) { return one->pass->NeedsRangeThatIsDown(); }))
+    common.next = Voted::Next::kAgain;
   // Routes may have changed, so that no range is common any more.
   if (plan->state == Plan::State::kReady && members.size() > 1 &&
       absl::c_linear_search(CountParts(*plan), 0))
@@ -99,7 +101,7 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
   }
   const VoteOrder order = OrderFor(members, *plan, expects_locks);
   attempt_.emplace(*this, resolver_, numbers_, order);
-  common.result = co_await attempt_->Decide(plan.get(), deadline);
+  common.result = co_await Vote(&members, plan.get(), order.kind);
   common.order = order.kind;
   common.took = now().boot - began;
   const AttemptResult::Kind kind = common.result.kind;
@@ -115,6 +117,21 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
     *undecided = AnswerFailed(members, common);
   }
   co_return kind;
+}
+
+// The time of a prepare that waits for locks says nothing about its range, so it takes no place.
+Task<AttemptResult> GroupAttempt::Vote(const Members* members, Plan* plan, VoteOrder::Kind order) {
+  for (const auto& member : *members)
+    order == VoteOrder::Kind::kAtOnce ? member->pass->Occupy() : member->pass->Vacate();
+  AnswerWatch watch;
+  watch.on_answer = [&](const Plan::Part& part, const RangeAnswer& answer, Duration took) {
+    gate_->OnAnswer(part.extent.first_key, answer, took);
+    for (const auto& member : *members) member->pass->OnVote(answer);
+  };
+  watch.may_keep = [members](uint64_t bytes) { return members->front()->pass->Keep(bytes); };
+  AttemptResult result = co_await attempt_->Decide(plan, &watch, DeadlineFor(*members));
+  for (const auto& member : *members) member->pass->Vacate();
+  co_return result;
 }
 
 Task<bool> GroupAttempt::CommitAtHome() {

@@ -25,8 +25,12 @@ class GroupAttempt : public FrontContext {
 
   // Several members must all have a key in each of the `common` ranges.
   GroupAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
-               RangeIds common)
-      : FrontContext(context), resolver_(resolver), numbers_(numbers), common_(std::move(common)) {}
+               CommitGate* gate, RangeIds common)
+      : FrontContext(context),
+        resolver_(resolver),
+        numbers_(numbers),
+        gate_(gate),
+        common_(std::move(common)) {}
 
   // Answers the members, of which there is at least one. Only those stay in the list that can try
   // again without the ones that have made the attempt fail. With `expects_locks`, other nodes are
@@ -42,6 +46,8 @@ class GroupAttempt : public FrontContext {
   const std::string* AnchorOf(const Ballot& member) const;
   Plan PlanFor(const Members& members) const;
   VoteOrder OrderFor(const Members& members, const Plan& plan, bool expects_locks) const;
+  // Collects the votes, while the members hold their places at the gate.
+  Task<AttemptResult> Vote(const Members* members, Plan* plan, VoteOrder::Kind order);
   // `common` describes the whole attempt.
   void AnswerCommitted(const Members& members, const Voted& common);
   // Returns the members that it has not answered.
@@ -49,6 +55,7 @@ class GroupAttempt : public FrontContext {
 
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
+  CommitGate* const gate_;
   const RangeIds common_;
   std::vector<std::pair<std::shared_ptr<Ballot>, std::string>> held_answers_;
   std::optional<VotedAttempt> attempt_;  // There is none if no plan could be made.

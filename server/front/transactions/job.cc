@@ -73,9 +73,10 @@ void AdmitUnknown(RangeAnswer* answer) {
   answer->unreachable = false;
 }
 
-Job::Job(const FrontContext& context, CommitQueue* queue, uint64_t ticket, CommitCall call,
-         bool maybe_executed)
+Job::Job(const FrontContext& context, CommitGate* gate, CommitQueue* queue, uint64_t ticket,
+         CommitCall call, bool maybe_executed)
     : FrontContext(context),
+      gate_(gate),
       queue_(queue),
       call_(std::move(call)),
       began_(now().boot),
@@ -109,7 +110,10 @@ Task<RangeAnswer> Job::Run() {
 
 void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
   const char* waits_for = nullptr;
-  if (ballot_ != nullptr && !ballot_->is_voting) {
+  if (is_at_gate_) {
+    waits_for = pass_->NeedsRangeThatIsDown() ? "a range that did not answer earlier attempts"
+                                              : "room in a busy range, or memory for its values";
+  } else if (ballot_ != nullptr && !ballot_->is_voting) {
     waits_for = "earlier transactions of this node that write the same keys";
   } else if (contention_.conflicts > 0) {
     waits_for = "transactions that have locked the same keys";
@@ -122,7 +126,15 @@ void Job::CountWait(const ClockReading& now, WaitTally* tally) const {
 
 Task<Job::Next> Job::TryOnce() {
   branch_.comparisons_only = doubts_ || guard_failed_;
-  if (!Writes(*call_.transaction, branch_)) {
+  const bool writes = Writes(*call_.transaction, branch_);
+  const uint64_t value_bytes = pass_ == nullptr ? 0 : pass_->lacked_bytes();
+  const bool is_new = writes && !has_voted_ && !call_.has_turn;
+  pass_ = gate_->PassFor(*call_.transaction, branch_, is_new);
+  if (value_bytes > 0 || !gate_->TryAdmit(pass_.get())) {
+    std::optional<RangeAnswer> refusal = co_await AwaitAdmission(value_bytes);
+    if (refusal.has_value()) co_return *std::move(refusal);
+  }
+  if (!writes) {
     const PlannedCommit commit{call_.transaction.get(), &branch_};
     Plan plan = MakePlan(absl::MakeSpan(&commit, 1), *router_);
     if (plan.state != Plan::State::kReady) co_return co_await Mend(&plan);
@@ -138,6 +150,22 @@ Task<Job::Next> Job::TryOnce() {
   co_return JudgeVotes(*std::move(voted));
 }
 
+Task<std::optional<RangeAnswer>> Job::AwaitAdmission(uint64_t value_bytes) {
+  is_at_gate_ = true;
+  std::optional<RangeAnswer> refusal =
+      co_await gate_->Admit(pass_.get(), call_.bytes, attempts_until_);
+  if (!refusal.has_value() && value_bytes > 0)
+    refusal = co_await gate_->Reserve(pass_.get(), value_bytes, contention_.rank, attempts_until_);
+  is_at_gate_ = false;
+  if (!refusal.has_value()) co_return std::nullopt;
+  if (refusal->outcome() != Outcome::kOverloaded) {
+    NoteFailure(*std::move(refusal));
+    co_return LastFailure();
+  }
+  if (call_.was_turned_away != nullptr) *call_.was_turned_away = !has_voted_ && !maybe_executed_;
+  co_return refusal;
+}
+
 Task<Job::Next> Job::Mend(const Plan* plan) {
   if (plan->state == Plan::State::kTooWide) co_return TooWide();
   if (plan->state == Plan::State::kFailedDivided) {
@@ -145,6 +173,7 @@ Task<Job::Next> Job::Mend(const Plan* plan) {
     guard_failed_ = false;
     co_return Retry::kAtOnce;
   }
+  pass_->Vacate();
   const auto found = co_await meta_->FindRange(plan->unrouted, attempts_until_);
   if (router_->Locate(plan->unrouted) != nullptr) co_return Retry::kAtOnce;
   if (IsNotExecuted(found.outcome())) NoteFailure(found);
@@ -160,11 +189,16 @@ Task<Job::Next> Job::Read(Plan plan) {
   if (!doubts_) ++counters_->transactions.lock_free_reads;
   const Instant deadline =
       std::min(attempts_until_, now().boot + options_->transactions.attempt_duration);
+  AnswerWatch watch;
+  watch.on_answer = [this](const Plan::Part& part, const RangeAnswer& answer, Duration took) {
+    gate_->OnAnswer(part.extent.first_key, answer, took);
+  };
+  watch.may_keep = [this](uint64_t bytes) { return pass_->Keep(bytes); };
   AttemptResult result;
   if (call_.run != nullptr) {
-    result = co_await ReadWithinRun(*this, &plan, call_.run, deadline);
+    result = co_await ReadWithinRun(*this, &plan, &watch, call_.run, deadline);
   } else {
-    result = co_await ReadWithoutLocks(*this, &plan, /*once=*/doubts_, deadline);
+    result = co_await ReadWithoutLocks(*this, &plan, &watch, /*once=*/doubts_, deadline);
   }
   if (result.kind == Kind::kConflict) ++differing_reads_;
   co_return Judge(plan, std::move(result));
@@ -174,7 +208,9 @@ void Job::EnterQueue() {
   CHECK(ballot_ == nullptr) << "[T-17] the attempt before may still commit";
   ballot_ = std::make_shared<Ballot>(scheduler_, call_);
   ballot_->call.run = nullptr;
+  ballot_->call.was_turned_away = nullptr;
   ballot_->branch = branch_;
+  ballot_->pass = pass_;
   ballot_->until = attempts_until_;
   ballot_->contention = contention_;
   ballot_->lane = lane_;
@@ -182,7 +218,9 @@ void Job::EnterQueue() {
   ballot_->may_doubt = doubtful_waits_ < kDoubtfulWaitsMax;
   ballot_->passes_reservations = deferred_since_ <= now().boot - KeyReservations::kDurationMax;
   has_queued_ = queue_->Enter(ballot_);
-  if (has_queued_) ++counters_->transactions.queued;
+  if (!has_queued_) return;
+  ++counters_->transactions.queued;
+  pass_->Vacate();
 }
 
 Task<std::optional<Voted>> Job::AwaitVotes() {
@@ -212,6 +250,7 @@ Job::Next Job::JudgeVotes(Voted voted) {
     return Retry::kAtOnce;
   }
   const AttemptResult& result = voted.result;
+  has_voted_ = true;
   if (voted.order == VoteOrder::Kind::kAtOnce) contention_.vote_time = voted.took;
   contention_.lost_in_key_order |=
       voted.order == VoteOrder::Kind::kByKey && result.kind == Kind::kConflict;
@@ -260,6 +299,8 @@ Job::Next Job::Judge(const Plan& plan, AttemptResult result) {
       if (result.failure->fenced) return *std::move(result.failure);
       NoteFailure(*std::move(result.failure));
       break;
+    case Kind::kNoMemory:
+      return Retry::kAtOnce;
     case Kind::kStale:
       break;
   }

@@ -18,6 +18,7 @@
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/ballot.h"
 #include "server/front/transactions/commit_call.h"
+#include "server/front/transactions/commit_gate.h"
 #include "server/front/transactions/commit_queue.h"
 #include "server/front/transactions/plan.h"
 
@@ -30,8 +31,8 @@ class Job : public FrontContext {
  public:
   // `maybe_executed` says that the transaction was sent as one command, with an unknown outcome.
   // Only a task may construct a job.
-  Job(const FrontContext& context, CommitQueue* queue, uint64_t ticket, CommitCall call,
-      bool maybe_executed);
+  Job(const FrontContext& context, CommitGate* gate, CommitQueue* queue, uint64_t ticket,
+      CommitCall call, bool maybe_executed);
   Job(const Job&) = delete;
   // An attempt that has begun goes on.
   ~Job();
@@ -54,6 +55,8 @@ class Job : public FrontContext {
 
   // Makes the next attempt, or does what must precede it.
   Task<Next> TryOnce();
+  // Waits at the gate for `pass_`. Returns the answer if the job is not admitted.
+  Task<std::optional<RangeAnswer>> AwaitAdmission(uint64_t value_bytes);
   // Deals with a plan that is not ready.
   Task<Next> Mend(const Plan* plan);
   Task<Next> Read(Plan plan);
@@ -69,6 +72,7 @@ class Job : public FrontContext {
   RangeAnswer LastFailure() const;
   Task<RangeAnswer> Conclude(Conclusion conclusion);
 
+  CommitGate* const gate_;
   CommitQueue* const queue_;
   const CommitCall call_;
   const Instant began_;
@@ -80,6 +84,10 @@ class Job : public FrontContext {
   uint32_t doubtful_waits_ = 0;
   uint32_t differing_reads_ = 0;
   uint32_t pauses_ = 0;
+
+  std::shared_ptr<CommitGate::Pass> pass_;  // It is that of the present or the last attempt.
+  bool is_at_gate_ = false;
+  bool has_voted_ = false;  // The ranges have been asked for votes.
 
   std::shared_ptr<Ballot> ballot_;  // This is set while the job waits for votes.
   Contention contention_;

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -17,21 +18,44 @@ namespace {
 
 using PartResults = std::vector<AttemptResult>;  // It has a place for each part.
 
-// Reads the chosen parts at once. Returns true if all of them are kDone.
-Task<bool> ReadParts(FrontContext context, const Plan* plan, std::vector<size_t> chosen,
-                     Instant deadline, PartResults* seen) {
+// Of a read that is repeated, only the versions matter.
+enum class Values : uint8_t { kKept = 1, kDropped = 2 };
+
+class PartReader : public FrontContext {
+ public:
+  PartReader(const FrontContext& context, const Plan* plan, const AnswerWatch* watch,
+             Instant deadline)
+      : FrontContext(context), plan_(plan), watch_(watch), deadline_(deadline) {}
+
+  // Reads the chosen parts at once. Returns true if all of them are kDone.
+  Task<bool> Read(std::vector<size_t> chosen, Values values, PartResults* seen) const;
+
+ private:
+  const Plan* const plan_;
+  const AnswerWatch* const watch_;
+  const Instant deadline_;
+};
+
+Task<bool> PartReader::Read(std::vector<size_t> chosen, Values values, PartResults* seen) const {
   if (chosen.empty()) co_return true;
-  ParallelCalls<size_t> reads(context);
-  for (const size_t i : chosen) {
-    const Plan::Part& part = plan->parts[i];
-    reads.Send(
-        CallTo(part.extent, kv::Operation::kTxnRead, part.body.SerializeAsString(), deadline), i);
-  }
+  const Instant began = now().boot;
+  ParallelCalls<size_t> reads(*this);
+  for (const size_t i : chosen)
+    reads.Send(CallFor(plan_->parts[i], kv::Operation::kTxnRead, began, deadline_), i);
   bool all_done = true;
   while (reads.under_way() > 0) {
     auto read = co_await reads.Next();
     AttemptResult& result = (*seen)[read.subject];
-    result = InterpretAnswer(plan->parts[read.subject], std::move(read.answer));
+    const Plan::Part& part = plan_->parts[read.subject];
+    const uint64_t bytes = read.answer.response.body.size();
+    watch_->on_answer(part, read.answer, now().boot - began);
+    result = InterpretAnswer(part, std::move(read.answer));
+    const bool is_done = result.kind == AttemptResult::Kind::kDone;
+    if (is_done && values == Values::kKept && !watch_->may_keep(bytes))
+      result.kind = AttemptResult::Kind::kNoMemory;
+    if (values == Values::kDropped || result.kind == AttemptResult::Kind::kNoMemory) {
+      for (auto& row : *result.votes.mutable_rows()) std::string().swap(*row.mutable_value());
+    }
     all_done &= result.kind == AttemptResult::Kind::kDone;
   }
   co_return all_done;
@@ -110,30 +134,33 @@ uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults
 
 }  // namespace
 
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once,
-                                     Instant deadline) {
+Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, const AnswerWatch* watch,
+                                     bool once, Instant deadline) {
   CHECK(!plan->writes && !plan->parts.empty()) << "[T-16]";
+  const PartReader reader(context, plan, watch, deadline);
+  const Values at_first = once || plan->parts.size() == 1 ? Values::kKept : Values::kDropped;
   std::vector<size_t> all(plan->parts.size());
   std::iota(all.begin(), all.end(), 0);
   PartResults first(all.size());
-  const bool holds = co_await ReadParts(context, plan, all, deadline, &first);
+  const bool holds = co_await reader.Read(all, at_first, &first);
   if (once || first.size() == 1 || !holds) co_return CombineAll(std::move(first));
   uint64_t version = 0;
   for (const AttemptResult& part : first)
     version = std::max(version, HighestVersionSeen(*plan, part.votes));
   for (Plan::Part& part : plan->parts) part.body.set_closed_at(version);
   PartResults second(all.size());
-  co_await ReadParts(context, plan, all, deadline, &second);
+  co_await reader.Read(all, Values::kKept, &second);
   for (const size_t i : all) RequireUnchanged(*plan, first[i].votes, &second[i]);
   AttemptResult result = CombineAll(std::move(second));
   if (result.kind == AttemptResult::Kind::kDone) result.votes.set_version(version);
   co_return result;
 }
 
-Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, RunReads* run,
-                                  Instant deadline) {
+Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, const AnswerWatch* watch,
+                                  RunReads* run, Instant deadline) {
   const std::vector<Plan::Part>& parts = plan->parts;
   CHECK(!plan->writes && !parts.empty()) << "[T-96]";
+  const PartReader reader(context, plan, watch, deadline);
   auto pivot = absl::c_find_if(parts, [](const Plan::Part& part) { return part.has_gets; });
   if (pivot == parts.end()) pivot = absl::c_find_if(parts, NeedsFirstRead);
   std::vector<size_t> before;
@@ -146,10 +173,10 @@ Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, RunRea
   }
   PartResults first(parts.size());
   PartResults last(parts.size());
-  bool holds = co_await ReadParts(context, plan, before, deadline, &first);
+  bool holds = co_await reader.Read(before, Values::kDropped, &first);
   if (!holds) co_return CombineAll(std::move(first));
-  holds = co_await ReadParts(context, plan, std::move(middle), deadline, &last);
-  if (holds) co_await ReadParts(context, plan, std::move(after), deadline, &last);
+  holds = co_await reader.Read(std::move(middle), Values::kKept, &last);
+  if (holds) co_await reader.Read(std::move(after), Values::kKept, &last);
   if (!holds) co_return CombineAll(std::move(last));
   for (const size_t i : before) RequireUnchanged(*plan, first[i].votes, &last[i]);
   const uint64_t version = Summarize(*plan, first, last, run);

@@ -14,12 +14,13 @@ namespace rasputin::server {
 
 // Finds the state at one version [T-16]. With `once`, each range is read only once. A failed
 // comparison is then as certain as ever, but kDone is only a hint.
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, bool once, Instant deadline);
+Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, const AnswerWatch* watch,
+                                     bool once, Instant deadline);
 
 // Finds the state at one moment [T-96]. With kDone it fills in `run`, and the version of the votes
 // is 0 unless that state is known to be the one at a version.
-Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, RunReads* run,
-                                  Instant deadline);
+Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, const AnswerWatch* watch,
+                                  RunReads* run, Instant deadline);
 
 }  // namespace rasputin::server
 

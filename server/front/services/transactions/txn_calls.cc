@@ -233,12 +233,14 @@ Task<CallResult> TxnCalls::Commit(OpenCall call) {
   if (request.id.has_value()) calls_->MaskClientId(call.id, &*request.id);
   if (request.idempotency_key.empty())
     co_return co_await CarryOut(std::move(call), &request, nullptr);
-  const KeyedCommit keyed = keys_->Describe(call, request);
+  KeyedCommit keyed = keys_->Describe(call, request);
   CallResult result = co_await CarryOut(std::move(call), &request, &keyed);
+  // [T-109] Reading the row would add to the overload, and the client is told to try again anyway.
+  if (keyed.was_turned_away) co_return result;
   co_return co_await keys_->Review(&keyed, std::move(result));
 }
 
-Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const KeyedCommit* keyed) {
+Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedCommit* keyed) {
   TxnRequest& request = *parsed;
   const storage::v1::TxnTurn turn = turns_->Receive(request.turn);
   // A read keeps the turn unless it ends the run.
@@ -273,6 +275,7 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, const Key
       request.has_summary || transaction->comparisons_size() + request.interval_rows >=
                                  options_->transactions.summary_reads_min;
   if (request.within_run) commit.run = &run;
+  if (keyed != nullptr) commit.was_turned_away = &keyed->was_turned_away;
   RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
   if (LacksKeptKey(request, parsed_comparisons, answer)) {
     if (request.given_comparisons == 0) co_return RefuseWithoutKeptKey();

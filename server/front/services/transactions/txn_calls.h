@@ -45,7 +45,7 @@ class TxnCalls : public FrontPart {
 
  private:
   // `keyed` is null unless the request has an idempotency key.
-  Task<CallResult> CarryOut(OpenCall call, TxnRequest* parsed, const KeyedCommit* keyed);
+  Task<CallResult> CarryOut(OpenCall call, TxnRequest* parsed, KeyedCommit* keyed);
   // Finds the ids of the collections. The value says whether one has real-time order [T-26].
   Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
   // Adds what a transaction needs to run again after a failed comparison [T-67].
