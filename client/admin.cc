@@ -174,6 +174,7 @@ class Admin::Impl {
     // A node that is cut off holds a call to its end. A change has no request id and must not run
     // at two nodes, because the first might carry it out after the caller's next change.
     options.spares_time = !mutation;
+    if (!mutation && options.repeatable) options.request_bytes = request.ByteSizeLong();
     options.seed = seed_.fetch_add(1);
     options.cancellation = cancellation_;
     Response response;

@@ -22,7 +22,7 @@ namespace rasputin::client {
 // Errors: as in client.h.
 class Admin {
  public:
-  // Of the options, `attempt_time_max` is not used: these calls may take long.
+  // Of the options, `attempt_time_max` limits no attempt: these calls may take long.
   explicit Admin(const ClientOptions& options);
   ~Admin();
   Admin(const Admin&) = delete;

@@ -69,7 +69,10 @@ class Auth::Impl {
     AttemptOptions options;
     options.deadline =
         std::min(options_.ends_at, std::chrono::steady_clock::now() + options_.deadline);
-    if (!mutation) options.attempt_time_max = options_.attempt_time_max;
+    if (!mutation) {
+      options.attempt_time_max = options_.attempt_time_max;
+      options.request_bytes = 0;  // A question about rights has at most a name.
+    }
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
     options.cluster_id = options_.cluster_id;

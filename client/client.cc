@@ -142,8 +142,8 @@ class Client::Impl {
   absl::StatusOr<Response> Call(const CallPlan& plan, Method<AnyStub, Request, Response> method,
                                 const Request& request) {
     Response response;
-    const absl::Status status =
-        caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+    const absl::Status status = caller_.Exchange(
+        plan, request, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
           return (AnyStub(channel).*method)(context, request, &response);
         });
     if (!status.ok()) return status;
@@ -257,8 +257,8 @@ absl::StatusOr<kv::v1::BatchResponse> Client::Batch(kv::v1::BatchRequest request
   // Whichever node gets it divides it over the ranges.
   CallPlan plan{&request.collection(), &FirstKey(request), results.writes()};
   plan.divisible = true;
-  const absl::Status status =
-      impl_->caller().Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+  const absl::Status status = impl_->caller().Exchange(
+      plan, request, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
         kv::v1::BatchResponse answer;
         const grpc::Status sent = Stub(channel).Batch(context, request, &answer);
         return results.OnAttempt(sent, std::move(answer));

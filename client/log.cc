@@ -208,8 +208,8 @@ class Log::Impl {
                                 const google::protobuf::MessageLite& request) {
     Response response;
     google::protobuf::MessageLite* const answer = &response;
-    const absl::Status status =
-        caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+    const absl::Status status = caller_.Exchange(
+        plan, request, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
           return grpc::internal::BlockingUnaryCall(
               channel.get(), {path.c_str(), grpc::internal::RpcMethod::NORMAL_RPC}, context,
               request, answer);

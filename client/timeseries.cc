@@ -43,8 +43,8 @@ class Timeseries::Impl {
                                                                        const Request&, Response*),
                                 const Request& request) {
     Response response;
-    const absl::Status status =
-        caller.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+    const absl::Status status = caller.Exchange(
+        plan, request, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
           return (TimeseriesStub(channel).*method)(context, request, &response);
         });
     if (!status.ok()) return status;

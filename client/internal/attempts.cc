@@ -72,7 +72,7 @@ class Attempts {
       if (!learned) BindToCluster(options_.cluster_id, &context);
       const Cancellation::Hook hook(wait.cancellation, [&context] { context.TryCancel(); });
       const grpc::Status answer =
-          refusal.has_value() ? grpc::Status::CANCELLED : hooks_.call(channel, &context);
+          refusal.has_value() ? grpc::Status::CANCELLED : Send(channel, &context);
       if (answer.ok()) {
         endpoints_->credentials().OnAccepted(credentials);
         endpoints_->NoteAnswer();
@@ -111,6 +111,15 @@ class Attempts {
     judge.time_min = time_min;
     judge.seed = options.seed;
     return judge;
+  }
+
+  grpc::Status Send(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
+    const auto attempt = [&] { return hooks_.call(channel, context); };
+    Lookout* const lookout = endpoints_->lookout();
+    if (lookout == nullptr || options_.waiting) return attempt();
+    const bool is_small = options_.request_bytes.value_or(SIZE_MAX) <= Lookout::kWatchedBytesMax;
+    return is_small ? lookout->Watch(channel, context, std::cref(attempt))
+                    : lookout->Transfer(channel, std::cref(attempt));
   }
 
   // Without a channel the call waits for one. The reason for a repetition says more than the node.

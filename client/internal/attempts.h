@@ -11,6 +11,7 @@
 #include <grpcpp/client_context.h>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -52,6 +53,8 @@ struct AttemptOptions {
   const Referral* referral = nullptr;
   // Refusals for overload end the call only at its deadline [L-16].
   bool outlasts_overload = false;
+  // It is set for a call with one response whose attempt may end early at a silent node [L-35].
+  std::optional<size_t> request_bytes{};
 };
 
 struct AttemptHooks {

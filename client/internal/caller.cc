@@ -106,6 +106,12 @@ absl::Status Caller::Call(const CallPlan& plan, const Attempt& attempt) const {
   return status;
 }
 
+absl::Status Caller::Exchange(CallPlan plan, const google::protobuf::MessageLite& request,
+                              const Attempt& attempt) const {
+  plan.request_bytes = request.ByteSizeLong();
+  return Call(plan, attempt);
+}
+
 absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
                                const Attempt& attempt) const {
   const EitherCancellation cancellation(cancellation_, plan.wait.cancellation);
@@ -119,6 +125,7 @@ absl::Status Caller::CallUntil(Clock::time_point end, const CallPlan& plan,
   options.cluster_id = options_->cluster_id;
   options.waiting = plan.waiting;
   options.outlasts_overload = plan.outlasts_overload;
+  options.request_bytes = plan.request_bytes;
   options.seed = shared_->seed.fetch_add(1);
   options.cancellation = cancellation.get();
   if (plan.stale) shared_->nearest.OnStaleRead({options.cancellation, options.deadline});

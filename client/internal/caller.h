@@ -6,6 +6,7 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_CALLER_H_
 #define RASPUTIN_CLIENT_INTERNAL_CALLER_H_
 
+#include <google/protobuf/message_lite.h>
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
 
@@ -50,6 +51,8 @@ struct CallPlan {
   bool stale = false;
   // It is a commit that waits in the client while many others are under way.
   bool queues = false;
+  // Caller::Exchange sets it. Any other call counts as a transfer [L-35].
+  std::optional<size_t> request_bytes{};
 };
 
 CallPlan PlanOfSnapshot(const ClientOptions& options);
@@ -68,6 +71,9 @@ class Caller {
 
   // Repeats `attempt` until it succeeds or fails for good, or the deadline passes.
   absl::Status Call(const CallPlan& plan, const Attempt& attempt) const;
+  // Does the same for a call with this request and one response.
+  absl::Status Exchange(CallPlan plan, const google::protobuf::MessageLite& request,
+                        const Attempt& attempt) const;
   // Makes the calls for any node prefer another one than this, on which a call has failed.
   void MoveOnFrom(const Channel& channel) const;
   // Returns the number of endpoints, with each address of a name. It may wait for the lookups.

@@ -77,7 +77,10 @@ Endpoints::Endpoints(const ClientOptions& options)
       source_(options.certs_dir, options.token_file, options.secret_file),
       diagnosis_(addresses_),
       book_(addresses_, options.random_first_endpoint),
-      size_(book_.size()) {}
+      size_(book_.size()),
+      lookout_(options.attempt_time_max,
+               {[this](const grpc::Channel* quiet) { return WitnessesFor(quiet); },
+                [this](const grpc::Channel* witness) { PassOverTo(witness); }}) {}
 
 std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, bool waiting,
                                                    const Referral* referral) {
@@ -318,6 +321,22 @@ std::vector<std::shared_ptr<grpc::Channel>> Endpoints::Channels() {
   absl::StatusOr<Candidates> candidates = CandidatesFor("", /*waiting=*/false);
   if (!candidates.ok()) return {};
   return std::move(candidates->channels);
+}
+
+std::optional<Lookout::Witnesses> Endpoints::WitnessesFor(const grpc::Channel* channel) {
+  const std::string address = AddressOf(channel);
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const auto node = nodes_.find(address);
+  if (node == nodes_.end()) return std::nullopt;
+  for (const std::shared_ptr<Lane>& lane : node->second.lanes) {
+    if (lane->channel.get() == channel && Clock::now() < lane->kept_until) return std::nullopt;
+  }
+  Lookout::Witnesses witnesses{NewChannelWith(*credentials_, address), {}};
+  for (size_t rank = 0; rank < book_.size(); ++rank) {
+    if (book_.at(rank) != address && witnesses.others.size() < Lookout::kWitnessesMax)
+      witnesses.others.push_back(ChannelTo(book_.at(rank), /*waiting=*/false));
+  }
+  return witnesses;
 }
 
 void Endpoints::SetLate(const grpc::Channel* channel, bool late) {

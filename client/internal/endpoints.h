@@ -27,6 +27,7 @@
 #include "client/internal/channels.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/learned_channel.h"
+#include "client/internal/lookout.h"
 #include "client/internal/roll_call.h"
 #include "client/status.h"
 #include "client/tls/credential_source.h"
@@ -96,6 +97,10 @@ class Endpoints {
   const ForkGuard& fork_guard() const { return fork_guard_; }
   // Returns ClientOptions::on_wait, which may be empty.
   const std::function<void(const std::string&)>& on_wait() const { return options_.on_wait; }
+  // Returns null if there is no other endpoint to go to, or if attempts have no limit.
+  Lookout* lookout() {
+    return size_ > 1 && options_.attempt_time_max.count() != 0 ? &lookout_ : nullptr;
+  }
   const ClientLogger& logger() const { return logger_; }
   // These tell the logger about a call to these endpoints.
   void NoteFailure(absl::string_view cause, std::chrono::steady_clock::time_point since) const {
@@ -143,6 +148,7 @@ class Endpoints {
   RollCall* Roll();
   // Waits for the roll call. Returns no value if another endpoint should be tried.
   std::optional<Connection> Admit(Connection connection, const WaitOptions& wait);
+  std::optional<Lookout::Witnesses> WitnessesFor(const grpc::Channel* channel);
   void SetLate(const grpc::Channel* channel, bool late);
   // Keeps the connections the longer, the longer a call has waited for one of them.
   void NoteWait(std::chrono::steady_clock::duration waited);
@@ -163,6 +169,7 @@ class Endpoints {
   std::map<std::string, Node> nodes_;
   std::once_flag roll_once_;
   std::shared_ptr<RollCall> roll_;
+  Lookout lookout_;  // It comes last, because its threads use the other members.
 };
 
 // Adds the default port where it is missing [L-1], and leaves alone what it does not understand.

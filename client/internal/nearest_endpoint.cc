@@ -2,16 +2,11 @@
 
 #include "client/internal/nearest_endpoint.h"
 
-#include <grpcpp/client_context.h>
-#include <grpcpp/completion_queue.h>
-#include <grpcpp/generic/generic_stub.h>
-#include <grpcpp/support/byte_buffer.h>
-
 #include <algorithm>
 #include <random>
-#include <string>
 #include <utility>
 
+#include "client/internal/health_check.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/request_stamp.h"
 
@@ -27,30 +22,6 @@ constexpr int kHealthChecks = 3;
 constexpr auto kRaceHeadStart = std::chrono::milliseconds(5);
 constexpr auto kRacePoll = std::chrono::milliseconds(1);
 constexpr auto kRaceTimeMax = std::chrono::milliseconds(100);
-
-bool SaysServing(const std::shared_ptr<grpc::Channel>& channel, const Cancellation* cancellation) {
-  // Interceptors point into this text until the call has ended.
-  const std::string method = "/grpc.health.v1.Health/Check";
-  grpc::CompletionQueue queue;
-  grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + kHealthCheckTimeout);
-  // gRPC renews a connection that has failed only while some call waits for it.
-  context.set_wait_for_ready(true);
-  const Cancellation::Hook hook(cancellation, [&context] { context.TryCancel(); });
-  grpc::Slice bytes;
-  grpc::ByteBuffer answer;
-  grpc::Status status;
-  const auto call = grpc::GenericStub(channel).PrepareUnaryCall(
-      &context, method, grpc::ByteBuffer(&bytes, 1), &queue);
-  call->StartCall();
-  call->Finish(&answer, &status, &status);
-  void* tag = nullptr;
-  bool ok = false;
-  while (queue.Next(&tag, &ok)) queue.Shutdown();
-  // These bytes encode the status SERVING.
-  return status.ok() && answer.DumpToSingleSlice(&bytes).ok() &&
-         std::string(bytes.begin(), bytes.end()) == "\x08\x01";
-}
 
 }  // namespace
 
@@ -102,7 +73,8 @@ std::optional<NearestEndpoint::Clock::duration> NearestEndpoint::RoundTrip(
   Clock::duration least = Clock::duration::max();
   for (int i = 0; i < kHealthChecks; ++i) {
     const Clock::time_point began = Clock::now();
-    if (WaitOptions{&closing_}.IsCancelled() || !SaysServing(channel, &closing_)) {
+    if (WaitOptions{&closing_}.IsCancelled() ||
+        !HealthCheck(channel, kHealthCheckTimeout, &closing_).SaysServing()) {
       return std::nullopt;
     }
     least = std::min(least, Clock::now() - began);

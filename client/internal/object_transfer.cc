@@ -245,9 +245,10 @@ absl::Status ObjectTransfer::Call(const CallPlan& plan, absl::string_view method
                                   google::protobuf::MessageLite* response) const {
   const std::string path = absl::StrCat("/rasputin.object.v1.ObjectService/", method);
   const RpcMethod rpc(path.c_str(), RpcMethod::NORMAL_RPC);
-  return caller_.Call(plan, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
-    return grpc::internal::BlockingUnaryCall(channel.get(), rpc, context, request, response);
-  });
+  return caller_.Exchange(
+      plan, request, [&](const Caller::Channel& channel, grpc::ClientContext* context) {
+        return grpc::internal::BlockingUnaryCall(channel.get(), rpc, context, request, response);
+      });
 }
 
 absl::Status ObjectTransfer::SendPieces(const object::v1::BeginUploadResponse& upload,
