@@ -334,6 +334,11 @@ bool FrontEnd::AllowsDirectGets(const range::ReadPermit& permit) const {
 
 void FrontEnd::LookForStores() { impl_->store_watch.ReadSoon(); }
 
+void FrontEnd::DescribeRanges(std::vector<range::RangeDescriptor> ranges, Instant deadline,
+                              ClusterRangeCalls::OnReports done) {
+  impl_->range_calls.DescribeBriefly(std::move(ranges), deadline, std::move(done));
+}
+
 void FrontEnd::BeginTurn() { impl_->admission.BeginTurn(); }
 
 bool FrontEnd::WaitsForNextTurn() const { return impl_->admission.WaitsForNextTurn(); }

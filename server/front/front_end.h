@@ -13,10 +13,12 @@
 #define RASPUTIN_SERVER_FRONT_FRONT_END_H_
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <vector>
 
 #include "range/types/read_permit.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "server/front/admission/front_counters.h"
@@ -81,6 +83,10 @@ class FrontEnd {
 
   // Has the list of stores read soon. Call it when an unknown store appears or a connection ends.
   void LookForStores();
+
+  // See ClusterRangeCalls::DescribeBriefly. `done` is called from Run.
+  void DescribeRanges(std::vector<range::RangeDescriptor> ranges, Instant deadline,
+                      std::function<void(std::vector<admin::v1::DescribeRangeResponse>)> done);
 
   // Starts a turn of the store. In each turn, Run submits a bounded amount of clients' work.
   void BeginTurn();

@@ -446,10 +446,7 @@ Isolation::Ports Node::IsolationPorts() {
     });
     return view;
   };
-  ports.reaches_meta_range = [describe = runtime_.access()->ArrivalPorts().describe] {
-    const auto report = describe(range::kMetaRangeId);
-    return report.has_value() && report->serving();
-  };
+  ports.reaches_meta_range = [this] { return runtime_.access()->ReachesMetaLeader(); };
   return ports;
 }
 

@@ -2,6 +2,7 @@
 
 #include "server/loop/runtime/loop_access.h"
 
+#include <algorithm>
 #include <future>
 #include <memory>
 #include <set>
@@ -26,30 +27,33 @@ CallResult Unavailable(const char* message) {
   return result;
 }
 
-// Adds the voters that the directory expects here beyond those in `held`, and the predecessor.
-void AddDirectory(FrontEnd* front, const std::set<uint64_t>& held, Arrival::View* view) {
+// No wait brings back a range that has no quorum without the store, so such a one does not count.
+bool HoldsVoters(const FrontEnd& front, uint64_t store) {
+  const auto is_other = [store](uint64_t id) { return id != store; };
+  for (const range::RangeDescriptor& range : front.ListRanges()) {
+    for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
+      if (replica.store_id() == store && range::IsVoter(replica) &&
+          range::HasQuorumOn(range, is_other)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+// Adds whether the directory is unread, and the predecessor.
+void AddDirectory(FrontEnd* front, Arrival::View* view) {
   const type::v1::StoreDescriptor& own = front->options().own_store;
   const bool is_read = front->HasReadDirectory();
   front->ReadDirectorySoon();
-  std::set<uint64_t> holders;
-  for (const range::RangeDescriptor& range : front->ListRanges()) {
-    if (!is_read && range.range_id() == range::kMetaRangeId) view->unread_directory = range;
-    for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {
-      if (!range::IsVoter(replica)) continue;
-      // No wait brings back a range that has no quorum without the predecessor.
-      const auto is_other = [&replica](uint64_t store) { return store != replica.store_id(); };
-      if (!holders.contains(replica.store_id()) && range::HasQuorumOn(range, is_other))
-        holders.insert(replica.store_id());
-      if (is_read && replica.store_id() == own.store_id() && !held.contains(range.range_id()))
-        view->ranges.push_back(range);
-    }
-  }
+  const range::RangeDescriptor* meta = front->router().Find(range::kMetaRangeId);
+  if (!is_read && meta != nullptr) view->unread_directory = *meta;
   for (const PeerContact& peer : view->peers) {
     const uint64_t id = peer.store.value();
     const type::v1::StoreDescriptor* store = front->router().FindStore(id);
     if (store == nullptr || store->peer_address() != own.peer_address() || peer.reaches_us)
       continue;
-    if (id < own.store_id() && (!is_read || holders.contains(id))) view->predecessor = id;
+    if (id < own.store_id() && (!is_read || HoldsVoters(*front, id))) view->predecessor = id;
   }
 }
 
@@ -110,7 +114,8 @@ std::optional<std::vector<range::ReplicaStatus>> LoopAccess::ListReplicas() {
 Arrival::Ports LoopAccess::ArrivalPorts() {
   Arrival::Ports ports;
   ports.view = [this] { return ArrivalView(); };
-  ports.describe = [this](uint64_t range_id) { return DescribeRange(range_id); };
+  ports.list = [this] { return ListFollowed(); };
+  ports.ask = [this](const Arrival::Ranges& ranges) { return AskLeaders(ranges); };
   ports.now = Now;
   return ports;
 }
@@ -124,27 +129,67 @@ std::optional<Arrival::View> LoopAccess::ArrivalView() {
     view->snapshot_bytes_staged = loop_->store()->counters().snapshot_bytes_staged;
     view->lacks_values = loop_->store()->LacksValues();
     view->damaged_values_found = loop_->store()->counters().damaged_values_found;
-    std::set<uint64_t> held;
-    for (const range::ReplicaStatus& replica : loop_->store()->ListReplicas(ReadClocks())) {
-      held.insert(replica.descriptor.range_id());
-      if (replica.serving || replica.stuck || replica.descriptor.replicas_size() < 2) continue;
-      view->ranges.push_back(replica.descriptor);
-      view->applied[replica.descriptor.range_id()] = replica.applied.value();
-    }
-    AddDirectory(loop_->front(), held, &*view);
+    AddDirectory(loop_->front(), &*view);
   });
   return view;
 }
 
-std::optional<admin::v1::DescribeRangeResponse> LoopAccess::DescribeRange(uint64_t range_id) {
-  admin::v1::DescribeRangeRequest request;
-  request.set_range_id(range_id);
-  const CallResult answer = Call(Rpc::kClusterDescribeRange, request, kDescribeTimeout);
-  admin::v1::DescribeRangeResponse report;
-  if (answer.code != absl::StatusCode::kOk || !report.ParseFromString(std::string(answer.body))) {
-    return std::nullopt;
-  }
-  return report;
+std::optional<Arrival::Ranges> LoopAccess::ListFollowed() {
+  std::optional<Arrival::Ranges> ranges;
+  RunWithin(kViewWaitMax, [this, &ranges] {
+    if (!loop_->attached()) return;
+    ranges.emplace();
+    std::set<uint64_t> held;
+    for (range::ReplicaStatus& replica : loop_->store()->ListReplicas(ReadClocks())) {
+      held.insert(held.end(), replica.descriptor.range_id());
+      if (replica.serving || replica.stuck || replica.descriptor.replicas_size() < 2) continue;
+      ranges->push_back(std::move(replica.descriptor));
+    }
+    const FrontEnd& front = *loop_->front();
+    if (!front.HasReadDirectory()) return;
+    const auto is_own_voter = [self = front.options().own_store.store_id()](const auto& replica) {
+      return replica.store_id() == self && range::IsVoter(replica);
+    };
+    for (range::RangeDescriptor& range : front.ListRanges()) {
+      if (!held.contains(range.range_id()) &&
+          std::any_of(range.replicas().begin(), range.replicas().end(), is_own_voter)) {
+        ranges->push_back(std::move(range));
+      }
+    }
+  });
+  return ranges;
+}
+
+std::vector<Arrival::Answer> LoopAccess::AskLeaders(const Arrival::Ranges& ranges) {
+  using Reports = std::vector<admin::v1::DescribeRangeResponse>;
+  // The promise is shared because the reports may come after this function has given up.
+  auto promise = std::make_shared<std::promise<Reports>>();
+  std::future<Reports> future = promise->get_future();
+  RunWithin(kDescribeTimeout, [&] {
+    if (!loop_->attached()) return promise->set_value(Reports(ranges.size()));
+    loop_->front()->DescribeRanges(ranges, Now() + kDescribeTimeout, [promise](Reports reports) {
+      promise->set_value(std::move(reports));
+    });
+  });
+  std::vector<Arrival::Answer> answers(ranges.size());
+  if (future.wait_for(2 * kDescribeTimeout) != std::future_status::ready) return answers;
+  Reports reports = future.get();
+  RunWithin(kDescribeTimeout, [&] {
+    if (!loop_->attached()) return;
+    const ClockReading now = ReadClocks();
+    for (size_t i = 0; i < ranges.size(); ++i) {
+      answers[i].report = std::move(reports[i]);
+      if (const auto own = loop_->store()->DescribeReplica(now, RangeId(ranges[i].range_id())))
+        answers[i].applied = own->applied.value();
+    }
+  });
+  return answers;
+}
+
+bool LoopAccess::ReachesMetaLeader() {
+  Arrival::Ranges meta(1);
+  meta.front().set_range_id(range::kMetaRangeId);  // The route cache knows its members.
+  return AskLeaders(meta).front().report.serving();
 }
 
 }  // namespace rasputin::server

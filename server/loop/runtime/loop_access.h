@@ -48,12 +48,15 @@ class LoopAccess {
   bool RangesHaveLeaders();
   // Returns the local replicas, or nullopt if the event loop stays busy for kPageWaitMax.
   std::optional<std::vector<range::ReplicaStatus>> ListReplicas();
-  // Returns the queries that Arrival makes. They refer to this object.
+  // Returns the queries that Arrival makes, except `is_in_contact`. They refer to this object.
   Arrival::Ports ArrivalPorts();
+  // Returns whether the meta range's leader answers within about a second.
+  bool ReachesMetaLeader();
 
  private:
   std::optional<Arrival::View> ArrivalView();
-  std::optional<admin::v1::DescribeRangeResponse> DescribeRange(uint64_t range_id);
+  std::optional<Arrival::Ranges> ListFollowed();
+  std::vector<Arrival::Answer> AskLeaders(const Arrival::Ranges& ranges);
 
   EventLoop* const loop_;
 };

@@ -25,7 +25,8 @@ TEST(LoopAccess, AnswersWithoutAStore) {
   EXPECT_FALSE(node.access().RangesHaveLeaders());
   EXPECT_TRUE(node.access().ListReplicas().value().empty());
   EXPECT_FALSE(node.access().ArrivalPorts().view().has_value());
-  EXPECT_FALSE(node.access().ArrivalPorts().describe(1).has_value());
+  EXPECT_FALSE(node.access().ArrivalPorts().list().has_value());
+  EXPECT_FALSE(node.access().ReachesMetaLeader());
 }
 
 TEST(LoopAccess, ListingGivesUpOnABusyLoop) {

@@ -2,16 +2,16 @@
 //
 // Until then the node is not ready, so that whoever restarts one node after another does not take
 // the next one while this one is still away from the others' point of view. Once arrived it stays
-// so: what happens later is for clients and leases to notice, not for restarts. A cluster must be
-// able to form, so nothing here waits for ever: stores whose process is known to be down are not
-// waited for, nor those that are silent while most others are there, and nobody is after ten
-// minutes in which no snapshot has advanced [E-17]. Only a store that this one replaces is awaited
-// without a limit. Not responsible for asking (ports) nor for when. Look is for one thread at a
-// time, Text for any.
+// so: what happens later is for clients and leases to notice, not for restarts. Stores whose ports
+// refuse connections are not waited for, nor those that are silent while most others are there, and
+// nobody is after ten minutes in which no snapshot has advanced [E-17]. There is no limit while the
+// node is cut off, or while a store that this one replaces holds replicas. Not responsible
+// for asking (ports) nor for when. Look is for one thread at a time, Text for any.
 
 #ifndef RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
 #define RASPUTIN_SERVER_LOOP_TURN_ARRIVAL_H_
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -31,7 +31,7 @@ struct PeerContact {
   consensus::StoreId store;
   bool reaches_us = false;     // Its stream to this store is open.
   bool is_reached = false;     // And this store's to it.
-  bool is_known_down = false;  // Its machine says that nothing listens there.
+  bool is_known_down = false;  // Its machine, or a firewall, refuses connections.
   // The sizes of the frames of replication, since the link was made.
   uint64_t sent_bytes = 0;
   uint64_t received_bytes = 0;
@@ -44,17 +44,16 @@ class Arrival {
   // A silent store is waited for so long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
-  // A look stops asking after this time, so that other tasks get the thread, and after so many
-  // ranges that lag, so that their leaders are not asked in vain.
+  // A look stops asking after this time, so that other tasks get the thread.
   static constexpr consensus::Duration kLookMax = std::chrono::seconds(1);
-  static constexpr size_t kLaggingPerLookMax = 64;
+  // A look first asks about so many ranges at once. It doubles that up to the second number while
+  // most answers bring news, and stops otherwise, so that leaders are not asked in vain.
+  static constexpr size_t kAskedAtFirst = 32;
+  static constexpr size_t kAskedAtOnceMax = 256;
 
+  // Its cost does not grow with the number of ranges.
   struct View {
     std::vector<PeerContact> peers;
-    // Of the replicas that this store has or ought to have, and does not lead.
-    std::vector<type::v1::RangeDescriptor> ranges;
-    // By range: the index that this store's replica has applied.
-    std::map<uint64_t, uint64_t> applied;
     uint64_t snapshot_bytes_staged = 0;  // It grows while the store receives a copy.
     // This is the meta range until the store has read the directory.
     std::optional<type::v1::RangeDescriptor> unread_directory{};
@@ -63,11 +62,21 @@ class Arrival {
     bool lacks_values = false;
     uint64_t damaged_values_found = 0;  // It grows while missing values are fetched.
   };
+  struct Answer {
+    // What the range's leader says of it. It is not `serving` if no leader has answered.
+    admin::v1::DescribeRangeResponse report;
+    std::optional<uint64_t> applied;  // By this store's replica, if it has one.
+  };
+  using Ranges = std::vector<type::v1::RangeDescriptor>;
   struct Ports {
     // nullopt: the store is busy.
     std::function<std::optional<View>()> view;
-    // What the leader of the range says of it; nullopt: nobody answers for it. May block.
-    std::function<std::optional<admin::v1::DescribeRangeResponse>(uint64_t range_id)> describe;
+    // Of the replicas that this store has or ought to have, and does not lead; nullopt: as above.
+    std::function<std::optional<Ranges>()> list;
+    // Asks about all these ranges at once, and returns an answer for each. May block.
+    std::function<std::vector<Answer>(const Ranges& ranges)> ask;
+    // Whether it is certain that the node is not cut off. May block.
+    std::function<bool()> is_in_contact;
     std::function<consensus::Instant()> now;  // It times the asking.
   };
 
@@ -82,11 +91,14 @@ class Arrival {
  private:
   std::string WaitsFor(consensus::Instant now);
   std::string WaitsForPeers(consensus::Instant now, const std::vector<PeerContact>& peers);
-  std::string WaitsForRanges(const View& view);
+  std::string WaitsForRanges();
+  // Lists the ranges that have not caught up. Returns false if the store is busy.
+  bool BeginRound();
+  // Asks about the round's next ranges. Returns whether most answers have brought news.
+  bool AskNext(size_t count);
   // Whether too many of its members are down for it to have a leader.
   bool HasNoMajority(const type::v1::RangeDescriptor& range) const;
-  bool HasCaughtUp(uint64_t range_id, const View& view,
-                   const admin::v1::DescribeRangeResponse& report);
+  bool HasCaughtUp(const Answer& answer, uint64_t target) const;
 
   const consensus::StoreId self_;
   const consensus::Instant opened_;
@@ -97,6 +109,10 @@ class Arrival {
   std::map<uint64_t, uint64_t>
       targets_;                   // By range: the index that was committed when asked first.
   std::set<uint64_t> caught_up_;  // Ranges.
+  // A round asks once about each range that is left, and may last for many looks.
+  std::deque<type::v1::RangeDescriptor> unasked_;
+  size_t lagging_ = 0;              // So many ranges of this round have not caught up when asked.
+  consensus::Instant rests_until_;  // If some lag, the next round does not begin earlier.
 
   mutable std::mutex mutex_;
   std::string text_;

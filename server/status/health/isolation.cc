@@ -12,9 +12,9 @@
 
 namespace rasputin::server {
 
-void Isolation::Look(consensus::Instant now) {
+bool Isolation::Look(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
-  if (!view.has_value()) return;
+  if (!view.has_value()) return false;
   const std::vector<uint64_t> silent = ListSilent(*view);
   std::set<consensus::StoreId> other_nodes;
   std::set<consensus::StoreId> silent_nodes;
@@ -28,13 +28,15 @@ void Isolation::Look(consensus::Instant now) {
     // Stores that no longer share a range with this one would otherwise seem silent for ever.
     if (most_are_silent) partners_.clear();
     in_doubt_since_.reset();
-    return SetText("");
+    SetText("");
+    return true;
   }
   if (!in_doubt_since_.has_value()) in_doubt_since_ = now;
-  if (now - *in_doubt_since_ < kPatience) return;
+  if (now - *in_doubt_since_ < kPatience) return false;
   SetText(absl::StrCat("this node is cut off from the stores ", absl::StrJoin(silent, ","),
-                       ", which may be serving without it; check the network, and run `rasputin "
-                       "doctor` at this node's own address"));
+                       ", which are down or may be serving without it; start them or check the "
+                       "network, and run `rasputin doctor` at this node's own address"));
+  return false;
 }
 
 std::vector<uint64_t> Isolation::ListSilent(const View& view) {
@@ -42,16 +44,11 @@ std::vector<uint64_t> Isolation::ListSilent(const View& view) {
   std::vector<uint64_t> silent;
   for (const PeerContact& peer : view.peers) {
     if (view.siblings.IsLocal(peer.store)) continue;
-    if (peer.is_reached || peer.reaches_us) {
-      down_.erase(peer.store);
-    } else if (peer.is_known_down) {
-      down_.insert(peer.store);
-    }
     const bool is_heard =
         partners_.count(peer.store) > 0
             ? std::binary_search(view.supporting.begin(), view.supporting.end(), peer.store)
             : peer.is_reached && peer.reaches_us;
-    if (!is_heard && down_.count(peer.store) == 0) silent.push_back(peer.store.value());
+    if (!is_heard) silent.push_back(peer.store.value());
   }
   return silent;
 }

@@ -1,9 +1,9 @@
 // Decides whether the node is cut off from other stores that may be serving without it.
 //
 // That is so if most nodes have a silent store, and the leader of the meta range cannot be
-// reached through any other store either. A store is not silent, but *down*, from the time that its
-// machine refuses a connection until it is heard again. So the survivors of a cluster whose other
-// nodes have ended stay ready. They cannot tell machines without power from a broken network.
+// reached through any other store either. A refused connection is silence too, because a firewall
+// refuses just as a machine does whose node has ended. So the survivors of a lost majority count as
+// cut off.
 //
 // Look is for one thread at a time, and Text for any.
 
@@ -45,8 +45,9 @@ class Isolation {
 
   explicit Isolation(Ports ports) : ports_(std::move(ports)) {}
 
-  void Look(consensus::Instant now);
-  // Returns a sentence for the user, or an empty string if the node is not cut off.
+  // Returns true if the node is in contact beyond doubt.
+  bool Look(consensus::Instant now);
+  // Returns a sentence for the user once the doubt has lasted for kPatience, or an empty string.
   std::string Text() const;
 
  private:
@@ -57,7 +58,6 @@ class Isolation {
   // These have supported the lease. That shows their silence within a lease, and not only when a
   // connection times out.
   std::set<consensus::StoreId> partners_;
-  std::set<consensus::StoreId> down_;
   std::optional<consensus::Instant> in_doubt_since_;
 
   mutable std::mutex mutex_;  // Guards the text.

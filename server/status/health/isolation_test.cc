@@ -87,15 +87,14 @@ TEST_F(IsolationTest, AStoreWithoutReplicasGoesByItsConnections) {
   EXPECT_TRUE(IsCutOffAfterAWhile());
 }
 
-TEST_F(IsolationTest, AStoreThatRefusedIsDownUntilItIsHeardAgain) {
+// A firewall refuses too.
+TEST_F(IsolationTest, AStoreThatRefusesConnectionsIsSilent) {
   Connect(3);
-  view_ = {{{StoreId(2)}, {StoreId(3), false, false, /*is_known_down=*/true}}, {}};
-  EXPECT_FALSE(IsCutOffAfterAWhile());
-  view_.peers[1].is_known_down = false;
-  EXPECT_FALSE(IsCutOffAfterAWhile());
-  Connect(3);
-  view_.supporting.clear();
+  view_ = {{{StoreId(2), false, false, true}, {StoreId(3), false, false, true}}, {}};
+  EXPECT_FALSE(isolation_.Look(now_));
   EXPECT_TRUE(IsCutOffAfterAWhile());
+  meta_answers_ = true;
+  EXPECT_TRUE(isolation_.Look(now_));
 }
 
 }  // namespace

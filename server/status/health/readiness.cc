@@ -13,7 +13,6 @@ namespace rasputin::server {
 namespace {
 
 constexpr std::chrono::milliseconds kReadinessPollPeriod(200);
-// A refused connection is remembered for at least a second, and no look may miss that.
 constexpr std::chrono::milliseconds kIsolationPollPeriod(500);
 
 }  // namespace
@@ -22,7 +21,9 @@ Readiness::Readiness(WorkScheduler* scheduler, Ports ports)
     : scheduler_(scheduler), ports_(std::move(ports)) {}
 
 void Readiness::WatchCatchUp(consensus::StoreId self) {
-  arrival_ = std::make_unique<Arrival>(self, Now(), ports_.arrival);
+  Arrival::Ports ports = ports_.arrival;
+  ports.is_in_contact = [this] { return isolation_.Look(Now()); };
+  arrival_ = std::make_unique<Arrival>(self, Now(), std::move(ports));
   // The first poll happens at once, so that a single node is ready when it says that it serves.
   Poll();
 }

@@ -24,7 +24,9 @@ class ReadinessTest : public ::testing::Test {
     ports.fault = [this] { return fault_; };
     ports.arrival.view = [this] { return view_; };
     ports.arrival.now = [] { return consensus::Instant{}; };
-    ports.isolation.view = [] { return Isolation::View(); };
+    ports.arrival.list = [] { return Arrival::Ranges(); };
+    ports.isolation.view = [this] { return Isolation::View{view_.peers, {}}; };
+    ports.isolation.reaches_meta_range = [] { return false; };
     return ports;
   }
   void OpenStore() {
@@ -65,6 +67,18 @@ TEST_F(ReadinessTest, PollsUntilTheOthersReachTheNode) {
   EXPECT_EQ(readiness_.Page().code, 200);
   view_.peers[0].reaches_us = false;
   scheduler_.Advance(5000);
+  EXPECT_EQ(readiness_.Page().code, 200);
+}
+
+TEST_F(ReadinessTest, ANodeThatAllOthersRefuseIsNotReadyForAMoment) {
+  view_.peers = {{consensus::StoreId(2), false, false, true},
+                 {consensus::StoreId(3), false, false, true}};
+  OpenStore();
+  EXPECT_EQ(readiness_.Page().code, 503);
+  scheduler_.Advance(1000);
+  EXPECT_EQ(readiness_.Page().code, 503);
+  view_.peers[0] = {consensus::StoreId(2), true, true};
+  scheduler_.Advance(200);
   EXPECT_EQ(readiness_.Page().code, 200);
 }
 

@@ -14,6 +14,7 @@
 #include "server/front/calls/collection_checks.h"
 #include "server/front/calls/items.h"
 #include "server/front/directory/meta_client.h"
+#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 
@@ -25,6 +26,27 @@ Task<CallResult> ClusterRangeCalls::DescribeRange(OpenCall call,
   if (!report.ok()) co_return ToCallResult(report, *router_);
   co_await AddPlacement(&*report, call.deadline);
   co_return OkResult(*report);
+}
+
+void ClusterRangeCalls::DescribeBriefly(std::vector<range::RangeDescriptor> ranges,
+                                        Instant deadline, OnReports done) {
+  tasks_.Spawn(GatherReports(std::move(ranges), deadline, std::move(done)));
+}
+
+Task<> ClusterRangeCalls::GatherReports(std::vector<range::RangeDescriptor> ranges,
+                                        Instant deadline, OnReports done) {
+  std::vector<Task<admin::v1::DescribeRangeResponse>> searches;
+  searches.reserve(ranges.size());
+  for (auto& range : ranges) searches.push_back(FindReport(std::move(range), deadline));
+  auto reports = co_await WhenAll(scheduler_, std::move(searches));
+  done(std::move(reports));
+}
+
+Task<admin::v1::DescribeRangeResponse> ClusterRangeCalls::FindReport(range::RangeDescriptor range,
+                                                                     Instant deadline) {
+  if (const auto* known = router_->Find(range.range_id())) range = *known;
+  auto report = co_await leaders_->Find(std::move(range), deadline, /*briefly=*/true);
+  co_return std::move(*report);
 }
 
 Task<> ClusterRangeCalls::AddPlacement(admin::v1::DescribeRangeResponse* report, Instant deadline) {

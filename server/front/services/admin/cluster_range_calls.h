@@ -5,6 +5,9 @@
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_RANGE_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_RANGE_CALLS_H_
 
+#include <functional>
+#include <vector>
+
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/range_changes/range_merger.h"
@@ -24,7 +27,17 @@ class ClusterRangeCalls : public FrontPart {
   Task<CallResult> SplitRange(OpenCall call, admin::v1::SplitRangeRequest request);
   Task<CallResult> MergeRanges(OpenCall call, admin::v1::MergeRangesRequest request);
 
+  using OnReports = std::function<void(std::vector<admin::v1::DescribeRangeResponse>)>;
+  // Asks the leaders of all these ranges at once, for the node itself. `done` gets a report for
+  // each, as LeaderFinder::Find gives it briefly, or an empty one if nobody has answered. The
+  // route cache overrides the given descriptors.
+  void DescribeBriefly(std::vector<range::RangeDescriptor> ranges, Instant deadline,
+                       OnReports done);
+
  private:
+  Task<> GatherReports(std::vector<range::RangeDescriptor> ranges, Instant deadline,
+                       OnReports done);
+  Task<admin::v1::DescribeRangeResponse> FindReport(range::RangeDescriptor range, Instant deadline);
   // Adds the placement controller's decisions about the range, if the controller answers.
   Task<> AddPlacement(admin::v1::DescribeRangeResponse* report, Instant deadline);
 
