@@ -30,6 +30,7 @@
 #include "tests/sim/sickness_run.h"
 #include "tests/sim/simulation.h"
 #include "tests/sim/skew_run.h"
+#include "tests/sim/slow_links_run.h"
 #include "tests/sim/swaps_run.h"
 #include "tests/sim/upgrade_run.h"
 
@@ -154,6 +155,8 @@ std::string Try(const Hunt& hunt, int mutant, uint64_t seed) {
     case Instrument::kClocks:
       if (std::string(hunt.with) == "skew") return sim::RunSkewedClocks(seed).violation;
       return (*hunt.with == '\0' ? sim::RunWrongClocks : sim::RunUnconfirmedDate)(seed).violation;
+    case Instrument::kSlowLinks:
+      return sim::RunSlowLinks(seed);
     case Instrument::kCores:
       return consensus::RunCores(*consensus::CoreRunOf(hunt.with), seed).violation;
     case Instrument::kStores:

@@ -409,6 +409,11 @@ constexpr MutantInfo kMutants[] = {
     {591, "a recovery prefers the older descriptor", {Instrument::kDisasters, "", 3000, false}},
     {592, "a recovery overlooks a split in the log", {Instrument::kDisasters, "", 3000, false}},
     {593, "a recovery overlooks a merge in the log", {Instrument::kDisasters, "", 3000, false}},
+    {810, "only the leader keeps log for a receiver", {kStores, "leader-after-copy", 1, true}},
+    {811, "a new replica takes an outdated offer", {kStores, "leader-during-copy", 1, true}},
+    {812, "kept logs have no budget", {kStores, "outgrows-log-budget", 1, true}},
+    {813, "writers outrun a receiver", {kStores, "outruns-receiver", 1, true}},
+    {814, "writers wait for a stuck receiver", {kStores, "loses-receiver", 1, true}},
     {594, "a revived range stays frozen", {kStores, "recovers-frozen", 5, true}},
     {595, "a repeated recovery removes a new range", {Instrument::kDisasters, "", 3000, false}},
     {596, "a survivor applies its own removal", {Instrument::kDisasters, "", 3000, false}},
@@ -462,6 +467,14 @@ constexpr MutantInfo kMutants[] = {
     {769, "an abandoned swap is never given up", {Instrument::kRestores, "swaps", 100, false}},
     {770, "an accepted loss names no keys", {Instrument::kRestores, "loss", 100, false}},
     {771, "a lease outlives its lost lock", {Instrument::kRestores, "loss", 100, false}},
+    {780, "a timer repeats an append", {Instrument::kSlowLinks, "", 10, false}},
+    {781, "a timer repeats a forwarded request", {Instrument::kSlowLinks, "", 10, false}},
+    {782, "a large message is not cut", {Instrument::kSlowLinks, "", 10, false}},
+    {783, "a leader ignores entries under way", {Instrument::kSlowLinks, "", 10, false}},
+    {784, "a timer repeats a snapshot's chunk", {Instrument::kSlowLinks, "", 10, false}},
+    {785, "a store vouches for a lost request", {Instrument::kSlowLinks, "", 10, false}},
+    {786, "a store disowns a waiting reply", {Instrument::kSlowLinks, "", 10, false}},
+    {787, "a relay disowns a relayed request", {Instrument::kSlowLinks, "", 10, false}},
 };
 
 }  // namespace
@@ -498,6 +511,8 @@ const char* ToString(Instrument instrument) {
       return "simulator, new collections";
     case Instrument::kClocks:
       return "simulator, clocks";
+    case Instrument::kSlowLinks:
+      return "simulator, slow links";
     case Instrument::kCores:
       return "cores";
     case Instrument::kStores:

@@ -25,6 +25,7 @@ enum class Instrument : uint8_t {
   kFoundings,     // New collections in the simulator (tests/sim/founding_run.h).
   kSickness,      // Gray failures (tests/sim/sickness_run.h); `with`: "machines" or empty.
   kClocks,        // Wrong wall clocks in the simulator (tests/sim/clock_run.h).
+  kSlowLinks,     // tests/sim/slow_links_run.h
   kTransactions,  // The simulator with transactions; `with`: the focus (focuses.h).
   kCollections,   // The simulator with collections; `with`: the focus (collection_focuses.h).
   kKeyspaces,     // The simulator with a keyspace; `with`: as for collections.

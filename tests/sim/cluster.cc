@@ -16,6 +16,7 @@
 #include "client/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/type/v1/comparison.pb.h"
+#include "server/front/routing/forward_frame.h"
 
 namespace rasputin::sim {
 namespace {
@@ -51,6 +52,10 @@ Cluster::Cluster(const ClusterOptions& options)
   scheduler_.set_trace(options.trace);
   coverage_.set_placement(options.placement);
   network_.SetBehaviour(options.link);
+  if (options.link.bytes_per_second > 0) {
+    streams_ = std::make_unique<PeerStreams>(&scheduler_, &network_,
+                                             [this](int number) -> Node& { return node(number); });
+  }
   for (int number = 0; number < options_.stores; ++number) {
     const int machine = options_.machines.empty() ? number : options_.machines[number];
     const bool known = static_cast<size_t>(machine) < options_.clocks.size();
@@ -92,6 +97,7 @@ void Cluster::AddNode(const ClockErrors& clock, int machine) {
   node.hashes_bytes = options_.hashes_bytes;
   node.front_end = options_.front_ends;
   node.patient_connections = options_.patient_connections;
+  node.watches_connections = streams_ == nullptr;
   node.front = options_.front;
   node.front.autopilot = options_.autopilot;
   if (options_.autopilot.enabled && options_.placement) {
@@ -267,6 +273,10 @@ void Cluster::SendGroupMessages(int from, int to, std::vector<consensus::Message
 }
 
 void Cluster::SendFrame(int from, int to, std::vector<consensus::Message> messages) {
+  if (streams_ != nullptr) {
+    for (consensus::Message& message : messages) streams_->Queue(from, to).Add(std::move(message));
+    return;
+  }
   if (options_.encode) {
     if (flips_.HitEntries(&messages)) coverage_.Hit(Situation::kEntryDamaged);
     network_.Send(from, to, "group", true, [this, to, bytes = wire::EncodeFrame(messages)] {
@@ -379,6 +389,7 @@ void Cluster::OnProcessEnded(int ended, bool closes_sockets) {
   coverage_.OnProcessEnded(ended);
   for (int other = 0; other < stores(); ++other) {
     if (other == ended) continue;
+    if (streams_ != nullptr) streams_->Break(ended, other);
     network_.Send(ended, other, "broken", false, [this, other, ended, closes_sockets] {
       node(other).BreakConnection(ended);
       if (closes_sockets) node(other).EndLeaseStream(ended);
@@ -399,6 +410,10 @@ void Cluster::SendForward(int from, int to, server::ForwardRequest request) {
   if (to >= stores()) return;  // A joining store is listed before it exists.
   coverage_.OnForward(request.hops);
   const RealTime held = forward_listener_ == nullptr ? 0 : forward_listener_(from, request);
+  if (held == 0 && streams_ != nullptr) {
+    streams_->Queue(from, to).Add(server::ToFrame(std::move(request)));
+    return;
+  }
   auto deliver = [this, from, to, request = std::move(request)] {
     node(to).DeliverForward(from, request);
   };
@@ -406,7 +421,15 @@ void Cluster::SendForward(int from, int to, server::ForwardRequest request) {
   network_.Send(from, to, "forward", false, std::move(deliver));
 }
 
+bool Cluster::IsHeldBack(int from, int to, uint64_t id) {
+  return streams_ != nullptr && streams_->Queue(from, to).IsHeldBack(id);
+}
+
 void Cluster::SendForwardReply(int from, int to, server::ForwardReply reply) {
+  if (streams_ != nullptr) {
+    streams_->Queue(from, to).Add(server::ToFrame(reply));
+    return;
+  }
   network_.Send(from, to, "forward reply", false, [this, from, to, reply = std::move(reply)] {
     node(to).DeliverForwardReply(from, reply);
   });

@@ -21,6 +21,7 @@
 #include "tests/sim/coverage.h"
 #include "tests/sim/network.h"
 #include "tests/sim/node.h"
+#include "tests/sim/peer_streams.h"
 #include "tests/sim/random.h"
 #include "tests/sim/scheduler.h"
 
@@ -165,6 +166,7 @@ class Cluster : private NodeListener, private StoreView {
   void SendLeaseMessage(int from, int to, const consensus::lease::LeaseMessage& message) override;
   void SendForward(int from, int to, server::ForwardRequest request) override;
   void SendForwardReply(int from, int to, server::ForwardReply reply) override;
+  bool IsHeldBack(int from, int to, uint64_t id) override;
   void OnEvent(int node, const consensus::Event& event) override;
   void OnDescriptor(int node, const range::RangeDescriptor& descriptor, bool leads) override;
   void OnApplied(int node, range::RangeId range, consensus::Index index, consensus::Term term,
@@ -197,6 +199,8 @@ class Cluster : private NodeListener, private StoreView {
   Random random_;
   Scheduler scheduler_;
   Network network_;
+  // It is null unless the links have a bandwidth.
+  std::unique_ptr<PeerStreams> streams_;
   Checkers checkers_;
   Coverage coverage_;
   Random patience_ = Random(options_.seed).Fork(58);

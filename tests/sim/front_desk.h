@@ -53,6 +53,7 @@ class FrontDesk : private server::PeerPort,
   struct Hooks {
     std::function<void(int to, server::ForwardRequest)> forward;
     std::function<void(int to, server::ForwardReply)> reply;
+    std::function<bool(int to, uint64_t id)> is_held_back;
     // Calls CheckConnection(to) in a while.
     std::function<void(int to)> watch;
     std::function<void(const type::v1::Decision&)> decided;
@@ -118,6 +119,9 @@ class FrontDesk : private server::PeerPort,
   void SteerCalls();
   bool Forward(range::StoreId to, server::ForwardRequest request) override;
   void Reply(range::StoreId to, server::ForwardReply reply) override;
+  bool IsHeldBack(range::StoreId to, uint64_t id) const override {
+    return hooks_.is_held_back(static_cast<int>(to.value()) - 1, id);
+  }
 
   Hooks hooks_;
   range::Store* const store_;

@@ -46,17 +46,25 @@ void Network::HealAll() {
   }
 }
 
-void Network::Send(int from, int to, const char* label, bool may_repeat,
-                   std::function<void()> deliver) {
+RealTime Network::FreeAt(int from, int to) const {
+  return std::max(scheduler_->now(), link(from, to).free_at);
+}
+
+bool Network::Send(int from, int to, const char* label, bool may_repeat,
+                   std::function<void()> deliver, uint64_t bytes) {
   ++stats_.sent;
-  const Link& the_link = link(from, to);
+  Link& the_link = link(from, to);
   if (IsCut(from, to)) {
     ++stats_.cut;
-    return;
+    return false;
   }
   if (the_link.behaviour.loss > 0 && random_.Chance(the_link.behaviour.loss)) {
     ++stats_.lost;
-    return;
+    return false;
+  }
+  stats_.bytes += bytes;
+  if (const uint64_t rate = the_link.behaviour.bytes_per_second; rate > 0) {
+    the_link.free_at = FreeAt(from, to) + static_cast<RealTime>(bytes * kSecond / rate);
   }
   if (may_repeat && the_link.behaviour.duplicate > 0 &&
       random_.Chance(the_link.behaviour.duplicate)) {
@@ -64,6 +72,7 @@ void Network::Send(int from, int to, const char* label, bool may_repeat,
     SendOnce(from, to, label, deliver);
   }
   SendOnce(from, to, label, std::move(deliver));
+  return true;
 }
 
 void Network::SendOnce(int from, int to, const char* label, std::function<void()> deliver) {
@@ -73,7 +82,7 @@ void Network::SendOnce(int from, int to, const char* label, std::function<void()
   if (behaviour.tail_chance > 0 && random_.Chance(behaviour.tail_chance)) {
     delay += random_.ExponentialNs(behaviour.tail_mean);
   }
-  RealTime arrival = scheduler_->now() + delay;
+  RealTime arrival = FreeAt(from, to) + delay;
   if (behaviour.in_order) arrival = std::max(arrival, the_link.last_arrival);
   the_link.last_arrival = std::max(the_link.last_arrival, arrival);
   scheduler_->At(arrival, label, static_cast<uint64_t>(from * endpoints_ + to), std::move(deliver));

@@ -1,4 +1,5 @@
-// The simulated network: directed links that lose, delay, reorder, repeat and cut.
+// The simulated network: directed links with a bandwidth, which lose, delay, reorder, repeat and
+// cut.
 //
 // Carries closures, knows nothing of what is in them; whether the receiver still lives is the
 // closure's business. What is under way when a link is cut still arrives (late messages are the
@@ -24,6 +25,8 @@ struct LinkBehaviour {
   double loss = 0;
   double duplicate = 0;
   bool in_order = true;  // As one TCP connection; otherwise messages overtake each other.
+  // 0 means no limit. Stores whose links have one talk through PeerStreams, and need `in_order`.
+  uint64_t bytes_per_second = 0;
 };
 
 class Network {
@@ -33,6 +36,7 @@ class Network {
     uint64_t lost = 0;
     uint64_t duplicated = 0;
     uint64_t cut = 0;
+    uint64_t bytes = 0;  // Links have carried so many, as far as the senders have named sizes.
   };
 
   // Endpoints are numbered from 0.
@@ -52,8 +56,12 @@ class Network {
   void HealAll();
   bool IsCut(int from, int to) const { return link(machines_[from], machines_[to]).is_cut; }
 
-  // Calls `deliver` in a while, never, or (only if `may_repeat`) twice.
-  void Send(int from, int to, const char* label, bool may_repeat, std::function<void()> deliver);
+  // Calls `deliver` in a while, never, or (only if `may_repeat`) twice. Returns false if never.
+  // The message first waits for the link to be free, and then occupies it for its `bytes`.
+  bool Send(int from, int to, const char* label, bool may_repeat, std::function<void()> deliver,
+            uint64_t bytes = 0);
+  // Returns when the link will have taken all that was sent, which is now at the earliest.
+  RealTime FreeAt(int from, int to) const;
 
   const Stats& stats() const { return stats_; }
 
@@ -62,6 +70,7 @@ class Network {
     LinkBehaviour behaviour;
     bool is_cut = false;
     RealTime last_arrival = 0;
+    RealTime free_at = 0;
   };
   Link& link(int from, int to) { return links_[static_cast<size_t>(from * endpoints_ + to)]; }
   const Link& link(int from, int to) const {

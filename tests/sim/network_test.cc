@@ -30,6 +30,22 @@ TEST(Network, DeliversInOrderWhenAsked) {
   EXPECT_TRUE(std::is_sorted(arrived.begin(), arrived.end()));
 }
 
+TEST(Network, AMessageOccupiesALinkWithABandwidthForItsBytes) {
+  Scheduler scheduler;
+  Network network(&scheduler, Random(3), 2);
+  LinkBehaviour behaviour;
+  behaviour.bytes_per_second = 1000;
+  network.SetBehaviour(behaviour);
+  std::vector<RealTime> tenths;
+  const auto arrive = [&] { tenths.push_back(scheduler.now() / (100 * kMillisecond)); };
+  network.Send(0, 1, "large", false, arrive, 2000);
+  network.Send(0, 1, "small", false, arrive, 100);
+  network.Send(1, 0, "opposite", false, arrive, 100);
+  scheduler.RunUntil(3 * kSecond);
+  EXPECT_EQ(tenths, (std::vector<RealTime>{1, 20, 21}));
+  EXPECT_EQ(network.stats().bytes, 2200u);
+}
+
 TEST(Network, ReordersLosesAndRepeats) {
   LinkBehaviour behaviour;
   behaviour.in_order = false;

@@ -177,6 +177,9 @@ void Node::OpenFrontDesk() {
   hooks.reply = [this](int to, server::ForwardReply reply) {
     listener_->SendForwardReply(options_.number, to, std::move(reply));
   };
+  hooks.is_held_back = [this](int to, uint64_t id) {
+    return listener_->IsHeldBack(options_.number, to, id);
+  };
   hooks.now = [this] { return scheduler_->now(); };
   hooks.clock = this;
   hooks.versions = versions_;
@@ -225,6 +228,7 @@ void Node::TellOfFrontEnd() {
 
 // A connection over which an answer does not come for a second or two is broken.
 void Node::WatchConnection(int peer) {
+  if (!options_.watches_connections) return;
   if (options_.patient_connections) {
     if (watched_.empty()) Schedule(kSecond, "watch", &Node::CheckConnections);
     watched_.insert(peer);
@@ -691,6 +695,12 @@ void Node::FailWith(const absl::Status& status) {
 void Node::DeliverGroupMessages(std::vector<consensus::Message> messages) {
   if (!alive()) return;
   std::move(messages.begin(), messages.end(), std::back_inserter(messages_));
+  RequestTurn();
+}
+
+void Node::DeliverTransfer(int peer, const consensus::wire::Transfer& transfer) {
+  if (!alive() || paused()) return;
+  store_->OnTransfer(Now(), range::StoreId(peer + 1), transfer);
   RequestTurn();
 }
 

@@ -61,6 +61,7 @@ struct NodeOptions {
   server::FrontOptions front;  // Seed and book are the node's own.
   // Connections are checked once a second, not for each request, so that long waits are normal.
   bool patient_connections = false;
+  bool watches_connections = true;  // If false, no wait breaks a connection.
   // Called before a process opens the store.
   std::function<void(int node)> before_start;
 };
@@ -160,6 +161,8 @@ class Node : private range::Transport, private range::Observer, private range::C
 
   // Inputs from the network; dropped if the process is dead.
   void DeliverGroupMessages(std::vector<consensus::Message> messages);
+  // See range::Store::OnTransfer.
+  void DeliverTransfer(int peer, const consensus::wire::Transfer& transfer);
   void DeliverLeaseMessage(const consensus::lease::LeaseMessage& message);
   void EndLeaseStream(int peer);
   // `request.completion` and `request.deadline` are set here. `reply` is called at most once, never

@@ -26,6 +26,8 @@ class NodeListener {
                                 const consensus::lease::LeaseMessage& message) = 0;
   virtual void SendForward(int from, int to, server::ForwardRequest request) = 0;
   virtual void SendForwardReply(int from, int to, server::ForwardReply reply) = 0;
+  // See server::PeerPort.
+  virtual bool IsHeldBack(int from, int to, uint64_t id) = 0;
   virtual void OnEvent(int node, const consensus::Event& event) = 0;
   virtual void OnDescriptor(int node, const range::RangeDescriptor& descriptor, bool leads) = 0;
   virtual void OnApplied(int node, range::RangeId range, consensus::Index index,
