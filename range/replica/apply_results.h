@@ -57,6 +57,8 @@ struct ApplyResults {
   std::vector<Answer> answers;
   // The effects are in the order of applying, which is how descriptors must be reported.
   std::vector<ApplyEffect> effects;
+  // A short command can return large values, so these bytes count towards the batch's limit.
+  uint64_t outcome_bytes = 0;
 };
 
 }  // namespace rasputin::range

@@ -110,7 +110,7 @@ absl::StatusOr<bool> ReplicaApplier::ApplyCommitted(kv::IndexedBatch* batch, App
   state_->apply_state.Enter(executor_.progress());
   size_t next = 0;
   while (next < entries.size()) {
-    if (next > 0 && WeighedBytesOf(*batch) >= bytes_max) break;
+    if (next > 0 && WeighedBytesOf(*batch) + results->outcome_bytes >= bytes_max) break;
     const consensus::Entry& entry = entries[next];
     if (!loading_.Allows(entry.index)) break;
     if (is_behind && MayFillBulkFiles(entry, state_->scope(), *bulk)) break;
@@ -170,6 +170,7 @@ absl::Status ReplicaApplier::ApplyEntry(const consensus::Entry& entry, kv::Index
   state_->data.SetFloor(state_->last_applied.version_floor);
   if (command->operation == kv::Operation::kClose) TellChangeServer();
   locks_->OnApplied(command->operation);
+  results->outcome_bytes += outcome.response.size();
   proposals_->AnswerUpTo(entry, &*command, mismatch ? nullptr : &outcome, &results->answers);
   ReportApplied(entry, command->operation);
   return absl::OkStatus();

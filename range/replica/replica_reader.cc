@@ -261,12 +261,20 @@ std::optional<Response> ReplicaReader::KeepWaiting(const ClockReading& now,
 }
 
 absl::Status ReplicaReader::ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
-                                         std::vector<Answer>* answers) {
+                                         std::vector<Answer>* answers, uint64_t* turn_bytes) {
   size_t kept = 0;
+  const auto keep = [this, &kept](PendingRequest* read) {
+    if (&reads_[kept] != read) reads_[kept] = std::move(*read);
+    ++kept;
+  };
   uint64_t released_bytes = 0;
   std::shared_ptr<const RangeView> view;
   for (PendingRequest& read : reads_) {
     const bool released = read.has_waited;
+    if (*turn_bytes >= kTurnBytesMax && !released) {
+      keep(&read);
+      continue;
+    }
     if (released && released_bytes >= kReleasedBytesMax) {
       answers->push_back({read.request.completion, RefuseLocked()});
       continue;
@@ -280,9 +288,9 @@ absl::Status ReplicaReader::ExecuteReads(const ClockReading& now, std::vector<Re
       const size_t before = done->size();
       const absl::StatusOr<bool> taken = Serve(now, &read, &view, done, answers);
       if (!taken.ok()) return taken.status();
-      if (released && done->size() > before) {
-        released_bytes += done->back().answer.response.body.size();
-      }
+      const uint64_t bytes = done->size() > before ? done->back().answer.response.body.size() : 0;
+      *turn_bytes += bytes;
+      if (released) released_bytes += bytes;
       if (*taken) continue;
     } else if (!HasLapsedLease(state_->group->core(), now)) {
       read.cold.reset();  // The read begins anew, so that no result is kept without a limit.
@@ -291,8 +299,7 @@ absl::Status ReplicaReader::ExecuteReads(const ClockReading& now, std::vector<Re
       answers->push_back({read.request.completion, *std::move(refusal)});
       continue;
     }
-    if (&reads_[kept] != &read) reads_[kept] = std::move(read);
-    ++kept;
+    keep(&read);
   }
   reads_.resize(kept);
   return absl::OkStatus();

@@ -39,6 +39,10 @@ struct ReadAnswer {
 
 class ReplicaReader {
  public:
+  // A turn executes no further read once its answers have this size. Admission cannot know the size
+  // of an answer, and would let in dozens of the largest at once.
+  static constexpr uint64_t kTurnBytesMax = 4 << 20;
+
   // The arguments must outlive the object.
   ReplicaReader(ReplicaState* state, ReplicaProposer* proposer, LockWaits* locks)
       : state_(state), context_(state->context), proposer_(proposer), locks_(locks) {}
@@ -52,9 +56,10 @@ class ReplicaReader {
   void OnReadIndex(const consensus::ReadIndexResult& result);
   bool HasReads() const { return !reads_.empty(); }
   // Executes the reads that may be served now, and refuses those that never can be. It may
-  // propose a close for them, or make them wait for locks.
+  // propose a close for them, or make them wait for locks. It adds the sizes of the answers to
+  // `turn_bytes`.
   absl::Status ExecuteReads(const ClockReading& now, std::vector<ReadAnswer>* done,
-                            std::vector<Answer>* answers);
+                            std::vector<Answer>* answers, uint64_t* turn_bytes);
   // Records the load and latency of a read that is about to be answered.
   void RecordRead(const ClockReading& now, const ClockReading& after, const ReadAnswer& read);
   void RefuseAll(const Response& refusal, std::vector<Answer>* answers);

@@ -15,7 +15,8 @@ class ReplicaReaderTest : public ReplicaBench {
  protected:
   std::vector<ReadAnswer> Execute(Replica* replica) {
     std::vector<ReadAnswer> done;
-    EXPECT_TRUE(replica->reader().ExecuteReads(now, &done, outbox.answers()).ok());
+    uint64_t bytes = 0;
+    EXPECT_TRUE(replica->reader().ExecuteReads(now, &done, outbox.answers(), &bytes).ok());
     return done;
   }
   // Returns a leader that has committed a write without applying it, and has a later read.

@@ -84,7 +84,7 @@ absl::Status Applier::FillBatch(const ClockReading& now, const std::vector<Repli
   const uint64_t bytes_max = pacer_.bytes_max();
   for (Replica* replica : applying) {
     // Once the batch is written, the next one follows at once.
-    if (WeighedBytesOf(*batch_) >= bytes_max) {
+    if (WeighedBytesOf(*batch_) + results_.outcome_bytes >= bytes_max) {
       applying_.push_back(replica);
       continue;
     }

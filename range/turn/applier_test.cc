@@ -9,6 +9,7 @@
 
 #include "range/testing/snapshot_bench.h"
 #include "range/turn/message_router.h"
+#include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -50,6 +51,28 @@ TEST_F(ApplierTest, WithholdsTheAnswerUntilARefusedBatchIsWritten) {
   ASSERT_TRUE(applier.ApplyAll(now).ok());
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOk}));
   EXPECT_EQ(observed, (std::vector<std::string>{"leads 5"}));
+}
+
+TEST_F(ApplierTest, EndsABatchWhoseCommandsHaveReturnedLargeValues) {
+  kv::v1::SetRequest set;
+  set.set_key("b");
+  set.set_value(std::string(WritePacer::kBytesMax / 2, 'v'));
+  Request request = SetRequest("b");
+  request.body = set.SerializeAsString();
+  leader->Submit(now, request, outbox.answers());
+  Replicate(leader);
+  ASSERT_TRUE(applier.ApplyAll(now).ok());
+  ASSERT_EQ(TakeOutcomes().size(), 2u);
+  kv::v1::CasRequest cas;
+  cas.set_key("b");
+  cas.set_expected_absent(true);
+  request.operation = kv::Operation::kCas;
+  request.body = cas.SerializeAsString();
+  for (int i = 0; i < 5; ++i) leader->Submit(now, request, outbox.answers());
+  Replicate(leader);
+  applier.Enqueue(leader);
+  ASSERT_TRUE(applier.ApplyAll(now).ok());
+  EXPECT_EQ(TakeOutcomes().size(), 2u);
 }
 
 TEST_F(ApplierTest, ReturnsAnEngineErrorWithoutAnswering) {

@@ -33,16 +33,22 @@ absl::Status ReadServer::Serve(const ClockReading& now) {
     Enqueue(replica);
     replicas_->Wake(replica);
   }
+  const RangeId last = std::exchange(filled_by_, RangeId());
   if (reading_.empty()) return absl::OkStatus();
   std::sort(reading_.begin(), reading_.end(),
             [](const Replica* a, const Replica* b) { return a->range() < b->range(); });
   reading_.erase(std::unique(reading_.begin(), reading_.end()), reading_.end());
+  const auto was_served = [last](const Replica* replica) { return replica->range() <= last; };
+  std::rotate(reading_.begin(), std::partition_point(reading_.begin(), reading_.end(), was_served),
+              reading_.end());
   std::vector<ReadAnswer> done;
+  uint64_t bytes = 0;
   for (Replica* replica : reading_) {
     const uint64_t closes = replicas_->context().closes_on_demand;
     const size_t first = done.size();
-    absl::Status status = replica->reader().ExecuteReads(now, &done, outbox_->answers());
+    absl::Status status = replica->reader().ExecuteReads(now, &done, outbox_->answers(), &bytes);
     if (!status.ok()) return status;
+    if (bytes >= ReplicaReader::kTurnBytesMax && !filled_by_.IsSet()) filled_by_ = replica->range();
     for (size_t i = first; i < done.size(); ++i) done[i].replica = replica;
     // A close must be logged, and a read that now waits for a lock needs a timer.
     if (replicas_->context().closes_on_demand != closes ||
@@ -85,6 +91,7 @@ void ReadServer::OnLeasesChanged(const ClockReading& now) {
 Instant ReadServer::NextDeadline() const {
   if (replicas_->context().read_jobs.CanAdmitQueued()) return Instant::min();
   if (reading_.empty()) return held_.NextDeadline();
+  if (filled_by_.IsSet()) return Instant::min();
   return std::min<Instant>(held_.NextDeadline(), replicas_->context().turn_began + kRetryInterval);
 }
 

@@ -42,6 +42,8 @@ class ReadServer {
   std::vector<Replica*> reading_;
   std::map<RangeId, Replica*> permitted_;  // It has all replicas with a permit that holds.
   HeldReads held_;
+  // It is set if the last turn has had to leave reads out. The next one begins behind this range.
+  RangeId filled_by_;
 };
 
 }  // namespace rasputin::range

@@ -4,9 +4,11 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
 #include <vector>
 
 #include "range/testing/replica_bench.h"
+#include "rasputin/kv/v1/kv.pb.h"
 
 namespace rasputin::range {
 namespace {
@@ -46,6 +48,23 @@ TEST_F(ReadServerTest, RefusesAReadThatWasAdmittedUnderAnotherGeneration) {
   Read(request);
   ASSERT_TRUE(reads.Serve(now).ok());
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kRangeMismatch}));
+}
+
+TEST_F(ReadServerTest, SpreadsLargeAnswersOverTurnsThatFollowAtOnce) {
+  kv::v1::SetRequest set;
+  set.set_key("b");
+  set.set_value(std::string(ReplicaReader::kTurnBytesMax / 2, 'v'));
+  Request write = SetRequest("b");
+  write.body = set.SerializeAsString();
+  leader->Submit(now, write, outbox.answers());
+  Replicate(leader);
+  Apply(leader);
+  for (int i = 0; i < 5; ++i) Read(GetRequest("b"));
+  for (const size_t answers : {2, 2, 1}) {
+    ASSERT_TRUE(reads.Serve(now).ok());
+    EXPECT_EQ(TakeOutcomes(), std::vector<Outcome>(answers, Outcome::kOk));
+    EXPECT_EQ(reads.NextDeadline(), answers == 2 ? Instant::min() : Instant::max());
+  }
 }
 
 TEST_F(ReadServerTest, ForgetsADroppedReplica) {

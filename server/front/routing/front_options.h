@@ -110,6 +110,9 @@ struct TransactionOptions {
   // The node refuses further transactions while it works on so many, or on so many bytes.
   uint64_t transactions_max = 16'384;
   uint64_t bytes_max = 256 << 20;
+  // Its jobs hold about so many bytes of values that they have read, besides a few each [T-112].
+  uint64_t value_bytes_max = 256 << 20;
+  uint64_t free_value_bytes = 1 << 10;
   // If this is not 0, all attempts share one client id and take at least so many sequences. Tests
   // make ranges forget votes with it: 512 keeps those of the last two attempts.
   uint32_t crowded_sequences = 0;

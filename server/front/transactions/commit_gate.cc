@@ -22,8 +22,6 @@ namespace {
 constexpr int64_t kPlaceCost = 4;
 // A further key counts like a value of this size.
 constexpr uint64_t kStepBytes = 1 << 10;
-// So many bytes of votes are counted with the job itself.
-constexpr uint64_t kFreeValueBytes = 1 << 10;
 constexpr uint64_t kSmallValueBytesMax = 256 << 10;
 // The first job of a line goes on when it has found full windows so often, each time another one.
 // Otherwise jobs on few ranges could starve one that needs many.
@@ -136,7 +134,8 @@ bool CommitGate::Pass::NeedsRangeThatIsDown() const {
 bool CommitGate::Pass::Keep(uint64_t bytes) {
   value_bytes_ += bytes;
   if (has_dropped_) return false;
-  if (value_bytes_ <= std::max(reserved_bytes_, kFreeValueBytes)) return true;
+  const uint64_t free_bytes = gate_->options_->transactions.free_value_bytes;
+  if (value_bytes_ <= std::max(reserved_bytes_, free_bytes)) return true;
   WaitingLine::Share more = gate_->MemoryFor(value_bytes_).TryTake(value_bytes_);
   has_dropped_ = !more;
   if (more) memory_ = std::move(more);
@@ -146,8 +145,8 @@ bool CommitGate::Pass::Keep(uint64_t bytes) {
 CommitGate::CommitGate(const FrontContext& context, TaskGroup* tasks)
     : FrontContext(context),
       tasks_(tasks),
-      small_values_(scheduler_, std::max<uint64_t>(options_->transactions.bytes_max / 2, 1)),
-      large_values_(scheduler_, std::max<uint64_t>(options_->transactions.bytes_max / 2, 1)) {}
+      small_values_(scheduler_, (options_->transactions.value_bytes_max + 1) / 2),
+      large_values_(scheduler_, (options_->transactions.value_bytes_max + 1) / 2) {}
 
 std::shared_ptr<CommitGate::Pass> CommitGate::PassFor(const storage::v1::Transaction& transaction,
                                                       const Branch& branch, bool is_new) {

@@ -58,6 +58,7 @@ void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store) {
 void FitToMemory(uint64_t memory_bytes, FrontOptions* front) {
   LowerToShare(memory_bytes, {16, 32}, &front->subscriptions.memory_bytes);
   LowerToShare(memory_bytes, {16, 32}, &front->transactions.bytes_max);
+  LowerToShare(memory_bytes, {16, 32}, &front->transactions.value_bytes_max);
   LowerToShare(memory_bytes, {16, 64}, &front->timeseries.memory_bytes);
   LowerToShare(memory_bytes, {32, 8}, &front->timeseries.known_series_bytes);
   // A view takes less memory than its run counts, and those of two runs must fit.
