@@ -48,6 +48,7 @@ class EarlyAnswers : public testing::Test {
     options.complete_flushes = true;
     options.store.async_window_bytes = kWindowBytes;
     options.store.flush_bytes = 16 << 10;
+    options.store.log_retain_sizes = 0;
     options.store.log_retain_bytes = options.store.log_retain_dead_bytes = 1024;
     return options;
   }

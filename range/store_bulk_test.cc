@@ -54,6 +54,7 @@ class StoreBulkTest : public ::testing::Test {
     options.complete_flushes = true;
     options.store.lease_duration = std::chrono::milliseconds(200);
     options.store.flush_bytes = 1;
+    options.store.log_retain_sizes = 0;
     options.store.log_retain_bytes = 1;
     options.store.changes.ring_bytes = 1;
     options.store.repairs_per_day_max = 2;

@@ -31,6 +31,7 @@ TestClusterOptions Small(int members, int stores) {
   options.members = members;
   options.stores = stores;
   options.store.flush_bytes = 1000;
+  options.store.log_retain_sizes = 0;
   options.store.log_retain_bytes = 2000;
   options.store.log_retain_dead_bytes = 1000;
   options.complete_flushes = true;

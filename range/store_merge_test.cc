@@ -46,6 +46,7 @@ class Merges : public ::testing::Test {
     TestClusterOptions options;
     options.stores = stores;
     options.store.flush_bytes = 1000;
+    options.store.log_retain_sizes = 0;
     options.store.log_retain_bytes = 2000;
     options.store.log_retain_dead_bytes = 1000;
     options.complete_flushes = true;

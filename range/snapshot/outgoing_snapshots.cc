@@ -167,7 +167,7 @@ absl::Status OutgoingSnapshots::PumpTransfer(const ClockReading& now, const Tran
     sent_last_ = transfer;
   }
   if (sender.wanted()) {
-    receivers_.OnCopying(now.boot, range, member, sender.position().index, sender.bytes_sent());
+    receivers_.OnCopying(now.boot, range, member, sender.position().index, sender.bytes_acked());
   }
   if (sender.state() == SnapshotSender::State::kSending) return absl::OkStatus();
   if (sender.state() == SnapshotSender::State::kFailed) return sender.failure();

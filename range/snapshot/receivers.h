@@ -49,7 +49,7 @@ class Receivers {
             const ReplicaTable* replicas)
       : options_(options), log_(log), replicas_(replicas) {}
 
-  // The member has accepted a snapshot of `position`, of which `bytes` have left so far.
+  // The member has accepted a snapshot of `position`, of which it has taken `bytes`.
   void OnCopying(consensus::Instant now, RangeId range, ReplicaId member, consensus::Index position,
                  uint64_t bytes);
   void OnCopyEnded(consensus::Instant now, RangeId range, ReplicaId member, bool installed);

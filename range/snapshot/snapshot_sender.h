@@ -69,6 +69,7 @@ class SnapshotSender {
   const consensus::LogPosition& position() const { return options_.position; }
   // Repeated chunks are not counted.
   uint64_t bytes_sent() const { return bytes_sent_; }
+  uint64_t bytes_acked() const { return bytes_sent_ - unacked_bytes_; }
   // Returns when Pump has work without further input.
   consensus::Instant NextDeadline(const TokenBucket& bucket) const;
 

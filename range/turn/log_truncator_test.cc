@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <cstdint>
 #include <string>
 
 #include "kv/format/key.h"
@@ -81,38 +82,48 @@ TEST_F(LogTruncatorTest, ForgetsADroppedReplica) {
 
 class AbsentMemberTest : public LogTruncatorTest {
  protected:
-  // Adds range 5 with so much data, whose one flushed entry a learner lacks.
-  void AddRange(type::v1::CollectionType type, size_t size_bytes) {
+  // Adds a range with so much data, whose one flushed entry a learner lacks.
+  void AddRange(size_t size_bytes, uint64_t id = 5, const std::string& start = "a") {
     options.log_retain_bytes = options.log_retain_dead_bytes = 1;
-    RangeDescriptor descriptor = Range(5, "a", "m", {1, 2});
-    descriptor.set_collection_type(type);
+    RangeDescriptor descriptor = Range(id, start, start + "z", {1, 2});
     descriptor.mutable_replicas(1)->set_role(type::v1::REPLICA_ROLE_LEARNER);
     truncator.MarkDirty(AddLeader(descriptor));
-    batch.Put(kv::DataKey(kDefaultCollectionId, "b"), std::string(size_bytes, 'x'));
+    batch.Put(kv::DataKey(kDefaultCollectionId, start + "b"), std::string(size_bytes, 'x'));
     ASSERT_TRUE(batch.Commit().ok());
     FlushEngine();
   }
-  bool KeepsTheEntry() {
+  bool KeepsTheEntry(uint64_t id = 5) {
     EXPECT_TRUE(truncator.Run(now).ok());
-    return log->Start(RangeId(5)).index == Index(1);
+    return log->Start(RangeId(id)).index == Index(1);
   }
 };
 
-TEST_F(AbsentMemberTest, AKeyspaceKeepsALongerLogWithoutFlushingUntilTheDiskIsFull) {
-  AddRange(type::v1::COLLECTION_TYPE_ETCD, 1 << 20);
+TEST_F(AbsentMemberTest, TheLogIsKeptAndWatchedUntilTheDiskIsFull) {
+  AddRange(1 << 20);
   EXPECT_TRUE(KeepsTheEntry());
-  options.log_live_bytes_max = 4096;
-  for (uint64_t id = 1000; log->stats().bytes_live <= options.log_live_bytes_max; ++id) {
-    AddLeader(Range(id, std::to_string(id), std::to_string(id + 1), {1}));
-  }
-  EXPECT_TRUE(KeepsTheEntry());
-  EXPECT_FALSE(engine.FlushUnderWay());
+  EXPECT_NE(truncator.NextDeadline(), Instant::max());
   engine.SetOutOfSpace(true);
+  EXPECT_FALSE(KeepsTheEntry());
+  EXPECT_EQ(truncator.NextDeadline(), Instant::max());
+}
+
+TEST_F(AbsentMemberTest, TheLogYieldsBeforeTheDiskIsFull) {
+  AddRange(1 << 20);
+  EXPECT_TRUE(KeepsTheEntry());
+  directory.SetCapacity(UINT64_MAX - *directory.FreeBytes() + 100);
   EXPECT_FALSE(KeepsTheEntry());
 }
 
+TEST_F(AbsentMemberTest, RangesShareOneBudgetOfEntries) {
+  options.log_kept_entries_max = 1;
+  AddRange(1 << 20);
+  AddRange(1 << 20, 6, "m");
+  EXPECT_NE(KeepsTheEntry(5), KeepsTheEntry(6));
+}
+
 TEST_F(AbsentMemberTest, ALogThatStaysTooLongForcesFewFlushes) {
-  AddRange(type::v1::COLLECTION_TYPE_KV, 16);
+  options.log_retain_sizes = 0;
+  AddRange(16);
   options.log_live_bytes_max = 4096;
   for (uint64_t id = 1000; log->stats().bytes_live <= 2 * options.log_live_bytes_max; ++id) {
     AddLeader(Range(id, std::to_string(id), std::to_string(id + 1), {1}));
@@ -127,13 +138,11 @@ TEST_F(AbsentMemberTest, ALogThatStaysTooLongForcesFewFlushes) {
   EXPECT_EQ(flushes, 2);
 }
 
-TEST_F(AbsentMemberTest, AKeyspaceKeepsNoMoreThanAQuarterOfItsSize) {
-  AddRange(type::v1::COLLECTION_TYPE_ETCD, 16);
-  EXPECT_FALSE(KeepsTheEntry());
-}
-
-TEST_F(AbsentMemberTest, OtherTypesKeepTheUsualLog) {
-  AddRange(type::v1::COLLECTION_TYPE_LOG, 1 << 20);
+TEST_F(AbsentMemberTest, ADeadMemberIsWorthOnlyAQuarterOfTheRange) {
+  AddRange(64);
+  EXPECT_TRUE(KeepsTheEntry());
+  Advance(options.dead_after + 2 * kLease);
+  truncator.MarkDirty(replicas.Find(RangeId(5)));
   EXPECT_FALSE(KeepsTheEntry());
 }
 

@@ -52,6 +52,7 @@ void BulkCrashes(ClusterOptions* cluster, sim::collections::LoadOptions* load, F
 void BulkSnapshots(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   BulkCrashes(cluster, load, plan);
   cluster->speed.flush_mean = 5 * kMillisecond;
+  cluster->store.log_retain_sizes = 0;
   cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
   cluster->store.snapshot_bytes_per_second = 16 << 10;
   cluster->store.snapshot_bytes_per_second_max = 16 << 10;

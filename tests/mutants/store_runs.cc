@@ -13,6 +13,7 @@
 
 #include "range/offline/plan_execution.h"
 #include "range/testing/cold_cluster.h"
+#include "range/testing/copy_runs.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -310,6 +311,7 @@ std::string AbsorbsTwice(uint64_t seed) {
 std::string AbsorbsALeftover(uint64_t seed) {
   range::TestClusterOptions options = MergeRun::Options(seed, 0);
   options.store.flush_bytes = 1000;
+  options.store.log_retain_sizes = 0;
   options.store.log_retain_bytes = 2000;
   options.store.log_retain_dead_bytes = 1000;
   options.complete_flushes = true;
@@ -336,6 +338,11 @@ constexpr StoreRun kRuns[] = {
     {"freezes-after-thaw", FreezesAfterAThaw},
     {"absorbs-twice", AbsorbsTwice},
     {"absorbs-leftover", AbsorbsALeftover},
+    {"leader-after-copy", range::ChangesLeaderAfterACopy},
+    {"leader-during-copy", range::ChangesLeaderDuringACopy},
+    {"outgrows-log-budget", range::OutgrowsTheLogBudget},
+    {"outruns-receiver", range::OutrunsAReceiver},
+    {"loses-receiver", range::LosesAReceiver},
     {"late-rollback", [](uint64_t) { return server::RollsBackLate(); }},
 };
 

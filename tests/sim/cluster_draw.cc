@@ -38,6 +38,8 @@ ClockErrors DrawClock(double rate_error_max, Random* random) {
 void DrawLogLimits(ClusterOptions* cluster, Random* random) {
   cluster->store.log_retain_bytes = uint64_t{1 << 10} << random->Below(10);
   cluster->store.log_retain_dead_bytes = cluster->store.log_retain_bytes / 4;
+  if (cluster->store.log_retain_bytes < 64 << 10) cluster->store.log_retain_sizes = 0;
+  cluster->store.log_kept_bytes_max = cluster->store.log_retain_bytes << 10;
   cluster->store.dead_after = random->Between(1, 10) * cluster->store.lease_duration;
   cluster->store.snapshot_bytes_per_second = uint64_t{16 << 10} << random->Below(12);
   cluster->store.snapshot_bytes_per_second_max = 2 * cluster->store.snapshot_bytes_per_second;

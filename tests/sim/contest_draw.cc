@@ -30,7 +30,7 @@ void DrawContest(ClusterOptions* cluster, WorkloadOptions* workload, FaultPlan* 
     cluster->store.append_bytes_max = 1;
     cluster->store.apply_entries_max = 1;
     cluster->store.flush_bytes = cluster->store.log_retain_bytes = 0;
-    cluster->store.log_retain_dead_bytes = 0;
+    cluster->store.log_retain_sizes = cluster->store.log_retain_dead_bytes = 0;
     plan->dying_disks = random.Chance(0.4);
     plan->interval_mean = 2000 * kMillisecond;
     plan->length_mean = 200 * kMillisecond;

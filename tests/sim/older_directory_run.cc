@@ -76,6 +76,7 @@ class OlderDirectoryRun {
     options.store.log_segment_bytes = options.store.log_reserve_bytes = 64 << 10;
     // A late store then needs a snapshot, and never applies the raise.
     if (random.Chance(0.5)) options.store.log_retain_dead_bytes = options.store.flush_bytes = 256;
+    options.store.log_retain_sizes = 0;
     options.store.dead_after = std::chrono::seconds(2);
     options.front.secret_number = [this] { return random_.Next(); };
     options.front.fresh_token = [] { return server::FreshToken(); };

@@ -517,8 +517,10 @@ void TuneKeyspaces(Random* random, ClusterOptions* cluster) {
   BulkWorkload().tune(random, cluster);  // Large values lie in bulk files.
   cluster->front.upkeep_period = std::chrono::milliseconds(random->Between(100, 1000));
   // With so short a log, a store that was away needs a snapshot.
-  if (random->Chance(0.5))
+  if (random->Chance(0.5)) {
+    cluster->store.log_retain_sizes = 0;
     cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
+  }
   // A few keys are then too many for a turn [E-19].
   if (random->Chance(0.6)) cluster->store.slice_rows = random->Between(1, 2);
   // Answers then come in parts, and wait for each other's memory.
