@@ -61,6 +61,22 @@ void LostVotes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->held_back = 0;
 }
 
+// A coordinator gives its prepares up while a finisher sees all their votes.
+void ShortAttempts(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Finishers(cluster, load, plan);
+  cluster->front.transactions.attempt_duration = milliseconds(60);
+  load->mix.payments = 1;
+}
+
+// A node has memory for the values of one job, so the others drop theirs.
+void LittleMemory(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+  Finishers(cluster, load, plan);
+  cluster->front.transactions.value_bytes_max = 1;
+  cluster->front.transactions.free_value_bytes = 0;
+  load->mix.payments = load->mix.sums = 1;
+  load->clients = 3;
+}
+
 // Each write goes to two nodes.
 void Repeats(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
@@ -284,6 +300,8 @@ void FinishedGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan)
 constexpr Focus kFocuses[] = {
     {"finishers", Finishers},
     {"lost-votes", LostVotes},
+    {"short-attempts", ShortAttempts},
+    {"little-memory", LittleMemory},
     {"repeats", Repeats},
     {"locks", Locks},
     {"expiry", Expiry},
