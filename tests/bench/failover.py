@@ -21,20 +21,22 @@ import contextlib
 import json
 import pathlib
 import random
+import shutil
 import signal
 import statistics
 import sys
 import tempfile
 import time
 import traceback
-from typing import Any, Iterator
+from typing import Any, Iterator, Optional
 
 import builds
 from clusters import Failure, find_program
 from library_programs import LibraryProgram, prepare
 from results import table
 from switched_network import CLIENTS, SwitchedNetwork
-from tests.harness.nodes import Nodes
+from tests.harness.network import LOOPBACK
+from tests.harness.nodes import Nodes, Process, spawn
 from tests.harness.programs import Programs
 from tests.harness.waiting import until
 
@@ -45,12 +47,22 @@ _NODES = 3
 _PYTHONS_RANGES = 16
 # The readers go on for so long with a deposed leader, and again when it has returned.
 _LINGER_SECONDS = 0.5
+# HAProxy has no default timeouts. By default it holds a caller for 3 s while a node refuses it.
+_HAPROXY_DEFAULTS = """global
+  maxconn 1000
+defaults
+  mode tcp
+  timeout connect 2s
+  timeout client 1h
+  timeout server 1h
+"""
 
 
 class _Rasputin(Nodes):
     """Three nodes with TLS and default flags, each on a host of its own."""
 
     system = "rasputin"
+    route = "direct"
 
     def __init__(self, folder: str, programs: Programs, lan: SwitchedNetwork, number: int,
                  ranges: int) -> None:
@@ -84,6 +96,37 @@ class _Rasputin(Nodes):
 
     def _listed(self, *words: str) -> Any:
         return json.loads(self.check("--output=json", *words).stdout)
+
+
+class _Proxied(_Rasputin):
+    """The same with HAProxy before both ports of each node. No fault ends a proxy."""
+
+    route = "haproxy"
+
+    def __init__(self, folder: str, programs: Programs, lan: SwitchedNetwork, number: int,
+                 ranges: int) -> None:
+        super().__init__(folder, programs, lan, number, ranges)
+        self._proxies: dict[int, Process] = {}
+
+    def __exit__(self, *_: object) -> None:
+        super().__exit__()
+        for proxy in self._proxies.values():
+            proxy.kill()
+            proxy.wait()
+
+    def command(self, node: int) -> list[str]:
+        return [*super().command(node), f"--listen-host={LOOPBACK}",
+                f"--http-host={self.host(node)}"]
+
+    def launch(self, node: int) -> None:
+        if node not in self._proxies:
+            file = pathlib.Path(self.folder, f"haproxy{node}")
+            file.write_text(_HAPROXY_DEFAULTS + "".join(
+                f"listen {port}\n  bind {self.host(node)}:{port}\n  server node {LOOPBACK}:{port}\n"
+                for port in (self.peer_ports[node], self.client_ports[node])))
+            self._proxies[node] = spawn(
+                [*self.lan.entry(self.host(node)), "haproxy", "-q", "-db", "-f", file])
+        super().launch(node)
 
 
 class _Etcd(_Rasputin):
@@ -144,7 +187,7 @@ class _Trial:
 
     def __init__(self, cluster: _Rasputin) -> None:
         self.cluster = cluster
-        self.name = f"{cluster.system} with {cluster.ranges} range(s)"
+        self.name = f"{cluster.system} with {cluster.ranges} range(s), {cluster.route}"
         self.seconds: dict[tuple[str, str], list[float]] = collections.defaultdict(list)
         self.counts: collections.Counter[str] = collections.Counter()
 
@@ -198,20 +241,24 @@ class _Trial:
                   + (f", {len(idle)} other ranges {others:.2f} s" if idle else ""), file=sys.stderr)
 
 
-def _report(etcd: _Trial, ours: list[_Trial]) -> None:
+def _report(etcd: Optional[_Trial], ours: list[_Trial]) -> None:
     rows = []
     for trial in ours:
         for case, seconds in trial.seconds.items():
-            median, theirs = statistics.median(seconds), statistics.median(etcd.seconds[case])
-            figures = median, max(seconds), theirs, max(etcd.seconds[case]), median / theirs
-            rows.append([str(trial.cluster.ranges), *case, *(f"{one:.2f}" for one in figures)])
-    print(table(("ranges", "leader", "library", "median, s", "worst", "etcd's median",
-                 "etcd's worst", "ratio of medians"), rows))
-    for trial in (*ours, etcd):
+            figures = [statistics.median(seconds), max(seconds)]
+            if etcd:
+                theirs = statistics.median(etcd.seconds[case])
+                figures += theirs, max(etcd.seconds[case]), figures[0] / theirs
+            rows.append([str(trial.cluster.ranges), trial.cluster.route, *case,
+                         *(f"{one:.2f}" for one in figures)])
+    of_etcd = ("etcd's median", "etcd's worst", "ratio of medians") if etcd else ()
+    print(table(("ranges", "route", "leader", "library", "median, s", "worst", *of_etcd), rows))
+    for trial in (*ours, etcd) if etcd else ours:
         print(f"{trial.name}:", ", ".join(f"{n} {what}" for what, n in trial.counts.items()))
 
 
 def main() -> int:
+    routes = {kind.route: kind for kind in (_Rasputin, _Proxied)}
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--programs", type=pathlib.Path, default="bazel-bin",
@@ -221,19 +268,27 @@ def main() -> int:
     parser.add_argument("--count", type=int, default=10, help="so many faults of each kind")
     parser.add_argument("--ranges", nargs="+", type=int, default=[1, 1000],
                         help="each number gets a cluster of Rasputin")
+    parser.add_argument("--routes", nargs="+", choices=routes, default=["direct"],
+                        help="each gets clusters of its own")
+    parser.add_argument("--without-etcd", action="store_true")
     parser.add_argument("--in-turn", action="store_true", help="runs one cluster at a time")
     options = parser.parse_args()
     programs = Programs(*(str(find_program(options.programs, name))
                           for name in ("rasputind", "rasputin")))
-    with_etcd = programs._replace(rasputind=str(options.etcd_program or builds.etcd()))
+    if "haproxy" in options.routes and not shutil.which("haproxy"):
+        parser.error("install the package haproxy, or leave it out of --routes")
+    etcd_program = None if options.without_etcd else options.etcd_program or builds.etcd()
     prepare(_LANGUAGES, "failover")
-    lan = SwitchedNetwork(_NODES * (1 + len(options.ranges)))
+    cells = [(routes[route], ranges) for route in options.routes for ranges in options.ranges]
+    lan = SwitchedNetwork(_NODES * (1 + len(cells)))
     with tempfile.TemporaryDirectory() as folder:
-        etcd = _Trial(_Etcd(folder, with_etcd, lan, 0, 1))
-        ours = [_Trial(_Rasputin(folder, programs, lan, number, ranges))
-                for number, ranges in enumerate(options.ranges, 1)]
-        with concurrent.futures.ThreadPoolExecutor(1 if options.in_turn else 1 + len(ours)) as pool:
-            runs = [pool.submit(one.run, options.faults * options.count) for one in (etcd, *ours)]
+        with_etcd = programs._replace(rasputind=str(etcd_program))
+        etcd = _Trial(_Etcd(folder, with_etcd, lan, 0, 1)) if etcd_program else None
+        ours = [_Trial(kind(folder, programs, lan, number, ranges))
+                for number, (kind, ranges) in enumerate(cells, 1)]
+        trials = [etcd, *ours] if etcd else ours
+        with concurrent.futures.ThreadPoolExecutor(1 if options.in_turn else len(trials)) as pool:
+            runs = [pool.submit(one.run, options.faults * options.count) for one in trials]
             errors = [error for run in runs if (error := run.exception())]
     for error in errors:
         traceback.print_exception(error)

@@ -78,12 +78,15 @@ def require_own_mounts() -> None:
         raise unittest.SkipTest("there is no right to make a mount namespace")
 
 
-def require_own_names(hosts: Iterable[tuple[str, str]] = ()) -> None:
-    """Also replaces /etc/hosts by these names and addresses, and asks only a NameServer."""
+def require_own_names(hosts: Iterable[tuple[str, str]] = (), options: str = "") -> None:
+    """Also replaces /etc/hosts by these names and addresses, and asks only a NameServer.
+
+    `options` are further lines for /etc/resolv.conf.
+    """
     require_own_mounts()
     names = [("localhost", LOOPBACK), ("localhost", "::1"), *hosts]
     for path, text in (("/etc/hosts", "".join(f"{address} {name}\n" for name, address in names)),
-                       ("/etc/resolv.conf", f"nameserver {LOOPBACK}\n")):
+                       ("/etc/resolv.conf", f"nameserver {LOOPBACK}\n{options}")):
         with tempfile.NamedTemporaryFile("w", buffering=1) as file:
             file.write(text)
             subprocess.run(["mount", "--bind", file.name, path], check=True)
@@ -94,6 +97,8 @@ class NameServer:
 
     def __init__(self) -> None:
         self.names: Sequence[str] = ()
+        self.zone = ""  # A name with another ending gets SERVFAIL.
+        self.is_silent = False
         self._socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self._socket.bind((LOOPBACK, 53))
         threading.Thread(target=self._serve, name="names", daemon=True).start()
@@ -101,15 +106,19 @@ class NameServer:
     def _serve(self) -> None:
         while True:
             query, client = self._socket.recvfrom(512)
+            if self.is_silent:
+                continue
             labels = []
             end = 12
             while query[end] != 0:
                 labels.append(query[end + 1:end + 1 + query[end]].decode())
                 end += query[end] + 1
-            known = ".".join(labels).lower() in self.names
+            name = ".".join(labels).lower()
+            known = name in self.names
+            code = 0 if known else 3 if name.endswith(self.zone) else 2
             # An address of IPv4 was asked for; a known name has none of IPv6.
             found = known and query[end + 2] == 1
-            answer = query[:2] + (b"\x84\x00" if known else b"\x84\x03") + b"\0\1\0"
+            answer = query[:2] + bytes([0x84, code]) + b"\0\1\0"
             answer += (b"\1" if found else b"\0") + b"\0\0\0\0" + query[12:end + 5]
             if found:
                 answer += b"\xc0\x0c\0\1\0\1\0\0\0\0\0\4" + socket.inet_aton(LOOPBACK)

@@ -17,6 +17,7 @@ import threading
 import unittest
 
 from tests.harness import network, programs
+from tests.system.security.certificates import Certificate
 
 RECORD = "/api/v1/namespaces/shop/configmaps/rasputin-founder"
 SECRET = "/api/v1/namespaces/shop/secrets/shared"
@@ -145,6 +146,22 @@ class ApiServerTest(unittest.TestCase):
         (self.account / "ca.crt").unlink()
         self.assertIn("ca.crt", self.start_pod(4))
         self.assertEqual(self.api.requests, [])
+
+    def test_an_intermediate_authority_is_enough_and_vouches_only_for_its_own(self):
+        root = Certificate.new_authority("root")
+        own, sibling = (root.sign(common_name=name, authority=True) for name in ("own", "sibling"))
+        (self.account / "ca.crt").write_bytes(own.chain)
+
+        def start_with(certificate, code):
+            certificate.save(self.account)
+            self.api.socket.context.load_cert_chain(self.account / "tls.crt",
+                                                    self.account / "tls.key")
+            return self.start_pod(code)
+        for wrong in (sibling.sign(host=network.LOOPBACK), root.sign(host=network.LOOPBACK),
+                      own.sign(host="127.0.0.2"), own.sign(host=network.LOOPBACK, seconds=-60)):
+            self.assertIn("ca.crt does not vouch", start_with(wrong, 4))
+        self.assertEqual(self.api.requests, [])
+        self.assertIn("founds the cluster", start_with(own.sign(host=network.LOOPBACK), 0))
 
     def test_a_redirection_is_not_followed(self):
         self.api.code = 307

@@ -27,9 +27,6 @@ class RightsTest(unittest.TestCase):
             tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR"))))
         os.chdir(cls.folder)
         os.environ["RASPUTIN_CERTS_DIR"] = "certs/root"
-        # The c-ares of Debian 12 leaks the name "localhost" when it resolves it.
-        pathlib.Path("leaks").write_text("leak:libcares.so\n")
-        os.environ["LSAN_OPTIONS"] = f"suppressions={cls.folder}/leaks:print_suppressions=0"
         for name in ("certs", "foreign"):
             subprocess.run([RASPUTIN, "certs", "create", "--dir", name,
                             "--nodes=node+127.0.0.1"],

@@ -8,6 +8,7 @@ import subprocess
 import urllib.parse
 
 from tests.harness import network, s3
+from tests.system.security.certificates import Certificate
 from tests.system.storage import scripted_s3
 from tests.system.storage.scripted_s3 import Answer, error
 
@@ -127,6 +128,25 @@ class SettingsTest(scripted_s3.Test):
         for wrong in ((network.LOOPBACK, ""), (network.LOOPBACK, key), ("localhost", certificate)):
             with self.refused("AWS_CA_BUNDLE"):
                 names(*wrong)
+
+    def test_an_intermediate_authority_is_enough_and_its_sibling_is_not(self):
+        root = Certificate.new_authority("root")
+        own, sibling = (root.sign(common_name=name, authority=True) for name in ("own", "sibling"))
+        own.sign(host=network.LOOPBACK).save(self.folder)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(self.folder / "tls.crt", self.folder / "tls.key")
+        server = scripted_s3.Server()
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        self.start(server)
+
+        def names(authority):
+            authority.save(self.folder, "ca")
+            return self.open(AWS_ENDPOINT_URL=f"https://{network.LOOPBACK}:{server.server_port}",
+                             AWS_CA_BUNDLE=str(self.folder / "ca.crt"),
+                             no_proxy=network.LOOPBACK).names()
+        self.assertEqual(names(own), [])
+        with self.refused("AWS_CA_BUNDLE"):
+            names(sibling)
 
     def test_wrong_settings_are_refused_without_a_request(self):
         for variables, line, words in (
