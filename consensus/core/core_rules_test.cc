@@ -449,32 +449,27 @@ TEST(Commit, UnansweredAppendIsSentAgain) {
 // committed.
 TEST(Commit, IsToldAgainAlthoughALaterAppendThatReachedLessFarIsAnswered) {
   LoneCore lone;
-  lone.Start();
-  lone.SupportFromPeer(2, 1);
-  lone.Elect();
+  Lead(&lone);
+  Quiet(&lone);
+  lone.core->Propose(lone.now, absl::Cord("a"));
+  lone.Settle();
   const AppendRequest first = *lone.Last<AppendRequest>(3);
   lone.Acknowledge(2);
-  lone.Advance(lone.options.retry_interval);
-  ASSERT_EQ(lone.Last<AppendRequest>(3)->commit, Index(1));
+  const uint64_t overtaker = lone.Last<AppendRequest>(3)->read_context;
+  lone.Step(3, 1, AppendReply{false, Index(), At(1, 1), Epoch(), overtaker});
+  ASSERT_EQ(lone.Last<AppendRequest>(3)->commit, Index(2));
   ASSERT_EQ(lone.Last<AppendRequest>(3)->entries.size(), 1u);
   lone.SupportFromPeer(3, 1);
   lone.Advance(milliseconds(1));
   const AppendRequest binding = *lone.Last<AppendRequest>(3);
   ASSERT_TRUE(binding.entries.empty());
-  AppendReply reply;
-  reply.accepted = true;
-  reply.match = Index(1);
-  reply.read_context = first.read_context;
-  lone.Step(3, 1, reply);
-  reply.match = Index(0);
-  reply.bound_epoch = Epoch(1);
-  reply.read_context = binding.read_context;
-  lone.Step(3, 1, reply);
+  lone.Step(3, 1, AppendReply{true, Index(2), {}, Epoch(), first.read_context});
+  lone.Step(3, 1, AppendReply{true, Index(1), {}, Epoch(1), binding.read_context});
   lone.Clear();
   lone.Advance(lone.options.retry_interval);
   ASSERT_NE(lone.Last<AppendRequest>(3), nullptr);
-  EXPECT_EQ(lone.Last<AppendRequest>(3)->previous.index, Index(1));
-  EXPECT_EQ(lone.Last<AppendRequest>(3)->commit, Index(1));
+  EXPECT_EQ(lone.Last<AppendRequest>(3)->previous.index, Index(2));
+  EXPECT_EQ(lone.Last<AppendRequest>(3)->commit, Index(2));
   lone.Acknowledge(3);
   lone.Clear();
   lone.Advance(lone.options.retry_interval);
@@ -890,6 +885,56 @@ TEST(CommittedEntries, StayInTheLogWhileTooManyBytesAreUnapplied) {
   lone.core->OnApplied(Index(2));
   lone.Settle();
   EXPECT_EQ(lone.committed.size(), 3u);
+}
+
+// ---- [H-27]
+
+TEST(NoNeedlessRepeats, EntriesAreSentAgainOnlyAfterARefusal) {
+  LoneCore lone;
+  Lead(&lone);
+  Quiet(&lone);
+  lone.core->Propose(lone.now, absl::Cord("large"));
+  lone.Settle();
+  lone.Clear();
+  lone.Advance(lone.options.retry_interval);
+  const AppendRequest question = *lone.Last<AppendRequest>(2);
+  EXPECT_EQ(question.previous, At(1, 2));
+  EXPECT_TRUE(question.entries.empty());
+  lone.Step(2, 1, AppendReply{false, Index(), At(1, 1), Epoch(1), question.read_context});
+  EXPECT_EQ(lone.Last<AppendRequest>(2)->entries.size(), 1u);
+}
+
+TEST(NoNeedlessRepeats, ALeaderStaysWhileALinkCarriesItsEntries) {
+  LoneCore lone;
+  Lead(&lone);
+  lone.SupportFromPeer(2, 1, 10 * kD);
+  lone.core->Propose(lone.now, absl::Cord("large"));
+  for (int i = 0; i < 6; ++i) {
+    lone.Advance(kD / 2);
+    lone.core->OnEntriesAdvanced(lone.now);
+  }
+  EXPECT_EQ(lone.core->role(), Role::kLeader);
+  lone.Advance(kD);
+  EXPECT_NE(lone.core->role(), Role::kLeader);
+}
+
+TEST(NoNeedlessRepeats, APullLastsWhileItsAnswerArrives) {
+  LoneCore lone;
+  lone.Start();
+  lone.SupportFromPeer(2, 1, 10 * kD);
+  while (lone.core->role() != Role::kProbing) lone.AdvanceToDeadline();
+  ProbeReply reply;
+  reply.attempt = lone.Last<ProbeRequest>(2)->attempt;
+  reply.status = ProbeStatus::kOk;
+  reply.last = At(1, 5);
+  lone.Step(2, 1, reply);
+  for (int i = 0; i < 20; ++i) {
+    lone.Advance(lone.options.retry_interval / 2);
+    lone.core->OnEntriesAdvanced(lone.now);
+    ASSERT_EQ(lone.core->role(), Role::kPulling);
+  }
+  lone.Advance(lone.options.retry_interval);
+  EXPECT_NE(lone.core->role(), Role::kPulling);
 }
 
 }  // namespace

@@ -169,6 +169,16 @@ TEST(Frame, IsWhatTheGeneratedCodeReadsAndWrites) {
   EXPECT_EQ(parsed.replies(0).descriptors(1).replicas(0).store_id(), 2u);
 }
 
+TEST(Frame, APieceIsWhatTheGeneratedCodeReads) {
+  const absl::Cord encoded = EncodePieceFrame({Cargo::kReply, 9, absl::Cord("part"), true});
+  const peer::Piece piece = Parse(encoded).pieces(0);
+  EXPECT_EQ(piece.cargo(), peer::CARGO_REPLY);
+  EXPECT_EQ(piece.lane(), 9u);
+  EXPECT_EQ(piece.data(), "part");
+  EXPECT_TRUE(piece.last());
+  EXPECT_EQ(EncodePieceFrame(DecodeFrame(encoded)->pieces.at(0)), encoded);
+}
+
 // Field by field for the kinds that carry most, so that two swapped fields are noticed.
 TEST(Frame, PutsValuesIntoTheFieldsOfTheirNames) {
   const std::vector<Message> messages = AllMessages();

@@ -1,9 +1,10 @@
 // The sending side of one snapshot transfer. It decides which chunks leave when.
 //
 // Chunk 0 is the header and travels alone, so that a refusal costs little. Then up to
-// kSnapshotWindowChunks are in flight. They are acknowledged by sequence and repeated on a timer,
-// so a broken connection only delays. The trailer is repeated until the snapshot is installed.
-// OutgoingSnapshots supplies the rows and acts on the result. The class is not thread-safe.
+// kSnapshotWindowChunks are in flight. They are acknowledged by sequence and repeated when the
+// link has stood still, so a broken connection only delays. The trailer is repeated until the
+// snapshot is installed. OutgoingSnapshots supplies the rows and acts on the result. The class is
+// not thread-safe.
 
 #ifndef RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_SENDER_H_
 #define RASPUTIN_RANGE_SNAPSHOT_SNAPSHOT_SENDER_H_

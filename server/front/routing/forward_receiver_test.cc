@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "api/wire/big_endian.h"
 #include "client/route/retry_policy.h"
 #include "gtest/gtest.h"
 #include "server/front/routing/testing/routing_bench.h"
@@ -36,6 +37,14 @@ class ForwardReceiverTest : public testing::Test, protected RoutingBench {
       receiver_.OnLocalAnswer(now, &origin->forwarded.value(), std::move(answer));
     });
   }
+  // Store 2 asks about its request.
+  void Inquire() {
+    ForwardRequest inquiry;
+    inquiry.id = 56;
+    inquiry.kind = ForwardKind::kInquiry;
+    inquiry.payload.body = api::BigEndian(55, 8);
+    receiver_.OnForward(now, StoreId(2), std::move(inquiry));
+  }
   const range::Response& LastReply() const {
     return port.replies.at(port.replies.size() - 1).second.response;
   }
@@ -50,6 +59,29 @@ TEST_F(ForwardReceiverTest, TheReplyOfTheLeaderGoesBackToTheOriginAndNamesThatLe
   EXPECT_EQ(port.replies.at(0).first, 2u);
   EXPECT_EQ(port.replies.at(0).second.id, 55u);
   EXPECT_EQ(LastReply().leader_store, StoreId(3));
+}
+
+TEST_F(ForwardReceiverTest, OnlyALeaderThatHasTheRequestVouchesForIt) {
+  store.replica.emplace().leader_store = self;
+  Inquire();
+  EXPECT_EQ(LastReply().outcome, Outcome::kNotFound);
+  receiver_.OnForward(now, StoreId(2), Request(1));
+  Inquire();
+  EXPECT_EQ(LastReply().outcome, Outcome::kOk);
+  store.replica->leader_store = StoreId(3);
+  Inquire();
+  EXPECT_EQ(LastReply().outcome, Outcome::kNotFound);
+}
+
+TEST_F(ForwardReceiverTest, AnInquiryFollowsItsRequestThroughARelay) {
+  Serve(1, Outcome::kNotLeader, 3);
+  Inquire();
+  EXPECT_TRUE(port.replies.empty());
+  const auto& [to, inquiry] = port.requests.at(1);
+  EXPECT_EQ(to, 3u);
+  EXPECT_EQ(inquiry.payload.body, api::BigEndian(port.requests[0].second.id, 8));
+  receiver_.OnRelayAnswered(peers.TakeAnswered(now, StoreId(3), inquiry.id).value(), {});
+  EXPECT_EQ(port.replies.at(0).second.id, 56u);
 }
 
 TEST_F(ForwardReceiverTest, ARequestIsRelayedNeitherBackNorBeyondItsLastHop) {

@@ -9,6 +9,7 @@
 
 #include "consensus/wire/frame.h"
 #include "gtest/gtest.h"
+#include "range/types/formats.h"
 #include "server/telemetry/metrics/metrics.h"
 
 namespace rasputin::server {
@@ -137,7 +138,22 @@ TEST_F(ReplicateLinkTest, HugeElementsAreKeptAndTravelInFramesOfTheirOwn) {
   EXPECT_EQ(last.requests.size(), 1u);
 }
 
-TEST_F(ReplicateLinkTest, BeyondTheLimitTheOldestMessagesAreDropped) {
+TEST_F(ReplicateLinkTest, OnlyAProgramThatKnowsThemGetsPiecesAndInquiries) {
+  ForwardRequest inquiry;
+  inquiry.kind = ForwardKind::kInquiry;
+  link_.SetPeerVersion(range::kPiecesVersion - 1);
+  EXPECT_FALSE(link_.Send(inquiry));
+  link_.Send(Messages(2, 5 << 20));
+  EXPECT_EQ(Next(false).messages.size(), 1u);
+  link_.SetPeerVersion(range::kPiecesVersion);
+  EXPECT_TRUE(link_.Send(inquiry));
+  const wire::Frame frame = Next(false);
+  EXPECT_EQ(frame.pieces.size(), 1u);
+  EXPECT_EQ(frame.requests.size(), 1u);
+  EXPECT_EQ(link_.TakeAdvanced().size(), 2u);
+}
+
+TEST_F(ReplicateLinkTest, BeyondTheLimitNewMessagesAreDropped) {
   for (int i = 0; i < 80; ++i) link_.Send(Messages(1, 1 << 20));
   EXPECT_GT(dropped_.messages->value(), 10u);
   EXPECT_LT(dropped_.messages->value(), 30u);
@@ -147,7 +163,7 @@ TEST_F(ReplicateLinkTest, BeyondTheLimitRequestsAreRefusedUntilSomeHaveLeft) {
   uint64_t taken = 0;
   while (taken < 80 && link_.Send(Request(taken + 1, 1 << 20))) ++taken;
   EXPECT_GT(taken, 50u);
-  EXPECT_LT(taken, 64u);
+  EXPECT_LE(taken, 64u);
   EXPECT_EQ(dropped_.requests->value(), 1u);
   const size_t left = Next(false).requests.size();
   EXPECT_GT(left, 0u);
@@ -157,12 +173,12 @@ TEST_F(ReplicateLinkTest, BeyondTheLimitRequestsAreRefusedUntilSomeHaveLeft) {
 
 TEST_F(ReplicateLinkTest, ARequestBeyondTheLimitIsTakenIfItIsAlone) {
   EXPECT_TRUE(link_.Send(Request(1, ReplicateLink::kQueuedBytesMax + 1)));
-  EXPECT_FALSE(link_.Send(Request(2, 1)));
+  EXPECT_FALSE(link_.Send(Request(2, 1 << 20)));
   EXPECT_GT(link_.NextFrame(false).size(), ReplicateLink::kQueuedBytesMax);
-  EXPECT_TRUE(link_.Send(Request(2, 1)));
+  EXPECT_TRUE(link_.Send(Request(2, 1 << 20)));
 }
 
-TEST_F(ReplicateLinkTest, BeyondTheLimitTheOldestRepliesAreDropped) {
+TEST_F(ReplicateLinkTest, BeyondTheLimitNewRepliesAreDropped) {
   for (uint64_t id = 1; id <= 80; ++id) {
     ForwardReply reply;
     reply.id = id;
@@ -170,7 +186,7 @@ TEST_F(ReplicateLinkTest, BeyondTheLimitTheOldestRepliesAreDropped) {
     link_.Send(reply);
   }
   EXPECT_GT(dropped_.replies->value(), 10u);
-  EXPECT_EQ(Next(false).replies.at(0).id, dropped_.replies->value() + 1);
+  EXPECT_EQ(Next(false).replies.at(0).id, 1u);
 }
 
 TEST_F(ReplicateLinkTest, RequestsThatNeverLeftAreNamedWhenTheStreamEnds) {
