@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <set>
 
+#include "range/testing/election_runs.h"
 #include "range/testing/test_cluster.h"
 #include "range/types/descriptor.h"
 
@@ -147,6 +148,14 @@ TEST(StoreIdle, AStoreThatLostItsLeasesIsLedAgainThoughItMayCampaignForOneRangeA
         return Serving(&cluster, {1, 2, 3}) == kRanges + 2;
       },
       60'000));
+}
+
+TEST(StoreIdle, QueuedElectionsDoNotWakeAStoreThatStartsAlone) {
+  EXPECT_EQ(StartsAloneWithManyRanges(1), "");
+}
+
+TEST(StoreIdle, RangesWithoutAQuorumDoNotDelayAFailover) {
+  EXPECT_EQ(FailsOverBesideDeadRanges(1), "");
 }
 
 }  // namespace

@@ -125,5 +125,19 @@ TEST(Succession, APostponedCampaignIsResumedUnlessAnotherVoterHasGotTheVote) {
   }
 }
 
+// [H-29]
+TEST(Succession, APostponedCampaignHasNoTimerAndOutlastsARefusedVoteInAHigherTerm) {
+  LoneCore lone;
+  LoseLeader(&lone, RangeWithWait(Duration::zero()));
+  lone.core->PostponeCampaign(lone.now);
+  EXPECT_FALSE(lone.AskVote(3, 2, LogPosition()));
+  EXPECT_EQ(lone.core->term(), Term(2));
+  EXPECT_EQ(lone.core->NextDeadline(), Instant::max());
+  lone.core->Tick(lone.now);
+  EXPECT_EQ(lone.core->role(), Role::kFollower);
+  EXPECT_TRUE(lone.core->ResumeCampaign(lone.now));
+  EXPECT_TRUE(lone.core->IsDueToCampaign(lone.now));
+}
+
 }  // namespace
 }  // namespace rasputin::consensus

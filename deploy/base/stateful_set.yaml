@@ -192,11 +192,10 @@ spec:
               containerPort: 8880
             - name: http
               containerPort: 9090
-          # No probe needs a quorum: restarting nodes, or taking them off the client service, because
-          # others are away would make an outage worse. /healthz answers as soon as the process does;
-          # /readyz once the node has arrived: it is initialised, the others that are there reach it,
-          # and it has caught up with them, or ten minutes have passed. It fails again while the
-          # node is cut off from a majority that may be serving without it, and during a stop.
+          # No restart depends on a quorum, because it would make an outage worse. /healthz answers as
+          # soon as the process does; /readyz once the node has arrived: it is initialised, the others
+          # that are there reach it, and it has caught up with them, or ten minutes have passed. It
+          # fails while most nodes are down or out of reach, and during a stop.
           startupProbe:
             httpGet:
               path: /healthz

@@ -61,5 +61,23 @@ TEST_F(ReplicaTimersTest, ResumesTheOldestPostponedCampaignAsSoonAsAPlaceIsFree)
   EXPECT_FALSE(later->group().core().IsDueToCampaign(now));
 }
 
+// [H-30]
+TEST_F(ReplicaTimersTest, ARangeLeavesTheHopelessLaneWhenItsQuorumIsInContact) {
+  options.campaigns_max = 8;
+  Replica* first = AddLeaderless(Range(5, "a", "g", {1, 4, 5}));
+  Replica* dead = AddLeaderless(Range(6, "g", "m", {1, 4, 5}));
+  Replica* revived = AddLeaderless(Range(7, "m", "z"));
+  Advance(kLease);
+  leases.Apply(SupportBy(1));
+  for (Replica* replica : {first, dead, revived}) timers.LimitCampaign(now, replica);
+  first->group().core().Tick(now);
+  EXPECT_FALSE(revived->group().core().IsDueToCampaign(now));
+  leases.Apply(SupportBy(2));
+  timers.OnContactGained();
+  timers.WakeDue(now);
+  EXPECT_TRUE(revived->group().core().IsDueToCampaign(now));
+  EXPECT_FALSE(dead->group().core().IsDueToCampaign(now));
+}
+
 }  // namespace
 }  // namespace rasputin::range

@@ -414,6 +414,8 @@ constexpr MutantInfo kMutants[] = {
     {812, "kept logs have no budget", {kStores, "outgrows-log-budget", 1, true}},
     {813, "writers outrun a receiver", {kStores, "outruns-receiver", 1, true}},
     {814, "writers wait for a stuck receiver", {kStores, "loses-receiver", 1, true}},
+    {805, "a queued election keeps a timer", {kStores, "starts-alone", 1, true}},
+    {806, "dead ranges delay a failover", {kStores, "beside-dead-ranges", 3, true}},
     {594, "a revived range stays frozen", {kStores, "recovers-frozen", 5, true}},
     {595, "a repeated recovery removes a new range", {Instrument::kDisasters, "", 3000, false}},
     {596, "a survivor applies its own removal", {Instrument::kDisasters, "", 3000, false}},

@@ -14,6 +14,7 @@
 #include "range/offline/plan_execution.h"
 #include "range/testing/cold_cluster.h"
 #include "range/testing/copy_runs.h"
+#include "range/testing/election_runs.h"
 #include "range/testing/merge_steps.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -343,6 +344,8 @@ constexpr StoreRun kRuns[] = {
     {"outgrows-log-budget", range::OutgrowsTheLogBudget},
     {"outruns-receiver", range::OutrunsAReceiver},
     {"loses-receiver", range::LosesAReceiver},
+    {"starts-alone", range::StartsAloneWithManyRanges},
+    {"beside-dead-ranges", range::FailsOverBesideDeadRanges},
     {"late-rollback", [](uint64_t) { return server::RollsBackLate(); }},
 };
 

@@ -14,7 +14,8 @@ namespace rasputin::server {
 
 bool Isolation::Look(consensus::Instant now) {
   const std::optional<View> view = ports_.view();
-  if (!view.has_value()) return false;
+  if (!view.has_value()) return !in_doubt_since_.has_value() && has_looked_;
+  has_looked_ = true;
   const std::vector<uint64_t> silent = ListSilent(*view);
   std::set<consensus::StoreId> other_nodes;
   std::set<consensus::StoreId> silent_nodes;

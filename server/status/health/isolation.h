@@ -45,7 +45,8 @@ class Isolation {
 
   explicit Isolation(Ports ports) : ports_(std::move(ports)) {}
 
-  // Returns true if the node is in contact beyond doubt.
+  // Returns true if the node is in contact beyond doubt. While the store is busy, the last look
+  // holds.
   bool Look(consensus::Instant now);
   // Returns a sentence for the user once the doubt has lasted for kPatience, or an empty string.
   std::string Text() const;
@@ -59,6 +60,7 @@ class Isolation {
   // connection times out.
   std::set<consensus::StoreId> partners_;
   std::optional<consensus::Instant> in_doubt_since_;
+  bool has_looked_ = false;
 
   mutable std::mutex mutex_;  // Guards the text.
   std::string text_;

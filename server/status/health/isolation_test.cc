@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include "consensus/core/types.h"
 #include "gtest/gtest.h"
@@ -85,6 +86,16 @@ TEST_F(IsolationTest, AStoreWithoutReplicasGoesByItsConnections) {
   EXPECT_FALSE(IsCutOffAfterAWhile());
   view_.peers = {{StoreId(2)}, {StoreId(3)}};
   EXPECT_TRUE(IsCutOffAfterAWhile());
+}
+
+TEST(Isolation, ABusyStoreKeepsTheLastVerdict) {
+  std::optional<Isolation::View> view;
+  Isolation isolation({[&view] { return view; }, [] { return false; }});
+  EXPECT_FALSE(isolation.Look({}));
+  view.emplace();
+  EXPECT_TRUE(isolation.Look({}));
+  view.reset();
+  EXPECT_TRUE(isolation.Look({}));
 }
 
 // A firewall refuses too.

@@ -109,9 +109,9 @@ class PolicyTest(unittest.TestCase):
             self.assertEqual(pod["securityContext"]["runAsGroup"], user)
         self.assertEqual(self.node_pod["securityContext"]["fsGroup"], user)
 
-    def test_no_probe_asks_for_a_quorum(self):
+    def test_no_probe_that_restarts_asks_for_a_quorum(self):
         # The server's README: /healthz answers while the process does, /readyz once this node has
-        # arrived, which it has after ten minutes whoever else is there.
+        # arrived and while it is not cut off.
         for probe, path in (("startupProbe", "/healthz"), ("livenessProbe", "/healthz"),
                             ("readinessProbe", "/readyz")):
             self.assertEqual(self.server[probe]["httpGet"], {"path": path, "port": "http"})

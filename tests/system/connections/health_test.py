@@ -97,7 +97,7 @@ class HealthTest(SecurityCase):
         raw.read_until(lambda: raw.goaways)
         self.assertEqual(raw.goaways[0][1], b"too_many_refusals")
 
-    def test_a_node_that_is_cut_off_is_not_ready_but_a_last_survivor_is(self):
+    def test_a_node_that_is_cut_off_is_not_ready_whether_packets_are_dropped_or_rejected(self):
         if not (network.enter_own_network() and nft("table ip cut {}") and
                 subprocess.run([*IN_GROUP, "true"], check=False).returncode == 0):
             self.skipTest("there are no rights to filter a network of the test's own")
@@ -129,16 +129,20 @@ class HealthTest(SecurityCase):
         self.assertTrue(nft("flush ruleset"))
         self.assertEqual(next(states), SERVING)
 
-        # The machines of the others vanish after their nodes, as deleted pods do.
-        until(lambda: cluster.connect(cluster.endpoint(0)).get(b"key").code == "OK", "a get")
-        for node in (1, 2):
-            cluster.kill(node)
-        self.assertIn("does not answer", self.doctor(cluster))
-        cluster.connect(cluster.endpoint(0)).call("KvService/Set", seconds=2, key=b"key")
-        self.assertTrue(nft(cut))
-        # This call fails only after the node would have found itself cut off.
-        cluster.connect(cluster.endpoint(0)).call("KvService/Set", seconds=9, key=b"key")
-        self.expect_state(cluster, 0, SERVING)
+        # A rejection looks just like a machine whose node has ended.
+        self.assertTrue(nft(cut.replace("drop", "meta l4proto tcp reject with tcp reset")))
+        self.assertEqual(next(states), NOT_SERVING)
+        cluster.kill(0)
+        cluster.start(0, TODAY, prefix=IN_GROUP)
+
+        def knows_that_it_is_cut_off():
+            status, text = cluster.http(0, "readyz")
+            self.assertNotEqual(status, 200)
+            return b"cut off" in text
+        until(knows_that_it_is_cut_off, "the verdict after a restart")
+        self.expect_state(cluster, 0, NOT_SERVING)
+        self.assertTrue(nft("flush ruleset"))
+        cluster.await_page(0, "readyz")
 
     @staticmethod
     def doctor(cluster):
