@@ -20,6 +20,8 @@ namespace {
 constexpr size_t kPartsInKeyOrderMax = 8;
 constexpr int kKeyOrderTimeDivisor = 40;
 constexpr Duration kGroupTimeMin = std::chrono::seconds(1);
+// A prepare that is given up is sent again. So it gets the time to cross two links of 20 Mbit/s.
+constexpr Duration kAttemptTimePerMebibyte = std::chrono::seconds(1);
 
 Contention JoinContention(const GroupAttempt::Members& members) {
   Contention all = members.front()->contention;
@@ -158,8 +160,12 @@ Instant GroupAttempt::DeadlineFor(const Members& members) const {
   const auto [first, last] =
       std::minmax_element(members.begin(), members.end(),
                           [](const auto& a, const auto& b) { return a->until < b->until; });
-  return std::min({std::max((*first)->until, now().boot + kGroupTimeMin), (*last)->until,
-                   now().boot + options_->transactions.attempt_duration});
+  uint64_t bytes = 0;
+  for (const auto& member : members) bytes += member->call.bytes;
+  const Duration time = options_->transactions.attempt_duration +
+                        kAttemptTimePerMebibyte * static_cast<int64_t>(bytes >> 20);
+  return std::min(
+      {std::max((*first)->until, now().boot + kGroupTimeMin), (*last)->until, now().boot + time});
 }
 
 const std::string* GroupAttempt::AnchorOf(const Ballot& member) const {
