@@ -3,8 +3,10 @@
 
 #include "server/front/front_end.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "client/route/full_key.h"
 #include "gtest/gtest.h"
@@ -243,6 +245,33 @@ TEST(FrontEnd, SaysNotExecutedWhenNobodyLedUntilTheDeadline) {
   EXPECT_EQ(call.result->code, absl::StatusCode::kUnavailable);
   EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_NOT_LEADER);
   EXPECT_EQ(call.Detail().range().range_id(), kDefaultRange);
+}
+
+TEST(FrontEnd, KeepsFewCallsForARangeThatIsDownAndLetsThemShareTheirPolls) {
+  FrontOptions options;
+  options.fair.node_requests_max = 400;
+  FakeCluster cluster(3, options);
+  EXPECT_EQ(Value(&cluster, 2, "k"), "(none)");
+  cluster.SetLeader(kDefaultRange, 0);
+  std::vector<FakeCall> calls(500);
+  const auto run_for = [&](int ms) {
+    for (; ms > 0; ms -= 10) cluster.Advance(milliseconds(10));
+    return std::count_if(calls.begin(), calls.end(),
+                         [](const FakeCall& call) { return !call.result.has_value(); });
+  };
+  for (FakeCall& call : calls) {
+    cluster.Start(2, Rpc::kKvGet, Get("k").SerializeAsString(), &call, seconds(60));
+    cluster.Settle();
+  }
+  EXPECT_EQ(run_for(900), 500) << "an election fails no call";
+  EXPECT_LE(run_for(1100), 400) << "[T-113]";
+  const uint64_t retries = cluster.front(2).counters().retries;
+  const auto waiting = run_for(1000);
+  EXPECT_GE(waiting, 390);
+  EXPECT_LE(cluster.front(2).counters().retries - retries, 60u);
+  cluster.SetLeader(kDefaultRange, 3);
+  EXPECT_EQ(run_for(100), 0);
+  EXPECT_EQ(std::count_if(calls.begin(), calls.end(), [](auto& one) { return one.ok(); }), waiting);
 }
 
 TEST(FrontEnd, RepeatsNothingAtAStop) {

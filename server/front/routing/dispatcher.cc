@@ -49,9 +49,15 @@ bool IsCutOff(const ClockReading& now, const RangeCall& call, StoreId self,
          client::HasMember(*range, self.value()) && store.ListSupporting(now).empty();
 }
 
-bool HasSoughtEnough(const ClockReading& now, const RangeCall& call, Failure failure) {
-  return now.boot >= call.seeks_leader_until && !(call.mutates && call.maybe_executed) &&
-         failure != Failure::kOverloaded && failure != Failure::kRangeMismatch;
+bool HasSoughtEnough(const ClockReading& now, const RangeCall& call) {
+  return now.boot >= call.seeks_leader_until && !(call.mutates && call.maybe_executed);
+}
+
+// The answer to a call that waits for news does not show soon that its range is back. Calls of
+// etcd's API have their own limits, because their clients do not repeat them.
+bool SharesPolls(const RangeCall& call) {
+  return kv::IsOfClients(call.operation) && !kv::IsOfKeyspaces(call.operation) &&
+         call.range.IsSet() && call.extra_wait == Duration();
 }
 
 }  // namespace
@@ -295,6 +301,9 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     pending->state = PendingCall::State::kBackingOff;
     return TrySend(now, pending, nullptr);
   }
+  const bool is_led = !pending->route.at_follower && response.outcome != Outcome::kNotLeader &&
+                      response.outcome != Outcome::kOutcomeUnknown;
+  if (is_led && leaderless_.OnLed(pending->call.range)) OnNewLeader(pending->call.range);
   if (IsCrowdedOut(pending->call, response)) {
     pending->seems_busy = true;
     return OnHeldUp(now, pending, AsShortWait(std::move(response)));
@@ -416,9 +425,11 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   result.time_left = pending->call.deadline - now.boot;
   result.retry_after = response.retry_after;
   const client::RetryDecision decision = pending->backoff.Next(result);
+  const bool lacks_leader =
+      !better_route && failure != Failure::kOverloaded && failure != Failure::kRangeMismatch;
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
       IsCutOff(now, pending->call, self_, *router_, *store_) ||
-      (!better_route && HasSoughtEnough(now, pending->call, failure)) ||
+      (lacks_leader && HasSoughtEnough(now, pending->call)) ||
       (failure == Failure::kOverloaded && !calls_.Park(pending))) {
     return calls_.Finish(pending, std::move(response));
   }
@@ -431,10 +442,26 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
                         !client::HasMember(*range, self_.value()) &&
                         result.retry_after == Duration::zero();
   const Duration wait = must_ask ? std::min(decision.wait, kLeaderPollMax) : decision.wait;
+  if (!stopping_ && lacks_leader) return AwaitLeader(now, pending, now.boot + wait);
   if (!stopping_) return calls_.SetTimer(pending, now.boot + wait);
   // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
   pending->call.deadline = std::min(pending->call.deadline, now.boot + kHeldUpPauseMin);
   calls_.SetTimer(pending, pending->call.deadline);
+}
+
+void Dispatcher::AwaitLeader(const ClockReading& now, PendingCall* pending, Instant wanted) {
+  RangeCall& call = pending->call;
+  if (!SharesPolls(call) || !leaderless_.OnFailure(now.boot, call.range)) {
+    return calls_.SetTimer(pending, wanted);
+  }
+  // [T-113] The node's limits for calls are about those of its store, and must leave room.
+  if (calls_.ParkUnled(pending, options_.fair.node_requests_max, options_.fair.node_bytes_max / 4))
+    return calls_.SetTimer(pending,
+                           leaderless_.NextPoll(now.boot, call.range, wanted, call.deadline));
+  // The call ends with this failure. The pause keeps a caller that sends it again from spinning.
+  call.patient_until = Instant::min();
+  call.deadline = std::min(call.deadline, now.boot + kFencedPause);
+  calls_.SetTimer(pending, call.deadline);
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {

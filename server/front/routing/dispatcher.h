@@ -28,6 +28,7 @@
 #include "server/front/routing/forward_receiver.h"
 #include "server/front/routing/front_options.h"
 #include "server/front/routing/id_sequence.h"
+#include "server/front/routing/leaderless_ranges.h"
 #include "server/front/routing/local_attempts.h"
 #include "server/front/routing/patience.h"
 #include "server/front/routing/peer_reach.h"
@@ -121,6 +122,8 @@ class Dispatcher {
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
                  bool better_route, range::Response response);
+  // Sets the timer of a call that has found no leader, and would like to ask again at `wanted`.
+  void AwaitLeader(const ClockReading& now, PendingCall* pending, Instant wanted);
 
   void OnCallTimer(const ClockReading& now, PendingCall* pending);
   // Moves the deadline of a patient call, unless the node stops.
@@ -144,6 +147,7 @@ class Dispatcher {
   StoreChooser chooser_;
   const Patience patience_;
   PendingCalls calls_;
+  LeaderlessRanges leaderless_;
   std::set<RangeId> newly_led_;
   bool stopping_ = false;
 };

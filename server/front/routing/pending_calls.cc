@@ -10,6 +10,8 @@
 #include <utility>
 
 #include "client/route/full_key.h"
+#include "kv/pairs/fields.h"
+#include "server/front/admission/admission.h"
 #include "server/front/ports/wait_tally.h"
 
 namespace rasputin::server {
@@ -128,9 +130,27 @@ bool PendingCalls::Park(PendingCall* pending) {
   return true;
 }
 
+bool PendingCalls::ParkUnled(PendingCall* pending, uint64_t calls_max, uint64_t bytes_max) {
+  CHECK(!pending->parked);
+  const absl::Cord& body = pending->call.body;
+  if (unled_.requests >= calls_max || unled_.bytes >= bytes_max) return false;
+  const bool is_combined =
+      pending->call.operation == kv::Operation::kBatch && body.StartsWith(kCombinedSetsMark);
+  pending->unled_calls = is_combined ? std::max(kv::CountOperations(body).operations, 1u) : 1;
+  unled_.requests += pending->unled_calls;
+  unled_.bytes += body.size();
+  pending->parked = true;
+  return true;
+}
+
 void PendingCalls::Unpark(PendingCall* pending) {
   if (!pending->parked) return;
   pending->parked = false;
+  if (pending->unled_calls != 0) {
+    unled_.requests -= std::exchange(pending->unled_calls, 0);
+    unled_.bytes -= pending->call.body.size();
+    return;
+  }
   const auto parked = parked_.find(client::CollectionOf(pending->call.first_key));
   CHECK(parked != parked_.end());
   CHECK_GE(parked->second.bytes, pending->call.body.size());

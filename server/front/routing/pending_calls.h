@@ -1,8 +1,8 @@
 // Keeps the calls of a dispatcher from their beginning until their callers have the answers.
 //
-// Each call has one timer. The class bounds the calls that wait after overload, and tells operators
-// what calls wait for. It is not responsible for sending or repeating them. It is deterministic and
-// not thread-safe.
+// Each call has one timer. The class bounds the calls that wait after overload or for a range that
+// is down, and tells operators what calls wait for. It is not responsible for sending or repeating
+// them. It is deterministic and not thread-safe.
 //
 // Invariant: A mutation that may have been executed is never reported as "not executed".
 
@@ -60,6 +60,7 @@ struct PendingCall {
   bool must_split = false;
   bool wrong_collection = false;
   bool parked = false;
+  uint64_t unled_calls = 0;  // If it is parked for lack of a leader, it counts as so many calls.
   bool unreachable = false;
   bool fenced = false;
   bool seems_busy = false;        // The last attempt met silence or a full queue.
@@ -94,6 +95,8 @@ class PendingCalls {
   // Reserves room for a call that waits for its retry after overload. Returns false if its
   // collection has too many such calls.
   bool Park(PendingCall* pending);
+  // Does the same for a call whose range is down. All such calls share the given limits.
+  bool ParkUnled(PendingCall* pending, uint64_t calls_max, uint64_t bytes_max);
   // Does nothing unless the call is parked.
   void Unpark(PendingCall* pending);
 
@@ -119,7 +122,8 @@ class PendingCalls {
   const uint64_t parked_requests_max_;
   const uint64_t parked_bytes_max_;
   absl::flat_hash_map<uint64_t, std::unique_ptr<PendingCall>> calls_;  // It is never iterated.
-  std::map<uint64_t, Parked> parked_;           // The key is the collection id.
+  std::map<uint64_t, Parked> parked_;  // The key is the collection id.
+  Parked unled_;
   std::set<std::pair<Instant, uint64_t>> due_;  // The timers, with the ids of their calls.
   std::vector<Finished> finished_;
   std::vector<Finished> spare_finished_;  // It is empty, and keeps memory for `finished_`.
