@@ -18,6 +18,7 @@ const (
 	lastChance   = 50 * time.Millisecond
 	// On a slow network, a health check would wait behind a larger request.
 	watchedBytesMax = 64 << 10
+	witnessesMax    = 5
 )
 
 // A lookout is the state of one channel's watched calls.
@@ -74,8 +75,8 @@ func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 	silent := func(limit time.Duration) bool {
 		return c.ping(l, limit) == codes.DeadlineExceeded && quiet()
 	}
-	witness := c.endpoints.witnessFor(l.node)
-	if witness == nil || l.isKept() {
+	others := c.endpoints.witnessesFor(l.node)
+	if len(others) == 0 || l.isKept() {
 		return
 	}
 	ctx, cancel := context.WithCancel(c.lifetime)
@@ -84,22 +85,53 @@ func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 	if !silent(patience) {
 		return
 	}
-	began := time.Now()
-	other, known := c.endpoints.acquireKnown(witness, c.credentials.get(began))
-	if !known {
-		return
-	}
-	defer other.release()
-	answers := func() bool { return c.ping(other, patience) == codes.OK }
-	if other.await(c.lifetime, patience) != nil || !answers() {
-		return
-	}
-	// With this second check, the fresh connection has had time for four round trips.
-	if answers() && silent(time.Since(began)+lastChance) {
+	witness, took := c.firstToAnswer(ctx, others, patience)
+	if witness != nil && silent(took+lastChance) {
 		for _, ch := range c.endpoints.abandon(l, witness) {
 			ch.conn.Close()
 		}
 	}
+}
+
+// firstToAnswer asks one endpoint after another, without waiting for the former ones, because any
+// may be a further address of the silent node. It also returns the time that the answers took.
+func (c *Client) firstToAnswer(ctx context.Context, others []*endpoint, patience time.Duration) (
+	*endpoint, time.Duration) {
+	type testimony struct {
+		node *endpoint
+		took time.Duration
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*patience)
+	defer cancel()
+	answered := make(chan testimony, len(others))
+	for i, node := range others {
+		_ = c.spawn(func() {
+			c.sleep(ctx, time.Duration(i)*patience/witnessesMax)
+			if began := time.Now(); ctx.Err() == nil && c.answersTwice(ctx, node, patience) {
+				answered <- testimony{node, time.Since(began)}
+			}
+		})
+	}
+	select {
+	case first := <-answered:
+		return first.node, first.took
+	case <-ctx.Done():
+		return nil, 0
+	}
+}
+
+// answersTwice sends two checks, so that a fresh connection has had time for four round trips.
+func (c *Client) answersTwice(ctx context.Context, node *endpoint, patience time.Duration) bool {
+	other, known := c.endpoints.acquireKnown(node, c.credentials.get(time.Now()))
+	if !known {
+		return false
+	}
+	defer other.release()
+	answers := func() bool { return c.ping(other, patience) == codes.OK }
+	if other.await(ctx, patience) != nil || !answers() {
+		return false
+	}
+	return answers()
 }
 
 // connectAfresh ends the quiet if the node takes a new connection. The checks on the old one may
@@ -128,16 +160,15 @@ func (c *Client) ping(l link, limit time.Duration) codes.Code {
 	return codes.OK
 }
 
-// witnessFor returns the next endpoint that is neither this node nor avoided, or nil.
-func (e *endpoints) witnessFor(suspect *endpoint) *endpoint {
+// witnessesFor returns the next few endpoints that are neither this one nor avoided.
+func (e *endpoints) witnessesFor(suspect *endpoint) []*endpoint {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, node := range slices.Concat(e.all[e.current:], e.all[:e.current]) {
-		if node.String() != suspect.String() && time.Now().After(node.avoidedUntil) {
-			return node
-		}
-	}
-	return nil
+	others := slices.DeleteFunc(slices.Concat(e.all[e.current:], e.all[:e.current]),
+		func(node *endpoint) bool {
+			return node.String() == suspect.String() || time.Now().Before(node.avoidedUntil)
+		})
+	return others[:min(len(others), witnessesMax)]
 }
 
 // abandon avoids the link's node as an endpoint and as a leader. It returns its channels for short

@@ -124,14 +124,22 @@ class Cluster {
   }
 
   /**
-   * Returns the next endpoint that is neither this node nor avoided.
+   * Returns the endpoints that are neither this one nor avoided, the next one first.
    * @param {Endpoint} suspect is an endpoint or a leader.
    */
-  otherThan(suspect) {
+  othersThan(suspect) {
     const isLeader = !this.#endpoints.includes(suspect);
     return [this.#current, ...this.#others()]
       .filter((each) => (isLeader ? !leadsTo(each, suspect) : each !== suspect))
-      .find((each) => each.avoidedUntil <= performance.now());
+      .filter((each) => each.avoidedUntil <= performance.now());
+  }
+
+  /**
+   * Does nothing if its name has lost the endpoint.
+   * @param {Endpoint} endpoint
+   */
+  moveTo(endpoint) {
+    if (this.#endpoints.includes(endpoint)) this.#current = endpoint;
   }
 
   /**
@@ -141,9 +149,9 @@ class Cluster {
   seekNearest(scope) {
     if (this.#endpoints.length < 2 || performance.now() < this.#searchDue) return;
     this.#searchDue = performance.now() + SEARCH_INTERVAL_MS;
-    searchNearest(this.#current, this.#others(), this.#files.current(), scope, (nearer) => {
-      if (this.#endpoints.includes(nearer)) this.#current = nearer;
-    }).catch(ignore);
+    searchNearest(this.#current, this.#others(), this.#files.current(), scope, (nearer) =>
+      this.moveTo(nearer),
+    ).catch(ignore);
   }
 
   /**

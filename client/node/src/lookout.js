@@ -7,6 +7,7 @@ const { EMPTY, HEALTH_CHECK } = require('./nearest');
 const { probe } = require('./probe');
 
 /** @import { Cluster, OpenRoute } from './cluster' */
+/** @import { Endpoint } from './endpoint' */
 /** @import { Link } from './link' */
 /** @import { Scope } from './scope' */
 
@@ -18,6 +19,7 @@ const { probe } = require('./probe');
 
 const QUIET_MIN_MS = 500;
 const LAST_CHANCE_MS = 50;
+const WITNESSES_MAX = 5;
 
 /**
  * @param {Link} link
@@ -91,18 +93,28 @@ class Lookout {
       const outcome = await ping(link, ms).catch((failure) => failure.details?.code);
       return outcome === 'DEADLINE_EXCEEDED' && isQuiet(link, since);
     };
-    const witness = this.#cluster.otherThan(endpoint);
-    if (!witness || performance.now() < link.keptUntil) return;
+    const ask = async (/** @type {Endpoint} */ witness, /** @type {number} */ rank) => {
+      await race.sleep((rank * this.#patienceMs) / WITNESSES_MAX, false);
+      const began = performance.now();
+      if (!witness.link(credentials.tls, false)) await race.race(witness.dial(credentials.tls));
+      const other = witness.link(credentials.tls, false);
+      if (!other) throw new Error('no link');
+      await ping(other, this.#patienceMs);
+      // With this second check, the fresh connection has had time for four round trips.
+      await ping(other, this.#patienceMs);
+      return { witness, ms: performance.now() - began };
+    };
+    const race = scope.child();
+    const others = this.#cluster.othersThan(endpoint).slice(0, WITNESSES_MAX);
+    if (others.length === 0 || performance.now() < link.keptUntil) return;
     this.#connectAfresh(route, scope).catch(ignore);
     if (!(await isSilent(this.#patienceMs))) return;
-    const began = performance.now();
-    if (!witness.link(credentials.tls, false)) await witness.dial(credentials.tls);
-    const other = witness.link(credentials.tls, false);
-    if (!other) return;
-    await ping(other, this.#patienceMs);
-    // With this second check, the fresh connection has had time for four round trips.
-    await ping(other, this.#patienceMs);
-    if (await isSilent(performance.now() - began + LAST_CHANCE_MS)) link.abandon();
+    // Any of them may be a further address of the silent node, so none waits for the former.
+    const { witness, ms } = await Promise.any(others.map(ask));
+    race.end();
+    if (!(await isSilent(ms + LAST_CHANCE_MS))) return;
+    this.#cluster.moveTo(witness);
+    link.abandon();
   }
 
   /**

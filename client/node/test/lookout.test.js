@@ -17,7 +17,8 @@ test('health checks carry the newest token, because a revoked one gets no answer
   t.after(() => scope.end());
   const tokens = [];
   const other = { unary: async (_method, _request, { token }) => tokens.push(token) };
-  const lookout = new Lookout({ otherThan: () => ({ link: () => other }) }, scope, 0);
+  const cluster = { othersThan: () => [{ link: () => other }], moveTo: hang };
+  const lookout = new Lookout(cluster, scope, 0);
   const unary = () => Promise.reject(Failure.ofSilence());
   const link = { transfers: 0, keptUntil: 0, unary, abandon: hang };
   for (const token of ['former', 'newest']) {

@@ -119,22 +119,28 @@ def node_under_watch(s, attempt_timeout_ms=21000, **options):
     return s.node_in_use()
 
 
-@scenario(without=("ruby", "c", "cpp"))
+@scenario
 def leaves_a_frozen_node_before_the_attempt_times_out(s):
-    frozen = node_under_watch(s)
+    """The next endpoint freezes too, as it does if it is a further address of the same node."""
+    first_frozen = s.nodes.index(node_under_watch(s))
+    *frozen, healthy = s.nodes[first_frozen:] + s.nodes[:first_frozen]
+
+    def freeze():
+        for node in frozen:
+            node.relay.stalled = True
     # Transfers that have ended do not hold the library back.
     s.call("cas", key=s.key, value=bytes(100_000), expected_absent=True)
     s.drain("scan", prefix=s.prefix)
     s.call("pipeline", operations=[dict(op="get", key=s.key)])
-    s.on("Kv/Set", preceded(lambda: setattr(frozen.relay, "stalled", True)))
+    s.on("Kv/Set", preceded(freeze))
     s.call("set", key=s.key, value=b"v")
     first, repeat = s.calls("Kv/Set")
     assert repeat.arrived - first.arrived < 20, "the library has waited for the timeout"
     same(repeat.request, first.request)
-    assert frozen not in (repeat.node, s.node_in_use())
+    same((repeat.node, s.node_in_use()), (healthy, healthy))
 
 
-@scenario(without=("ruby", "c", "cpp"))
+@scenario
 def stays_with_a_slow_node_that_answers_health_checks(s):
     slow = node_under_watch(s)
     slow.serves, slow.health_checks = False, 0
@@ -155,27 +161,27 @@ def check_stays_in_congestion(s, command, later_ones=True):
     same({call.node for call in s.calls() if call.name != "Auth/WhoAmI"}, {node})
 
 
-@scenario(without=("ruby", "c", "cpp"))
+@scenario
 def stays_on_a_slow_link_with_a_large_request(s):
     check_stays_in_congestion(s, dict(op="set", key=s.key, value=bytes(100_000)))
 
 
-@scenario(without=("ruby", "c", "cpp"))
+@scenario
 def stays_on_a_slow_link_with_a_large_response(s):
     s.put(s.key, bytes(100_000))
     check_stays_in_congestion(s, dict(op="get", key=s.key), later_ones=False)
 
 
-@scenario(without=("ruby", "c", "cpp"))
+@scenario
 def stays_on_a_slow_link_with_a_download(s):
     s.call("object_put", collection="object", name=s.key, data=bytes(100_000))
     check_stays_in_congestion(s, dict(op="object_get", collection="object", name=s.key,
                                       path=str(s.folder / "sink")))
 
 
-@scenario(without=("ruby", "c", "cpp", "node"))
+@scenario(without=("c", "cpp", "node"))
 def stays_on_a_slow_link_with_a_pipeline(s):
-    """In Node, a pipeline to an endpoint shares no connection with short calls."""
+    """In C, C++ and Node, a pipeline to an endpoint shares no connection with short calls."""
     check_stays_in_congestion(s, dict(op="pipeline", operations=[dict(op="get", key=s.key)]))
 
 

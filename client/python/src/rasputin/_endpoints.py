@@ -148,14 +148,15 @@ class Rotation:
             if now - self._looked_up_at >= _LOOKUP_INTERVAL:
                 self._begin_lookups()
 
-    def other_than(self, suspect: Address) -> Address | None:
-        """Returns the next address that is neither this node's nor avoided."""
+    def others_than(self, suspect: Address) -> list[Address]:
+        """Returns the addresses that are neither this one nor avoided, the next one first."""
         with self._lock:
             first = self.addresses.index(self.present[0])
-            for one in self.addresses[first:] + self.addresses[:first]:
-                if one.target != suspect.target and self._avoided_until[one] <= time.monotonic():
-                    return one
-        return None
+            return [
+                one
+                for one in self.addresses[first:] + self.addresses[:first]
+                if one.target != suspect.target and self._avoided_until[one] <= time.monotonic()
+            ]
 
     def move_to(self, address: Address) -> None:
         """Makes this address the present one, unless its name has lost it."""

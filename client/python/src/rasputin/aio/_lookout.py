@@ -7,6 +7,7 @@ import functools
 import time
 
 from rasputin import _protocol as protocol
+from rasputin._endpoints import Address
 from rasputin._failure import Failure
 from rasputin._outages import logger
 from rasputin.aio import _runtime as runtime
@@ -16,6 +17,7 @@ from rasputin.errors import Code
 
 _QUIET_SECONDS_MIN = 0.5
 _LAST_CHANCE_SECONDS = 0.05
+_WITNESSES_MAX = 5
 
 
 class Lookout:
@@ -70,22 +72,41 @@ class Lookout:
 
         Without that witness, the cause may be this process, its network, or a load on all nodes.
         """
-        witness = self._nodes.rotation.other_than(link.address)
-        if not witness or link.is_kept():
+        others = self._nodes.rotation.others_than(link.address)[:_WITNESSES_MAX]
+        if not others or link.is_kept():
             return
         afresh = functools.partial(self._connect_afresh, link, scope)
         runtime.start_later(scope, self._patience / 2, afresh, "lookout")
         if not await _is_silent(link, since, self._patience):
             return
+        # Any of them may be a further address of the silent node, so none waits for the former.
+        race = Scope(scope)
+        answers: list[tuple[Address, float]] = []
+        for rank, other in enumerate(others):
+            ask = functools.partial(self._ask, other, race, answers)
+            runtime.start_later(race, rank * self._patience / _WITNESSES_MAX, ask, "lookout")
+        await race.pause(3 * self._patience)
+        if answers:
+            witness, seconds = answers[0]
+            if await _is_silent(link, since, seconds + _LAST_CHANCE_SECONDS):
+                await self._nodes.abandon(link, witness)
+
+    async def _ask(self, other: Address, race: Scope, answers: list[tuple[Address, float]]) -> None:
+        """Ends the race if this address answers, and notes how long that took."""
         began = time.monotonic()
-        other = await self._nodes.link(witness)
-        if not other.established:
-            await other.establish(self._scope, self._patience)
-        # With the second check, the fresh connection has had time for four round trips.
-        for _ in range(2):
-            await other.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
-        if await _is_silent(link, since, time.monotonic() - began + _LAST_CHANCE_SECONDS):
-            await self._nodes.abandon(link)
+        try:
+            link = await self._nodes.link(other)
+            if not link.established:
+                await link.establish(self._scope, self._patience)
+            # With the second check, the fresh connection has had time for four round trips.
+            for _ in range(2):
+                await link.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
+        except Exception as error:
+            # It may be that of an interceptor.
+            logger.debug("%s is no witness: %r", other, error)
+            return
+        answers.append((other, time.monotonic() - began))
+        race.end()
 
     async def _connect_afresh(self, link: Link, scope: Scope) -> None:
         """Ends the quiet if the node answers on a new connection.

@@ -8,6 +8,7 @@ import functools
 import time
 
 from rasputin import _protocol as protocol
+from rasputin._endpoints import Address
 from rasputin._failure import Failure
 from rasputin._outages import logger
 from rasputin.blocking import _runtime as runtime
@@ -17,6 +18,7 @@ from rasputin.errors import Code
 
 _QUIET_SECONDS_MIN = 0.5
 _LAST_CHANCE_SECONDS = 0.05
+_WITNESSES_MAX = 5
 
 
 class Lookout:
@@ -71,22 +73,41 @@ class Lookout:
 
         Without that witness, the cause may be this process, its network, or a load on all nodes.
         """
-        witness = self._nodes.rotation.other_than(link.address)
-        if not witness or link.is_kept():
+        others = self._nodes.rotation.others_than(link.address)[:_WITNESSES_MAX]
+        if not others or link.is_kept():
             return
         afresh = functools.partial(self._connect_afresh, link, scope)
         runtime.start_later(scope, self._patience / 2, afresh, "lookout")
         if not _is_silent(link, since, self._patience):
             return
+        # Any of them may be a further address of the silent node, so none waits for the former.
+        race = Scope(scope)
+        answers: list[tuple[Address, float]] = []
+        for rank, other in enumerate(others):
+            ask = functools.partial(self._ask, other, race, answers)
+            runtime.start_later(race, rank * self._patience / _WITNESSES_MAX, ask, "lookout")
+        race.pause(3 * self._patience)
+        if answers:
+            witness, seconds = answers[0]
+            if _is_silent(link, since, seconds + _LAST_CHANCE_SECONDS):
+                self._nodes.abandon(link, witness)
+
+    def _ask(self, other: Address, race: Scope, answers: list[tuple[Address, float]]) -> None:
+        """Ends the race if this address answers, and notes how long that took."""
         began = time.monotonic()
-        other = self._nodes.link(witness)
-        if not other.established:
-            other.establish(self._scope, self._patience)
-        # With the second check, the fresh connection has had time for four round trips.
-        for _ in range(2):
-            other.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
-        if _is_silent(link, since, time.monotonic() - began + _LAST_CHANCE_SECONDS):
-            self._nodes.abandon(link)
+        try:
+            link = self._nodes.link(other)
+            if not link.established:
+                link.establish(self._scope, self._patience)
+            # With the second check, the fresh connection has had time for four round trips.
+            for _ in range(2):
+                link.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
+        except Exception as error:
+            # It may be that of an interceptor.
+            logger.debug("%s is no witness: %r", other, error)
+            return
+        answers.append((other, time.monotonic() - began))
+        race.end()
 
     def _connect_afresh(self, link: Link, scope: Scope) -> None:
         """Ends the quiet if the node answers on a new connection.

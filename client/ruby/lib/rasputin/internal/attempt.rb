@@ -14,6 +14,13 @@ module Rasputin
         @seconds = seconds
         @scope = scope
         @interceptors = interceptors
+        @silence_watch = nil
+      end
+
+      # Lets a small call with one response end early if its node falls silent [L-35].
+      def under(silence_watch)
+        @silence_watch = silence_watch unless @connection.waiting?
+        self
       end
 
       # Returns the only response.
@@ -41,15 +48,20 @@ module Rasputin
       private
 
       def exchange(rpc, request, metadata, seconds)
-        call = @connection.call(rpc.path, seconds, @scope)
-        answer = call.exchange(request, metadata)
+        transfer = request.bytesize > SilenceWatch::BYTES_MAX
+        call = @connection.call(rpc.path, seconds, @scope, transfer:)
+        answer = if @silence_watch && !transfer
+                   @silence_watch.watch(@connection, call) { call.exchange(request, metadata) }
+                 else
+                   call.exchange(request, metadata)
+                 end
         answer.is_a?(Failure) ? answer : rpc.decode(answer)
       ensure
         call&.cancel
       end
 
       def read_all(rpc, request, metadata)
-        call = @connection.call(rpc.path, @seconds, @scope)
+        call = @connection.call(rpc.path, @seconds, @scope, transfer: true)
         answer = call.read(nil, request, metadata)
         while answer.is_a?(String)
           response = rpc.decode(answer)

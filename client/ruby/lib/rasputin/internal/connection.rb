@@ -66,10 +66,23 @@ module Rasputin
         end
       end
 
-      def call(path, seconds, scope)
+      # A transfer may move many bytes, and so explains any silence of the connection [L-35].
+      def call(path, seconds, scope, transfer: false)
         call = Call.new(@channel, path, seconds, @workers, scope)
-        @streams[call] = call if @waiting && seconds.nil?
+        @streams[call] = call if transfer || seconds.nil?
         call
+      end
+
+      def transfers? = !@streams.values.all?(&:cancelled?)
+
+      def waiting? = @waiting
+
+      # Returns the bytes of the answer to a health check, or a Failure.
+      def check(seconds, scope)
+        call = call(PROBE, seconds, scope)
+        call.exchange("", {})
+      ensure
+        call&.cancel
       end
 
       # Calls that wait have connections of their own, and so cannot keep the others out.
@@ -89,8 +102,10 @@ module Rasputin
       # may go on naming a leader that only this client cannot use.
       def leave
         @avoided_until = Clock.now + Endpoints::AVOID_SECONDS
-        @left = direct? || Clock.now >= @kept_until
+        @left = direct? || !kept?
       end
+
+      def kept? = Clock.now < @kept_until
 
       # Takes no further calls, but does not blame the node.
       def abandon = @left = true

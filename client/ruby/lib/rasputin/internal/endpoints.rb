@@ -89,9 +89,15 @@ module Rasputin
 
           now = @left_at[from] = Clock.now
           others = @addresses.rotate(@addresses.index(from) + 1)
-          free = others.find { |to| !@left_at.key?(to) || now - @left_at[to] >= AVOID_SECONDS }
-          @current = free || others.min_by { |to| @left_at[to] }
+          @current = others.find { |to| free?(to) } || others.min_by { |to| @left_at[to] }
           look_up unless @looked_up_at && now - @looked_up_at < LOOKUP_INTERVAL
+        end
+      end
+
+      # Returns the addresses that are neither this one nor avoided, the next one first.
+      def others_than(suspect)
+        @lock.synchronize do
+          (@addresses.rotate(@addresses.index(@current)) - [suspect]).select { |one| free?(one) }
         end
       end
 
@@ -107,6 +113,8 @@ module Rasputin
       end
 
       private
+
+      def free?(address) = !@left_at.key?(address) || Clock.now - @left_at[address] >= AVOID_SECONDS
 
       def look_up
         @given.grep_v(NUMERIC).each do |name|

@@ -67,10 +67,7 @@ module Rasputin
 
       def check(connection)
         began = Clock.now
-        call = connection.call(Connection::PROBE, CHECK_SECONDS, @scope)
-        Clock.now - began if call.exchange("", {}) == SERVING
-      ensure
-        call&.cancel
+        Clock.now - began if connection.check(CHECK_SECONDS, @scope) == SERVING
       end
     end
   end

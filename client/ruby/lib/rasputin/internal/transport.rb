@@ -14,7 +14,7 @@ module Rasputin
       # What belongs to one process, and is made anew in the child of a fork [L-4].
       State = Struct.new(:process, :ids, :endpoints, :scope, :workers, :connections, :crowd,
                          :producers, :pipelines, :turn_lines, :leaders, :nearest, :commit_gate,
-                         :roll_call, :producer_errors)
+                         :roll_call, :producer_errors, :silence_watch)
 
       attr_reader :addresses, :attempt_timeout, :silence_timeout, :credentials, :journal,
                   :partitioner
@@ -142,8 +142,10 @@ module Rasputin
 
       # Yields one Attempt at a leader, and returns the value of the block. It returns nil if the
       # connection cannot be used.
-      def at_leader(connection, identity, seconds, scope, &)
-        outcome = leaders.attempt(connection, identity, seconds, scope, &)
+      def at_leader(connection, identity, seconds, scope)
+        outcome = leaders.attempt(connection, identity, seconds, scope) do |attempt|
+          yield attempt.under(state.silence_watch)
+        end
         return outcome unless outcome.is_a?(Failure)
 
         outcome.at_leader.tap { |failure| move_on(connection) if failure.move_on? }
@@ -195,6 +197,7 @@ module Rasputin
         state.scope.cancel
         state.leaders&.close
         state.nearest.close
+        state.silence_watch.close
         state.roll_call.close
         state.connections.close
         state.workers.close
@@ -212,7 +215,8 @@ module Rasputin
           raise attempts.error unless attempts.time_for_another?
 
           seconds = [attempt_timeout, attempts.left].min
-          result = yield Attempt.new(connection, identity, seconds, scope, @interceptors)
+          attempt = Attempt.new(connection, identity, seconds, scope, @interceptors)
+          result = yield attempt.under(state.silence_watch)
           connection.leave if result.is_a?(Failure) && result.move_on?
           result
         end
@@ -257,7 +261,8 @@ module Rasputin
         State.new(ThisProcess.mark, RequestIds.new, endpoints, scope, workers, connections,
                   Crowd.new(self), ObjectSpace::WeakMap.new, ObjectSpace::WeakMap.new,
                   TurnLines.new, leaders, Nearest.new(endpoints, connections, @credentials, scope),
-                  CommitGate.new, roll_call, UnreadErrors.new)
+                  CommitGate.new, roll_call, UnreadErrors.new,
+                  SilenceWatch.new(endpoints, connections, scope, @attempt_timeout))
       end
     end
   end

@@ -5,6 +5,9 @@ package rasputin.client;
 import com.google.protobuf.Empty;
 import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
+import java.util.List;
+import java.util.concurrent.ArrayBlockingQueue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -17,6 +20,10 @@ final class Lookout {
 
   private static final long QUIET_MIN = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long LAST_CHANCE = TimeUnit.MILLISECONDS.toNanos(50);
+  private static final int WITNESSES_MAX = 5;
+
+  /** This node has answered two checks in this time. */
+  private record Witness(Node node, long nanos) {}
 
   /** So many streams and large requests are under way. They explain any silence. */
   final AtomicInteger transfers = new AtomicInteger();
@@ -72,8 +79,8 @@ final class Lookout {
    * be this process, its network, or a load on all nodes.
    */
   private void examine(Cluster cluster, Route route, long patience, long since) {
-    Node witness = cluster.rotation.otherThan(route.node());
-    if (witness == null || route.connection.isKept() || transfers.get() > 0) {
+    List<Node> others = cluster.rotation.othersThan(route.node());
+    if (others.isEmpty() || route.connection.isKept() || transfers.get() > 0) {
       return;
     }
     // The checks on the old connection may wait behind a large response, which no request
@@ -87,16 +94,40 @@ final class Lookout {
       if (!silent.test(patience)) {
         return;
       }
-      long began = System.nanoTime();
-      // With the second check, the fresh connection has had time for four round trips.
-      if (ping(cluster, witness, 2 * patience) == null && ping(cluster, witness, patience) == null
-          && silent.test(System.nanoTime() - began + LAST_CHANCE)) {
+      Witness witness = firstToAnswer(cluster, others, patience);
+      if (witness != null && silent.test(witness.nanos + LAST_CHANCE)) {
         cluster.moveOn(route);
+        cluster.rotation.moveTo(witness.node);
         route.connection.abandon();
       }
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
     } finally {
       fresh.shutdownNow();
     }
+  }
+
+  /**
+   * Asks one node after another, without waiting for the former ones, because any may be a further
+   * address of the silent node. Returns null if none answers.
+   */
+  private static Witness firstToAnswer(Cluster cluster, List<Node> others, long patience)
+      throws InterruptedException {
+    BlockingQueue<Witness> answered = new ArrayBlockingQueue<>(WITNESSES_MAX);
+    for (Node node : others.subList(0, Math.min(others.size(), WITNESSES_MAX))) {
+      cluster.threads.submit(() -> {
+        long began = System.nanoTime();
+        // With the second check, the fresh connection has had time for four round trips.
+        if (ping(cluster, node, 2 * patience) == null && ping(cluster, node, patience) == null) {
+          answered.add(new Witness(node, System.nanoTime() - began));
+        }
+      });
+      Witness first = answered.poll(patience / WITNESSES_MAX, TimeUnit.NANOSECONDS);
+      if (first != null) {
+        return first;
+      }
+    }
+    return answered.poll(2 * patience, TimeUnit.NANOSECONDS);
   }
 
   /** Returns the code of the failure, or null after an answer. */

@@ -70,16 +70,13 @@ final class Rotation {
     }
   }
 
-  /** Returns the next node that has another address, or null. */
-  Node otherThan(Node suspect) {
+  /** Returns the nodes that have another address, the next one first. */
+  List<Node> othersThan(Node suspect) {
     Choice now = choice;
-    for (int step = 0; step < now.nodes.size(); step++) {
-      Node node = now.nodes.get((now.index + step) % now.nodes.size());
-      if (!node.toString().equals(suspect.toString())) {
-        return node;
-      }
-    }
-    return null;
+    List<Node> others = new ArrayList<>(now.nodes);
+    Collections.rotate(others, -now.index);
+    others.removeIf(node -> node.toString().equals(suspect.toString()));
+    return others;
   }
 
   /** Makes this node the present one, unless its name has lost it. */
