@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/route/full_key.h"
 #include "kv/pairs/fields.h"
@@ -29,6 +30,8 @@ constexpr uint64_t kCombinedSetBytesMin = 256;
 // A larger request of a keyspace counts as this size. Otherwise it would get into the queue only
 // when that is empty, and then keep all others out. Each node sends few such at a time [E-10].
 constexpr uint64_t kKeyspaceItemBytesMax = 4 << 20;
+// Other nodes recognise the refusals of the queue by this end.
+constexpr char kSpreadAdvice[] = ", or spread it over more ranges; not executed, retry later";
 constexpr size_t kFreeMax = 1024;
 // With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
@@ -208,15 +211,19 @@ void Admission::Release(uint64_t id) {
   if (free_.size() < kFreeMax) free_.push_back(std::move(entry));
 }
 
+bool IsQueueRefusal(const Response& response) {
+  return response.outcome == Outcome::kOverloaded &&
+         absl::EndsWith(response.message, kSpreadAdvice);
+}
+
 std::string DescribeRefusal(const FairRefusal& refusal, const FairItem& item, StoreId store) {
   const std::string range = absl::StrCat("range ", item.range);
   const std::string collection = absl::StrCat("collection ", item.collection);
   const std::string node = absl::StrCat("store ", store.value());
   const auto says = [&](const std::string& whose, const char* what, const char* flag) {
     return absl::StrCat(whose, " has ", refusal.limit_value, " ", what, " waiting or under way at ",
-                        node, ", all that it may have (--", flag,
-                        " there): send less at a time, or spread it over more ranges; not "
-                        "executed, retry later");
+                        node, ", all that it may have (--", flag, " there): send less at a time",
+                        kSpreadAdvice);
   };
   switch (refusal.limit) {
     case FairLimit::kRangeRequests:
@@ -232,10 +239,9 @@ std::string DescribeRefusal(const FairRefusal& refusal, const FairItem& item, St
     case FairLimit::kNodeBytes:
       return says(node, "bytes of requests", "node-request-bytes-max");
     case FairLimit::kWait:
-      return absl::StrCat("requests to ", range, " would wait longer than ", refusal.limit_value,
-                          " ms at ", node,
-                          " (--queue-wait-ms-max there, or the deadline): send less, or spread it "
-                          "over more ranges; not executed, retry later");
+      return absl::StrCat(
+          "requests to ", range, " would wait longer than ", refusal.limit_value, " ms at ", node,
+          " (--queue-wait-ms-max there, or the deadline): send less", kSpreadAdvice);
   }
   LOG(FATAL) << "no such limit: " << static_cast<int>(refusal.limit);
 }

@@ -81,6 +81,8 @@ class Admission {
 
 // Returns a sentence that names the exceeded limit and the flag that sets it.
 std::string DescribeRefusal(const FairRefusal& refusal, const FairItem& item, StoreId store);
+// Returns whether the response has such a sentence, which tells it from a refusal for a full disk.
+bool IsQueueRefusal(const range::Response& response);
 
 }  // namespace rasputin::server
 

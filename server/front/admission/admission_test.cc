@@ -100,6 +100,7 @@ TEST_F(AdmissionTest, ARefusedRequestIsTriedAgainWhileTheClientWaits) {
 TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
   FrontOptions options = RangeOf(1);
   options.parked_requests_max = 2;
+  options.lined_requests_max = 0;
   Open(options, 1);
   std::deque<FakeCall> parked(2);
   for (FakeCall& call : parked) StartSet(1, &call);
@@ -120,6 +121,40 @@ TEST_F(AdmissionTest, OnlySoManyRefusedOnesOfACollectionWaitToBeTriedAgain) {
   StartSet(1, &held);
   StartSet(1, &parked_again);
   EXPECT_FALSE(parked_again.result.has_value());
+}
+
+TEST_F(AdmissionTest, AFloodWaitsAtItsNodeAndGoesOnAsTheRangeAnswers) {
+  FrontOptions options = RangeOf(1);
+  options.parked_requests_max = 2;
+  Open(options, 1);
+  std::deque<FakeCall> flood(100);
+  for (FakeCall& call : flood) StartSet(2, &call);
+  EXPECT_EQ(Refused(FairLimit::kRangeRequests), 3u) << "the others have cost the leader nothing";
+  for (const FakeCall& call : flood) EXPECT_FALSE(call.result.has_value());
+  cluster_->Release(1);
+  for (const FakeCall& call : flood) {
+    cluster_->RunUntilDone(call);
+    EXPECT_TRUE(call.ok()) << call.result->message;
+  }
+  EXPECT_EQ(Executed(), 101u);
+}
+
+TEST_F(AdmissionTest, WhatFindsNoTurnIsRefusedBeforeItsDeadlineAndNotExecuted) {
+  FrontOptions options = RangeOf(1);
+  options.parked_requests_max = 2;
+  Open(options, 1);
+  std::deque<FakeCall> flood(100);
+  for (FakeCall& call : flood) StartSet(2, &call, seconds(3));
+  for (int step = 0; step < 250; ++step) cluster_->Advance(milliseconds(10));
+  for (const FakeCall& call : flood) {
+    ASSERT_TRUE(call.result.has_value());
+    EXPECT_EQ(call.Detail().reason(), rasputin::v1::ERROR_REASON_OVERLOADED);
+    EXPECT_NE(call.result->message.find("--range-requests-max"), std::string::npos);
+  }
+  EXPECT_LT(Refused(FairLimit::kRangeRequests), 50u) << "only probes were sent";
+  cluster_->Release(1);
+  cluster_->Settle();
+  EXPECT_EQ(Executed(), 1u);
 }
 
 TEST_F(AdmissionTest, ARequestThatWaitsInTheStoreGivesUpItsPlace) {

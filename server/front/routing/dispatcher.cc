@@ -10,6 +10,7 @@
 
 #include "client/route/full_key.h"
 #include "range/types/paced.h"
+#include "server/front/admission/admission.h"
 #include "server/front/routing/fence_check.h"
 
 namespace rasputin::server {
@@ -159,6 +160,11 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
   if (pending->call.any_replica &&
       range->fence() < router_->StandingOf(range->collection_id()).fence)
     pending->route.needs_leader = true;
+  if (!lines_.empty() && !std::exchange(pending->has_turn, false) &&
+      OverloadLines::Concerns(*pending)) {
+    if (const Response* refusal = lines_.RefusalFor(pending->call))
+      return LineUp(now, pending, *refusal);
+  }
   const StoreId store = chooser_.ForRange(now, pending->call, *range, &pending->route);
   if (!store.IsSet()) {
     Response none;
@@ -304,6 +310,10 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
   const bool is_led = !pending->route.at_follower && response.outcome != Outcome::kNotLeader &&
                       response.outcome != Outcome::kOutcomeUnknown;
   if (is_led && leaderless_.OnLed(pending->call.range)) OnNewLeader(pending->call.range);
+  if (!lines_.empty() && !pending->route.at_follower && !IsQueueRefusal(response)) {
+    for (PendingCall* next : lines_.OnAnswer(now.boot, pending->call))
+      calls_.Hasten(next, now.boot);
+  }
   if (IsCrowdedOut(pending->call, response)) {
     pending->seems_busy = true;
     return OnHeldUp(now, pending, AsShortWait(std::move(response)));
@@ -324,8 +334,7 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
     case Outcome::kRangeMismatch:
       return OnMismatch(now, pending, std::move(response));
     case Outcome::kOverloaded:
-      if (range::IsPaced(response)) return OnHeldUp(now, pending, std::move(response));
-      return OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
+      return OnOverloaded(now, pending, std::move(response));
     case Outcome::kOutcomeUnknown:
       return OnFailure(now, pending, Failure::kOutcomeUnknown, false, std::move(response));
     case Outcome::kNotFound:
@@ -397,6 +406,28 @@ void Dispatcher::OnFenced(const ClockReading& now, PendingCall* pending,
   calls_.SetTimer(pending, pending->call.deadline);
 }
 
+void Dispatcher::OnOverloaded(const ClockReading& now, PendingCall* pending, Response response) {
+  if (range::IsPaced(response)) return OnHeldUp(now, pending, std::move(response));
+  if (IsQueueRefusal(response) && OverloadLines::Concerns(*pending) &&
+      (lines_.RefusalFor(pending->call) != nullptr || calls_.IsParkingFull(pending->call))) {
+    lines_.OnRefusal(now.boot, pending->call, response);
+    return LineUp(now, pending, std::move(response));
+  }
+  OnFailure(now, pending, Failure::kOverloaded, false, std::move(response));
+}
+
+void Dispatcher::LineUp(const ClockReading& now, PendingCall* pending, Response refusal) {
+  pending->unreachable = pending->has_turn = false;
+  const Instant until = OverloadLines::EndOfWait(*pending);
+  if (stopping_ || now.boot >= until || !calls_.Park(pending, options_.lined_requests_max)) {
+    return calls_.Finish(pending, std::move(refusal));
+  }
+  pending->last_failure = std::move(refusal);
+  pending->state = PendingCall::State::kBackingOff;
+  lines_.Add(now.boot, pending);
+  calls_.SetTimer(pending, until);
+}
+
 // The store has waited already, or says how long to wait. So there is no backoff.
 void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Response response) {
   pending->unreachable = false;
@@ -465,6 +496,10 @@ void Dispatcher::AwaitLeader(const ClockReading& now, PendingCall* pending, Inst
 }
 
 void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
+  if (pending->in_line) {
+    lines_.Remove(pending);
+    return Expire(pending);
+  }
   const bool is_sent = pending->state == PendingCall::State::kSent;
   const bool at_peer = is_sent && pending->route.next_hop != self_;
   const bool silent = at_peer && now.boot >= pending->silent_at;
@@ -574,6 +609,7 @@ bool Dispatcher::Run(const ClockReading& now) {
   };
   bool worked = false;
   if (!newly_led_.empty()) WakeNewlyLed(now);
+  for (PendingCall* probe : lines_.TakeProbes(now.boot)) calls_.Hasten(probe, now.boot);
   while (true) {
     const bool answered = local_.TakeAnswers(take_answer);
     while (PendingCall* pending = calls_.TakeDue(now)) {
@@ -589,7 +625,7 @@ bool Dispatcher::Run(const ClockReading& now) {
 
 Instant Dispatcher::NextDeadline() const {
   if (local_.HasAnswers() || !newly_led_.empty()) return Instant::min();
-  return std::min(calls_.NextDeadline(), peers_.NextDeadline());
+  return std::min({calls_.NextDeadline(), peers_.NextDeadline(), lines_.NextDeadline()});
 }
 
 void Dispatcher::CountWaits(const ClockReading& now, WaitTally* tally) const {

@@ -30,6 +30,7 @@
 #include "server/front/routing/id_sequence.h"
 #include "server/front/routing/leaderless_ranges.h"
 #include "server/front/routing/local_attempts.h"
+#include "server/front/routing/overload_lines.h"
 #include "server/front/routing/patience.h"
 #include "server/front/routing/peer_reach.h"
 #include "server/front/routing/peer_requests.h"
@@ -118,6 +119,9 @@ class Dispatcher {
   void OnMismatch(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFenced(const ClockReading& now, PendingCall* pending, const range::RangeDescriptor& range,
                 range::Response refusal);
+  void OnOverloaded(const ClockReading& now, PendingCall* pending, range::Response response);
+  // [C-65] Lets the call wait for its turn, or ends it with `refusal`.
+  void LineUp(const ClockReading& now, PendingCall* pending, range::Response refusal);
   // Handles kLocked and kClocksDiffer, which pass with time.
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
   void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
@@ -147,6 +151,7 @@ class Dispatcher {
   StoreChooser chooser_;
   const Patience patience_;
   PendingCalls calls_;
+  OverloadLines lines_;
   LeaderlessRanges leaderless_;
   std::set<RangeId> newly_led_;
   bool stopping_ = false;

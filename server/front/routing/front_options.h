@@ -251,6 +251,8 @@ struct FrontOptions {
   // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
+  // So many more may be parked in lines [C-65], within the same bytes.
+  uint64_t lined_requests_max = 8192;
   // Answers of etcd's API take about this much until their clients have them. Others wait.
   uint64_t etcd_answers_bytes_max = 512 << 20;
   // A longer response of etcd's API is measured first, and sent in parts. Tests lower this.

@@ -116,11 +116,11 @@ Instant PendingCalls::NextDeadline() const {
   return due_.empty() ? Instant::max() : due_.begin()->first;
 }
 
-bool PendingCalls::Park(PendingCall* pending) {
+bool PendingCalls::Park(PendingCall* pending, uint64_t more_requests) {
   CHECK(!pending->parked);
   Parked& parked = parked_[client::CollectionOf(pending->call.first_key)];
   const uint64_t bytes = pending->call.body.size();
-  if (parked.requests >= parked_requests_max_ ||
+  if (parked.requests >= parked_requests_max_ + more_requests ||
       (parked.requests > 0 && parked.bytes + bytes > parked_bytes_max_)) {
     return false;
   }
@@ -143,6 +143,11 @@ bool PendingCalls::ParkUnled(PendingCall* pending, uint64_t calls_max, uint64_t 
   return true;
 }
 
+bool PendingCalls::IsParkingFull(const RangeCall& call) const {
+  const auto parked = parked_.find(client::CollectionOf(call.first_key));
+  return parked != parked_.end() && parked->second.requests >= parked_requests_max_;
+}
+
 void PendingCalls::Unpark(PendingCall* pending) {
   if (!pending->parked) return;
   pending->parked = false;
@@ -159,6 +164,7 @@ void PendingCalls::Unpark(PendingCall* pending) {
 }
 
 void PendingCalls::Finish(PendingCall* pending, Response response) {
+  CHECK(!pending->in_line) << "a line would keep a call that has ended";
   Unpark(pending);
   Finished& finished = finished_.emplace_back();
   finished.done = std::move(pending->done);

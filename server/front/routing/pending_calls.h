@@ -60,6 +60,8 @@ struct PendingCall {
   bool must_split = false;
   bool wrong_collection = false;
   bool parked = false;
+  bool in_line = false;      // It is parked in one of the OverloadLines.
+  bool has_turn = false;     // Its line has let it go.
   uint64_t unled_calls = 0;  // If it is parked for lack of a leader, it counts as so many calls.
   bool unreachable = false;
   bool fenced = false;
@@ -93,8 +95,10 @@ class PendingCalls {
   Instant NextDeadline() const;
 
   // Reserves room for a call that waits for its retry after overload. Returns false if its
-  // collection has too many such calls.
-  bool Park(PendingCall* pending);
+  // collection has too many such calls, of which `more_requests` allows further ones.
+  bool Park(PendingCall* pending, uint64_t more_requests = 0);
+  // Returns whether the call's collection has all the parked calls that the usual limit allows.
+  bool IsParkingFull(const RangeCall& call) const;
   // Does the same for a call whose range is down. All such calls share the given limits.
   bool ParkUnled(PendingCall* pending, uint64_t calls_max, uint64_t bytes_max);
   // Does nothing unless the call is parked.
