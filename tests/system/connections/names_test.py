@@ -47,7 +47,7 @@ class NamesTest(unittest.TestCase):
 
     def test_the_command_line_names_dns_as_the_cause(self):
         for self.server.is_silent in (False, True):
-            done = self.cluster.cli("--timeout=1s", "kv", "get", "k", endpoints=NAMES[0])
+            done = self.cluster.cli("--timeout=1s", "kv", "get", "k", endpoints=NAMES[0] + ":8880")
             self.assertEqual(done.returncode, 3)
             self.assertIn(f"DNS gives no address for {NAMES[0]} ", done.stderr.decode())
 
