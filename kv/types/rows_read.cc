@@ -15,8 +15,8 @@
 #include "kv/history/window.h"
 #include "kv/locks/lock_rows.h"
 #include "kv/locks/lock_table.h"
+#include "kv/pairs/batch_division.h"
 #include "kv/pairs/request_parser.h"
-#include "kv/pairs/state_machine.h"
 #include "kv/range_state/session_table.h"
 #include "kv/types/table.h"
 #include "rasputin/storage/v1/history.pb.h"
@@ -39,7 +39,7 @@ class RowLister {
         AddPairs();
         break;
       case Family::kTransactions:
-        LimitValues(kBatchResponseBytesMax, /*writes=*/true);
+        LimitValues(kBatchAnswerBytesMax, /*writes=*/true);
         if (operation == Operation::kCommit) AddCommit();
         if (operation == Operation::kPrepare) AddPrepare();
         if (operation == Operation::kResolve) AddResolve();
@@ -91,7 +91,7 @@ class RowLister {
       }
       if (operation.kind != Operation::kGet) positions.push_back(operation.position);
     }
-    LimitValues(parsed.share_bytes.value_or(kBatchResponseBytesMax), !positions.empty());
+    LimitValues(parsed.share_bytes.value_or(kBatchAnswerBytesMax), !positions.empty());
     for (const RequestId& id : parsed.own_ids) AddRequestId(id);
     if (command_.session && parsed.own_ids.empty()) {
       AddRequestId(*command_.session, positions);
