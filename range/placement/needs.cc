@@ -3,6 +3,7 @@
 #include "range/placement/needs.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <tuple>
 
@@ -200,6 +201,16 @@ uint32_t FindVoterToBringOver(const PlacementModel& model, const Range& range) {
   return best;
 }
 
+// An operator or an earlier controller may still be moving the range, and a copy cannot resume.
+// By default it is at least eight times as fast as this, which leaves time for catching up.
+bool IsLeftOver(const PlacementModel& model, const Range& range, uint32_t learner) {
+  constexpr uint64_t kCopiedBytesPerSecond = 4 << 20;
+  const Store& store = model.stores()[learner];
+  const std::chrono::seconds copying(store.answers ? range.view->size_bytes / kCopiedBytesPerSecond
+                                                   : 0);
+  return store.leaving || range.view->learner_for >= model.rules().leftover_after + copying;
+}
+
 // A preference that has changed since the last return need not wait.
 bool HasJustReturned(const PlacementModel& model, const Range& range) {
   return std::any_of(range.voters.begin(), range.voters.end(), [&](uint32_t store) {
@@ -313,10 +324,8 @@ std::vector<PlacementNeed> FindNeeds(const PlacementModel& model, size_t index,
     add(NeedOfMisplaced(model, index, misplaced, obstacles));
   if (misplaced.store == kNoStore) add(NeedOfFactor(model, index, obstacles));
   const auto leftover =
-      std::find_if(range.learners.begin(), range.learners.end(), [&](uint32_t store) {
-        return model.stores()[store].leaving ||
-               range.view->learner_for >= model.rules().leftover_after;
-      });
+      std::find_if(range.learners.begin(), range.learners.end(),
+                   [&](uint32_t store) { return IsLeftOver(model, range, store); });
   if (leftover != range.learners.end()) {
     needs.push_back({MoveKind::kRemove, MoveCause::kLeftover, index, *leftover});
   }

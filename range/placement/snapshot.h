@@ -157,6 +157,7 @@ struct PlacementRules {
   // still long enough for all measurements of the load to show the last move.
   consensus::Duration relief_pause = std::chrono::seconds(15);
   // A learner that stayed one for so long is taken away; it was left by a change that broke off.
+  // The time for copying the range is added.
   consensus::Duration leftover_after = std::chrono::minutes(1);
   // Pairs that are aligned, and left alone by balance, at once.
   uint32_t pairs_max = 8;
