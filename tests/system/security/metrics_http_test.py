@@ -4,6 +4,7 @@
 import base64
 import gzip
 import http.client
+import itertools
 import json
 import ssl
 import subprocess
@@ -54,9 +55,9 @@ def remote_read(metric):
 
 
 class MetricsHttpTest(SecurityCase):
-    def begin(self, tls):
+    def begin(self, tls, flags=()):
         self.cluster = self.new_cluster(1)
-        self.cluster.found(tls=tls)
+        self.cluster.found(*flags, tls=tls)
         self.root = self.cluster.caller() if tls else self.cluster.connect(self.cluster.endpoint(0))
         for name in ("metrics", "web"):
             self.cluster.rasputin("collection", "create", name, "--type", "timeseries",
@@ -153,6 +154,32 @@ class MetricsHttpTest(SecurityCase):
         expect(503)
         self.root.ok("AuthService/DeleteRole", name="rasputin-restore-unfinished", wait=True)
         expect(401)
+
+    def test_a_full_port_has_exporters_try_again_but_not_for_what_is_too_large(self):
+        self.begin(tls=False, flags=["--message-bytes-max=8MiB", "--client-memory-bytes=16MiB"])
+
+        def send(metric, size):
+            padding = dict(key="process.command_line", value=dict(string_value="x" * 2**17))
+            gauge = dict(data_points=[dict(time_unix_nano=began, as_int=7)])
+            padded = [dict(resource=dict(attributes=[padding]))] * (size >> 17)
+            return self.root.begin(EXPORT, resource_metrics=[*padded, dict(
+                scope_metrics=[dict(metrics=[dict(name=metric, gauge=gauge)])])])
+
+        def burst():
+            """Repeats what was refused as OTLP says, and returns whether the port was full."""
+            names = [f"m{next(numbers)}" for _ in range(8)]
+            left, was_full = names, False
+            while left:
+                calls = {name: send(name, 7 << 20) for name in left}
+                codes = {name: call.code().name for name, call in calls.items()}
+                self.assertLessEqual(set(codes.values()), {"OK", "UNAVAILABLE", "CANCELLED"})
+                was_full |= any("buffers" in (call.details() or "") for call in calls.values())
+                left = [name for name in left if codes[name] != "OK"]
+            self.assertEqual([self.count(name) for name in names], [1] * len(names))
+            return was_full
+        began, numbers = time.time_ns(), itertools.count()
+        until(burst, "a burst that fills the port")
+        self.assertEqual(send("large", 9 << 20).code().name, "RESOURCE_EXHAUSTED")
 
     def test_rights_are_those_of_grpc(self):
         self.begin(tls=True)
