@@ -107,6 +107,9 @@ void Cluster::AddNode(const ClockErrors& clock, int machine) {
     };
   }
   node.front.fair = options_.fair;
+  // With tight limits, a few refused calls are enough to form a line [C-65].
+  node.front.parked_requests_max =
+      std::min(node.front.parked_requests_max, options_.fair.range_requests_max);
   node.front.placement = options_.placement;
   node.front.placement_rules = options_.placement_rules;
   node.front.stores_period = options_.stores_period;
