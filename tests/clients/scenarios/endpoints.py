@@ -172,8 +172,9 @@ def stays_on_a_slow_link_with_a_large_response(s):
     check_stays_in_congestion(s, dict(op="get", key=s.key), later_ones=False)
 
 
-@scenario
+@scenario(without=("c", "cpp"))
 def stays_on_a_slow_link_with_a_download(s):
+    """In C and C++, objects have endpoints and connections of their own."""
     s.call("object_put", collection="object", name=s.key, data=bytes(100_000))
     check_stays_in_congestion(s, dict(op="object_get", collection="object", name=s.key,
                                       path=str(s.folder / "sink")))
