@@ -23,6 +23,8 @@ size_t QueuedBytes(const Element& element) {
   return std::max(EncodedBytes(element), kElementBytesMin);
 }
 
+uint64_t LaneOfReply(size_t bytes) { return std::bit_width(bytes) / 3; }
+
 Cargo CargoOf(const Message& message) {
   if (const auto* append = std::get_if<AppendRequest>(&message.body)) {
     return append->entries.empty() ? Cargo::kOtherMessage : Cargo::kEntries;
@@ -44,30 +46,35 @@ absl::Cord EncodeAlone(const ForwardReply& reply) { return EncodeFrame({}, {}, {
 
 }  // namespace
 
-bool SendQueue::Admit(size_t kind, size_t bytes) {
-  Tally& tally = tallies_[kind];
-  const bool is_small = bytes <= kSmallBytes;
-  if ((is_small ? tally.small_bytes : tally.bytes) >= bytes_max_) return false;
+bool SendQueue::Admit(const LaneKey& key, size_t bytes) {
+  Tally& tally = tallies_[key.first];
+  if (bytes <= kSmallBytes) {
+    if (tally.small_bytes >= bytes_max_) return false;
+    tally.small_bytes += bytes;
+  } else if (tally.bytes >= bytes_max_) {
+    SortIntoLanes();
+    if (lanes_.contains(key) || tally.bytes + bytes > 2 * bytes_max_) return false;
+  }
   tally.bytes += bytes;
-  if (is_small) tally.small_bytes += bytes;
   fresh_.bytes += bytes;
   return true;
 }
 
 bool SendQueue::Add(Message&& message) {
-  if (!Admit(kMessageKind, QueuedBytes(message))) return false;
+  if (!Admit({kMessageKind, message.range.value()}, QueuedBytes(message))) return false;
   fresh_.messages.push_back(std::move(message));
   return true;
 }
 
 bool SendQueue::Add(ForwardRequest&& request) {
-  if (!Admit(kRequestKind, QueuedBytes(request))) return false;
+  if (!Admit({kRequestKind, request.payload.range.value()}, QueuedBytes(request))) return false;
   fresh_.requests.push_back(std::move(request));
   return true;
 }
 
 bool SendQueue::Add(ForwardReply&& reply) {
-  if (!Admit(kReplyKind, QueuedBytes(reply))) return false;
+  const size_t bytes = QueuedBytes(reply);
+  if (!Admit({kReplyKind, LaneOfReply(bytes)}, bytes)) return false;
   fresh_.replies.push_back(std::move(reply));
   return true;
 }
@@ -97,7 +104,7 @@ void SendQueue::SortIntoLanes() {
   }
   for (ForwardReply& reply : fresh.replies) {
     const size_t bytes = QueuedBytes(reply);
-    AddToLane(std::bit_width(bytes) / 3, {std::move(reply), bytes});
+    AddToLane(LaneOfReply(bytes), {std::move(reply), bytes});
   }
   for (ForwardRequest& request : fresh.requests) {
     const size_t bytes = QueuedBytes(request);

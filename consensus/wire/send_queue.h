@@ -39,8 +39,8 @@ class SendQueue {
     std::vector<Transfer> advanced;
   };
 
-  // Messages, requests and replies may each hold `bytes_max`. Small ones may hold as much again, so
-  // that large ones cannot displace them.
+  // Messages, requests and replies may each hold `bytes_max`. So that busy ranges cannot displace
+  // quiet ones, there is as much again for small elements, and for the first ones of their lanes.
   explicit SendQueue(size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // These return false if there is no room. While there is any, they take an element of any size.
@@ -89,7 +89,7 @@ class SendQueue {
     size_t small_bytes = 0;
   };
 
-  bool Admit(size_t kind, size_t bytes);
+  bool Admit(const LaneKey& key, size_t bytes);
   // Forgets an element of a lane that has left or is dropped.
   void Release(const Waiting& waiting);
   void SortIntoLanes();

@@ -134,9 +134,12 @@ TEST_F(SendQueueTest, ARequestThatHasLeftInPartCountsAsNotSent) {
   EXPECT_TRUE(queue_.empty());
 }
 
-TEST_F(SendQueueTest, LargeElementsLeaveRoomForSmallOnesWhichAreBoundedToo) {
+TEST_F(SendQueueTest, AFullQueueHasBoundedRoomForSmallElementsAndForQuietRanges) {
   EXPECT_TRUE(queue_.Add(AppendOf(1, 1, kLimit)));
-  EXPECT_FALSE(queue_.Add(AppendOf(2, 1, 1 << 20)));
+  EXPECT_FALSE(queue_.Add(AppendOf(1, 2, 1 << 20)));
+  EXPECT_FALSE(queue_.Add(AppendOf(2, 1, kLimit)));
+  EXPECT_TRUE(queue_.Add(AppendOf(2, 1, 1 << 20)));
+  EXPECT_FALSE(queue_.Add(AppendOf(2, 2, 1 << 20)));
   size_t small = 0;
   while (small < kLimit && queue_.Add(AppendOf(2, 1, 4000))) small += 4000;
   EXPECT_GT(small, kLimit / 2);
