@@ -36,7 +36,10 @@ constexpr LargerEntryLimit kLargerEntryLimits[] = {
 };
 
 // Only their bytes limit the headers of a record, because nodes never parse them.
-constexpr absl::string_view kKeptAsBytes = "rasputin.log.v1.Record";
+bool IsKeptAsBytes(const google::protobuf::Descriptor& type) {
+  return type.full_name() == "rasputin.log.v1.Record" ||
+         type.full_name() == "rasputin.txn.v1.LogAppend.Record";
+}
 
 class EntryCounter {
  public:
@@ -63,7 +66,7 @@ class EntryCounter {
         if ((field->is_repeated() || (seen & bit) != 0) && !Spend(kNumbersPerEntry)) Blame(*field);
         seen |= bit;
         const Descriptor* const inner = field->message_type();
-        if (inner != nullptr && inner->full_name() != kKeptAsBytes)
+        if (inner != nullptr && !IsKeptAsBytes(*inner))
           Walk(*inner, fields.Message(), fields.span().size, depth + 1);
       }
     }
