@@ -52,7 +52,7 @@ std::string BrokenPartitionText(const backup::BrokenPartition& broken) {
   }
   if (broken.has_lost_end) {
     absl::StrAppend(&text, " has lost its end and its groups' positions, so they GET ITS RECORDS ",
-                    "AGAIN; set their positions before they run");
+                    "AGAIN; set their positions before they run, and repeat your last trim");
   }
   return text;
 }

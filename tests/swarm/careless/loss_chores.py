@@ -6,6 +6,7 @@ that was acknowledged, including what the surviving ranges have taken since.
 
 import contextlib
 import itertools
+import math
 import pathlib
 import signal
 import subprocess
@@ -190,11 +191,15 @@ class Rescuer(Archivist):
             tenant.may_lack_data = True
         if tenant is None:
             self._witness.allowed = {b""}
-        began = time.time()
+        notes = self._folder / "notes"
+        began, said = time.time(), notes.stat().st_size
         self._type_harried("collection", "open", name, "--yes", between=self._may_restart_node)
+        has_lost_trim = b"repeat your last trim" in notes.read_bytes()[said:]
         for life in list(tenant.histories[-1].lives.values()) if tenant else ():
             if life.may_come < began:
                 life.may_go = min(life.may_go, began)
+            if has_lost_trim and life.has_gone < began:
+                life.has_gone = math.inf
 
     def _await_closing(self, lost: set[str]) -> None:
         """He does nothing for a while, and `doctor` must not let him forget."""
