@@ -82,8 +82,29 @@ void CallTable::Finish(CallId call, CallResult result) {
   finished_.push_back({call, std::move(result)});
 }
 
+void CallTable::HoldResultBack(CallId call, Instant until) {
+  if (Contains(call)) held_back_[call] = until;
+}
+
+bool CallTable::Postpone(Finished* finished, CallCompletion* completion) {
+  const CallId call = finished->call;
+  const auto held = held_back_.find(call);
+  if (held == held_back_.end() || held->second == Instant::min()) return false;
+  const Instant until = std::exchange(held->second, Instant::min());
+  work_.extract(call);
+  completion->OnRequestFreed();
+  Spawn(call, FinishAt(until, std::move(*finished)));
+  return true;
+}
+
+Task<> CallTable::FinishAt(Instant at, Finished finished) {
+  co_await scheduler_->SleepUntil(at);
+  finished_.push_back(std::move(finished));
+}
+
 void CallTable::Cancel(CallId call) {
   calls_.erase(call);
+  if (!held_back_.empty()) held_back_.erase(call);
   if (!callers_.empty()) callers_.erase(call);
   // The destructors within the tasks may use this table, so the entry leaves it first.
   if (!work_.empty()) work_.extract(call);
@@ -101,6 +122,7 @@ size_t CallTable::Deliver() {
     const auto it = calls_.find(one.call);
     if (it == calls_.end()) continue;
     CallCompletion* completion = it->second;
+    if (!held_back_.empty() && Postpone(&one, completion)) continue;
     if (CallReview* review = ReviewOf(one.call); review && !review->Accepts(&one.result)) {
       work_.extract(one.call);
       review->Repeat();

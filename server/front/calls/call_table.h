@@ -80,6 +80,9 @@ class CallTable {
   // Sets the call's result; does nothing if nobody waits any more. An error loses the keys
   // that the caller may not see.
   void Finish(CallId call, CallResult result);
+  // Makes the call's result wait until then. Its tasks are cancelled when it has one, as always.
+  void HoldResultBack(CallId call, Instant until);
+  size_t held_back() const { return held_back_.size(); }
   // Forgets the call; its completion is not called any more.
   void Cancel(CallId call);
   void CancelAll();
@@ -101,6 +104,9 @@ class CallTable {
   };
 
   Task<> FinishAfter(CallId call, Task<CallResult> task);
+  // Returns true if it has taken the result, which will be finished again later.
+  bool Postpone(Finished* finished, CallCompletion* completion);
+  Task<> FinishAt(Instant at, Finished finished);
 
   const client::Router* const router_;
   Scheduler* const scheduler_;
@@ -109,6 +115,8 @@ class CallTable {
   absl::flat_hash_map<CallId, const Caller*> callers_;  // It leaves anonymous callers out.
   std::map<CallId, Work> work_;                         // It has the calls that have tasks.
   absl::flat_hash_map<CallId, std::unique_ptr<CallReview>> reviews_;
+  // The time is Instant::min() once the result is kept by a task. This map is never iterated.
+  absl::flat_hash_map<CallId, Instant> held_back_;
   std::vector<Finished> finished_;
   std::vector<Finished> spare_;  // It is empty, and keeps memory from one Deliver to the next.
 };

@@ -66,6 +66,8 @@ class CallCompletion {
   virtual void AnnounceResponse(uint64_t /*bytes*/) {}
   // Ends the call. The front end calls this exactly once, unless the call was cancelled.
   virtual void Done(CallResult result) = 0;
+  // Reports, before Done, that the front end has freed the request and only holds a refusal back.
+  virtual void OnRequestFreed() {}
   // Reports, before Done, that `count` operations of a pipeline's message have ended with `code`.
   // `method` is their single call, or kPipeline if they have none.
   virtual void OnOperations(Rpc /*method*/, absl::StatusCode /*code*/, uint32_t /*count*/) {}

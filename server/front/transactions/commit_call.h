@@ -36,7 +36,7 @@ struct CommitCall {
   // The coordinator counts the transaction against its limits while a copy of this exists.
   std::shared_ptr<void> share{};
   uint64_t bytes = 0;  // The memory that the share stands for.
-  // The coordinator raises this flag if it refuses the transaction for overload without an attempt.
+  // The coordinator raises this flag if it gives the transaction up without any attempt [T-109].
   // It must live as long as the task of the call.
   bool* was_turned_away = nullptr;
   uint64_t renames = UINT64_MAX;  // See RangeCall. The coordinator sets it.

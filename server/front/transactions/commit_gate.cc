@@ -28,6 +28,12 @@ constexpr uint64_t kSmallValueBytesMax = 256 << 10;
 constexpr uint32_t kObstacleChangesMax = 4;
 // The lines rest so long for each waiter that was looked at, which bounds the share of that work.
 constexpr Duration kRestPerWaiter = std::chrono::microseconds(2);
+// A job that waits for room keeps this much time for its attempt, or half of its time.
+constexpr Duration kAttemptReserve = 3 * RangeWindow::kTargetMin;
+// A line takes no job that it cannot serve in time. But a short wait does not show its rate, and a
+// short line costs little.
+constexpr Duration kTellingWait = std::chrono::milliseconds(500);
+constexpr uint64_t kShortLineJobs = 256;
 constexpr Duration kSweepPeriod = std::chrono::seconds(10);
 constexpr Duration kProbePause = std::chrono::milliseconds(10);
 constexpr Duration kTurnedAwayPause = std::chrono::milliseconds(100);
@@ -235,20 +241,30 @@ bool CommitGate::TryAdmit(Pass* pass) {
 // Nothing is lost by a long wait for a range that is down. But a job that has waited for room must
 // have time left, or its attempt would be the wasted work that the gate is meant to save.
 Task<std::optional<RangeAnswer>> CommitGate::Admit(Pass* pass, uint64_t bytes, Instant until) {
-  const Instant half_time = now().boot + (until - now().boot) / 2;
+  const Instant last_start = until - std::min(kAttemptReserve, (until - now().boot) / 2);
   while (!TryAdmit(pass)) {
     Flow* const obstacle = ObstacleOf(*pass, /*is_in_line=*/false);
     const bool is_down = obstacle->failure != nullptr;
     if (is_down) StartProbing(obstacle);
     if (is_down && now().boot >= until) co_return *obstacle->failure;
     const LineKey key(is_down, is_down ? obstacle->range : pass->collection_);
-    const Instant waits_until = is_down ? until : half_time;
-    if (now().boot >= waits_until || !HasRoomIn(key)) co_return TurnAway(*obstacle);
+    const Instant waits_until = is_down ? until : last_start;
+    if (now().boot >= waits_until || !HasRoomIn(key, waits_until - now().boot))
+      co_return TurnAway(*obstacle);
     Waiter waiter(this, key, pass, bytes, obstacle);
     Await(obstacle);
     WakeIfOpen(*obstacle);
     if (!std::exchange(is_serving_, true)) tasks_->Spawn(ServeLines());
+    const Instant began = now().boot;
+    Line* const line = &waiter.line->second;
+    const uint64_t admitted = line->admitted;
     co_await waiter.called.Wait(waits_until);
+    const std::chrono::duration<double> waited = now().boot - began;
+    if (waited >= kTellingWait && !is_down) {
+      line->rate = static_cast<double>(line->admitted - admitted) / waited.count();
+    } else if (waiter.is_admitted) {
+      line->rate.reset();
+    }
     if (waiter.is_admitted) break;
   }
   co_return std::nullopt;
@@ -256,9 +272,14 @@ Task<std::optional<RangeAnswer>> CommitGate::Admit(Pass* pass, uint64_t bytes, I
 
 // A line may grow while it is smaller than the room that is left (Choudhury and Hahne 1998). So one
 // line gets half of the room, and there is always some for another one.
-bool CommitGate::HasRoomIn(const LineKey& key) const {
+bool CommitGate::HasRoomIn(const LineKey& key, Duration patience) const {
   const auto line = lines_.find(key);
   const Usage own = line == lines_.end() ? Usage() : line->second.usage;
+  if (own.jobs > kShortLineJobs && line->second.rate.has_value() &&
+      static_cast<double>(own.jobs) >
+          *line->second.rate * std::chrono::duration<double>(patience).count()) {
+    return false;
+  }
   const bool is_down = key.first;
   const Usage& all = is_down ? waiting_for_down_ : waiting_;
   const uint64_t parts = is_down ? 2 : 1;
@@ -272,10 +293,7 @@ RangeAnswer CommitGate::TurnAway(const Flow& obstacle) {
       obstacle.failure != nullptr
           ? " does not answer, and too many commits wait for it at this node: see `rasputin doctor`"
           : " gets more commits than it can do: send less, or spread them over more ranges";
-  RangeAnswer refusal =
-      RefuseAtGate(absl::StrCat("range ", obstacle.range, why, "; not executed, retry later"));
-  refusal.range = RangeId(obstacle.range);
-  return refusal;
+  return RefuseAtGate(absl::StrCat("range ", obstacle.range, why, "; not executed, retry later"));
 }
 
 void CommitGate::Await(Flow* flow) {
@@ -313,6 +331,7 @@ void CommitGate::AdmitWaiters() {
         const bool is_first = next == line->waiters.begin();
         if (!TryAdmitWaiter(*next++, is_first)) continue;
         line->served_at = ++admissions_;
+        ++line->admitted;
         break;
       }
     }

@@ -115,6 +115,9 @@ class CommitGate : public FrontContext {
     std::list<Waiter*> waiters;
     Usage usage;
     uint64_t served_at = 0;  // See `admissions_`.
+    uint64_t admitted = 0;
+    // So many jobs a second were admitted while the last one waited, if that took long.
+    std::optional<double> rate;
   };
   // A line is that of a range which is down, or else that of a collection.
   using LineKey = std::pair<bool, uint64_t>;
@@ -127,7 +130,8 @@ class CommitGate : public FrontContext {
   // Returns a range of the pass that is down, or else one without room, or null. Unless the job
   // `is_in_line`, a range that others wait for has no room.
   Flow* ObstacleOf(const Pass& pass, bool is_in_line) const;
-  bool HasRoomIn(const LineKey& key) const;
+  // `patience` is the time for which the job can wait.
+  bool HasRoomIn(const LineKey& key, Duration patience) const;
   RangeAnswer TurnAway(const Flow& obstacle);
   void Await(Flow* flow);
   void WakeIfOpen(const Flow& flow);

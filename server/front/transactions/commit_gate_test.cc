@@ -67,6 +67,18 @@ TEST_F(Gate, TurnsAwayWhatCannotWaitBeforeAnyRangeHearsOfIt) {
   EXPECT_EQ(Count(calls, "ok"), 164);
 }
 
+TEST_F(Gate, HoldsTheRefusalsOfAFloodBack) {
+  options_.transactions.bytes_max = 100'000;
+  Renew();
+  holds_ = IsForLastRange;
+  const auto calls = StartMany(600, "a#=1 q#=1");
+  RunFor(1000);
+  EXPECT_NEAR(Count(calls, "RESOURCE_EXHAUSTED"), 256 + 100, 5) << "[T-109]";
+  holds_ = nullptr;
+  AwaitAll(calls);
+  EXPECT_EQ(Count(calls, "RESOURCE_EXHAUSTED") + Count(calls, "ok"), 600);
+}
+
 TEST_F(Gate, LetsOthersPassTheJobsThatWaitForASilentRange) {
   holds_ = IsForLastRange;
   const auto calls = StartMany(300, "a#=1 q#=1");

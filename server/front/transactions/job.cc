@@ -158,12 +158,10 @@ Task<std::optional<RangeAnswer>> Job::AwaitAdmission(uint64_t value_bytes) {
     refusal = co_await gate_->Reserve(pass_.get(), value_bytes, contention_.rank, attempts_until_);
   is_at_gate_ = false;
   if (!refusal.has_value()) co_return std::nullopt;
-  if (refusal->outcome() != Outcome::kOverloaded) {
-    NoteFailure(*std::move(refusal));
-    co_return LastFailure();
-  }
   if (call_.was_turned_away != nullptr) *call_.was_turned_away = !has_voted_ && !maybe_executed_;
-  co_return refusal;
+  if (refusal->outcome() == Outcome::kOverloaded) co_return refusal;
+  NoteFailure(*std::move(refusal));
+  co_return LastFailure();
 }
 
 Task<Job::Next> Job::Mend(const Plan* plan) {

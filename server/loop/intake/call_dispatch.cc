@@ -493,6 +493,12 @@ void CallDispatch::LeaveFront(ServerCall* call) {
   StartWaiting();
 }
 
+void CallDispatch::OnRequestFreed(ServerCall* call) {
+  if (!call->at_front) return;
+  bounds_.Leave(ClaimOf(call, std::exchange(call->front_bytes, 0)));
+  bounds_.Enter(ClaimOf(call, 0));
+}
+
 void CallDispatch::OnFinished(ServerCall* call, int code) {
   const std::unique_ptr<PipelineCall> stand_in = TakeStandIn(call);
   LeaveFront(stand_in != nullptr ? stand_in.get() : call);

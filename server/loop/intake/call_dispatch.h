@@ -92,6 +92,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   void OnPageWritten(ServerCall* call) override;
   void OnGone(ServerCall* call) override;
   void OnWithdrawn(ServerCall* call, const CallResult& refusal) override;
+  void OnRequestFreed(ServerCall* call) override;
   void OnFinished(ServerCall* call, int code) override;
 
  private:

@@ -151,6 +151,8 @@ bool RelayedCall::Page(absl::Cord page) {
   return takes_more;
 }
 
+void RelayedCall::OnRequestFreed() { calls_->sink_->OnRequestFreed(this); }
+
 void RelayedCall::Done(CallResult result) {
   // The front end words its own errors for etcd's clients.
   if (keyspace != 0 && !at_front) result = WordIntakeForEtcd(std::move(result));

@@ -103,6 +103,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
     if (code != absl::StatusCode::kOk) has_failed_operations_ = true;
   }
   void Done(CallResult result) override;
+  void OnRequestFreed() override;
 
  private:
   void Begin();

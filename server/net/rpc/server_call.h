@@ -87,6 +87,8 @@ class CallSink {
   virtual void OnGone(ServerCall* call) = 0;
   // The caller has lost his right. If nothing of the call has begun, it should end with `refusal`.
   virtual void OnWithdrawn(ServerCall* /*call*/, const CallResult& /*refusal*/) {}
+  // See CallCompletion.
+  virtual void OnRequestFreed(ServerCall* /*call*/) {}
   // The call was answered; `code` is gRPC's number. For metrics.
   virtual void OnFinished(ServerCall* call, int code) = 0;
 };

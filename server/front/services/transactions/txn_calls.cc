@@ -3,6 +3,7 @@
 #include "server/front/services/transactions/txn_calls.h"
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -275,8 +276,11 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
       request.has_summary || transaction->comparisons_size() + request.interval_rows >=
                                  options_->transactions.summary_reads_min;
   if (request.within_run) commit.run = &run;
-  if (keyed != nullptr) commit.was_turned_away = &keyed->was_turned_away;
+  bool was_turned_away = false;
+  commit.was_turned_away = &was_turned_away;
   RangeAnswer answer = co_await coordinator_->Commit(std::move(commit));
+  if (was_turned_away) PaceRefusal(call);
+  if (keyed != nullptr) keyed->was_turned_away = was_turned_away;
   if (LacksKeptKey(request, parsed_comparisons, answer)) {
     if (request.given_comparisons == 0) co_return RefuseWithoutKeptKey();
     // The ranges name any comparison that fails. One of the client's goes first, because the next
@@ -300,6 +304,21 @@ Task<CallResult> TxnCalls::CarryOut(OpenCall call, TxnRequest* parsed, KeyedComm
   if (*ordered_by_time)
     co_await order_->WhenPast(std::max(VersionIn(answer.response.body), run.highest_floor));
   co_return result;
+}
+
+// Reading and refusing a call costs half as much as a commit. A client that replaced each refused
+// call at once would take the whole processor, whereas a call that waits holds one of its streams.
+void TxnCalls::PaceRefusal(const OpenCall& call) {
+  constexpr Duration kInterval = std::chrono::milliseconds(10);
+  constexpr int kBurst = 256;
+  constexpr Duration kDelayMax = std::chrono::seconds(10);
+  constexpr Duration kReserve = std::chrono::milliseconds(200);
+  const Instant latest = std::clamp(call.deadline - kReserve, now().boot, now().boot + kDelayMax);
+  next_refusal_ = std::max(next_refusal_, now().boot - kBurst * kInterval);
+  const Instant at = std::min(next_refusal_, latest);
+  if (next_refusal_ <= latest) next_refusal_ += kInterval;
+  if (at > now().boot && calls_->held_back() < options_->transactions.transactions_max)
+    calls_->HoldResultBack(call.id, at);
 }
 
 Task<CallResult> TxnCalls::Set(OpenCall call, CommitFields more) {

@@ -46,6 +46,8 @@ class TxnCalls : public FrontPart {
  private:
   // `keyed` is null unless the request has an idempotency key.
   Task<CallResult> CarryOut(OpenCall call, TxnRequest* parsed, KeyedCommit* keyed);
+  // Holds the answer back for a call that was turned away, if many others were [T-109].
+  void PaceRefusal(const OpenCall& call);
   // Finds the ids of the collections. The value says whether one has real-time order [T-26].
   Task<RefusalOr<bool>> FindCollections(TxnRequest* request, Instant deadline);
   // Adds what a transaction needs to run again after a failed comparison [T-67].
@@ -57,6 +59,7 @@ class TxnCalls : public FrontPart {
   LeaseRanges* const leases_;
   TurnCalls* const turns_;
   IdempotencyKeys* const keys_;
+  Instant next_refusal_ = Instant::min();
 };
 
 }  // namespace rasputin::server
