@@ -89,7 +89,8 @@ def read_stream(stream, is_last=lambda response: False):
 class Caller:
     """One connection. It uses TLS if it has a folder, and a certificate if that holds one."""
 
-    def __init__(self, endpoint, folder=None, token=None):
+    def __init__(self, endpoint, folder=None, token=None, response_bytes_max=4 << 20):
+        self._response_bytes_max = response_bytes_max
         self._endpoint, self._credentials = endpoint, None
         if folder is not None:
             files = [folder / name for name in ("ca.crt", "tls.key", "tls.crt")]
@@ -100,6 +101,7 @@ class Caller:
 
     def _open(self):
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0),
+                   ("grpc.max_receive_message_length", self._response_bytes_max),
                    ("grpc.http2.bdp_probe", 0)]  # An unread stream then stalls soon.
         if self._credentials is None:
             self._channel = grpc.insecure_channel(self._endpoint, options)

@@ -4,7 +4,8 @@
 import time
 
 from tests.harness import network
-from tests.harness.callers import Caller
+from tests.harness.callers import PASSING, Caller
+from tests.harness.remote_write import varint
 from tests.harness.waiting import until
 from tests.system.backup.harness import Cluster, Test
 from tests.system.security import cluster as secure
@@ -27,6 +28,13 @@ def order(number, collection=""):
                 comparisons=[dict(collection=collection, key=key, absent=True)],
                 operations=[dict(collection=collection, set=dict(key=key)),
                             dict(collection=collection, **ADD)])
+
+
+def split_field(message):
+    """Returns the payload of the first field, whose tag has one byte, and the further fields."""
+    end = next(at for at in range(1, 6) if message[at] < 128) + 1
+    size = sum((byte & 127) << 7 * place for place, byte in enumerate(message[1:end]))
+    return message[end:end + size], message[end + size:]
 
 
 class RepeatsTest(Test):
@@ -273,6 +281,69 @@ class RepeatsTest(Test):
         self.assertEqual((asked.repeated, len(asked.results)), (True, 0))
         rows = self.caller.ok("KvService/Scan", collection=KEYS).rows
         self.assertTrue(rows and all(row.expires for row in rows))
+
+
+class DeadRangeTest(Test):
+    """[T-116] In each of two collections, one range has its only replica on a dead node."""
+
+    def setUp(self):
+        super().setUp()
+        self.cluster = Cluster(self, size=3)
+        self.caller = Caller(self.cluster.endpoints[0])
+        self.addCleanup(self.caller.close)
+        self.cluster.run("collection", "create", "shop")
+        self.cluster.run("collection", "create", "log", "--type=log")
+
+    def isolate(self, collection, place):
+        """Leaves one range only on the last node."""
+        routes = self.cluster.call("DirectoryService/ListRanges", collection=collection)[0].routes
+        for store in (1, 2):
+            self.cluster.run("range", "replicas", routes[place].range.range_id, "remove", store)
+
+    def commit(self, key, keys=(), records=0):
+        commit = dict(
+            idempotency_key=key,
+            operations=[dict(collection="shop", set=dict(key=one)) for one in keys],
+            appends=[dict(STREAM, records=[dict(value=bytes(40_000))] * records)][:records])
+        return commit, self.cluster.call(COMMIT, **commit)[0]
+
+    def forget_keys(self):
+        """Gives the only row the form of 0.5.0, which lists neither long keys nor those of logs."""
+        (key, value), = self.cluster.rows(KEYS).items()
+        head, answer = split_field(value)
+        rest = head
+        while rest and rest[0] >> 3 <= 5:
+            rest = split_field(rest)[1]
+        head = head[:len(head) - len(rest)]
+        self.cluster.set(key, b"\x0a" + varint(len(head)) + head + answer, collection=KEYS)
+
+    def test_a_repeat_needs_its_own_ranges_and_no_others(self):
+        long_keys = [b"%s%03d" % (side, number) + bytes(1000)
+                     for side in (b"a", b"z") for number in range(500)]
+        old = self.commit("old", long_keys[:2], records=1)
+        self.forget_keys()
+        own = [self.commit("own key", [*long_keys, b"m"]), self.commit("own records", records=2)]
+        other = [self.commit("other keys", long_keys), self.commit("other records", [b"a"], 2)]
+        for key in (b"m", b"n"):
+            self.cluster.call("ClusterService/SplitRange", collection="shop", split_key=key)
+        for offset in (1, 3):
+            self.cluster.call("ClusterService/SplitRange", collection="log",
+                              split_key=b"s\0\1\0\0" + offset.to_bytes(8, "big"))
+        self.expect_repeats([old, *own, *other])
+        self.isolate("shop", 1)
+        self.isolate("log", 1)
+        self.cluster.stop(2)
+        self.expect_repeats(other)
+        for commit, _ in [old, *own]:
+            answer = self.caller.call(COMMIT, 1, idempotency_key=commit["idempotency_key"])
+            self.assertIn(answer.code, PASSING, commit["idempotency_key"])
+
+    def expect_repeats(self, commits):
+        for commit, first in commits:
+            first.repeated = True
+            self.assertEqual(self.cluster.call(COMMIT, **commit)[0], first)
+            asked = self.cluster.call(COMMIT, idempotency_key=commit["idempotency_key"])[0]
+            self.assertEqual((asked.repeated, asked.version), (True, first.version))
 
 
 class UsersTest(Test):
