@@ -215,7 +215,10 @@ void Damage::Restart(RealTime after) {
 void Damage::Watch() {
   cluster_->scheduler().After(kWatchInterval, "damage", 0, [this] { Watch(); });
   if (victim_ < 0) return;
-  if (quarantine_->Busy()) {
+  // A write may go astray and be found between two looks.
+  if (armed_ && cluster_->node(victim_).directory()->stats().writes_astray > astray_before_) {
+    WatchArmed();
+  } else if (quarantine_->Busy()) {
     if (!in_repair_) OnFound();
     in_repair_ = true;
   } else if (in_repair_) {
