@@ -210,6 +210,7 @@ void Dispatcher::ForwardTo(const ClockReading& now, PendingCall* pending, StoreI
 
 void Dispatcher::AwaitPeer(PendingCall* pending, Instant silent_at) {
   pending->silent_at = silent_at;
+  pending->disowned = false;
   pending->inquire_at = silent_at - options_.attempt_wait / 2;
   SetPeerTimer(pending);
 }
@@ -261,8 +262,9 @@ void Dispatcher::OnForwardReply(const ClockReading& now, StoreId from, ForwardRe
   if (pending == nullptr) return;
   if (sent->is_attempt()) {
     if (pending->attempt_id == reply.id) OnAnswer(now, pending, from, std::move(reply.response));
-  } else if (pending->attempt_id == sent->inquires_about &&
-             reply.response.outcome == Outcome::kOk) {
+  } else if (pending->attempt_id == sent->inquires_about) {
+    pending->disowned = reply.response.outcome == Outcome::kNotFound;
+    if (reply.response.outcome != Outcome::kOk) return;
     pending->seems_busy = true;
     AwaitPeer(pending, std::max(pending->silent_at, now.boot + options_.attempt_wait));
   }
@@ -503,7 +505,7 @@ void Dispatcher::OnCallTimer(const ClockReading& now, PendingCall* pending) {
   const bool is_sent = pending->state == PendingCall::State::kSent;
   const bool at_peer = is_sent && pending->route.next_hop != self_;
   const bool silent = at_peer && now.boot >= pending->silent_at;
-  if (silent) chooser_.OnSilence(now, pending->call, pending->route);
+  if (silent && !pending->disowned) chooser_.OnSilence(now, pending->call, pending->route);
   pending->seems_busy |= silent;
   calls_.Unpark(pending);
   Prolong(now, pending);

@@ -56,6 +56,7 @@ struct PendingCall {
   // inquiry shows that it is under way. `inquire_at` is max while the inquiry is unanswered.
   Instant silent_at;
   Instant inquire_at;
+  bool disowned = false;  // The other store does answer, but has not vouched. No relay would help.
   range::RangeDescriptor descriptor;
   bool must_split = false;
   bool wrong_collection = false;
