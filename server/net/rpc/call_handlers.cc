@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -16,11 +17,14 @@
 #include "absl/strings/string_view.h"
 #include "server/front/access/request_check.h"
 #include "server/front/access/rules.h"
+#include "server/front/calls/call_status.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/ports/ports.h"
 #include "server/front/rpc_table.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
+#include "server/net/rpc/call_window.h"
 #include "server/net/rpc/etcd_refusals.h"
+#include "server/net/rpc/port_memo.h"
 #include "server/net/rpc/stream_guard.h"
 #include "server/net/rpc/visitors.h"
 #include "server/os/clock/clock.h"
@@ -88,6 +92,31 @@ CallResult WordForSender(CallResult result, bool awaits_rights) {
       result.code == Code::kUnavailable || result.code == Code::kDeadlineExceeded;
   if (result.code == Code::kOk || is_final || is_repeated) return result;
   return {Code::kUnavailable, std::move(result.message), {}, {}};
+}
+
+// [T-117] A larger request is bounded by its bytes, which nothing would count while it waits here.
+bool PassesWindow(const MethodTraits& method, const absl::Cord& request) {
+  constexpr Rpc kPlainCalls[] = {
+      Rpc::kKvGet,  Rpc::kKvSet,     Rpc::kKvCas,     Rpc::kKvDelete,   Rpc::kKvBatch,
+      Rpc::kKvScan, Rpc::kTxnCommit, Rpc::kLogAppend, Rpc::kLogProduce, Rpc::kChangeSubscribe};
+  return request.size() <= kFreeRequestBytes &&
+         std::find(std::begin(kPlainCalls), std::end(kPlainCalls), method.rpc) !=
+             std::end(kPlainCalls);
+}
+
+CallResult NoTurnInWindow() {
+  // A flood gets many of these, so the details are encoded only once.
+  static const CallResult* const refusal = new CallResult(RefuseCall(
+      absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
+      "this connection sends more such calls than the cluster answers, so this one found no turn: "
+      "send less at a time, or add nodes; not executed, retry later"));
+  return *refusal;
+}
+
+CallWindow::End EndOf(const CallResult& result) {
+  if (result.code == absl::StatusCode::kOk) return CallWindow::End::kAnswered;
+  return result.code == absl::StatusCode::kResourceExhausted ? CallWindow::End::kOverloaded
+                                                             : CallWindow::End::kFailed;
 }
 
 // A stream's status speaks for all operations without a result, so the most doubtful error must end
@@ -235,8 +264,12 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     Finish(Refusal());
   }
   void Start(RelayedCall* call, absl::Cord request) {
-    if (guard_.has_value()) guard_->Prepare(request, call);
     watch_.ReadCollection(request);
+    Relay(call, std::move(request));
+  }
+  // Works like Start, if the watch knows the collection.
+  void Relay(RelayedCall* call, absl::Cord request) {
+    if (guard_.has_value()) guard_->Prepare(request, call);
     watch_.BeginWait(call->started());
     if (!method_.watched.waits_on_purpose()) stream_->ReviewEverySecond();
     call->cluster_id = stream_->headers().cluster_id;
@@ -316,14 +349,19 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
 };
 
 // Serves kUnary and kServerStream.
-class OneRequestHandler final : public CallHandler {
+class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
  public:
   using CallHandler::CallHandler;
 
   bool Advance() override {
     if (method_.endless && stream_->draining()) {
       SendAway();
-    } else if (call_ == nullptr) {
+    } else if (stage_ == Stage::kHasTurn) {
+      Review() ? Begin(std::move(request_)) : ReviewCaller();
+    } else if (stage_ == Stage::kTooLate) {
+      NewCall()->ReportRefusal(absl::StatusCode::kResourceExhausted);
+      Finish(NoTurnInWindow());
+    } else if (stage_ == Stage::kArrives) {
       TakeRequest();
     }
     return false;
@@ -336,9 +374,13 @@ class OneRequestHandler final : public CallHandler {
   void ReviewCaller() override {
     if (Review()) {
       if (call_ != nullptr) BeatIfSilent();
+      if (stage_ == Stage::kWaits) window_->Review(Now());
       return;
     }
-    if (call_ == nullptr) return Refuse();
+    if (call_ == nullptr) {
+      LeaveWindow(CallWindow::End::kFailed);
+      return Refuse();
+    }
     if (guard_->effect() == Effect::kNone) return CutOff(Refusal());
     if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
     // Whoever revokes his own token or role must still learn that he has done so.
@@ -346,9 +388,11 @@ class OneRequestHandler final : public CallHandler {
   }
   void Abandon() override {
     if (guard_.has_value()) guard_->OnEnded();
+    LeaveWindow(CallWindow::End::kFailed);
     if (call_ != nullptr) call_->Abandon(/*cancel=*/!method_.frequent);
   }
   void OnPage(RelayedCall*, absl::Cord page) override {
+    LeaveWindow(CallWindow::End::kAnswered);
     if (!Review()) return CutOff(guard_->effect() == Effect::kNone ? Refusal() : LostOutcome());
     stream_->WatchRelease(page);
     watch_.EndWait();
@@ -361,6 +405,7 @@ class OneRequestHandler final : public CallHandler {
   }
   void OnDone(RelayedCall*, CallResult result) override {
     NoteEnd(result);
+    LeaveWindow(EndOf(result));
     if (shape_ != CallShape::kUnary || result.code != absl::StatusCode::kOk) {
       return Finish(std::move(result));
     }
@@ -372,6 +417,8 @@ class OneRequestHandler final : public CallHandler {
   }
 
  private:
+  enum class Stage : uint8_t { kArrives, kWaits, kHasTurn, kTooLate, kBegun };
+
   void TakeRequest() {
     if (!HasTurn()) return;
     std::optional<absl::Cord> request = stream_->TakeOnlyRequest();
@@ -398,8 +445,32 @@ class OneRequestHandler final : public CallHandler {
     }
     absl::Cord response;
     if (ServeDirectly(&*request, &response)) return stream_->Answer(std::move(response));
+    watch_.ReadCollection(*request);
+    if (PassesWindow(method_, *request))
+      window_ = PortMemo::Of(stream_)->WindowOf(*method_.rpc, watch_.collection());
+    if (window_ == nullptr || window_->Enter(Now(), stream_->deadline(), this))
+      return Begin(*std::move(request));
+    stage_ = Stage::kWaits;
+    request_ = *std::move(request);
+    stream_->ReviewEverySecond();
+  }
+  void Begin(absl::Cord request) {
+    stage_ = Stage::kBegun;
     call_ = NewCall();
-    Start(call_.get(), *std::move(request));
+    Relay(call_.get(), std::move(request));
+  }
+  void OnWaited(bool has_turn) override {
+    stage_ = has_turn ? Stage::kHasTurn : Stage::kTooLate;
+    if (!has_turn) window_ = nullptr;
+    stream_->Resume();
+  }
+  // A stream of pages leaves with its first one.
+  void LeaveWindow(CallWindow::End end) {
+    CallWindow* const window = std::exchange(window_, nullptr);
+    if (window == nullptr) return;
+    if (stage_ == Stage::kWaits) return window->Forget(this);
+    const consensus::Instant now = Now();
+    window->Leave(now, call_ == nullptr ? now : call_->started(), end);
   }
   // Senders of metrics run unattended, so `doctor` must learn of them. Nobody awaits this call.
   void TellOfLostMetrics(const absl::Status& why) {
@@ -409,6 +480,9 @@ class OneRequestHandler final : public CallHandler {
   }
 
   std::shared_ptr<RelayedCall> call_;
+  Stage stage_ = Stage::kArrives;
+  CallWindow* window_ = nullptr;  // The call waits there, or counts as under way.
+  absl::Cord request_;            // It is kept while the call waits.
   bool in_parts_ = false;
 };
 

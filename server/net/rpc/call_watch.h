@@ -45,6 +45,8 @@ class CallWatch {
   void ReadCollection(const absl::Cord& request);
   void ReadCollectionOfPipeline(absl::string_view request);
 
+  const std::string& collection() const { return collection_; }
+
   // The client waits for the node since then, or the node now waits for the client.
   void BeginWait(Instant since) { waits_since_ = since; }
   void EndWait() { waits_since_ = Instant::max(); }

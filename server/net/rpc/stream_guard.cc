@@ -16,6 +16,7 @@
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/front/services/etcd/link/keyspace_token.h"
 #include "server/net/rpc/etcd_refusals.h"
+#include "server/net/rpc/port_memo.h"
 #include "server/net/rpc/server_call.h"
 #include "server/net/transport/remote.h"
 #include "server/telemetry/troubles/token_uses.h"
@@ -29,10 +30,6 @@ constexpr size_t kLoginsMax = 8;
 // The other calls of its strangers cost their bytes and a surcharge, and together at most so much.
 constexpr size_t kStrangerCostMax = 4 << 20;
 constexpr size_t kCostPerStrangerCall = 16 << 10;
-
-struct PlaintextMemo final : ConnectionMemo {
-  int64_t reported_at_seconds = 0;
-};
 
 Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
   return registry->AddCounter(
@@ -321,11 +318,8 @@ void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
 }
 
 void StreamGuard::ReportPlaintext(int64_t now_seconds) {
-  std::unique_ptr<ConnectionMemo>& slot = stream_->connection_memo();
-  if (slot == nullptr) slot = std::make_unique<PlaintextMemo>();
-  auto* memo = static_cast<PlaintextMemo*>(slot.get());
-  if (memo->reported_at_seconds == now_seconds) return;
-  memo->reported_at_seconds = now_seconds;
+  int64_t& reported_at_seconds = PortMemo::Of(stream_)->plaintext_reported_at_seconds;
+  if (std::exchange(reported_at_seconds, now_seconds) == now_seconds) return;
   executor_->audit_->OnPlaintext(stream_->remote().address, /*peer_port=*/false);
 }
 
