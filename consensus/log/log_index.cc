@@ -34,8 +34,8 @@ uint64_t RangeIndex::BytesBetween(Index after, Index last) const {
 }
 
 uint64_t RangeIndex::BytesBefore(size_t end) const {
-  const size_t sums = std::min(end / kEntriesPerSum, sums_.size());
-  uint64_t bytes = sums == 0 ? 0 : sums_[sums - 1];
+  const size_t sums = sums_ == nullptr ? 0 : std::min(end / kEntriesPerSum, sums_->size());
+  uint64_t bytes = sums == 0 ? 0 : (*sums_)[sums - 1];
   for (size_t i = sums * kEntriesPerSum; i < end; ++i) {
     bytes += EntryRecordBytes(entries_[i].payload_bytes);
   }
@@ -44,8 +44,10 @@ uint64_t RangeIndex::BytesBefore(size_t end) const {
 
 void RangeIndex::FitSums() {
   const size_t count = entries_.size() / kEntriesPerSum;
-  if (sums_.size() > count) sums_.resize(count);
-  while (sums_.size() < count) sums_.push_back(BytesBefore((sums_.size() + 1) * kEntriesPerSum));
+  if (count == 0) return sums_.reset();
+  if (sums_ == nullptr) sums_ = std::make_unique<std::vector<uint64_t>>();
+  if (sums_->size() > count) sums_->resize(count);
+  while (sums_->size() < count) sums_->push_back(BytesBefore((sums_->size() + 1) * kEntriesPerSum));
 }
 
 const RangeIndex* LogIndex::Find(RangeId range) const {
@@ -121,11 +123,10 @@ LogStartRecord LogIndex::SetStart(RangeId id, const LogPosition& start, uint64_t
   if (range.head_ > range.entries_.size() / 4) {
     range.entries_.erase(range.entries_.begin(), range.entries_.begin() + range.head_);
     range.head_ = 0;
-    range.sums_.clear();
+    range.sums_.reset();
     // Otherwise each range would hold the memory of its longest log for good.
     if (range.entries_.size() < range.entries_.capacity() / 4 || range.entries_.empty()) {
       range.entries_.shrink_to_fit();
-      range.sums_.shrink_to_fit();
     }
     range.FitSums();
   }

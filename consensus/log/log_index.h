@@ -76,7 +76,8 @@ class RangeIndex {
   RecordRef hard_state_;
   RecordRef log_start_;
   std::vector<EntryRef> entries_;  // [head_, size): the entries held.
-  std::vector<uint64_t> sums_;     // Element i is BytesBefore((i + 1) * kEntriesPerSum).
+  // Element i is BytesBefore((i + 1) * kEntriesPerSum). It is null for a short log.
+  std::unique_ptr<std::vector<uint64_t>> sums_;
   uint32_t head_ = 0;
 };
 

@@ -21,7 +21,6 @@ class CopyRun : private Completion {
  public:
   static constexpr uint64_t kRange = 2;
   static constexpr uint64_t kKeys = 200;
-  static constexpr int kReceiver = 4;
 
   static TestClusterOptions Options(uint64_t seed) {
     TestClusterOptions options;
@@ -48,18 +47,21 @@ class CopyRun : private Completion {
   void BeginRepair() {
     cluster.Crash(3);
     WriteFor(4'000);
-    CHECK(cluster.AddLearner(kRange, kReceiver));
-    CHECK(WriteUntil([this] { return Counters(kReceiver).snapshot_bytes_staged > 40'000; }));
+    CHECK(cluster.AddLearner(kRange, receiver));
+    AwaitCopy();
+  }
+  void AwaitCopy() {
+    CHECK(WriteUntil([this] { return Counters(receiver).snapshot_bytes_staged > 40'000; }));
   }
 
   // Overwrites a key every `write_interval_ms`, unless eight writes are unanswered.
   bool WriteUntil(const std::function<bool()>& done, int milliseconds = 40'000) {
     for (int i = 0; i < milliseconds && !done(); ++i) {
       if (++ticks_ % write_interval_ms == 0 && sent_ < answered_ + 8) Write();
-      cluster.StallLog(kReceiver, ticks_ % 50 != 0);
+      cluster.StallLog(receiver, ticks_ % 50 != 0);
       cluster.RunFor(1);
     }
-    cluster.StallLog(kReceiver, false);
+    cluster.StallLog(receiver, false);
     return done();
   }
   // Returns how many writes have succeeded meanwhile.
@@ -77,10 +79,10 @@ class CopyRun : private Completion {
 
   std::string FinishRepair() {
     const bool is_done =
-        WriteUntil([this] { return LastIndex(kReceiver, kRange) + 8 >= LastIndex(1, kRange); });
+        WriteUntil([this] { return LastIndex(receiver, kRange) + 8 >= LastIndex(1, kRange); });
     // An offer that was decided before may still come.
-    if (is_done) WriteFor(std::exchange(linger_ms, 0));
-    const StoreCounters counters = Counters(kReceiver);
+    if (is_done) WriteFor(15'000);
+    const StoreCounters counters = Counters(receiver);
     if (is_done && counters.snapshots_installed == 1 && counters.snapshot_bytes_staged < 230'000) {
       return "";
     }
@@ -89,8 +91,8 @@ class CopyRun : private Completion {
                         counters.snapshot_bytes_staged, " bytes");
   }
 
+  int receiver = 4;
   int write_interval_ms = 25;
-  int linger_ms = 0;
   TestCluster cluster;
   MergeSteps steps;
 
@@ -128,7 +130,7 @@ std::string ChangesLeaderAfterACopy(uint64_t seed) {
   CopyRun run(CopyRun::Options(seed));
   run.BeginRepair();
   CHECK(run.WriteUntil([&] { return run.Counters(1).snapshots_sent > 0; }));
-  run.steps.CutOff(CopyRun::kRange, CopyRun::kReceiver);
+  run.steps.CutOff(CopyRun::kRange, run.receiver);
   CHECK(run.steps.Lead(CopyRun::kRange, 2));
   run.cluster.drop = nullptr;
   return run.FinishRepair();
@@ -136,7 +138,12 @@ std::string ChangesLeaderAfterACopy(uint64_t seed) {
 
 std::string ChangesLeaderDuringACopy(uint64_t seed) {
   CopyRun run(CopyRun::Options(seed));
-  run.BeginRepair();
+  run.cluster.Crash(3);
+  run.WriteFor(6'000);
+  run.cluster.Restart(3);
+  run.receiver = 3;
+  run.write_interval_ms = 50;
+  run.AwaitCopy();
   CHECK(run.steps.Lead(CopyRun::kRange, 2));
   return run.FinishRepair();
 }
@@ -146,9 +153,8 @@ std::string SplitsDuringACopy(uint64_t seed) {
   CopyRun run(CopyRun::Options(seed));
   run.BeginRepair();
   CHECK(run.steps.Split(CopyRun::kRange, "m", kChild).outcome == Outcome::kOk);
-  run.linger_ms = 15'000;
   if (std::string violation = run.FinishRepair(); !violation.empty()) return violation;
-  const bool has_child = run.LastIndex(CopyRun::kReceiver, kChild) == run.LastIndex(1, kChild);
+  const bool has_child = run.LastIndex(run.receiver, kChild) == run.LastIndex(1, kChild);
   return has_child ? "" : "Convergence: the receiver does not follow the child";
 }
 
@@ -177,7 +183,7 @@ std::string OutgrowsTheLogBudget(uint64_t seed) {
     }
     CopyRun run(options);
     run.BeginRepair();
-    run.steps.CutOff(CopyRun::kRange, CopyRun::kReceiver);
+    run.steps.CutOff(CopyRun::kRange, run.receiver);
     // A log may exceed the budget by what is written between two runs of the truncator.
     if (run.WriteUntil([&] { return run.LogBytes(1) > 170'000 || run.LogBytes(2) > 170'000; },
                        10'000)) {
@@ -203,7 +209,7 @@ std::string LosesAReceiver(uint64_t seed) {
   run.BeginRepair();
   run.WriteFor(1'500);
   if (run.WriteFor(1'000) > 50) return "Pacing: the writer outruns the copy";
-  run.steps.CutOff(CopyRun::kRange, CopyRun::kReceiver);
+  run.steps.CutOff(CopyRun::kRange, run.receiver);
   run.WriteFor(1'500);
   return run.WriteFor(1'000) > 240 ? "" : "Pacing: the writer waits for a receiver that is stuck";
 }

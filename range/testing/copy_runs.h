@@ -11,7 +11,7 @@
 
 namespace rasputin::range {
 
-// These replace a dead member, and must need one snapshot.
+// These repair a member, and must need one snapshot.
 std::string ChangesLeaderAfterACopy(uint64_t seed);
 std::string ChangesLeaderDuringACopy(uint64_t seed);
 std::string SplitsDuringACopy(uint64_t seed);
