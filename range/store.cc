@@ -553,10 +553,12 @@ void Store::OnPeerClock(StoreId peer, Instant received, uint64_t wall_us) {
 void Store::OnTransfer(const ClockReading& now, StoreId peer,
                        const consensus::wire::Transfer& transfer) {
   using consensus::wire::Cargo;
-  if (transfer.cargo == Cargo::kSnapshotChunk) {
-    return impl_->outgoing.OnChunkAdvanced(now, transfer.range, peer);
-  }
-  if (transfer.cargo == Cargo::kRepair) return impl_->repairer.OnAnswerAdvanced(now);
+  impl_->monitor.OnLinkFull(now.boot);
+  const auto sends = [&](Cargo cargo) { return !transfer.is_incoming && transfer.cargo == cargo; };
+  const auto gets = [&](Cargo cargo) { return transfer.is_incoming && transfer.cargo == cargo; };
+  if (sends(Cargo::kSnapshotChunk)) impl_->outgoing.OnChunkAdvanced(now, transfer.range, peer);
+  if (gets(Cargo::kRepair)) impl_->repairer.OnAnswerAdvanced(now);
+  if (!sends(Cargo::kEntries) && !gets(Cargo::kPulledEntries)) return;
   Replica* replica = impl_->replicas.Find(transfer.range);
   if (replica == nullptr || !replica->started()) return;
   replica->group().core().OnEntriesAdvanced(now);

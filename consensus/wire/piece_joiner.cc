@@ -32,9 +32,7 @@ absl::StatusOr<std::vector<Transfer>> PieceJoiner::Join(Frame* frame) {
           "another store has left ", bytes_, " bytes unfinished; the limit is ", kBytesMax));
     }
     entry->second.Append(std::move(piece.data));
-    if (piece.cargo == Cargo::kPulledEntries || piece.cargo == Cargo::kRepair) {
-      advanced.push_back({RangeId(piece.lane), piece.cargo});
-    }
+    advanced.push_back({RangeId(piece.lane), piece.cargo, /*is_incoming=*/true});
     if (!piece.last) continue;
     bytes_ -= entry->second.size() + kUnfinishedOverheadBytes;
     absl::StatusOr<Frame> joined = DecodeFrame(entry->second);

@@ -25,7 +25,7 @@ class PieceJoiner {
   static constexpr size_t kBytesMax = size_t{512} << 20;
 
   // Takes the pieces out of `frame`, and puts the elements that they complete before the frame's
-  // own. Returns the pulls and repairs that have advanced, or an error that must end the stream.
+  // own. Returns the transfers that have advanced, or an error that must end the stream.
   absl::StatusOr<std::vector<Transfer>> Join(Frame* frame);
 
  private:

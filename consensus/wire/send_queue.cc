@@ -160,7 +160,7 @@ size_t SendQueue::Serve(const LaneKey& key, size_t share, bool may_cut, Batch* w
     // An element that fits into the lane's next turn is not worth cutting.
     if (!fits && bytes > 0) break;
     const Cargo cargo = std::visit([](const auto& one) { return CargoOf(one); }, first.content);
-    if ((cargo == Cargo::kEntries || cargo == Cargo::kSnapshotChunk) && reported != cargo) {
+    if ((cargo == Cargo::kEntries || first.bytes > kSmallBytes) && reported != cargo) {
       taken->advanced.push_back({RangeId(key.second), cargo});
       reported = cargo;
     }

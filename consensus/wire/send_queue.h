@@ -35,7 +35,7 @@ class SendQueue {
   struct Taken {
     absl::Cord frame;
     size_t elements = 0;  // So many have left the queue.
-    // The appends and snapshot chunks that had to wait in a lane, and have advanced.
+    // The large elements and the appends that had to wait in a lane, and have advanced.
     std::vector<Transfer> advanced;
   };
 

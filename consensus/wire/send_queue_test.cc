@@ -147,16 +147,15 @@ TEST_F(SendQueueTest, AFullQueueHasBoundedRoomForSmallElementsAndForQuietRanges)
   EXPECT_TRUE(queue_.Add(ReplyOf(1, 1 << 20)));
 }
 
-TEST_F(SendQueueTest, TheSenderHearsOfAppendsAndTheReceiverOfPulls) {
-  Message pulled = AppendOf(2, 1, 1 << 20);
-  pulled.body = PullReply{1, {}, true, std::get<AppendRequest>(pulled.body).entries, {}};
+TEST_F(SendQueueTest, BothEndsHearOfEachPiece) {
   queue_.Add(AppendOf(1, 1, 1 << 20));
-  queue_.Add(std::move(pulled));
+  queue_.Add(RequestOf(7, 2, 10));
   Carry();
   ASSERT_EQ(sent_.size(), 1u);
-  EXPECT_TRUE(sent_[0].range == RangeId(1) && sent_[0].cargo == Cargo::kEntries);
   ASSERT_EQ(received_.size(), 1u);
-  EXPECT_TRUE(received_[0].range == RangeId(2) && received_[0].cargo == Cargo::kPulledEntries);
+  EXPECT_TRUE(sent_[0].range == RangeId(1) && sent_[0].cargo == Cargo::kEntries);
+  EXPECT_TRUE(received_[0].range == RangeId(1) && received_[0].cargo == Cargo::kEntries);
+  EXPECT_TRUE(received_[0].is_incoming && !sent_[0].is_incoming);
 }
 
 TEST_F(SendQueueTest, AJoinerRefusesNonsenseAndEndlessPieces) {

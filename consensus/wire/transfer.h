@@ -24,8 +24,9 @@ enum class Cargo : uint8_t {
 };
 
 struct Transfer {
-  RangeId range;
+  RangeId range;  // It has no meaning for a reply.
   Cargo cargo = Cargo::kOtherMessage;
+  bool is_incoming = false;
 };
 
 }  // namespace rasputin::consensus::wire

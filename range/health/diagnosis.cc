@@ -142,6 +142,7 @@ Diagnosis::Finding Diagnosis::FindSlowness(Instant now, const Symptoms& symptoms
   if (weighed < kJitterMin || weighed / kWorseFactor <= jitter) return {};
   const std::string late = "its answers are often late by " + CompareTimes(own.jitter, jitter);
   if (symptoms.timer_jitter < own.jitter / kWorseFactor) {
+    if (symptoms.fills_links && weighed < kFullLinkJitterMax) return {};
     return {Sickness::kBadNetwork, "its network loses or delays packets, so " + late};
   }
   if (symptoms.cores >= kBusyCoresMin) return {};

@@ -18,12 +18,15 @@ namespace rasputin::range {
 
 // Less jitter than this is no symptom.
 inline constexpr consensus::Duration kJitterMin = std::chrono::milliseconds(25);
+// The queues of a full link explain this much. TCP needs longer to repair a lost packet.
+inline constexpr consensus::Duration kFullLinkJitterMax = std::chrono::milliseconds(150);
 
 struct Symptoms {
   Condition own;  // Its fitness and sickness are not used.
   std::map<consensus::StoreId, Condition> peers;
   consensus::Duration timer_jitter{};  // The store's own timers are often this late.
   double cores = 0;                    // Its turns have lately used so much processor time.
+  bool fills_links = false;            // It has lately sent or received large messages.
   bool is_stalled = false;             // Its engine takes no writes.
   bool reads_are_slower = false;       // Then `own.sync` is the time of a read.
 };

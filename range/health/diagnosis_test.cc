@@ -68,6 +68,14 @@ TEST_F(DiagnosisTest, ANodeCountsOnceAndSiblingsAreNoMeasure) {
   EXPECT_FALSE(health_.is_outlier) << "the three sound stores are one node";
 }
 
+TEST_F(DiagnosisTest, FullLinksExplainQueuesButNotLostPackets) {
+  symptoms_.fills_links = true;
+  symptoms_.own.jitter = milliseconds(80);
+  EXPECT_EQ(After(seconds(10)), Fitness::kWell);
+  symptoms_.own.jitter = milliseconds(200);
+  EXPECT_EQ(After(seconds(3)), Fitness::kSlow);
+}
+
 TEST_F(DiagnosisTest, ABusyStoreMayPauseButNotLosePackets) {
   symptoms_.own.jitter = symptoms_.timer_jitter = milliseconds(80);
   symptoms_.cores = 0.5;

@@ -18,6 +18,8 @@ constexpr consensus::Duration kIdleMonitorInterval = std::chrono::milliseconds(5
 // The mean of the processor time rises fast, and then lasts as long as the jitter that it explains.
 constexpr double kCoresRiseSeconds = 2;
 constexpr double kCoresFallSeconds = 20;
+// JitterMeter remembers a delay for so long.
+constexpr consensus::Duration kJitterRemembered = std::chrono::seconds(10);
 // From here on a leader takes no writes. Those under way still fit, so reads go on.
 constexpr double kStopPressure = 0.9;
 
@@ -33,6 +35,7 @@ void HealthMonitor::Run(consensus::Instant now, bool is_stalled) {
 
   Symptoms symptoms = vitals_->Measure(now, *siblings_);
   symptoms.cores = cores_;
+  symptoms.fills_links = now < link_full_at_ + kJitterRemembered;
   symptoms.is_stalled = !std::exchange(has_written_, false);
   symptoms.own.is_disk_full = HasFullDisk(*context_);
   const kv::EngineDebt debt = context_->ports->engine->Debt();

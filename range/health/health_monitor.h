@@ -29,6 +29,8 @@ class HealthMonitor {
   // `is_stalled` says that the engine has refused the last batch.
   void Run(consensus::Instant now, bool is_stalled);
   void OnTurnCpu(consensus::Duration cpu) { cpu_ += cpu; }
+  // A link of this store carries a large message.
+  void OnLinkFull(consensus::Instant now) { link_full_at_ = now; }
   // A store that is well sets no timer, because leases and writes cause turns often enough.
   consensus::Instant NextDeadline() const;
 
@@ -40,6 +42,7 @@ class HealthMonitor {
   Diagnosis diagnosis_;
   TotalsMeter reads_;
   consensus::Instant ran_at_{};
+  consensus::Instant link_full_at_ = consensus::Instant::min();
   consensus::Duration cpu_{};  // The turns since then have taken this much.
   double cores_ = 0;
   bool has_written_ = false;  // Some turn since then has found the engine not stalled.

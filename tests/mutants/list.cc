@@ -477,6 +477,7 @@ constexpr MutantInfo kMutants[] = {
     {785, "a store vouches for a lost request", {Instrument::kSlowLinks, "", 10, false}},
     {786, "a store disowns a waiting reply", {Instrument::kSlowLinks, "", 10, false}},
     {787, "a relay disowns a relayed request", {Instrument::kSlowLinks, "", 10, false}},
+    {788, "a full link makes its store sick", {Instrument::kSlowLinks, "", 10, false}},
     {790, "a prepare without an answer counts as a no", {kTxn, "short-attempts", 200, false}},
     {791, "a yes with dropped values counts as a no", {kTxn, "little-memory", 200, false}},
     {792, "a read goes on without its dropped values", {kTxn, "little-memory", 200, false}},

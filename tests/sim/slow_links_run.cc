@@ -56,9 +56,6 @@ class SlowLinksRun final : private Interceptor {
     options.idle_ranges = 1;
     options.front_ends = true;
     options.sample_interval = kSecond;
-    // Full links delay the answers to leases, for which a store may hand its leaderships over
-    //
-    options.store.steps_aside = false;
     // The value needs three to six seconds for a hop.
     options.link.bytes_per_second = Random(seed).Fork(78).Between(500'000, 1'000'000);
     return options;
