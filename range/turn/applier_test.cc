@@ -54,6 +54,7 @@ TEST_F(ApplierTest, WithholdsTheAnswerUntilARefusedBatchIsWritten) {
 }
 
 TEST_F(ApplierTest, EndsABatchWhoseCommandsHaveReturnedLargeValues) {
+  ASSERT_TRUE(applier.ApplyAll(now).ok());
   kv::v1::SetRequest set;
   set.set_key("b");
   set.set_value(std::string(WritePacer::kBytesMax / 2, 'v'));
@@ -61,6 +62,7 @@ TEST_F(ApplierTest, EndsABatchWhoseCommandsHaveReturnedLargeValues) {
   request.body = set.SerializeAsString();
   leader->Submit(now, request, outbox.answers());
   Replicate(leader);
+  applier.Enqueue(leader);
   ASSERT_TRUE(applier.ApplyAll(now).ok());
   ASSERT_EQ(TakeOutcomes().size(), 2u);
   kv::v1::CasRequest cas;
