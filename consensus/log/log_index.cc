@@ -124,9 +124,10 @@ LogStartRecord LogIndex::SetStart(RangeId id, const LogPosition& start, uint64_t
     range.entries_.erase(range.entries_.begin(), range.entries_.begin() + range.head_);
     range.head_ = 0;
     range.sums_.reset();
-    // Otherwise each range would hold the memory of its longest log for good.
+    // Otherwise each range would hold the memory of its longest log for good. Without
+    // exceptions, shrink_to_fit does nothing.
     if (range.entries_.size() < range.entries_.capacity() / 4 || range.entries_.empty()) {
-      range.entries_.shrink_to_fit();
+      range.entries_ = std::vector<EntryRef>(range.entries_);
     }
     range.FitSums();
   }

@@ -60,6 +60,7 @@ class RangeIndex {
   // Returns the size of the records of the held entries in (after, last]. The cost does not depend
   // on their number.
   uint64_t BytesBetween(Index after, Index last) const;
+  size_t reserved_entries() const { return entries_.capacity(); }
 
  private:
   friend class LogIndex;

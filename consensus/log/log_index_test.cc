@@ -68,6 +68,14 @@ TEST_F(LogIndexTest, SizesStayRightThroughOverwritesAndCuts) {
   }
 }
 
+TEST_F(LogIndexTest, ACutGivesTheMemoryOfALongLogBack) {
+  for (uint64_t at = 1; at <= 1000; ++at) Append(1, at);
+  index_.SetStart(RangeId(1), {Term(1), Index(990)}, ++sequence_);
+  EXPECT_EQ(index_.Find(RangeId(1))->reserved_entries(), 10u);
+  index_.SetStart(RangeId(1), {Term(1), Index(1000)}, ++sequence_);
+  EXPECT_EQ(index_.Find(RangeId(1))->reserved_entries(), 0u);
+}
+
 TEST_F(LogIndexTest, AMoveCountsOnlyFromWhereTheRecordIs) {
   const RecordKey key = Append(1, 1);
   index_.SetPlace(key, {4, 100});

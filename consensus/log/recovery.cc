@@ -192,7 +192,7 @@ absl::Status Gatherer::FinishRange(RangeId id, GatheredRange* range, LogIndex* i
   known.hard_state = range->hard_state;
   known.start = start;
   known.last = entries.empty() ? start : LogPosition{term, indexes.back()};
-  entries.shrink_to_fit();
+  if (entries.size() < entries.capacity()) entries = std::vector<EntryRef>(entries);
   index->Restore(id, start, range->log_start.floor, range->hard_state_ref, range->log_start_ref,
                  std::move(entries));
   return absl::OkStatus();

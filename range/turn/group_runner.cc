@@ -127,7 +127,7 @@ void GroupRunner::ReportEvents() {
     if (replica != nullptr && !unwritten) observer_->OnDescriptor(replica->descriptor(), true);
   }
   reported_.clear();
-  if (reported_.capacity() > kReservedItemsMax) reported_.shrink_to_fit();
+  if (reported_.capacity() > kReservedItemsMax) reported_ = decltype(reported_)();
 }
 
 void GroupRunner::ForgetAppends(const Replica* replica) {

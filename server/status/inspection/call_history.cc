@@ -45,7 +45,7 @@ void KeepSlowest(size_t count, std::vector<admin::v1::SlowCall>* calls) {
     return one.duration_us() > other.duration_us();
   });
   calls->resize(std::min(count, calls->size()));
-  calls->shrink_to_fit();
+  *calls = std::vector(*calls);
 }
 
 void CallHistory::Step::Add(const Step& other) {

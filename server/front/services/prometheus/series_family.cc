@@ -147,7 +147,7 @@ void SeriesFamily::CountBuckets(const api::Histogram& cell, Values* values) {
       values->buckets.emplace_back(bound, 0);
     values->buckets.back().second = so_far += number;
   }
-  values->buckets.shrink_to_fit();
+  values->buckets = std::vector(values->buckets);
 }
 
 void SeriesFamily::Render(uint64_t now_ms, size_t samples_max, const Sink& sink) {

@@ -27,7 +27,7 @@ class SmallQueue {
       elements_.erase(elements_.begin(), elements_.begin() + static_cast<ptrdiff_t>(taken_));
       taken_ = 0;
     }
-    if (empty() && elements_.capacity() * sizeof(T) > kKeptBytesMax) elements_.shrink_to_fit();
+    if (empty() && elements_.capacity() * sizeof(T) > kKeptBytesMax) elements_ = std::vector<T>();
     return element;
   }
   void Clear() { *this = SmallQueue(); }
