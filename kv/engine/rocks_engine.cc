@@ -652,7 +652,9 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
     // A volume keeps these when its store is set aside, and `bulk` may be a mount point.
     if (child == "lost+found" || absl::StartsWith(child, "quarantined-")) continue;
     // A new engine would delete the values there, which belong to a state that is not mounted.
-    const auto has_values = [](const std::string& name) { return absl::ascii_isdigit(name[0]); };
+    const auto has_values = [](const std::string& name) {
+      return std::ranges::all_of(name, absl::ascii_isdigit);
+    };
     if (std::vector<std::string> names; child == "bulk" &&
                                         env->GetChildren(options.path + "/bulk", &names).ok() &&
                                         std::ranges::none_of(names, has_values))

@@ -102,6 +102,13 @@ TEST_F(RocksEngineTest, RefusesLargeValuesWithoutTheirState) {
   EXPECT_NE(access((options_.path + "/FORMAT").c_str(), F_OK), 0);
 }
 
+TEST_F(RocksEngineTest, BeginsBesideTheFilesOfOthersOnTheVolumeOfLargeValues) {
+  for (const char* folder : {"", "/bulk", "/bulk/2026-photos"})
+    ASSERT_EQ(mkdir((options_.path + folder).c_str(), 0700), 0);
+  Open();
+  EXPECT_EQ(access((options_.path + "/FORMAT").c_str(), F_OK), 0);
+}
+
 TEST_F(RocksEngineTest, RefusesANewerFormatAndNamesBoth) {
   Open();
   WriteFile("FORMAT", "rasputin engine, format 4\n");
