@@ -256,8 +256,10 @@ struct StuckMember {
 };
 
 std::optional<StuckMember> FindStuckMember(const Survey& survey, const std::set<uint64_t>& ids) {
+  std::set<uint64_t> running;
   std::set<uint64_t> full;
   for (const SurveyedStore& store : survey.stores) {
+    if (store.answered()) running.insert(store.id());
     if (store.answer.health().store().disk_full()) full.insert(store.id());
   }
   for (const SurveyedStore& leader : survey.stores) {
@@ -265,7 +267,7 @@ std::optional<StuckMember> FindStuckMember(const Survey& survey, const std::set<
     for (int i = 0; i < std::min(own.lagging_range_ids_size(), own.lagging_store_ids_size()); ++i) {
       if (ids.count(own.lagging_range_ids(i)) == 0) continue;
       const uint64_t member = own.lagging_store_ids(i);
-      if (full.contains(member) || !Supports(member, leader)) {
+      if (running.contains(member) && (full.contains(member) || !Supports(member, leader))) {
         return StuckMember{member, own.lagging_range_ids(i), leader.id(), full.contains(member)};
       }
     }

@@ -137,8 +137,11 @@ TEST_F(ProblemFinderTest, NeverAsksForAStoreThatWasDeclaredLost) {
   LoseContact(&survey_, 3);
   survey_.stores[2].declared_lost = true;
   Store(1)->add_led_range_ids(3);
+  Store(1)->add_lagging_range_ids(1);
+  Store(1)->add_lagging_store_ids(3);
   EXPECT_THAT(Ids(), ElementsAre("store-silent", "range-short-of-replicas"));
   EXPECT_EQ(found_.problems(0).command(), "rasputin store forget 3");
+  EXPECT_THAT(found_.problems(1).advice(), ::testing::Not(HasSubstr("Store 3 runs")));
   EXPECT_THAT(found_.problems(1).advice(), ::testing::Not(HasSubstr("Bring store 3")));
 }
 
