@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "client/route/router.h"
@@ -401,6 +402,17 @@ std::vector<type::v1::Collection> FrontEnd::ListCollections() const {
   std::vector<type::v1::Collection> collections = impl_->router.Collections();
   for (const auto& [id, collection] : impl_->meta.unfinished()) {
     if (impl_->router.CollectionName(id) == nullptr) collections.push_back(collection);
+  }
+  // Each call that a lost range refuses makes the router forget its collection.
+  std::set<uint64_t> forgotten;
+  for (const auto& [id, range] : impl_->follower.copy()->marked_ranges()) {
+    if (range.lost_at() != 0) forgotten.insert(range.collection_id());
+  }
+  if (forgotten.empty()) return collections;
+  for (const type::v1::Collection& one : collections) forgotten.erase(one.id());
+  const storage::v1::KnownCollections followed = impl_->follower.ListCollections();
+  for (const type::v1::Collection& one : followed.collections()) {
+    if (forgotten.contains(one.id())) collections.push_back(one);
   }
   return collections;
 }

@@ -112,7 +112,7 @@ class FrontEnd {
   const DirectoryFollower& directory() const;
   // Returns all known ranges, also those that the router has forgotten for lack of a leader.
   std::vector<range::RangeDescriptor> ListRanges() const;
-  // Unlike the router, this also lists the collections that are being created.
+  // Unlike the router, this also lists the collections that are being created or have lost ranges.
   std::vector<type::v1::Collection> ListCollections() const;
   admin::v1::StoreVersion DescribeVersion(const ClockReading& now) const;
   // Returns false unless this store leads the meta range.

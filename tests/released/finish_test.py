@@ -20,8 +20,8 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../.."))
 from tests.harness import nodes
 from tests.harness.callers import Caller, insist
-from tests.harness.programs import (NEWEST_CLUSTER_VERSION, RELEASE, RELEASED_CLUSTER_VERSION,
-                                    TODAY, released)
+from tests.harness.programs import (NEWEST_CLUSTER_VERSION, RASPUTIND, RELEASE,
+                                    RELEASED_CLUSTER_VERSION, TODAY, released)
 from tests.harness.waiting import until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -140,6 +140,37 @@ class TodayTest(ClusterTest):
             (self.data(node) / "log/MANIFEST").write_bytes(manifests[node])
         self.start(TODAY, flags=HOLD)
         self.until(lambda: self.state([NEW, NEW, NEW])["finished"])
+
+    def recover(self, node, *words):
+        return subprocess.run([RASPUTIND, "recover", f"--storage-dir={self.data(node)}", *words],
+                              check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def test_a_loss_during_an_upgrade_is_reported_while_clients_run_into_it(self):
+        flags = [*HOLD, "--placement=false"]
+        self.unpack()
+        self.start(TODAY, flags=flags)
+        self.do("collection create lone")
+        (lone,) = self.do("range ls --collection lone")
+        for store in (1, 2):
+            self.do(f"range replicas {lone['range_id']} remove {store}")
+        # A recovery would go on from a replica whose store has not yet noticed the removal.
+        listed = len(self.do("range ls")) - 1
+        for node in range(2):
+            self.until(lambda: self.cluster.metrics(node).get("rasputin_replicas") == listed)
+        reports = [f"{self.data(node)}.json" for node in range(2)]
+        for node in range(3):
+            self.cluster.kill(node)
+        for node in range(2):
+            self.recover(node, "inspect", f"--report={reports[node]}")
+        words = ["lost-majority", "--lost-stores=3", "--reports=" + ",".join(reports)]
+        for node in range(2):
+            self.assertIn("UPGRADES THE CLUSTER", self.recover(node, *words))
+            self.recover(node, *words, "--accept-loss-of-acknowledged-writes")
+        self.start(TODAY, [0, 1], flags)
+        self.until(lambda: b"collection-damaged" in self.call("doctor").stdout)
+        self.until(lambda: b"has lost its data" in self.call(
+            "kv get key --collection lone --timeout 1s").stderr)
+        self.assertIn(b"collection-damaged", self.call("doctor").stdout)
 
     def hold(self, flag="--hold", node=0):
         """Returns all that the command says."""

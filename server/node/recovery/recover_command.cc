@@ -34,6 +34,7 @@
 #include "range/offline/plan_execution.h"
 #include "range/offline/recovery_plan.h"
 #include "range/startup/manifest.h"
+#include "range/types/formats.h"
 #include "server/node/recovery/audit_file.h"
 #include "server/node/recovery/lost_keys.h"
 #include "server/node/recovery/node_directories.h"
@@ -550,6 +551,16 @@ int Fail(const absl::Status& status, std::ostream* err) {
   return refused ? kRefused : kFailed;
 }
 
+// An older program would let a lost range serve as empty.
+void WarnOfUpgrade(const storage::v1::StoreManifest& manifest, std::ostream* out) {
+  const uint32_t version =
+      std::max(manifest.cluster_version(), manifest.bootstrap().cluster_version());
+  if (version >= range::kFencesVersion) return;
+  *out << "THIS RECOVERY UPGRADES THE CLUSTER, with no way back. Recover every survivor with this\n"
+          "program, and start no node with an older one. Before you can restore the lost keys,\n"
+          "replace and forget the lost stores, and run `rasputin cluster upgrade --finish`.\n";
+}
+
 std::string BegunText(const Options& options, bool loses_ranges) {
   return absl::StrCat(kRecoveryBegun, ": an operator called the stores ", Names(options.lost),
                       " lost for good and accepted the loss of acknowledged writes",
@@ -668,6 +679,7 @@ int RunRecover(const std::vector<std::string>& arguments, std::ostream* out, std
     ShowLeaseRepairs(plan->leases, out);
   }
   ShowLostRanges(plan->new_ranges, /*are_made=*/plan->obstacle.empty(), out);
+  if (!plan->new_ranges.empty()) WarnOfUpgrade(stores->front().store->manifest(), out);
   for (const Opened& opened : *stores) ShowLocks(opened, out);
   if (options->command == "lost-majority") {
     return LostMajority(*options, *plan, &*stores, out, err);
