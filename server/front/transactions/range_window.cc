@@ -25,14 +25,14 @@ void RangeWindow::Return(int64_t cost) {
   held_ -= cost;
 }
 
-// The votes of one round trip add up to the window. So it doubles in a round trip if they come at
-// once, and is halved if they take twice the target.
+// The votes of one round trip add up to the window. So it doubles in a round trip if they are as
+// fast as the distance allows, and is halved if they take twice the target.
 void RangeWindow::OnVote(int64_t cost, Duration took, uint64_t leader, bool is_wanted,
                          int64_t busy_ranges) {
   if (leader != 0 && std::exchange(leader_, leader) != leader) fastest_ = kTargetMax;
   fastest_ = std::min(fastest_, took);
   const Duration target = std::clamp(fastest_ * 3 / 2, kTargetMin, kTargetMax);
-  const int64_t gain = kPartsOfUnit * (target - took) / std::max(target, took);
+  const int64_t gain = kPartsOfUnit * (target - took) / (took < target ? target - fastest_ : took);
   if (gain > 0 && !is_wanted && 2 * held_ < Size(busy_ranges)) return;
   earned_ = std::max<int64_t>(earned_ + cost * gain, 0);
 }

@@ -42,6 +42,15 @@ TEST(RangeWindow, KeepsALeaderBusyThatHasMovedFarAway) {
   EXPECT_GT(window.Size(2), 10'000);
 }
 
+TEST(RangeWindow, DoublesInEachRoundTripAtAnyDistance) {
+  for (const int distance : {1, 100, 200, 400}) {
+    RangeWindow window;
+    const int64_t at_first = window.Size(2);
+    FillInRounds(4, 100'000'000, milliseconds(distance), 1, &window);
+    EXPECT_EQ(window.Size(2), 16 * at_first) << distance;
+  }
+}
+
 TEST(RangeWindow, GrowsOnlyWhileItIsUsedAndFallsWithFailures) {
   RangeWindow window;
   const int64_t at_first = window.Size(2);
