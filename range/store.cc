@@ -561,7 +561,7 @@ void Store::OnTransfer(const ClockReading& now, StoreId peer,
   if (!sends(Cargo::kEntries) && !gets(Cargo::kPulledEntries)) return;
   Replica* replica = impl_->replicas.Find(transfer.range);
   if (replica == nullptr || !replica->started()) return;
-  replica->group().core().OnEntriesAdvanced(now);
+  replica->group().core().OnEntriesAdvanced(now, peer);
   impl_->replicas.Wake(replica);
 }
 void Store::SetStores(const std::vector<type::v1::StoreDescriptor>& stores) {

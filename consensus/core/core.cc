@@ -223,7 +223,9 @@ ProposeResult Core::ProposeConfiguration(const ClockReading& now, const Configur
 void Core::OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed) {
   impl_->replicator_.OnSnapshotSent(now, to, installed);
 }
-void Core::OnEntriesAdvanced(const ClockReading& now) { impl_->leadership_.OnEntriesAdvanced(now); }
+void Core::OnEntriesAdvanced(const ClockReading& now, StoreId peer) {
+  impl_->leadership_.OnEntriesAdvanced(now, peer);
+}
 void Core::AnnounceHeldByAll() { impl_->replicator_.AnnounceHeldByAll(); }
 void Core::OnEntriesRead(ReplicaId member, std::vector<Entry> entries) {
   impl_->replicator_.OnEntriesRead(member, std::move(entries));

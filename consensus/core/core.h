@@ -149,9 +149,9 @@ class Core {
   // A transfer to `to` that Ready::snapshots_wanted asked for has ended. `installed`: the receiver
   // holds the state that was sent, or a newer one. Until then empty appends go on, which bind.
   void OnSnapshotSent(const ClockReading& now, ReplicaId to, bool installed);
-  // A slow link has carried a further part of an append from this replica, or of the answer to its
-  // pull. That is progress, although no message shows it yet [H-27].
-  void OnEntriesAdvanced(const ClockReading& now);
+  // A slow link has carried a further part of an append to `peer`, or of its answer to a pull.
+  // That is progress, although no message shows it yet [H-27].
+  void OnEntriesAdvanced(const ClockReading& now, StoreId peer);
   // Makes a leader tell its followers held_by_all() without waiting for the next entry.
   void AnnounceHeldByAll();
   // Answers Ready::entries_wanted, however late. `entries` is empty if the log no longer held them.

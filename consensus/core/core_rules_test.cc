@@ -911,11 +911,36 @@ TEST(NoNeedlessRepeats, ALeaderStaysWhileALinkCarriesItsEntries) {
   lone.core->Propose(lone.now, absl::Cord("large"));
   for (int i = 0; i < 6; ++i) {
     lone.Advance(kD / 2);
-    lone.core->OnEntriesAdvanced(lone.now);
+    lone.core->OnEntriesAdvanced(lone.now, StoreId(102));
   }
   EXPECT_EQ(lone.core->role(), Role::kLeader);
   lone.Advance(kD);
   EXPECT_NE(lone.core->role(), Role::kLeader);
+}
+
+// Empty appends arrive, and those with entries are lost on their way.
+TEST(NoNeedlessRepeats, ALeaderLeavesIfItsEntriesNeverArrive) {
+  for (const bool reports_pieces : {false, true}) {
+    LoneCore lone;
+    Lead(&lone);
+    Quiet(&lone);
+    lone.SupportFromPeer(2, 1, 10 * kD);
+    lone.core->Propose(lone.now, absl::Cord("large"));
+    lone.Settle();
+    int rounds = 0;
+    for (; rounds < 30; ++rounds) {
+      if (reports_pieces) lone.core->OnEntriesAdvanced(lone.now, StoreId(102));
+      lone.Advance(lone.options.retry_interval);
+      if (lone.core->role() != Role::kLeader) break;
+      const AppendRequest question = *lone.Last<AppendRequest>(2);
+      ASSERT_TRUE(question.entries.empty());
+      const bool fits = question.previous == At(1, 1);
+      lone.Step(2, 1,
+                AppendReply{fits, Index(fits ? 1 : 0), At(1, 1), Epoch(1), question.read_context});
+    }
+    EXPECT_GE(rounds, 10);
+    EXPECT_LT(rounds, 30) << "reports_pieces=" << reports_pieces;
+  }
 }
 
 TEST(NoNeedlessRepeats, APullLastsWhileItsAnswerArrives) {
@@ -930,7 +955,7 @@ TEST(NoNeedlessRepeats, APullLastsWhileItsAnswerArrives) {
   lone.Step(2, 1, reply);
   for (int i = 0; i < 20; ++i) {
     lone.Advance(lone.options.retry_interval / 2);
-    lone.core->OnEntriesAdvanced(lone.now);
+    lone.core->OnEntriesAdvanced(lone.now, StoreId(102));
     ASSERT_EQ(lone.core->role(), Role::kPulling);
   }
   lone.Advance(lone.options.retry_interval);

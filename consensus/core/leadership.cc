@@ -253,10 +253,15 @@ void Leadership::OnCommitted() {
   LeaveIfRemoved();
 }
 
-void Leadership::OnEntriesAdvanced(const ClockReading& now) {
+void Leadership::OnEntriesAdvanced(const ClockReading& now, StoreId peer) {
   state_->Advance(now);
-  if (state_->role == Role::kLeader) progress_at_ = state_->now.boot;
   if (state_->role == Role::kPulling) campaign_->ProlongPull();
+  if (state_->role != Role::kLeader) return;
+  for (const Member& member : state_->others) {
+    if (member.store == peer && !replicator_->Find(member.replica)->KeepsLosingEntries()) {
+      progress_at_ = state_->now.boot;
+    }
+  }
 }
 
 void Leadership::OnApplied() {

@@ -51,7 +51,7 @@ class Leadership {
   bool IsEstablished(const ClockReading& now) const;
   void OnAppendReply(const Message& m, const AppendReply& reply);
   void OnReleaseQuery(const Message& m, const ReleaseQuery& query);
-  void OnEntriesAdvanced(const ClockReading& now);
+  void OnEntriesAdvanced(const ClockReading& now, StoreId peer);
 
   // Only a leader calls these.
   void CheckLease();

@@ -31,6 +31,7 @@ struct Progress {
   Index match;
   // First entry to send next; > match. Falls back when entries are known to be lost.
   Index next;
+  int offers = 0;  // So often the entries behind `match` have been sent since it last grew.
 
   // The epoch to which it last said it is durably bound in this term [H-4]; 0: none.
   Epoch bound_epoch;
@@ -69,6 +70,8 @@ struct Progress {
   Index reading_from;
 
   bool NeedsSnapshot() const { return below_log_start || absent; }
+  // [H-27] Then neither its refusals nor the work of its link count as progress.
+  bool KeepsLosingEntries() const { return offers > 3; }
 
   void Sent(Index last, uint64_t bytes, uint64_t round) {
     in_flight_.push_back({last, bytes, round});
@@ -90,7 +93,10 @@ struct Progress {
       in_flight_.pop_front();
     }
     const bool grew = accepted_match > match;
-    if (grew) match = accepted_match;
+    if (grew) {
+      match = accepted_match;
+      offers = 0;
+    }
     if (next <= match) next = match.Next();
     return grew;
   }

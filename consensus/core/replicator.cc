@@ -218,6 +218,7 @@ bool Replicator::SendAppend(const Member& member, Progress* progress, bool with_
     auto read = TakeEntries(member.replica, progress->next);
     if (!read.ok()) return false;
     request.entries = *std::move(read);
+    if (previous == progress->match && !progress->KeepsLosingEntries()) ++progress->offers;
     for (const Entry& entry : request.entries) bytes += entry.payload.size() + kEntryOverheadBytes;
   }
   request.commit = Announced();
@@ -400,7 +401,7 @@ bool Replicator::OnAppendRefused(Progress* progress, const AppendReply& reply) {
   progress->Probe(next, round_);
   // With nothing new to try, it needs a snapshot. The next append then waits for the timer.
   if (!moved) progress->probe_round = progress->sent_round;
-  return moved;
+  return moved && !progress->KeepsLosingEntries();
 }
 
 Index Replicator::QuorumMatch() const {
