@@ -109,7 +109,7 @@ CallResult NoTurnInWindow() {
   static const CallResult* const refusal = new CallResult(RefuseCall(
       absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
       "this connection sends more such calls than the cluster answers, so this one found no turn: "
-      "send less at a time, or add nodes; not executed, retry later"));
+      "send less at a time, or see `rasputin doctor`; not executed, retry later"));
   return *refusal;
 }
 
@@ -374,7 +374,7 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
   void ReviewCaller() override {
     if (Review()) {
       if (call_ != nullptr) BeatIfSilent();
-      if (stage_ == Stage::kWaits) window_->Review(Now());
+      if (window_ != nullptr) window_->Review(Now());
       return;
     }
     if (call_ == nullptr) {
@@ -452,7 +452,6 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
       return Begin(*std::move(request));
     stage_ = Stage::kWaits;
     request_ = *std::move(request);
-    stream_->ReviewEverySecond();
   }
   void Begin(absl::Cord request) {
     stage_ = Stage::kBegun;

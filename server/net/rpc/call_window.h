@@ -41,7 +41,8 @@ class CallWindow {
     std::list<Waiter*>::iterator place_;
   };
 
-  // A failure says nothing about the load, because its range may simply be down.
+  // A failure narrows the window only if no call was answered meanwhile. Otherwise a range that is
+  // down would hold up the calls for the others.
   enum class End : uint8_t { kAnswered, kOverloaded, kFailed };
 
   bool is_idle() const { return under_way_ == 0 && waiting_.empty(); }
@@ -52,7 +53,7 @@ class CallWindow {
   void Forget(Waiter* waiter) { waiting_.erase(waiter->place_); }
   // Ends a call that was under way since `began`.
   void Leave(consensus::Instant now, consensus::Instant began, End end);
-  // Tells the waiters whose turn has come or whose time is up. Call it every second.
+  // Tells the waiters whose turn has come or whose time is up.
   void Review(consensus::Instant now);
 
  private:
@@ -61,6 +62,7 @@ class CallWindow {
   size_t size_ = kWideOpen;
   size_t under_way_ = 0;
   consensus::Duration fastest_ = kWaitMax;
+  consensus::Instant answered_at_ = consensus::Instant::min();
   std::list<Waiter*> waiting_;
 };
 

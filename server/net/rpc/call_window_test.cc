@@ -61,6 +61,12 @@ TEST_F(CallWindowTest, NeitherAFarClusterNorADeadRangeLimitsAnything) {
   EXPECT_EQ(Enter(1000), 1000u);
 }
 
+TEST_F(CallWindowTest, FailuresNarrowItIfNothingIsAnswered) {
+  Enter(1000);
+  Leave(1000, kSlow, End::kFailed);
+  EXPECT_EQ(Enter(1000), CallWindow::kSizeMin);
+}
+
 TEST_F(CallWindowTest, RefusalsForOverloadNarrowItHoweverQuickTheyAre) {
   Enter(1000);
   Leave(1000, kQuick, End::kOverloaded);

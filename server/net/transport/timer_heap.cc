@@ -11,28 +11,28 @@ void TimerHeap::Set(Timer* timer, consensus::Instant due) {
   if (before == due) return;
   if (before == consensus::Instant::max()) {
     timer->slot_ = timers_.size();
-    timers_.push_back(timer);
+    timers_.push_back({due, timer});
   }
-  if (due != consensus::Instant::max()) return Sift(timer, timer->slot_);
-  Timer* const last = timers_.back();
+  if (due != consensus::Instant::max()) return Sift({due, timer}, timer->slot_);
+  const Entry last = timers_.back();
   timers_.pop_back();
-  if (last != timer) Sift(last, timer->slot_);
+  if (last.timer != timer) Sift(last, timer->slot_);
 }
 
-void TimerHeap::Sift(Timer* timer, size_t slot) {
+void TimerHeap::Sift(Entry entry, size_t slot) {
   const auto exchange_with = [this, &slot](size_t other) {
     timers_[slot] = timers_[other];
-    timers_[slot]->slot_ = slot;
+    timers_[slot].timer->slot_ = slot;
     slot = other;
   };
-  while (slot > 0 && timer->due_ < timers_[(slot - 1) / 2]->due_) exchange_with((slot - 1) / 2);
+  while (slot > 0 && entry.due < timers_[(slot - 1) / 2].due) exchange_with((slot - 1) / 2);
   for (size_t child = 2 * slot + 1; child < timers_.size(); child = 2 * slot + 1) {
-    if (child + 1 < timers_.size() && timers_[child + 1]->due_ < timers_[child]->due_) ++child;
-    if (timer->due_ <= timers_[child]->due_) break;
+    if (child + 1 < timers_.size() && timers_[child + 1].due < timers_[child].due) ++child;
+    if (entry.due <= timers_[child].due) break;
     exchange_with(child);
   }
-  timers_[slot] = timer;
-  timer->slot_ = slot;
+  timers_[slot] = entry;
+  entry.timer->slot_ = slot;
 }
 
 }  // namespace rasputin::server

@@ -28,16 +28,22 @@ class TimerHeap {
   void Set(Timer* timer, consensus::Instant due);
   // Returns Instant::max() if no timer is set.
   consensus::Instant due() const {
-    return timers_.empty() ? consensus::Instant::max() : timers_.front()->due_;
+    return timers_.empty() ? consensus::Instant::max() : timers_.front().due;
   }
   // Returns the timer that is due first. One must be set.
-  Timer* first() const { return timers_.front(); }
+  Timer* first() const { return timers_.front().timer; }
 
  private:
-  // Puts the timer into `slot`, or as far above or below it as the order needs.
-  void Sift(Timer* timer, size_t slot);
+  // It repeats the time, because each look into the stream of a timer would miss the cache.
+  struct Entry {
+    consensus::Instant due;
+    Timer* timer;
+  };
 
-  std::vector<Timer*> timers_;
+  // Puts the entry into `slot`, or as far above or below it as the order needs.
+  void Sift(Entry entry, size_t slot);
+
+  std::vector<Entry> timers_;
 };
 
 }  // namespace rasputin::server
