@@ -34,6 +34,8 @@ constexpr Duration kAttemptReserve = 3 * RangeWindow::kTargetMin;
 // short line costs little.
 constexpr Duration kTellingWait = std::chrono::milliseconds(500);
 constexpr uint64_t kShortLineJobs = 256;
+// A range that is down for longer is not just electing a leader, so its line stays short.
+constexpr Duration kElectionTimeMax = std::chrono::seconds(2);
 constexpr Duration kSweepPeriod = std::chrono::seconds(10);
 constexpr Duration kProbePause = std::chrono::milliseconds(10);
 constexpr Duration kTurnedAwayPause = std::chrono::milliseconds(100);
@@ -281,6 +283,10 @@ bool CommitGate::HasRoomIn(const LineKey& key, Duration patience) const {
     return false;
   }
   const bool is_down = key.first;
+  if (is_down && own.jobs >= kShortLineJobs &&
+      now().boot - flows_.at(key.second).down_since > kElectionTimeMax) {
+    return false;
+  }
   const Usage& all = is_down ? waiting_for_down_ : waiting_;
   const uint64_t parts = is_down ? 2 : 1;
   return parts * (own.jobs + all.jobs) < options_->transactions.transactions_max &&
@@ -375,6 +381,7 @@ WaitingLine& CommitGate::MemoryFor(uint64_t bytes) {
 void CommitGate::OnAnswer(const std::string& key, const RangeAnswer& answer, Duration took) {
   if (!answer.range.IsSet() || !ShowsRangeDown(answer, took)) return;
   Flow* const flow = FlowOf(answer.range.value());
+  if (flow->failure == nullptr) flow->down_since = now().boot;
   flow->failure = std::make_unique<RangeAnswer>(answer);
   flow->key = key;
   StartProbing(flow);

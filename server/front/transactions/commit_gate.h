@@ -104,7 +104,8 @@ class CommitGate : public FrontContext {
     bool is_awaited = false;  // It is listed in `awaited_`.
     bool is_probed = false;
     std::unique_ptr<RangeAnswer> failure;  // It is set while the range is down.
-    std::string key;                       // The probes go to this key.
+    Instant down_since;
+    std::string key;  // The probes go to this key.
   };
   struct Usage {
     uint64_t jobs = 0;

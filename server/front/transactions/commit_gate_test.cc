@@ -131,6 +131,17 @@ TEST_F(Gate, LeavesRoomBesideTheJobsThatWaitForARangeThatIsDown) {
   EXPECT_EQ(Count(calls, "ok"), 10);
 }
 
+TEST_F(Gate, KeepsOnlyAShortLineForARangeThatStaysDown) {
+  unled_ = IsForLastRange;
+  EXPECT_EQ(Commit(2, Txn("a=1 q=1"), 3000), "UNAVAILABLE");
+  const auto calls = StartMany(300, "a#=1 q#=1");
+  RunFor(20);
+  EXPECT_EQ(Count(calls, "RESOURCE_EXHAUSTED"), 300 - 256) << "[T-111]";
+  unled_ = nullptr;
+  AwaitAll(calls);
+  EXPECT_EQ(Count(calls, "ok"), 256);
+}
+
 TEST_F(Gate, HoldsFewValuesWhileARangeIsSilentAndStillAnswersAllWithThem) {
   options_.transactions.value_bytes_max = 1 << 20;
   options_.transactions.group_members_max = 1;
