@@ -398,7 +398,8 @@ Task<> CommitGate::Probe(Flow* flow) {
     const KeyExtent extent{flow->key, flow->key, ""};
     RangeAnswer answer =
         co_await dispatcher_->Send(CallTo(extent, kv::Operation::kEnd, "", now().boot + time));
-    if (!ShowsRangeDown(answer, RangeWindow::kTargetMin)) {
+    // After a split, the key may lie in another range, whose failure says nothing about this one.
+    if (answer.range.value() != flow->range || !ShowsRangeDown(answer, RangeWindow::kTargetMin)) {
       flow->failure.reset();
       WakeIfOpen(*flow);
       break;

@@ -104,6 +104,20 @@ TEST_F(Gate, UndoesLocksAtOnceIfARangeHasNoLeaderAndTakesNoneUntilItHasOne) {
   }
 }
 
+TEST_F(Gate, DoesNotTakeARangeForDownBecauseAPartThatWasSplitOffIs) {
+  RangeId left;
+  unled_ = [&](const Message& m) {
+    if (IsForLastRange(m)) left = m.request.payload.range;
+    return IsForLastRange(m);
+  };
+  EXPECT_EQ(Commit(2, Txn("a=1 x=1"), 500), "UNAVAILABLE");
+  RunFor(5000);  // The probes end.
+  Split("u");
+  unled_ = [&](const Message& m) { return IsForLastRange(m) && m.request.payload.range != left; };
+  EXPECT_EQ(Commit(2, Txn("b=1 q=1")), "ok") << "[T-111]";
+  unled_ = nullptr;
+}
+
 TEST_F(Gate, KeepsLocksWhileAPrepareMayHaveBeenExecuted) {
   holds_ = [](const Message& m) {
     return m.reply.has_value() && m.reply->response.outcome == range::Outcome::kOk &&
