@@ -225,7 +225,7 @@ class FrontEnd::Impl {
   DirectoryCalls directory_calls{context, &leaders};
   DirectoryFollowCalls follow_calls{context, &follower};
   AuthCalls auth_calls{context};
-  PeerCalls peer_calls{context};
+  PeerCalls peer_calls{context, &follower};
 
   HeadroomWatch headroom{context};
   Autopilot autopilot{context, ports.decisions, &decisions, &splitter, &merger, &headroom};

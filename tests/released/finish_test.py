@@ -52,6 +52,34 @@ class ClusterTest(unittest.TestCase):
         for node in range(3):
             nodes.unpack(os.path.join(HERE, RELEASE, "node%d.tar.xz" % node), self.cluster.folder)
 
+    def recover(self, node, *words):
+        return subprocess.run([RASPUTIND, "recover", f"--storage-dir={self.data(node)}", *words],
+                              check=True, stdout=subprocess.PIPE, text=True).stdout
+
+    def lose_a_range(self):
+        flags = [*HOLD, "--placement=false"]
+        self.unpack()
+        self.start(TODAY, flags=flags)
+        self.do("collection create lone")
+        (lone,) = self.do("range ls --collection lone")
+        for store in (1, 2):
+            self.do(f"range replicas {lone['range_id']} remove {store}")
+        # A recovery would go on from a replica whose store has not yet noticed the removal.
+        listed = len(self.do("range ls")) - 1
+        for node in range(2):
+            self.until(lambda: self.cluster.metrics(node).get("rasputin_replicas") == listed)
+        reports = [f"{self.data(node)}.json" for node in range(2)]
+        for node in range(3):
+            self.cluster.kill(node)
+        for node in range(2):
+            self.recover(node, "inspect", f"--report={reports[node]}")
+        words = ["lost-majority", "--lost-stores=3", "--reports=" + ",".join(reports)]
+        for node in range(2):
+            self.assertIn("UPGRADES THE CLUSTER", self.recover(node, *words))
+            self.recover(node, *words, "--accept-loss-of-acknowledged-writes")
+        self.start(TODAY, [0, 1], flags)
+        self.until(lambda: b"collection-damaged" in self.call("doctor").stdout)
+
     def start(self, programs, which=range(3), flags=()):
         for node in which:
             self.cluster.kill(node)
@@ -141,33 +169,8 @@ class TodayTest(ClusterTest):
         self.start(TODAY, flags=HOLD)
         self.until(lambda: self.state([NEW, NEW, NEW])["finished"])
 
-    def recover(self, node, *words):
-        return subprocess.run([RASPUTIND, "recover", f"--storage-dir={self.data(node)}", *words],
-                              check=True, stdout=subprocess.PIPE, text=True).stdout
-
     def test_a_loss_during_an_upgrade_is_reported_while_clients_run_into_it(self):
-        flags = [*HOLD, "--placement=false"]
-        self.unpack()
-        self.start(TODAY, flags=flags)
-        self.do("collection create lone")
-        (lone,) = self.do("range ls --collection lone")
-        for store in (1, 2):
-            self.do(f"range replicas {lone['range_id']} remove {store}")
-        # A recovery would go on from a replica whose store has not yet noticed the removal.
-        listed = len(self.do("range ls")) - 1
-        for node in range(2):
-            self.until(lambda: self.cluster.metrics(node).get("rasputin_replicas") == listed)
-        reports = [f"{self.data(node)}.json" for node in range(2)]
-        for node in range(3):
-            self.cluster.kill(node)
-        for node in range(2):
-            self.recover(node, "inspect", f"--report={reports[node]}")
-        words = ["lost-majority", "--lost-stores=3", "--reports=" + ",".join(reports)]
-        for node in range(2):
-            self.assertIn("UPGRADES THE CLUSTER", self.recover(node, *words))
-            self.recover(node, *words, "--accept-loss-of-acknowledged-writes")
-        self.start(TODAY, [0, 1], flags)
-        self.until(lambda: b"collection-damaged" in self.call("doctor").stdout)
+        self.lose_a_range()
         self.until(lambda: b"has lost its data" in self.call(
             "kv get key --collection lone --timeout 1s").stderr)
         self.assertIn(b"collection-damaged", self.call("doctor").stdout)
@@ -218,6 +221,12 @@ class MixedTest(ClusterTest):
         self.start(self.old, [node])
         self.assertEqual(self.until(lambda: self.cluster.ended(node)), 1)
         self.assertIn(f"format {NEW}; this version reads up to {OLD}", self.log(node))
+
+    def test_the_old_program_cannot_join_a_cluster_with_lost_ranges(self):
+        self.lose_a_range()
+        shutil.rmtree(self.data(2))
+        self.start(self.old, [2])
+        self.until(lambda: "would serve as empty" in self.log(2))
 
     def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
         for node in range(3):

@@ -5,6 +5,7 @@
 
 #include "server/front/services/admin/peer_calls.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -16,6 +17,12 @@
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
+
+bool PeerCalls::MayHaveLostRange() const {
+  const auto is_lost = [](const auto& one) { return one.second.lost_at() != 0; };
+  return !follower_->copy()->loaded() ||
+         std::ranges::any_of(follower_->copy()->marked_ranges(), is_lost);
+}
 
 Task<CallResult> PeerCalls::Join(OpenCall call, peer::v1::JoinRequest request) {
   if (request.store().store_id() != 0 || request.store().peer_address().empty() ||
@@ -33,6 +40,14 @@ Task<CallResult> PeerCalls::Join(OpenCall call, peer::v1::JoinRequest request) {
     co_return RefusePrecondition(
         absl::StrCat("the cluster has version ", version_->in_force(),
                      ", which the joining node's program does not know: start a newer one"));
+  }
+  // Such a program would let a lost range serve as empty.
+  if (request.known_version() < range::kFencesVersion && MayHaveLostRange()) {
+    if (!follower_->copy()->loaded())
+      co_return RefuseChecked(absl::UnavailableError("this node is still starting: try again"));
+    co_return RefusePrecondition(
+        "the cluster has lost ranges, which the joining node's program would serve as empty: start "
+        "a newer one");
   }
   storage::v1::MetaCommand command;
   *command.mutable_put_store()->mutable_store() = request.store();

@@ -8,17 +8,24 @@
 
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/directory_follower.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class PeerCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  PeerCalls(const FrontContext& context, DirectoryFollower* follower)
+      : FrontPart(context), follower_(follower) {}
 
   // Registers the new store in the meta range. The answer is its manifest, which tells the store
   // its id and where the other stores are.
   Task<CallResult> Join(OpenCall call, peer::v1::JoinRequest request);
+
+ private:
+  bool MayHaveLostRange() const;
+
+  DirectoryFollower* const follower_;
 };
 
 }  // namespace rasputin::server
