@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "api/restores/closed_name.h"
 #include "client/backup/cluster.h"
 #include "client/backup/holes.h"
 
@@ -17,6 +18,7 @@ namespace {
 
 constexpr uint64_t kReportPauseMsMax = 10'000;
 constexpr size_t kProblemBytesMax = 1024;
+constexpr size_t kNameBytesMax = 1024;
 
 ClientOptions WithShortDeadline(ClientOptions options) {
   options.deadline =
@@ -53,7 +55,8 @@ void ReportFailedStart(const ClientOptions& cluster, const service::Backup& back
 
 Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
                    std::function<void(const std::string&)> on_note)
-    : client_(WithShortDeadline(cluster)),
+    : cluster_(WithShortDeadline(cluster)),
+      client_(cluster_),
       on_note_(std::move(on_note)),
       name_(backup.name()),
       backup_(std::move(backup)) {
@@ -65,16 +68,30 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
   sender_.emplace("backup-report", pause, [this] { Send(); });
 }
 
-bool Reporter::WouldHideEarlier(const Manifest& manifest) const {
-  if (CheckNoneDamaged(manifest).ok()) return false;
-  const auto listed = client_.List();
-  return !listed.ok() || std::ranges::any_of(*listed, [&](const service::Backup& one) {
-    return one.name() == name_ && one.last_mark() != 0 && one.last_mark() < manifest.first_mark();
-  });
+absl::Status Reporter::SpareEarlier(const Manifest& manifest) const {
+  if (CheckNoneDamaged(manifest).ok()) return absl::OkStatus();
+  const auto listed = FindListed(cluster_, name_);
+  if (!listed.ok() || !listed->has_value()) return listed.status();
+  service::Backup earlier = **listed;
+  if (earlier.last_mark() == 0 || earlier.last_mark() >= manifest.first_mark())
+    return absl::OkStatus();
+  const auto all = Admin(cluster_).ListCollections();
+  if (!all.ok()) return all.status();
+  const auto was_lost_since = [&earlier](const type::v1::Collection& one) {
+    return api::IsDamaged(one) && one.loss().version() >= earlier.first_mark();
+  };
+  if (std::ranges::none_of(all->collections(), was_lost_since)) return absl::OkStatus();
+  const std::string suffix = absl::StrCat(" of ", DateOf(earlier.last_mark()));
+  const bool fits = name_.size() + suffix.size() <= kNameBytesMax;
+  earlier.set_name((fits ? name_ : "the backup") + suffix);
+  earlier.set_running(false);
+  earlier.clear_overdue_after_ms();
+  earlier.clear_problem();
+  return client_.Report(earlier);
 }
 
 void Reporter::SetMarks(const Manifest& manifest) {
-  if (!has_marks_ && WouldHideEarlier(manifest)) return;
+  if (!has_marks_ && !SpareEarlier(manifest).ok()) return;
   std::unique_lock<std::mutex> lock(mutex_);
   const bool is_first = !has_marks_.exchange(true) && backup_.follows();
   backup_.set_first_mark(manifest.first_mark());

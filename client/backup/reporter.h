@@ -43,9 +43,11 @@ class Reporter {
 
  private:
   // [T-102] The list must go on showing how far a damaged collection was saved under this name.
-  bool WouldHideEarlier(const Manifest& manifest) const;
+  // So this lists the last run from before a loss under a name of its own.
+  absl::Status SpareEarlier(const Manifest& manifest) const;
   void Send();
 
+  const ClientOptions cluster_;
   const BackupClient client_;
   const std::function<void(const std::string&)> on_note_;
   const std::string name_;

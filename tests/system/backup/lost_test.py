@@ -480,8 +480,10 @@ class KeysTest(OneLostStoreTest):
             cluster.run(*series)
         cluster.lose_store_2()
         until(lambda: cluster.collection("users").HasField("loss"))
-        cluster.fails(1, "is damaged", *series)
-        monday, tuesday, _ = sorted(self.backup.glob("backup-*"))
+        for _ in range(2):
+            cluster.fails(1, "is damaged", *series)
+        self.assertEqual(len(cluster.run("backups", "ls")), 2)
+        monday, tuesday, *_ = sorted(self.backup.glob("backup-*"))
         cluster.fails(4, "reaches to", "restore", monday, "--lost")
         cluster.run("restore", tuesday, "--lost")
         self.assertEqual(cluster.rows("users"), {b"key": b"tuesday"})
