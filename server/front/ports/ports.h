@@ -234,6 +234,9 @@ using ForwardRequest = consensus::wire::BasicForwardRequest<kv::Operation, kv::R
 struct ForwardReply {
   uint64_t id = 0;
   range::Response response;
+  // It answers a write without an id, whose origin would wait for a lost reply until the deadline.
+  // This is not sent.
+  bool is_unrepeatable = false;
 };
 
 // The front ends of other stores.

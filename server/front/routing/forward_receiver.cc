@@ -91,6 +91,7 @@ void ForwardReceiver::OnLocalAnswer(const ClockReading& now, LocalAttempts::Forw
   if (may_relay && peers_->Relay(now, from, hint, deadline, request)) return;
   ForwardReply reply;
   reply.id = request.id;
+  reply.is_unrepeatable = kv::IsWrite(request.payload.operation) && !request.payload.id.has_value();
   if (response.outcome == Outcome::kRangeMismatch) AddKnownRange(request, &response);
   reply.response = std::move(response);
   port_->Reply(from, std::move(reply));

@@ -73,7 +73,15 @@ bool ReplicateLink::Send(ForwardRequest request) {
 // A reply may be ready before the stream to the asking store is up for the first time, and nobody
 // would tell that store that its answer is lost: the reply waits.
 void ReplicateLink::Send(const ForwardReply& reply) {
-  if (!queue_.Add(ToFrame(reply))) dropped_.replies->Increment();
+  if (queue_.Add(ToFrame(reply))) return;
+  dropped_.replies->Increment();
+  if (!reply.is_unrepeatable) return;
+  ForwardReply loss;
+  loss.id = reply.id;
+  loss.response = range::Refuse(range::Outcome::kOutcomeUnknown,
+                                "a busy link between nodes dropped the large answer: give such "
+                                "writes a request id");
+  if (!queue_.Add(ToFrame(loss))) dropped_.replies->Increment();
 }
 
 void ReplicateLink::Flush() {

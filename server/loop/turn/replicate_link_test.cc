@@ -189,6 +189,24 @@ TEST_F(ReplicateLinkTest, BeyondTheLimitNewRepliesAreDropped) {
   EXPECT_EQ(Next(false).replies.at(0).id, 1u);
 }
 
+TEST_F(ReplicateLinkTest, AWriteThatCannotBeRepeatedHearsThatItsReplyWasDropped) {
+  ForwardReply reply;
+  reply.response.body = absl::Cord(std::string(1 << 20, 'x'));
+  for (reply.id = 1; reply.id <= 80; ++reply.id) {
+    reply.is_unrepeatable = reply.id == 80;
+    link_.Send(reply);
+  }
+  std::vector<uint64_t> unknown;
+  for (absl::Cord bytes = link_.NextFrame(false); !bytes.empty(); bytes = link_.NextFrame(false)) {
+    const absl::StatusOr<wire::Frame> frame = wire::DecodeFrame(bytes);
+    for (const wire::ForwardReply& one : frame->replies) {
+      if (one.outcome == static_cast<uint32_t>(range::Outcome::kOutcomeUnknown))
+        unknown.push_back(one.id);
+    }
+  }
+  EXPECT_EQ(unknown, std::vector<uint64_t>{80});
+}
+
 TEST_F(ReplicateLinkTest, RequestsThatNeverLeftAreNamedWhenTheStreamEnds) {
   link_.OnUp();
   EXPECT_TRUE(link_.Send(Request(1, 10)));
