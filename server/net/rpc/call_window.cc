@@ -14,7 +14,9 @@ bool CallWindow::Enter(consensus::Instant now, consensus::Instant deadline, Wait
     ++under_way_;
     return true;
   }
-  waiter->until_ = now + (std::min(deadline, now + kWaitMax / 2 * 3) - now) / 3 * 2;
+  const consensus::Duration time = std::min(deadline, now + kTimeMax) - now;
+  waiter->stale_at_ = now + time / 2;
+  waiter->until_ = now + time / 6 * 5;
   waiter->place_ = waiting_.insert(waiting_.end(), waiter);
   return false;
 }
@@ -33,7 +35,8 @@ void CallWindow::Leave(consensus::Instant now, consensus::Instant began, End end
   if (is_quick) {
     if (size_ != kWideOpen && ++size_ > under_way_ + kFloodCalls) size_ = kWideOpen;
   } else if (has_vote && (size_ != kWideOpen || under_way_ >= kFloodCalls)) {
-    size_ = std::max(std::min(size_, under_way_) - 1, kSizeMin);
+    const size_t size_min = end == End::kFailed ? kSizeWithoutAnswers : kSizeMin;
+    size_ = std::max(std::min(size_, under_way_) - 1, size_min);
   }
   --under_way_;
   Review(now);
@@ -41,12 +44,15 @@ void CallWindow::Leave(consensus::Instant now, consensus::Instant began, End end
 
 void CallWindow::Review(consensus::Instant now) {
   while (!waiting_.empty()) {
-    Waiter* const first = waiting_.front();
-    const bool is_late = now >= first->until_;
-    if (!is_late && under_way_ >= size_) return;
-    waiting_.pop_front();
-    if (!is_late) ++under_way_;
-    first->OnWaited(!is_late);
+    Waiter* next = waiting_.front();
+    if (now < next->until_) {
+      if (under_way_ >= size_) return;
+      if (now >= next->stale_at_) next = waiting_.back();
+    }
+    const bool has_turn = now < next->until_;
+    Forget(next);
+    if (has_turn) ++under_way_;
+    next->OnWaited(has_turn);
   }
 }
 

@@ -1,7 +1,8 @@
 // Limits how many calls of one kind a connection has in the event loop while they are slow [T-117].
 //
 // This is a delay-based congestion window, which is wide open until a slow answer finds very many
-// calls under way. Further calls then wait at the port, the oldest first, where they cost little.
+// calls under way. Further calls then wait at the port, where they cost little. The oldest goes
+// first, until it has used half of its time. Then the newest does, which can still be answered.
 // The class takes time as an argument, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_CALL_WINDOW_H_
@@ -21,9 +22,11 @@ class CallWindow {
   // A connection with fewer calls under way is never limited.
   static constexpr size_t kFloodCalls = 256;
   static constexpr size_t kSizeMin = 64;
+  static constexpr size_t kSizeWithoutAnswers = 8;
   // An answer is slow if it takes this long, and twice as long as the fastest one.
   static constexpr consensus::Duration kSlowMin = std::chrono::milliseconds(200);
-  static constexpr consensus::Duration kWaitMax = std::chrono::seconds(20);
+  // A call with a later deadline, or with none, counts as having this much time.
+  static constexpr consensus::Duration kTimeMax = std::chrono::seconds(24);
 
   class Waiter {
    public:
@@ -37,6 +40,7 @@ class CallWindow {
    private:
     friend class CallWindow;
 
+    consensus::Instant stale_at_;
     consensus::Instant until_;
     std::list<Waiter*>::iterator place_;
   };
@@ -47,7 +51,7 @@ class CallWindow {
 
   bool is_idle() const { return under_way_ == 0 && waiting_.empty(); }
 
-  // Returns true if the call is now under way. Otherwise it waits, for at most two thirds of its
+  // Returns true if the call is now under way. Otherwise it waits, for at most five sixths of its
   // time, and `waiter` must live until it is told or forgotten.
   bool Enter(consensus::Instant now, consensus::Instant deadline, Waiter* waiter);
   void Forget(Waiter* waiter) { waiting_.erase(waiter->place_); }
@@ -61,7 +65,7 @@ class CallWindow {
 
   size_t size_ = kWideOpen;
   size_t under_way_ = 0;
-  consensus::Duration fastest_ = kWaitMax;
+  consensus::Duration fastest_ = kTimeMax;
   consensus::Instant answered_at_ = consensus::Instant::min();
   std::list<Waiter*> waiting_;
 };

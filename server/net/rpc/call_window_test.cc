@@ -64,7 +64,7 @@ TEST_F(CallWindowTest, NeitherAFarClusterNorADeadRangeLimitsAnything) {
 TEST_F(CallWindowTest, FailuresNarrowItIfNothingIsAnswered) {
   Enter(1000);
   Leave(1000, kSlow, End::kFailed);
-  EXPECT_EQ(Enter(1000), CallWindow::kSizeMin);
+  EXPECT_EQ(Enter(1000), CallWindow::kSizeWithoutAnswers);
 }
 
 TEST_F(CallWindowTest, RefusalsForOverloadNarrowItHoweverQuickTheyAre) {
@@ -86,12 +86,22 @@ TEST_F(CallWindowTest, ASlowAnswerLetsTheOldestCallInAndAQuickOneTwo) {
   EXPECT_EQ(calls_[0].has_turn, std::nullopt);
 }
 
-TEST_F(CallWindowTest, ACallIsRefusedAfterTwoThirdsOfItsTime) {
+TEST_F(CallWindowTest, TheNewestGoesFirstOnceTheOldestHasUsedHalfOfItsTime) {
   Narrow();
   Enter(1);
-  window_.Review(now_ + std::chrono::milliseconds(1999));
+  now_ += std::chrono::milliseconds(1500);
+  Enter(1);
+  Leave(1, kSlow);
   EXPECT_EQ(calls_[0].has_turn, std::nullopt);
-  window_.Review(now_ + std::chrono::seconds(2));
+  EXPECT_EQ(calls_[1].has_turn, true);
+}
+
+TEST_F(CallWindowTest, ACallIsRefusedAfterFiveSixthsOfItsTime) {
+  Narrow();
+  Enter(1);
+  window_.Review(now_ + std::chrono::milliseconds(2499));
+  EXPECT_EQ(calls_[0].has_turn, std::nullopt);
+  window_.Review(now_ + std::chrono::milliseconds(2500));
   EXPECT_EQ(calls_[0].has_turn, false);
   Leave(CallWindow::kSizeMin, kSlow);
   EXPECT_TRUE(window_.is_idle());
