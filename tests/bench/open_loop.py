@@ -22,6 +22,8 @@ _WINDOW = 1 << 30
 _UNSENT_BYTES_MAX = 256 << 10
 _TICK_SECONDS = 0.004
 
+Step = Callable[[float], None]  # It gets the time.
+
 
 class Method(NamedTuple):
     """A kind of call. Its request must fit into one frame of 16 KiB."""
@@ -132,7 +134,7 @@ class Connection:
             self._output += frame(SETTINGS, ACK, 0, b"")
 
 
-def at_rate(connections: Sequence[Connection], rate: float) -> Callable[[float], None]:
+def at_rate(connections: Sequence[Connection], rate: float) -> Step:
     """Spreads calls evenly. One that its connection cannot take when it is due is left out."""
     began, due = time.monotonic(), 0
 
@@ -145,7 +147,7 @@ def at_rate(connections: Sequence[Connection], rate: float) -> Callable[[float],
     return step
 
 
-def in_turn(connections: Sequence[Connection], calls: int) -> Callable[[float], None]:
+def in_turn(connections: Sequence[Connection], calls: int) -> Step:
     """Keeps so many calls under way on each connection."""
     def step(now: float) -> None:
         for connection in connections:
@@ -153,7 +155,7 @@ def in_turn(connections: Sequence[Connection], calls: int) -> Callable[[float], 
     return step
 
 
-def run(connections: Sequence[Connection], seconds: float, *steps: Callable[[float], None]) -> None:
+def run(connections: Sequence[Connection], seconds: float, *steps: Step) -> None:
     """Serves the connections for a time. Each step is called every few milliseconds."""
     by_socket = {connection.socket.fileno(): connection for connection in connections}
     poll = select.poll()

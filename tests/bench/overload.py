@@ -15,7 +15,7 @@ import random
 import sys
 import tempfile
 import time
-from typing import Callable, NamedTuple, Optional, Sequence, Union
+from typing import NamedTuple, Optional, Sequence, Union
 
 from clusters import Failure
 import control_groups
@@ -132,6 +132,28 @@ def _fill(nodes: Nodes) -> int:
     return int(first["version"])
 
 
+def _found(nodes: Nodes, load: str) -> int:
+    """Makes a cluster for the load, and returns a version before the rows that it reads."""
+    nodes.seeds = range(3)
+    nodes.start_cluster()
+    kind = {"appends": ["--type=log"], "subscriptions": ["--history=1h"]}.get(load, [])
+    nodes.check("collection", "create", "load", *kind)
+    nodes.check("collection", "create", "quiet")
+    if load != "appends":
+        nodes.check("range", "split", "m", "--collection=load")
+    if load == "keyed-writes":
+        nodes.check("kv", "set", "first", "1", "--idempotency-key=first")
+    after = _fill(nodes) if load in ("scans", "subscriptions") else 0
+    if load == "scans":
+        # A stop moves the rows into tables. Otherwise that would slow the scans at some later time.
+        for node in range(3):
+            nodes.stop(node)
+            nodes.start(node)
+            nodes.await_page(node, "readyz")
+    _add_dead_range(nodes, kind)
+    return after
+
+
 class _Neighbour:
     """Sets a key of the quiet collection every 100 ms, and repeats a set that has failed."""
 
@@ -152,113 +174,107 @@ class _Neighbour:
             self._next_try, self._waits_since = now + 0.1, self._waits_since or now
 
 
-class _Cell(NamedTuple):
-    rate: float  # Successes a second.
-    sent: float  # Calls a second that the connections have taken.
-    memory_mib: int
-    wait_seconds: float
-
-
-class _Trial:
-    """One cluster, and the clients of one load."""
+class _Cluster:
+    """Three slow nodes, and the clients of one load."""
 
     def __init__(self, stack: contextlib.ExitStack, load: str, options: argparse.Namespace) -> None:
         groups = stack.enter_context(contextlib.ExitStack())  # They must outlive the nodes.
         folder = stack.enter_context(tempfile.TemporaryDirectory())
-        self._nodes = nodes = stack.enter_context(Nodes(
+        self.nodes = nodes = stack.enter_context(Nodes(
             folder, count=4, programs=Programs.of(options.programs),
             flags=[f"--memory-bytes={_BUDGET_MIB}MiB", "--autopilot=false", *options.flag]))
-        nodes.seeds = range(3)
-        nodes.start_cluster()
-        kind = {"appends": ["--type=log"], "subscriptions": ["--history=1h"]}.get(load, [])
-        nodes.check("collection", "create", "load", *kind)
-        nodes.check("collection", "create", "quiet")
-        if load != "appends":
-            nodes.check("range", "split", "m", "--collection=load")
-        if load == "keyed-writes":
-            nodes.check("kv", "set", "first", "1", "--idempotency-key=first")
-        after = _fill(nodes) if load in ("scans", "subscriptions") else 0
-        _add_dead_range(nodes, kind)
-        self._all: list[Connection] = []
-        self._live = self._connect(stack, _method(load, b"load", after), options.connections)
-        self._dead = self._connect(stack, _method(load, b"dead", after), options.connections)
-        self._neighbours = list(map(_Neighbour, self._connect(stack, _method("sets", b"quiet"), 1)))
-        self._memory_bytes, self._next_sample = 0, 0.0
+        after = _found(nodes, load)
+        self.connections: list[Connection] = []
+        self.live = self._connect(stack, _method(load, b"load", after), options.connections)
+        self.dead = self._connect(stack, _method(load, b"dead", after), options.connections)
+        self.neighbours = list(map(_Neighbour, self._connect(stack, _method("sets", b"quiet"), 1)))
+        self.memory_bytes, self._next_sample = 0, 0.0
         for node in range(3):
             groups.enter_context(control_groups.limit_running(nodes.pid(node), options.cores))
 
     def _connect(self, stack: contextlib.ExitStack, method: Method, each: int) -> list[Connection]:
-        for node in list(range(3)) * each:
-            self._all.append(Connection((self._nodes.host(node), self._nodes.client_ports[node]),
-                                        len(self._all) + 1, method, _DEADLINE_SECONDS))
-            stack.enter_context(self._all[-1].socket)
-        # A node ends a connection that makes no call for long.
-        open_loop.run(self._all, 0.1)
-        for connection in self._all[-3 * each:]:
-            connection.start(1, time.monotonic())
-        return self._all[-3 * each:]
+        new = [Connection((self.nodes.host(node), self.nodes.client_ports[node]),
+                          len(self.connections) + place + 1, method, _DEADLINE_SECONDS)
+               for place, node in enumerate(list(range(3)) * each)]
+        open_loop.run(new, 0.1)
+        for connection in new:
+            stack.enter_context(connection.socket)
+            connection.start(1, time.monotonic())  # A node ends a connection without any call.
+        self.connections += new
+        return new
 
-    def _watch(self, now: float) -> None:
-        for neighbour in self._neighbours:
+    def in_turn(self, calls: int) -> open_loop.Step:
+        """Keeps so many calls under way at each node."""
+        return open_loop.in_turn(self.live, max(3 * calls // len(self.live), 1))
+
+    def watch(self, now: float) -> None:
+        for neighbour in self.neighbours:
             neighbour.step(now)
         if now >= self._next_sample:
             self._next_sample = now + 0.1
-            self._memory_bytes = max(self._memory_bytes, *(
-                self._nodes.memory_bytes(node, "RssAnon") for node in range(3)))
+            self.memory_bytes = max(self.memory_bytes, *(
+                self.nodes.memory_bytes(node, "RssAnon") for node in range(3)))
 
-    def _count(self) -> tuple[int, int]:
-        return (sum(one.succeeded for one in self._live), sum(one.started for one in self._live))
 
-    def _measure(self, seconds: float, *steps: Callable[[float], None]) -> _Cell:
-        self._memory_bytes = 0
-        for neighbour in self._neighbours:
-            neighbour.longest_wait = 0
-        open_loop.run(self._all, seconds / 4, self._watch, *steps)
-        before = self._count()
-        open_loop.run(self._all, seconds * 3 / 4, self._watch, *steps)
-        rate, sent = ((now - was) / (seconds * 3 / 4) for was, now in zip(before, self._count()))
-        self._nodes.expect_alive()
-        return _Cell(rate, sent, self._memory_bytes >> 20,
-                     max(neighbour.longest_wait for neighbour in self._neighbours))
+class _Cell(NamedTuple):
+    rate: float  # Successes a second.
+    twin_rate: float
+    sent: float  # Calls a second that the connections have taken.
+    memory_mib: int
+    wait_seconds: float
+    generator_cores: float  # Near 1, this program limits the rates.
 
-    def saturate(self, seconds: float) -> float:
-        """Returns the best rate of some closed loops."""
-        return max(self._measure(seconds / len(_SATURATING_CALLS), open_loop.in_turn(
-            self._live, max(3 * calls // len(self._live), 1))).rate for calls in _SATURATING_CALLS)
 
-    def offer(self, rate: float, dead_rate: float, seconds: float) -> _Cell:
-        return self._measure(seconds, open_loop.at_rate(self._live, rate),
-                             open_loop.at_rate(self._dead, dead_rate))
-
-    def rest(self) -> None:
-        """Waits until the load's calls have ended."""
-        while any(connection.calls for connection in self._live):
-            open_loop.run(self._all, 0.5, self._watch)
+def _run(cluster: _Cluster, twin: _Cluster, seconds: float, *steps: open_loop.Step) -> _Cell:
+    def count() -> list[int]:
+        return [sum(one.succeeded for one in cluster.live), sum(one.succeeded for one in twin.live),
+                sum(one.started for one in cluster.live)]
+    cluster.memory_bytes = 0
+    for neighbour in cluster.neighbours:
+        neighbour.longest_wait = 0
+    connections = cluster.connections + twin.connections
+    open_loop.run(connections, seconds / 4, cluster.watch, twin.watch, *steps)
+    before, used = count(), time.process_time()
+    open_loop.run(connections, seconds * 3 / 4, cluster.watch, twin.watch, *steps)
+    rate, twin_rate, sent = ((now - was) / (seconds * 3 / 4) for was, now in zip(before, count()))
+    cluster.nodes.expect_alive()
+    if twin_rate == 0:
+        raise Failure(f"a closed loop gets no answers; give more --cores\n{twin.nodes.log_tails()}")
+    return _Cell(rate, twin_rate, sent, cluster.memory_bytes >> 20,
+                 max(neighbour.longest_wait for neighbour in cluster.neighbours),
+                 (time.process_time() - used) / (seconds * 3 / 4))
 
 
 def _measure(load: str, options: argparse.Namespace) -> tuple[list[list[str]], bool]:
     """Returns the rows of the table, and whether they keep all bounds."""
     rows, holds = [], True
     with contextlib.ExitStack() as stack:
-        trial = _Trial(stack, load, options)
-        saturating = trial.saturate(options.seconds)
-        if saturating == 0:
-            raise Failure(f"no call of the load '{load}' has succeeded; give more --cores")
+        cluster, twin = _Cluster(stack, load, options), _Cluster(stack, load, options)
+        # The twin stays in the better closed loop, and shows how the machine's speed changes.
+        calls, full = max(((calls, _run(cluster, twin, options.seconds / 2, cluster.in_turn(calls),
+                                        twin.in_turn(calls))) for calls in _SATURATING_CALLS),
+                          key=lambda one: one[1].rate)
         for dead in options.dead:
-            trial.rest()
-            row, best = [load, dead, number(saturating)], saturating
-            cells = []
+            while any(connection.calls for connection in cluster.live):
+                open_loop.run(cluster.connections + twin.connections, 0.2, cluster.watch,
+                              twin.watch)
+            row, best, cells = [load, dead, number(full.rate)], full.rate / full.twin_rate, []
             for factor in _FACTORS:
-                rate = factor * saturating
-                cell = trial.offer(rate, rate * _DEAD_SHARE * (dead == "with"), options.seconds)
-                best = max(best, cell.rate)
-                print(f"{load}, {dead} a dead range, {factor} times {saturating:.0f}: {cell}",
+                rate = factor * full.rate
+                cell = _run(cluster, twin, options.seconds, twin.in_turn(calls),
+                            open_loop.at_rate(cluster.live, rate),
+                            open_loop.at_rate(cluster.dead, rate * _DEAD_SHARE * (dead == "with")))
+                print(f"{load}, {dead} a dead range, {factor} times {full.rate:.0f}:",
+                      *(f"{name}={number(value)}" for name, value in cell._asdict().items()),
                       file=sys.stderr)
-                row.append(f"{number(cell.rate)} ({cell.rate / best:.0%})")
-                holds &= (cell.rate >= _SHARE_MIN * best and cell.memory_mib <= _BUDGET_MIB and
+                # No rate can exceed the offer, even if the machine has become faster.
+                share = min(cell.rate / min(best * cell.twin_rate, rate), 1)
+                best = max(best, cell.rate / cell.twin_rate)
+                row.append(f"{number(cell.rate)} ({share:.0%})")
+                holds &= (share >= _SHARE_MIN and cell.memory_mib <= _BUDGET_MIB and
                           cell.wait_seconds < _WAIT_SECONDS_MAX)
                 cells.append(cell)
-            rows.append([*row, f"{cells[-1].sent / saturating:.1f}",
+            rows.append([*row, f"{cells[-1].sent / full.rate:.1f}",
                          ", ".join(str(cell.memory_mib) for cell in cells),
                          f"{max(cell.wait_seconds for cell in cells):.1f}"])
     return rows, holds
@@ -273,7 +289,7 @@ def main() -> None:
     parser.add_argument("--loads", type=words, default=_LOADS, help="of " + ",".join(_LOADS))
     parser.add_argument("--dead", type=words, default=("without", "with"),
                         help="whether calls also go to a dead range (default: without,with)")
-    parser.add_argument("--seconds", type=float, default=8, help="of each step (default: 8)")
+    parser.add_argument("--seconds", type=float, default=7, help="of each step (default: 7)")
     parser.add_argument("--cores", type=float, default=0.1, help="of each node (default: 0.1)")
     parser.add_argument("--connections", type=int, default=4, help="to each node (default: 4)")
     parser.add_argument("--flag", action="append", default=[], help="a further flag of the nodes")
