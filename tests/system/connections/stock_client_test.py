@@ -9,7 +9,7 @@ import unittest
 import grpc
 
 from tests.harness import network, nodes
-from tests.harness.waiting import PATIENCE_SECONDS
+from tests.harness.waiting import PATIENCE_SECONDS, until
 
 
 def field(number, value):
@@ -79,6 +79,31 @@ class StockClientTest(unittest.TestCase):
                     call(channel, "Set", request, **options)
                 self.assertEqual(refused.exception.code(), grpc.StatusCode.RESOURCE_EXHAUSTED)
                 self.assertIn(text, refused.exception.details())
+
+
+class FloodTest(unittest.TestCase):
+    def test_a_flood_without_answers_waits_at_the_port_and_passes_again_afterwards(self):
+        """[T-117]"""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = self.enterContext(nodes.Nodes(folder))
+        cluster.start_cluster()
+        channel = self.enterContext(grpc.insecure_channel(
+            cluster.endpoint(0), [("grpc.enable_http_proxy", 0)]))
+        call(channel, "Set", field(2, b"first"))
+
+        def flood(seconds):
+            start = channel.unary_unary("/rasputin.kv.v1.KvService/Set").future
+            return [start(field(2, b"%d" % key), timeout=seconds) for key in range(600)]
+
+        def waits_at_the_port():
+            return ["found no turn" in (one.details() or "") for one in flood(1)].count(True)
+        for node in (1, 2):
+            cluster.kill(node)
+        until(waits_at_the_port, "a refusal by the port")
+        for node in (1, 2):
+            cluster.start(node)
+        until(lambda: all([one.code() == grpc.StatusCode.OK for one in flood(PATIENCE_SECONDS)]),
+              "a flood that succeeds")
 
 
 if __name__ == "__main__":
