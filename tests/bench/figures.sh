@@ -4,15 +4,15 @@
 #   tests/bench/figures.sh [PART...]
 #
 # The parts are keys, secret, latency, transactions, etcd, growth, collections, series, backups,
-# zones, failover and partitions. Without one, all run. The script first builds Rasputin and the
-# other systems, unless RASPUTIN_BIN names a folder like bazel-bin that has Rasputin's programs.
+# zones, overload, failover and partitions. Without one, all run. The script first builds Rasputin
+# and the other systems, unless RASPUTIN_BIN names a folder like bazel-bin with Rasputin's programs.
 # Each part leaves its tables in _rasputin_bench/figures/PART.md. It exits with 1 if a part failed.
 set -euo pipefail
 self="$(realpath "${BASH_SOURCE[0]}")"
 cd "$(dirname "$self")/../.."
 
-all=(keys secret latency transactions etcd growth collections series backups zones failover
-  partitions)
+all=(keys secret latency transactions etcd growth collections series backups zones overload
+  failover partitions)
 for part in "$@"; do
   [[ " ${all[*]} " != *" $part "* ]] || continue
   sed -n '2,/^[^#]/s/^# \{0,1\}//p' "$self"
@@ -54,6 +54,7 @@ measure() {  # PART
       done
       ;;
     zones) "${python[@]}" tests/bench/zones.py --programs "$programs" ;;
+    overload) "${python[@]}" tests/bench/overload.py "$programs" ;;
     failover) "${python[@]}" tests/bench/failover.py --programs "$programs" ;;
     partitions)
       PATH="$etcd_folder:$PATH" "${python[@]}" tests/system/partition/partition.py \
