@@ -357,7 +357,8 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
     if (method_.endless && stream_->draining()) {
       SendAway();
     } else if (stage_ == Stage::kHasTurn) {
-      Review() ? Begin(std::move(request_)) : ReviewCaller();
+      // The reviews of a call that waits do not look at its request.
+      Allows(&request_) ? Begin(std::move(request_)) : ReviewCaller();
     } else if (stage_ == Stage::kTooLate) {
       NewCall()->ReportRefusal(absl::StatusCode::kResourceExhausted);
       Finish(NoTurnInWindow());

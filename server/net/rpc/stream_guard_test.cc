@@ -24,6 +24,7 @@
 #include "server/front/access/testing/test_book.h"
 #include "server/net/accept/accept_loop.h"
 #include "server/net/rpc/call_handlers.h"
+#include "server/net/rpc/call_window.h"
 #include "server/net/rpc/server_port.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/testing/raw_client.h"
@@ -253,6 +254,24 @@ TEST_F(StreamGuardTest, NoPageFollowsTheLossOfARight) {
   EXPECT_EQ(client_->AwaitStatus(scan), "7");
   EXPECT_EQ(client_->streams[scan].messages, Lines());
   AwaitCalls(0);
+}
+
+// [T-117]
+TEST_F(StreamGuardTest, ACallThatLosesItsRightWhileItWaitsInTheWindowIsRefused) {
+  const uint32_t first = Send(Rpc::kKvSet, Keyed("y"));
+  for (size_t i = 1; i < CallWindow::kFloodCalls; ++i) Send(Rpc::kKvSet, Keyed("y"));
+  AwaitCalls(CallWindow::kFloodCalls);
+  InLoop([this] { calls_[0]->Done({absl::StatusCode::kResourceExhausted, "busy", {}, {}}); });
+  EXPECT_EQ(client_->AwaitStatus(first), "8");
+  const uint32_t waiting = Send(Rpc::kKvSet, Keyed("n"));
+  // This call is answered after that one was read.
+  EXPECT_EQ(client_->AwaitStatus(Send(Rpc::kKvGet, Keyed("a"))), "7");
+  InLoop([this] {
+    rights_.Set(BookOf({Allow(kWrite, "default", "x")}));
+    calls_[0]->Done({});
+  });
+  EXPECT_EQ(client_->AwaitStatus(waiting), "7");
+  InLoop([this] { EXPECT_EQ(calls_.size(), CallWindow::kFloodCalls - 2); });
 }
 
 TEST_F(StreamGuardTest, AChangeIsReportedEvenIfItsClientHasGone) {
