@@ -202,7 +202,8 @@ absl::StatusOr<bool> HasHistoryOf(const BackupClient& backups, const Manifest& m
 
 std::string OtherHistoryText(const LostCollection& lost) {
   return absl::StrCat(
-      "the backup may have writes that the cluster gave up when it was put back to older disks; use "
+      "the backup may have writes that the cluster gave up when it was put back to older disks; "
+      "use "
       "a backup that was begun since, or give --at the time of those disks; if no disks were put "
       "back, the recovery has lost these writes, so give --collection ",
       lost.live.name(), " --at ", lost.mark);
@@ -248,7 +249,8 @@ absl::StatusOr<std::vector<LostCollection>> ChooseLost(Cluster* cluster, const B
   const auto listed = cluster->backups.List();
   if (!listed.ok()) return listed.status();
   const uint64_t at = options.at == 0 ? 0 : *mark;
-  const absl::StatusOr<bool> is_trusted = at != 0 ? true : HasHistoryOf(cluster->backups, reader.manifest());
+  const absl::StatusOr<bool> is_trusted =
+      at != 0 ? true : HasHistoryOf(cluster->backups, reader.manifest());
   if (!is_trusted.ok()) return is_trusted.status();
   std::vector<LostCollection> chosen;
   for (LostCollection& lost : damaged) {

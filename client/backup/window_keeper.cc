@@ -116,7 +116,9 @@ absl::Status WindowKeeper::BeginBase(uint64_t version) {
   }
   if (absl::Status status = journal_->BeginEpoch(version); !status.ok()) return status;
   copying_ =
-      Spawn("backup-base", [this, moment = std::move(moment), all = manifest_->collections()] { return CopyAndCheck(moment, all); });
+      Spawn("backup-base", [this, moment = std::move(moment), all = manifest_->collections()] {
+        return CopyAndCheck(moment, all);
+      });
   return absl::OkStatus();
 }
 
