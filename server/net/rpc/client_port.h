@@ -66,7 +66,7 @@ class ClientPort {
   virtual void BeginShutdown(consensus::Duration grace) = 0;
   // Waits at most `wait`, and returns whether every connection has ended.
   virtual bool AwaitShutdown(consensus::Duration wait) = 0;
-  // Ends the calls that the sink has, and all later ones, with UNAVAILABLE and no ErrorDetail.
+  // Ends the calls that the sink has with UNAVAILABLE and no ErrorDetail, and refuses later ones.
   // Returns how many it had. It must be called inside the event loop.
   virtual size_t CutOff() = 0;
 };

@@ -531,6 +531,14 @@ TEST_F(ClientPortTest, AShutdownEndsIdleStreamsAndWaitsForCallsUntilTheyAreCutOf
   EXPECT_TRUE(port_->AwaitShutdown(kPatience));
 }
 
+TEST_F(ClientPortTest, ACallThatBeginsAfterTheCutIsToldThatItWasNotExecuted) {
+  RawClient client(port());
+  InLoop([this] { port_->CutOff(); });
+  const uint32_t id = client.Call("/get", "hold");
+  EXPECT_EQ(client.AwaitStatus(id), "14");
+  EXPECT_EQ(client.streams[id].headers.count("grpc-status-details-bin"), 1u);
+}
+
 class SilentService final : public ServerPort::Service {
   class Handler final : public StreamHandler {
     bool Advance() override { return false; }

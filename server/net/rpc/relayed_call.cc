@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "server/front/calls/call_status.h"
 #include "server/net/rpc/etcd_refusals.h"
 #include "server/os/clock/clock.h"
 
@@ -15,6 +16,11 @@ namespace {
 // It has no ErrorDetail, because nobody knows whether the request was executed.
 CallResult Stopped() {
   return {absl::StatusCode::kUnavailable, "the node was stopped before it had an answer", {}, {}};
+}
+
+CallResult StoppedBeforeBegin() {
+  return RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_STORE_UNREACHABLE,
+                    "the node is stopping: try another one; not executed");
 }
 
 }  // namespace
@@ -101,7 +107,7 @@ void RelayedCall::Begin() {
   open_ = true;
   index_ = calls_->open_.size();
   calls_->open_.push_back(shared_from_this());
-  if (calls_->cut_off_) return Done(Stopped());
+  if (calls_->cut_off_) return Done(StoppedBeforeBegin());
   calls_->sink_->OnCall(this);
 }
 
