@@ -469,6 +469,9 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
     CallWindow* const window = std::exchange(window_, nullptr);
     if (window == nullptr) return;
     if (stage_ == Stage::kWaits) return window->Forget(this);
+    if (end == CallWindow::End::kAnswered && call_ != nullptr &&
+        call_->queued_for() >= CallWindow::kBusyMin)
+      end = CallWindow::End::kAnsweredByBusyLoop;
     const consensus::Instant now = Now();
     window->Leave(now, call_ == nullptr ? now : call_->started(), end);
   }

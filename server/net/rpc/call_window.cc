@@ -26,12 +26,10 @@ bool CallWindow::Enter(consensus::Instant now, consensus::Instant deadline, Wait
 void CallWindow::Leave(consensus::Instant now, consensus::Instant began, End end) {
   CHECK_GT(under_way_, 0u);
   const consensus::Duration took = now - began;
-  if (end == End::kAnswered) {
-    fastest_ = std::min(fastest_, took);
-    answered_at_ = now;
-  }
+  const bool is_busy = end == End::kAnsweredByBusyLoop;
+  if (end == End::kAnswered || is_busy) answered_at_ = now;
   const bool has_vote = end != End::kFailed || (answered_at_ < began && took >= kSlowMin);
-  const bool is_quick = end == End::kAnswered && took < std::max(kSlowMin, 2 * fastest_);
+  const bool is_quick = end == End::kAnswered || (is_busy && took < kSlowMin);
   if (is_quick) {
     if (size_ != kWideOpen && ++size_ > under_way_ + kFloodCalls) size_ = kWideOpen;
   } else if (has_vote && (size_ != kWideOpen || under_way_ >= kFloodCalls)) {

@@ -23,8 +23,11 @@ class CallWindow {
   static constexpr size_t kFloodCalls = 256;
   static constexpr size_t kSizeMin = 64;
   static constexpr size_t kSizeWithoutAnswers = 8;
-  // An answer is slow if it takes this long, and twice as long as the fastest one.
+  // An answer is slow if it takes this long, and its call has waited `kBusyMin` for the event loop.
+  // Waiting at the port saves only processor time, so it is no cure for a slow disk or a far
+  // leader.
   static constexpr consensus::Duration kSlowMin = std::chrono::milliseconds(200);
+  static constexpr consensus::Duration kBusyMin = std::chrono::milliseconds(10);
   // A call with a later deadline, or with none, counts as having this much time.
   static constexpr consensus::Duration kTimeMax = std::chrono::seconds(24);
 
@@ -47,7 +50,7 @@ class CallWindow {
 
   // A failure narrows the window only if no call was answered meanwhile. Otherwise a range that is
   // down would hold up the calls for the others.
-  enum class End : uint8_t { kAnswered, kOverloaded, kFailed };
+  enum class End : uint8_t { kAnswered, kAnsweredByBusyLoop, kOverloaded, kFailed };
 
   bool is_idle() const { return under_way_ == 0 && waiting_.empty(); }
 
@@ -65,7 +68,6 @@ class CallWindow {
 
   size_t size_ = kWideOpen;
   size_t under_way_ = 0;
-  consensus::Duration fastest_ = kTimeMax;
   consensus::Instant answered_at_ = consensus::Instant::min();
   std::list<Waiter*> waiting_;
 };

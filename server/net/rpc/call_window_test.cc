@@ -30,7 +30,7 @@ class CallWindowTest : public testing::Test {
       entered += window_.Enter(now_, now_ + std::chrono::seconds(3), &calls_.emplace_back());
     return entered;
   }
-  void Leave(size_t calls, consensus::Duration took, End end = End::kAnswered) {
+  void Leave(size_t calls, consensus::Duration took, End end = End::kAnsweredByBusyLoop) {
     for (size_t i = 0; i < calls; ++i) window_.Leave(now_, now_ - took, end);
   }
   // Leaves the window at its least size, and full.
@@ -54,9 +54,10 @@ TEST_F(CallWindowTest, SlowAnswersToFewCallsLimitNothing) {
   EXPECT_EQ(Enter(1000), 1000u);
 }
 
-TEST_F(CallWindowTest, NeitherAFarClusterNorADeadRangeLimitsAnything) {
+TEST_F(CallWindowTest, NeitherASlowDiskNorADeadRangeLimitsAnything) {
   Enter(1000);
-  Leave(300, kSlow);
+  Leave(1, kQuick);
+  Leave(300, kSlow, End::kAnswered);
   Leave(300, 3 * kSlow, End::kFailed);
   EXPECT_EQ(Enter(1000), 1000u);
 }

@@ -104,6 +104,7 @@ void RelayedCall::Abandon(bool cancel) {
 
 void RelayedCall::Begin() {
   calls_->ended_.clear();
+  queued_for_ = Now() - started_;
   open_ = true;
   index_ = calls_->open_.size();
   calls_->open_.push_back(shared_from_this());

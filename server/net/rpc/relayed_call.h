@@ -91,6 +91,8 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   void Withdraw(CallResult refusal);
   // The receiver gets nothing more. With `cancel`, the sink is told to forget the call.
   void Abandon(bool cancel);
+  // Returns how long the call has waited for the event loop. It is valid once an answer has come.
+  consensus::Duration queued_for() const { return queued_for_; }
   // Returns false if no page of this pipeline's message holds an error so far.
   bool has_failed_operations() const { return has_failed_operations_; }
 
@@ -121,6 +123,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   bool announced_ = false;
   bool input_wanted_ = false;
   size_t index_ = 0;  // The place in OpenCalls, while the call is open.
+  consensus::Duration queued_for_{};
   CallResult result_;
   CallInput input_;
   size_t unwritten_cost_ = 0;
