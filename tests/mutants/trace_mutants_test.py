@@ -72,6 +72,8 @@ NOT_REJECTED = {
     25: "It harms only progress: a candidate that is behind does not pull, and loses.",
     26: "It harms only progress: followers stay bound to a leader that has resigned.",
     60: "It harms only progress, because it is mutants 24 and 26 together.",
+    780: "It harms only progress: an append is sent again while it is under way.",
+    783: "It harms only progress: a leader abdicates while a slow link carries its entries.",
 }
 
 
