@@ -55,7 +55,7 @@ _METRIC_SECTIONS = (
     ("Damage and repair",
      "comparisons_|quarantined_|ranges_replaced|replica_halts|scrubbed_|store_damaged", ""),
     ("Ranges and replication",
-     "range|replicas|autopilot_|placement_|protocol_|snapshots_|peer_", ""),
+     "range|replicas|autopilot_|placement_|protocol_|snapshots_|copy_|peer_", ""),
     ("Disk and storage engine", "disk_|log_|engine_|debt_|history_",
      "All ranges of a store write to one shared log. The storage engine keeps the data in sorted\n"
      "files, called tables. Its debt is the work of merging tables (compaction) still to do."),
