@@ -78,8 +78,10 @@ class IdleTest(unittest.TestCase):
         expressions = " ".join(rule["expr"] for rule in read_rules())
         names = {series.partition("{")[0] for series in values_of(page)}
         watched = set(re.findall(r"\b(?:rasputin|process)_\w+", expressions))
-        # Only a node with several stores has this series, and stores_test finds it there.
-        self.assertEqual(watched - names, {"rasputin_store_up"})
+        # Only a node with several stores has the first series, and stores_test finds it there.
+        # An alert watches for the absence of the second.
+        self.assertEqual(watched - names,
+                         {"rasputin_store_up", "rasputin_backup_last_mark_seconds"})
         self.assertCountEqual(re.findall(r'^rasputin_problem{id="(.*)"}', page, re.MULTILINE),
                               PROBLEM_IDS)
 

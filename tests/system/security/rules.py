@@ -109,7 +109,7 @@ NEUTRAL_FIELDS = {
     "ServerReflectionRequest": "host file_by_filename file_containing_symbol "
                                "file_containing_extension all_extension_numbers_of_type",
     # Nodes trust each other, so only what says who they are counts on the peer port.
-    "ReplicateRequest": "messages requests replies",
+    "ReplicateRequest": "messages requests replies pieces",
     "LeasesRequest": "messages",
     "Hello": "wall_us lease_duration_us clock_rate_error_max_ppb known_version",
     "BootstrapRequest": "manifest versioned_manifest",

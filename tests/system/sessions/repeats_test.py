@@ -288,7 +288,7 @@ class DeadRangeTest(Test):
 
     def setUp(self):
         super().setUp()
-        self.cluster = Cluster(self, size=3)
+        self.cluster = Cluster(self, size=3, flags=["--placement=false"])
         self.caller = Caller(self.cluster.endpoints[0])
         self.addCleanup(self.caller.close)
         self.cluster.run("collection", "create", "shop")
