@@ -26,7 +26,7 @@ TestClusterOptions WithFewCampaigns(uint64_t seed) {
 void SplitOffQueuedRanges(TestCluster* cluster) {
   for (int i = kQueuedRanges; i > 0; --i) {
     const std::string key = absl::StrCat(CollectionPrefix(2), 1000 + i);
-    const std::string body = SplitBody(key, static_cast<uint64_t>(100 + i), 2);
+    const std::string body = SplitBody(key, 100 + static_cast<uint64_t>(i), 2);
     CHECK(cluster->CallLeader(kFirstDataRange, kv::Operation::kSplit, key, body).outcome ==
           Outcome::kOk);
   }

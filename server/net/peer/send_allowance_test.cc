@@ -37,7 +37,7 @@ TEST_F(SendAllowanceTest, ATrickleDoesNotMakeItGrow) {
 TEST_F(SendAllowanceTest, ShrinksInOneStepToWhatASlowLinkCarries) {
   for (int i = 0; i < 6; ++i) Round(0, 1, 0);
   Round(0, /*took_ms=*/1600, /*blocked_ms=*/1600);
-  EXPECT_NEAR(static_cast<double>(allowance_.bytes()), SendAllowance::kBytesMax / 32, 8 << 10);
+  EXPECT_NEAR(static_cast<double>(allowance_.bytes()), SendAllowance::kBytesMax / 32.0, 8 << 10);
   Round(0, 60'000, 60'000);
   EXPECT_EQ(allowance_.bytes(), SendAllowance::kBytesMin);
 }
