@@ -225,7 +225,7 @@ class MixedTest(ClusterTest):
     def test_the_old_program_cannot_join_a_cluster_with_lost_ranges(self):
         self.lose_a_range()
         shutil.rmtree(self.data(2))
-        self.start(self.old, [2])
+        self.start(self.old, [2], ["--seed-peers=127.0.0.1:26000", "--peer-port=26003"])
         self.until(lambda: "would serve as empty" in self.log(2))
 
     def test_a_mixed_cluster_cannot_finish_and_can_go_back(self):
@@ -266,7 +266,7 @@ class MixedTest(ClusterTest):
                            collection="events", stream=b"s", all_partitions=True)
         self.assertEqual([place.next_offset for place in first.places], [0, 0])
         restore = f"restore {self.cluster.folder}/saved --collection events --into "
-        self.do(restore + "early")
+        self.assertIn(b"older than 0.6.0", self.call(restore + "early").stderr)
         self.start(TODAY, [1, 2])
         self.finish()
         self.do(restore + "late")
