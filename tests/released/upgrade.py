@@ -272,6 +272,9 @@ class Upgrade:
         """Runs a command by the versions in turn."""
         self._commands += 1
         programs = (self._released, self._today)[self._commands % 2]
+        # Today's command line refuses a long scan that an old node cannot show at one moment.
+        if words[:2] == ("kv", "scan") and "rows" in words and self._released in self._runs:
+            programs = self._released
         done = self._cluster.run(programs, ["--timeout=60s", *words], endpoints)
         if done.returncode != 0:
             self._fail("rasputin %s: exit code %d, %s" % (
