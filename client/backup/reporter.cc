@@ -61,7 +61,14 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
       name_(backup.name()),
       backup_(std::move(backup)) {
   backup_.set_running(true);
+  // [T-102] The cluster keeps the marks only for the same user.
+  if (const auto listed = FindListed(cluster_, name_); listed.ok() && listed->has_value()) {
+    backup_.set_first_mark((*listed)->first_mark());
+    backup_.set_last_mark((*listed)->last_mark());
+  }
   Send();
+  backup_.clear_first_mark();
+  backup_.clear_last_mark();
   const uint64_t due_ms = backup_.overdue_after_ms();
   const std::chrono::milliseconds pause(due_ms == 0 ? kReportPauseMsMax
                                                     : std::min(due_ms / 4, kReportPauseMsMax));

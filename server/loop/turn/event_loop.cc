@@ -546,7 +546,7 @@ void EventLoop::OnEnd(uint64_t stream) {
   inbound_.erase(found);
   // A stream that a newer one has replaced takes no replies with it that are still awaited.
   if (newest_inbound_[store] != stream) return;
-  // The store may come back with an older program.
+  // The store may come back with another cluster version, as when an upgrade is rolled back.
   if (links_.contains(store)) links_.at(store)->SetPeerVersion(0);
   OnPeerBroken(store, {});
 }

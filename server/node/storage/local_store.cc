@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "range/store.h"
 #include "server/node/storage/owner_marks.h"
+#include "server/node/storage/store_files.h"
 
 namespace rasputin::server {
 
@@ -89,7 +90,10 @@ absl::Status LocalStore::Adopt(const StoreManifest& manifest) {
         absl::StrCat("the store of this node in ", path_,
                      " is damaged: it is replaced, or restored, before the node serves again"));
   }
-  absl::Status status = open_ ? absl::OkStatus() : log_directory_->RemoveLeftovers();
+  const auto is_own = [this](const std::string& name) {
+    return IsStoreFile(storage_dir_->log_path(), name);
+  };
+  absl::Status status = open_ ? absl::OkStatus() : log_directory_->RemoveLeftovers(is_own);
   if (status.ok()) status = range::Store::Bootstrap(log_directory_.get(), manifest);
   if (!status.ok() || open_) return status;
   const absl::StatusOr<StoreManifest> written = range::Store::ReadManifest(log_directory_.get());

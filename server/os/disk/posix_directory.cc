@@ -228,11 +228,12 @@ absl::StatusOr<std::unique_ptr<PosixDirectory>> PosixDirectory::At(const std::st
   return directory;
 }
 
-absl::Status PosixDirectory::RemoveLeftovers() {
+absl::Status PosixDirectory::RemoveLeftovers(
+    const std::function<bool(const std::string&)>& is_own) {
   const absl::StatusOr<std::vector<std::string>> names = List();
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
-    if (!absl::EndsWith(name, kUnfinished)) continue;
+    if (!absl::EndsWith(name, kUnfinished) || !is_own(name)) continue;
     if (absl::Status status = Remove(name); !status.ok()) return status;
   }
   return absl::OkStatus();

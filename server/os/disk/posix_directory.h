@@ -7,6 +7,7 @@
 #ifndef RASPUTIN_SERVER_OS_DISK_POSIX_DIRECTORY_H_
 #define RASPUTIN_SERVER_OS_DISK_POSIX_DIRECTORY_H_
 
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -31,7 +32,7 @@ class PosixDirectory final : public consensus::log::SegmentDirectory {
   ~PosixDirectory() override;
 
   // Removes the half-made files that an earlier process left. Call it before the first write.
-  absl::Status RemoveLeftovers();
+  absl::Status RemoveLeftovers(const std::function<bool(const std::string&)>& is_own);
 
   // Regular files only. Names given to the calls below must be plain (CHECK: no slash, not hidden).
   absl::StatusOr<std::vector<std::string>> List() override;

@@ -124,7 +124,9 @@ TEST_F(PosixDirectoryTest, LeftoversOfACrashStayUntilTheyAreRemoved) {
   std::ofstream(path_ + "/segment-1.unfinished") << "half";
   const auto directory = At();
   EXPECT_EQ(*directory->List(), std::vector<std::string>{"segment-1.unfinished"});
-  ASSERT_TRUE(directory->RemoveLeftovers().ok());
+  ASSERT_TRUE(directory->RemoveLeftovers([](const std::string&) { return false; }).ok());
+  EXPECT_EQ(directory->List()->size(), 1u);
+  ASSERT_TRUE(directory->RemoveLeftovers([](const std::string&) { return true; }).ok());
   EXPECT_EQ(*directory->List(), std::vector<std::string>());
 }
 

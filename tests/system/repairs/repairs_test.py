@@ -140,6 +140,7 @@ class RepairsTest(unittest.TestCase):
         own = {volume: set(os.listdir(volume)) - {"lost+found", "bulk"} for volume in volumes}
         for volume in volumes:
             (volume / "notes.txt").touch()
+        (volumes[0] / "notes.unfinished").touch()
         (cluster.storage(2) / "DAMAGED").touch()
         cluster.start(2)
         cluster.await_page(2, "readyz", 503, "notes.txt is no file of a store")
@@ -152,6 +153,7 @@ class RepairsTest(unittest.TestCase):
         for volume in volumes:
             self.assertEqual({one.name for one in volume.glob("quarantined-3-*/*")}, own[volume])
         self.assertTrue(all((volume / "notes.txt").exists() for volume in volumes[::2]))
+        self.assertTrue((volumes[0] / "notes.unfinished").exists())
 
     def test_the_only_copy_stays_and_serves_again_once_its_verdict_is_cleared(self):
         cluster = self.start()
