@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """Checks that a user's backups reach neither the backups nor the collections of others."""
 
+from tests.harness import nodes
 from tests.harness.callers import Caller
+from tests.harness.waiting import until
 from tests.system.security.cluster import Cluster, SecurityCase, grant, main
 
 REPORT, FORGET = "BackupService/ReportBackup", "BackupService/ForgetBackup"
@@ -37,6 +39,20 @@ class BackupsTest(SecurityCase):
             self.assertEqual([(one.name, one.user) for one in listed], [("nightly", "ann")])
             self.assertTrue(remover.ok(FORGET, name="nightly").found)
             self.assertFalse(remover.ok(FORGET, name="nightly").found)
+
+    def test_a_backup_that_an_operator_takes_over_keeps_its_restore_points(self) -> None:
+        self.user("al").ok(REPORT, backup=dict(name="handed", first_mark=1, last_mark=2))
+        self.addCleanup(self.root.ok, FORGET, name="handed")
+        self.cluster.rasputin("collection", "create", "slow")
+        for key in range(8):
+            self.root.ok("KvService/Set", collection="slow", key=b"%d" % key, value=bytes(1 << 20))
+        backup = self.enterContext(nodes.spawn(self.cluster.command_line(
+            self.cluster.root_flag(), "backup", self.cluster.home / "handed", "--name=handed",
+            "--collection=slow", "--bytes-per-second=64KiB")))
+        self.addCleanup(backup.kill)
+        taken = until(lambda: [one for one in self.root.ok("BackupService/ListBackups").backups
+                               if one.name == "handed" and one.user == "root"])
+        self.assertEqual((taken[0].first_mark, taken[0].last_mark), (1, 2))
 
     def test_a_backup_holds_only_collections_that_its_user_may_read_whole(self) -> None:
         cy = self.user("cy", grant("read", "part", b"a", b"b"), grant("write", "*"))
