@@ -20,6 +20,7 @@ enum class CellFate : uint8_t {
   kInFuture = 2,
   kTooManySeries = 3,
   kLeftOut = 4,  // A stored command without `keeps_points` calls such a cell recorded.
+  kFallen = 5,   // With it, a total that has a start time would fall.
   kRecorded = 8,
 };
 
