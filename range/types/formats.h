@@ -24,6 +24,8 @@ inline constexpr uint32_t kFencesVersion = 16;
 inline constexpr uint32_t kPiecesVersion = 16;
 // The ranges of a batch share the bytes of its answer [T-115].
 inline constexpr uint32_t kBatchSharesVersion = 16;
+// A stream of running totals is what its sender declares [C-21].
+inline constexpr uint32_t kDeclaredStreamsVersion = 16;
 inline constexpr uint32_t kNewestClusterVersion = 16;
 
 // Reads a cluster version from a field, which is 0 in stored data of the first version.

@@ -45,8 +45,23 @@ inline constexpr uint64_t kYoungStreamMs = 5 * 60 * 1000;
 
 // A cumulative point that names a start, and that no receiver of the Collector has scraped.
 struct StartedPoint {
+  // What a node must have seen to take the stream for new, although its start is old.
+  enum class Proof : uint8_t {
+    kFamily,    // The last export of its family lacked only such streams.
+    kResource,  // An earlier export of its resource lacked it.
+    kNone,      // Nothing will do, because its past is a host's or has gone to another series.
+  };
+
   size_t cell = 0;
-  uint64_t family = 0;  // A hash of its resource, its metric and that start.
+  uint64_t family = 0;    // A hash of its resource, its metric and that start.
+  uint64_t resource = 0;  // A hash of all attributes.
+  Proof proof = Proof::kFamily;
+};
+
+// What a portion has from one resource of an SDK.
+struct SdkExport {
+  uint64_t resource = 0;  // A hash of all attributes.
+  uint64_t time_ms = 0;   // That of its first point, or 0 if the export is empty.
 };
 
 // A sample that needs no cell, because its series is known.
@@ -95,6 +110,7 @@ struct CellPortion {
   std::vector<RefusedPoints> refused;
   std::vector<StartlessPoint> startless;  // These have cells too.
   std::vector<StartedPoint> started;
+  std::vector<SdkExport> exports;
   // Each has sent the cells up to the next one's. Without these, the labels of a refused cell name
   // its sender.
   std::vector<Sender> senders;

@@ -2,6 +2,8 @@
 
 #include "server/front/services/timeseries/delivery.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <bitset>
 #include <cstddef>
@@ -16,6 +18,8 @@
 #include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/timeseries/receipt.h"
+#include "range/types/formats.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
@@ -38,6 +42,12 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
     return "the time is more than 10 minutes ahead of the cluster: check its unit, and set the "
            "sender's clock, or that of the nodes if it is wrong";
   }
+  if (fate == kv::CellFate::kFallen) {
+    return "a running total would fall although its start time is the same, so the point is left "
+           "out: if forked workers share the stream, set up the SDK after the fork with a "
+           "service.instance.id for each; if the sender's clock was set back, keep it steady; if "
+           "the source has restarted, give it a new start time";
+  }
   if (fate == kv::CellFate::kLeftOut && command.keeps_recorded()) {
     return "a sender has written to the stored cell or may have counted its totals again, so both "
            "cannot be kept: record the values that it lacks without `replace`";
@@ -52,6 +62,17 @@ std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {
                       " live series already (--metric-series-max): `rasputin doctor` names the "
                       "label with too many values; drop it at the sender, and remove its series "
                       "with `rasputin metrics delete`");
+}
+
+// Gives the cell the form that ranges read in a command without `by_identity`.
+void DescribeByLineage(RecordedCell* cell) {
+  if (cell->lineage() == 0) return;
+  storage::v1::RunningTotal more;
+  more.set_lineage(cell->lineage());
+  CHECK(more.AppendToString(cell->mutable_total()));
+  if (cell->former_stream() != 0) cell->set_stream(cell->former_stream());
+  cell->clear_lineage();
+  cell->clear_former_stream();
 }
 
 class Delivery : public FrontContext {
@@ -76,6 +97,7 @@ class Delivery : public FrontContext {
     command_.set_new_format(true);
     command_.set_packs(true);
     command_.set_keeps_points(true);
+    command_.set_by_identity(version_->in_force() >= range::kDeclaredStreamsVersion);
     command_.set_keeps_samples(shipment.keeps_samples);
     command_.set_keeps_recorded(shipment.keeps_recorded);
     command_.set_serves_deletion(shipment.serves_deletion);
@@ -86,6 +108,7 @@ class Delivery : public FrontContext {
     for (RecordedCell& cell : cells_) {
       cell.set_place(static_cast<uint32_t>(sorted_.size()));
       sorted_.push_back(&cell);
+      if (!command_.by_identity()) DescribeByLineage(&cell);
     }
     // In the order of time, the points of streams let a range decode each cell only once.
     std::stable_sort(sorted_.begin(), sorted_.end(), [](const auto* a, const auto* b) {
@@ -192,15 +215,16 @@ class Delivery : public FrontContext {
       return *failure_;
     }
     size_t refused = 0;
-    for (const kv::CellFate fate : {kv::CellFate::kTooOld, kv::CellFate::kInFuture,
-                                    kv::CellFate::kTooManySeries, kv::CellFate::kLeftOut}) {
+    for (const kv::CellFate fate :
+         {kv::CellFate::kTooOld, kv::CellFate::kInFuture, kv::CellFate::kTooManySeries,
+          kv::CellFate::kLeftOut, kv::CellFate::kFallen}) {
       timeseries::v1::Refusal refusal;
       for (size_t place = 0; place < fates_.size(); ++place) {
         if (fates_[place] == fate) refusal.add_cells(static_cast<uint32_t>(place));
       }
       if (refusal.cells().empty()) continue;
       refused += refusal.cells_size();
-      if (fate != kv::CellFate::kLeftOut)
+      if (fate < kv::CellFate::kLeftOut)
         refusal.set_reason(static_cast<timeseries::v1::RefusalReason>(fate));
       refusal.set_message(ExplainFate(fate, command_));
       *response_.add_refusals() = std::move(refusal);

@@ -227,7 +227,10 @@ class Ingestion::Job : public FrontContext {
   // The answer has no partial success for these, since Go's SDK would make that an error of the
   // program's ForceFlush or Shutdown.
   void NoteBaselines(const Delivered& delivered, const CellPortion& portion) {
-    const std::string reason = absl::StrCat(
+    const std::string certain =
+        "a first total is only a baseline, because it holds what its host or its sender had "
+        "counted before: later points count, so nothing needs to be done";
+    const std::string likely = absl::StrCat(
         "a first total is only a baseline, because its values may have been counted under other "
         "labels: if such values are new, as those of a job that exports at its end, give the "
         "sender the resource attribute ",
@@ -235,6 +238,7 @@ class Ingestion::Job : public FrontContext {
     for (const StartedPoint& point : portion.started) {
       if (!delivered.baselines[point.cell]) continue;
       const std::string& series = delivered.cells[point.cell].series();
+      const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
       owner_->refusals_.Add(now().boot, name_, address_,
                             DescribeRefusedCell(portion.senders, point.cell, series, reason));
     }

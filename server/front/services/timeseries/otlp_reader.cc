@@ -34,7 +34,7 @@ namespace {
 
 namespace otlp = ::opentelemetry::proto::collector::metrics::v1;
 
-// A job may export only at its end, so the stream of an SDK is young for this long.
+// Go's SDK dates a stream from the creation of its instrument, so a new one may look this old.
 constexpr uint64_t kYoungSdkMs = 60 * 60 * 1000;
 constexpr size_t kExportBytesMax = 16 << 20;
 constexpr size_t kExportPointsMax = 100'000;
@@ -127,14 +127,18 @@ bool OtlpReader::FindInResource(absl::string_view resource_metrics) {
     list.scope = api::FindBytes(scope_metrics, otlp::ScopeMetrics::kScopeFieldNumber);
     return ForEachOtlpField(scope_metrics, otlp::ScopeMetrics::kMetricsFieldNumber, in_metric);
   };
-  return ForEachOtlpField(resource_metrics, otlp::ResourceMetrics::kScopeMetricsFieldNumber,
-                          in_scope);
+  const bool ok =
+      ForEachOtlpField(resource_metrics, otlp::ResourceMetrics::kScopeMetricsFieldNumber, in_scope);
+  idle_resource_ = points_.empty() ? list.resource : absl::string_view();
+  return ok;
 }
 
 bool OtlpReader::FindInMetric(absl::string_view metric, PointList list) {
   list.name = api::FindBytes(metric, otlp::Metric::kNameFieldNumber);
   list.unit = api::FindBytes(metric, otlp::Metric::kUnitFieldNumber);
   if (list.unit.size() > api::kUnitBytesMax) list.unit = {};
+  list.is_of_host =
+      absl::StartsWith(list.name, "system.") || absl::StartsWith(list.name, "container.");
   const auto add = [&](absl::string_view point) {
     const uint32_t cells = 1 + (list.kind == otlp::Metric::kSummary ? CountQuantiles(point) : 0);
     points_.push_back({point, static_cast<uint32_t>(lists_.size()), cells});
@@ -201,8 +205,11 @@ size_t OtlpReader::EnterList(uint32_t index) {
     scope_hash_ =
         MixIntoHash(library_hash_, api::FindBytes(list.scope, Scope::kVersionFieldNumber));
   }
-  list_hash_ = MixIntoHash(MixIntoHash(resource_.attributes.hash(), list.unit), scope_hash_);
-  list_hash_ = MixIntoHash(list_hash_, list.kind);
+  const auto hash_with = [&](uint64_t resource) {
+    return MixIntoHash(MixIntoHash(MixIntoHash(resource, list.unit), scope_hash_), list.kind);
+  };
+  list_hash_ = hash_with(resource_.attributes.hash());
+  declared_list_hash_ = hash_with(resource_.declared_hash);
   return bytes;
 }
 
@@ -242,27 +249,33 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   if (point_.start_ns != 0) {
     uint64_t lineage = MixIntoHash(MixIntoHash(library_hash_, list.unit), resource_.pid_hash);
     lineage = MixIntoHash(MixIntoHash(lineage, point_.start_ns), point_.attributes.hash());
-    point_.total.set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
+    cell->set_lineage(std::max<uint32_t>(static_cast<uint32_t>(lineage), 1));
   }
   // [C-57] Without this field, a fill could not tell that an old stream has been counted again.
   point_.total.set_counts_first_total(resource_.counts_first_totals);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
-  constexpr size_t kAddedBytes = 18;  // The fields `guest` and `born_after_ms` may be added.
+  constexpr size_t kAddedBytes = 24;  // `guest`, `born_after_ms` and `lineage` may be added.
   if (cell->total().size() + kAddedBytes > api::kMarkStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");
   }
-  const uint64_t stream =
-      MixIntoHash(MixIntoHash(list_hash_, point_.start_ns), point_.attributes.hash());
-  cell->set_stream(std::max<uint64_t>(stream, 1));
+  const auto stream_in = [this](uint64_t list_hash) {
+    return std::max<uint64_t>(
+        MixIntoHash(MixIntoHash(list_hash, point_.start_ns), point_.attributes.hash()), 1);
+  };
+  cell->set_stream(stream_in(list_hash_));
+  if (IsOfSdk() && resource_.has_instance_id && point_.start_ns != 0) {
+    cell->set_former_stream(cell->stream());
+    cell->set_stream(stream_in(declared_list_hash_));
+  }
   cell->set_nanoseconds(static_cast<uint32_t>(point_.time_ns % kPointNanosecondsPerMs));
   if (!list.unit.empty()) cell->set_unit(list.unit.data(), list.unit.size());
-  cell->set_may_be_counted(MayHavePast());
-  cell->set_is_of_sdk(resource_.is_sdk && !is_scraped_ && !is_derived_);
+  cell->set_may_be_counted(MayHavePast(list));
+  cell->set_is_of_sdk(IsOfSdk());
   return absl::OkStatus();
 }
 
-bool OtlpReader::MayHavePast() const {
+bool OtlpReader::MayHavePast(const PointList& list) const {
   const uint64_t start_ms = point_.start_ns / kPointNanosecondsPerMs;
   const uint64_t time_ms = point_.time_ns / kPointNanosecondsPerMs;
   // With equal times, a Collector says that it does not know the start, as after its own restart.
@@ -275,7 +288,28 @@ bool OtlpReader::MayHavePast() const {
   const uint64_t apart_ms = std::max(time_ms, start_ms) - std::min(time_ms, start_ms);
   if (is_scraped_) return apart_ms > kYoungStreamMs;
   if (point_.total.counts_first_total()) return false;
-  return apart_ms > (resource_.is_sdk ? kYoungSdkMs : kYoungStreamMs);
+  return list.is_of_host || apart_ms > kYoungStreamMs;
+}
+
+void OtlpReader::NoteStart(const PointList& list, size_t cell, CellPortion* portion) const {
+  // A receiver finds an old counter whenever its version or its settings change.
+  if (is_scraped_ || point_.start_ns == 0) return;
+  if (point_.start_ns == point_.time_ns && !resource_.is_sdk) return;
+  StartedPoint point{cell, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns),
+                     resource_.attributes.hash()};
+  if (list.is_of_host) {
+    point.proof = StartedPoint::Proof::kNone;
+  } else if (IsOfSdk() && point_.start_ns <= point_.time_ns &&
+             (point_.time_ns - point_.start_ns) / kPointNanosecondsPerMs <= kYoungSdkMs) {
+    point.proof = StartedPoint::Proof::kResource;
+  }
+  portion->started.push_back(point);
+}
+
+void OtlpReader::NoteExport(uint64_t time_ms, CellPortion* portion) const {
+  const uint64_t resource = resource_.attributes.hash();
+  if (portion->exports.empty() || portion->exports.back().resource != resource)
+    portion->exports.push_back({resource, time_ms});
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -324,7 +358,9 @@ absl::Status OtlpReader::Convert(const PointList& list, absl::string_view bytes,
                                : absl::InvalidArgumentError("give each point its time_unix_nano");
   }
   status = point_.has_no_value ? AddEnd(list, portion) : AddValue(list, portion);
-  if (status.ok()) NoteReport(list);
+  if (!status.ok()) return status;
+  NoteReport(list);
+  if (IsOfSdk()) NoteExport(point_.time_ns / kPointNanosecondsPerMs, portion);
   return status;
 }
 
@@ -367,11 +403,7 @@ absl::Status OtlpReader::AddValue(const PointList& list, CellPortion* portion) {
     }
     const size_t place = portion->cells.size() - 1;
     if (status.ok() && !point_.quantiles.empty()) status = AddQuantiles(list, portion);
-    // A receiver finds an old counter whenever its version or its settings change.
-    if (status.ok() && !is_scraped_ && point_.start_ns != 0 && point_.start_ns != point_.time_ns) {
-      portion->started.push_back(
-          {place, MixIntoHash(MixIntoHash(list_hash_, list.name), point_.start_ns)});
-    }
+    if (status.ok()) NoteStart(list, place, portion);
   }
   return status;
 }
@@ -418,6 +450,10 @@ void OtlpReader::AddTargetInfo(size_t bytes, CellPortion* portion) {
 CellPortion OtlpReader::Next() {
   CellPortion portion;
   portion.cells.reserve(std::min(api::kRecordCellsMax, points_.size() - next_));
+  if (!idle_resource_.empty()) {
+    EnterResource(std::exchange(idle_resource_, {}));
+    if (resource_.is_sdk) NoteExport(0, &portion);
+  }
   size_t bytes = 0;
   for (size_t taken = 0; next_ < points_.size() && bytes < CellPortion::kBytes; ++next_) {
     const FoundPoint& point = points_[next_];

@@ -33,7 +33,9 @@ class OtlpReader final : public CellSource {
   // Finds the points without parsing them.
   absl::Status Open(absl::Cord message, IngestTarget target) override;
   std::optional<uint64_t> Fingerprint() const override;
-  bool AtEnd() const override { return next_ == points_.size() && reports_.empty(); }
+  bool AtEnd() const override {
+    return next_ == points_.size() && reports_.empty() && idle_resource_.empty();
+  }
   CellPortion Next() override;
   CallResult Answer(const IngestResult& result) const override;
 
@@ -47,6 +49,7 @@ class OtlpReader final : public CellSource {
     uint32_t kind = 0;  // The number of its field in the Metric.
     bool is_cumulative = false;
     bool is_gauge = false;
+    bool is_of_host = false;  // It counts since a host's boot, whatever start an SDK gives it.
   };
   struct FoundPoint {
     absl::string_view bytes;
@@ -73,7 +76,10 @@ class OtlpReader final : public CellSource {
   absl::Status AddEnd(const PointList& list, CellPortion* portion);
   absl::Status MakeCumulative(const PointList& list, storage::v1::RecordedCell* cell);
   // Returns whether the first total of the stream may have values that are not new.
-  bool MayHavePast() const;
+  bool MayHavePast(const PointList& list) const;
+  void NoteStart(const PointList& list, size_t cell, CellPortion* portion) const;
+  void NoteExport(uint64_t time_ms, CellPortion* portion) const;
+  bool IsOfSdk() const { return resource_.is_sdk && !is_scraped_ && !is_derived_; }
   // Returns false, and does nothing, unless other processes may add to the same gauge.
   bool MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const;
   absl::Status AddQuantiles(const PointList& list, CellPortion* portion);
@@ -90,6 +96,7 @@ class OtlpReader final : public CellSource {
   std::vector<FoundPoint> points_;
   size_t cells_max_ = 0;
   size_t next_ = 0;
+  absl::string_view idle_resource_;  // That of an export without points, until it is noted.
   std::map<std::pair<uint64_t, uint64_t>, Report> reports_;  // By resource's hash and minute.
   const char* described_ = nullptr;  // The resource whose series is `target_info_`.
   std::string target_info_;
@@ -104,6 +111,7 @@ class OtlpReader final : public CellSource {
   bool is_derived_ = false;    // A Collector has made the metrics from other data.
   std::optional<uint32_t> list_;
   uint64_t list_hash_ = 0;
+  uint64_t declared_list_hash_ = 0;  // It has only what the resource declares as its identity.
   // These keep their memory from point to point.
   OtlpPoint point_;
   api::LabelViews own_labels_;

@@ -30,6 +30,11 @@ bool NamesProcess(absl::string_view name) {
          std::end(kProcessAttributes);
 }
 
+bool DeclaresSender(absl::string_view name) {
+  return name == "service.namespace" || name == "service.name" || name == "service.instance.id" ||
+         name == "process.pid";
+}
+
 size_t BytesOfLabel(const api::LabelViews::value_type& label) {
   return label.first.size() + label.second.size();
 }
@@ -40,13 +45,15 @@ void OtlpResource::Read(absl::string_view resource, const ResourceChoice& choice
   status = attributes.Read(resource, otlp::Resource::kAttributesFieldNumber);
   sender = NameSender(attributes.labels());
   labels.clear();
-  is_sdk = counts_first_totals = has_instance_label = false;
-  pid_hash = process_hash = 0;
+  is_sdk = counts_first_totals = has_instance_label = has_instance_id = false;
+  pid_hash = process_hash = declared_hash = 0;
   for (const auto& [name, value] : attributes.labels()) {
     is_sdk |= name == "telemetry.sdk.name";
     counts_first_totals |= name == kCountFirstTotals && value == "true";
     if (value.empty()) continue;
     if (name == "process.pid") pid_hash = MixIntoHash(0, value);
+    has_instance_id |= name == "service.instance.id";
+    if (DeclaresSender(name)) declared_hash += MixIntoHash(MixIntoHash(0, name), value);
     if (labels.size() <= api::kLabelsMax && choice.Has(name)) {
       labels.emplace_back(name, value);
       has_instance_label |= name == "service.instance.id";

@@ -26,6 +26,9 @@ struct OtlpResource {
   bool is_sdk = false;
   bool counts_first_totals = false;
   bool has_instance_label = false;
+  // A hash of the service's namespace, name and instance id, and of `process.pid`.
+  uint64_t declared_hash = 0;
+  bool has_instance_id = false;
   // A hash of `process.pid`, which no Collector adds or changes, or 0.
   uint64_t pid_hash = 0;
   // A hash of the attributes that name a process and are no labels, or 0.

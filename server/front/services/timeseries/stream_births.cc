@@ -17,13 +17,23 @@ constexpr Duration kSilentSenderKept = std::chrono::minutes(10);
 constexpr uint64_t kExportSpreadMs = 1000;
 // Further families are not remembered.
 constexpr size_t kRememberedStreamsMax = 250'000;
+constexpr size_t kRememberedResourcesMax = 50'000;
 
 }  // namespace
 
 void StreamBirths::Judge(Instant now, uint64_t target, CellPortion* portion) {
   if (now >= forgets_at_) ForgetSilent(now);
   std::vector<StartedPoint>& all = portion->started;
-  for (StartedPoint& point : all) point.family += target;
+  for (const SdkExport& one : portion->exports) {
+    const uint64_t key = one.resource + target;
+    if (resources_.size() >= kRememberedResourcesMax && !resources_.contains(key)) continue;
+    Resource& resource = resources_.try_emplace(key, Resource{one.time_ms, now}).first->second;
+    resource = {std::min(resource.first_ms, one.time_ms), now};
+  }
+  for (StartedPoint& point : all) {
+    point.family += target;
+    point.resource += target;
+  }
   std::stable_sort(all.begin(), all.end(),
                    [](const auto& a, const auto& b) { return a.family < b.family; });
   for (auto rest = absl::MakeConstSpan(all); !rest.empty();) {
@@ -32,6 +42,14 @@ void StreamBirths::Judge(Instant now, uint64_t target, CellPortion* portion) {
     JudgeFamily(now, rest.first(count), portion);
     rest.remove_prefix(count);
   }
+}
+
+StreamBirths::Birth StreamBirths::BirthInResource(const StartedPoint& point,
+                                                  uint64_t time_ms) const {
+  if (point.proof != StartedPoint::Proof::kResource) return {};
+  const auto found = resources_.find(point.resource);
+  if (found == resources_.end() || time_ms < found->second.first_ms + kExportSpreadMs) return {};
+  return {found->second.first_ms + kExportSpreadMs - 1, time_ms};
 }
 
 void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> points,
@@ -51,10 +69,14 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
   for (const StartedPoint& point : points) {
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
     Birth& birth = next.births[cell.stream()];
-    if (const auto old = last.births.find(cell.stream()); old != last.births.end()) {
+    if (point.proof == StartedPoint::Proof::kNone) {
+      birth = {};
+    } else if (const auto old = last.births.find(cell.stream()); old != last.births.end()) {
       birth = old->second;
     } else if (goes_on) {
       birth = {last.time_ms + kExportSpreadMs - 1, next.time_ms};
+    } else {
+      birth = BirthInResource(point, cell.time_ms());
     }
     if (birth.after_ms == 0 || cell.time_ms() > birth.first_point_ms + kYoungStreamMs ||
         !cell.may_be_counted())
@@ -78,6 +100,8 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
 
 void StreamBirths::ForgetSilent(Instant now) {
   forgets_at_ = now + kSilentSenderKept;
+  std::erase_if(resources_,
+                [now](const auto& one) { return now >= one.second.seen_at + kSilentSenderKept; });
   std::erase_if(families_, [&](const auto& one) {
     if (now < one.second.seen_at + kSilentSenderKept) return false;
     streams_ -= one.second.births.size();

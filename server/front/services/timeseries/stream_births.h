@@ -3,8 +3,9 @@
 // Many SDKs give each stream the start of the process, so a status code that first occurs after a
 // day looks a day old. Its first total is new all the same if the export has every stream that its
 // metric had a few minutes earlier. A missing one may be the same stream with other labels. In
-// doubt nothing is new, since a lost export does less harm than a past that counts twice. The class
-// is deterministic, and not thread-safe.
+// an SDK's first hour, it is enough that an earlier export of the same resource lacked the stream.
+// In doubt nothing is new, since a lost export does less harm than a past that counts twice. The
+// class is deterministic, and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_BIRTHS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_BIRTHS_H_
@@ -39,10 +40,18 @@ class StreamBirths {
     Instant seen_at;
   };
 
+  struct Resource {
+    uint64_t first_ms = 0;  // The time of its earliest export.
+    Instant seen_at;
+  };
+
+  // Returns what the exports of its resource say about a stream that its family has not had.
+  Birth BirthInResource(const StartedPoint& point, uint64_t time_ms) const;
   void JudgeFamily(Instant now, absl::Span<const StartedPoint> points, CellPortion* portion);
   void ForgetSilent(Instant now);
 
   std::unordered_map<uint64_t, Family> families_;
+  std::unordered_map<uint64_t, Resource> resources_;
   size_t streams_ = 0;
   Instant forgets_at_;
 };
