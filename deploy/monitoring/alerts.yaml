@@ -428,6 +428,15 @@ groups:
           description: Run `rasputin doctor` to see sender, metric and reason.
           runbook: docs/operate/troubleshooting.md#metrics-refused
 
+      - alert: RasputinMetricsDoubled
+        expr: max by (job) (rasputin_problem{id="metrics-doubled"}) > 0
+        for: 30m
+        labels: {id: metrics-doubled, severity: warning}
+        annotations:
+          summary: Running totals that are sent to {{ $labels.job }} may count more than once.
+          description: Run `rasputin doctor` to see sender, metric and the attribute that differs.
+          runbook: docs/operate/troubleshooting.md#metrics-doubled
+
       - alert: RasputinLogGroupStuck
         expr: max by (job) (rasputin_problem{id="log-group-stuck"}) > 0
         for: 5m

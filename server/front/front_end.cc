@@ -443,6 +443,7 @@ void FrontEnd::ReportIngestion(const ClockReading& now, inspection::v1::StoreHea
   for (inspection::v1::RefusedMetrics& refused : impl_->ingestion.ListRefusals(now))
     *health->add_refused_metrics() = std::move(refused);
   impl_->ingestion.bypasses().Report(now.boot, health);
+  impl_->ingestion.senders().Report(now.boot, health);
   impl_->roll_up_job.journal().Report(now.boot, health);
 }
 

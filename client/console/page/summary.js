@@ -47,6 +47,7 @@ const TITLES = {
   'etcd-open-elsewhere': () => 'another port leaves a keyspace open',
   'etcd-tls-differs': (who) => `a keyspace lacks its TLS on ${who}`,
   'etcd-not-compacted': () => 'a keyspace needs a compaction',
+  'metrics-doubled': () => 'metrics may count twice',
   'metrics-refused': () => 'metrics are refused',
   'log-group-stuck': () => 'a group of readers cannot go on',
   'log-group-behind': () => 'readers are about to lose records',

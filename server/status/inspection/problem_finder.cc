@@ -19,6 +19,7 @@
 #include "server/status/inspection/problem_kinds.h"
 #include "server/status/inspection/problem_table.h"
 #include "server/status/inspection/refusal_problems.h"
+#include "server/status/inspection/sender_problems.h"
 #include "server/status/inspection/series_problems.h"
 #include "server/status/inspection/store_problems.h"
 #include "server/status/inspection/surveyed_nodes.h"
@@ -83,6 +84,7 @@ admin::v1::ListProblemsResponse ProblemFinder::List() {
   FindPlacementProblems(survey, &problems);
   FindSeriesProblems(survey, &problems);
   FindRefusedMetrics(survey, &problems);
+  FindDoubledSenders(survey, &problems);
   FindBackupProblems(survey, &problems);
   FindLogProblems(survey, &problems);
   FindClientProblems(survey, &problems);

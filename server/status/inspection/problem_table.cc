@@ -401,6 +401,15 @@ constexpr ProblemKind kProblemTable[] = {
      "A node has refused values that were sent to a collection of time series.",
      {GeneralAdvice(
          "Do what each line of the report says. A line goes 10 minutes after its last refusal.")}},
+    {"metrics-doubled",
+     ProblemKind::kWarning,
+     "Running totals with one service, process id and start time come under [several "
+     "resources](../reference/time-series.md#running-totals) at once, and each resource counts. "
+     "Nodes compare only a sample of their senders.",
+     {GeneralAdvice(
+         "If gateways add the attribute that differs, drop it there, or let the sender send "
+         "deltas. If the senders really are several, their sum is right: give each its own "
+         "service.instance.id. This report goes 10 minutes after the cause.")}},
     {"async-writes-lost",
      ProblemKind::kWarning,
      "Writes that a store had [answered early](../guide/async.md#what-is-counted) are gone, or may "

@@ -38,7 +38,8 @@ WAITS = {"store-silent": 10, "range-short-of-replicas": 30, "disk-nearly-full": 
          "log-group-stuck": 5, "log-group-behind": 5, "log-stream-lopsided": 15,
          "metrics-refused": 15, "creation-stuck": 15, "collection-set-aside": 24 * 60,
          "collection-near-quota": 15, "etcd-not-compacted": 15, "etcd-port-closed": 5,
-         "etcd-open-elsewhere": 15, "etcd-tls-differs": 60, "backup-failing": 15}
+         "etcd-open-elsewhere": 15, "etcd-tls-differs": 60, "backup-failing": 15,
+         "metrics-doubled": 30}
 OWN_GAUGES = {"disk-full": "disk_full", "disk-stalled": "disk_stalled", "shard-hung": "shard_hung",
               "replica-damaged": "store_damaged", "store-quarantined": "quarantined_stores",
               "certificate-expires": "tls_expires_soon"}

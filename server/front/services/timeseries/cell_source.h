@@ -56,12 +56,19 @@ struct StartedPoint {
   uint64_t family = 0;    // A hash of its resource, its metric and that start.
   uint64_t resource = 0;  // A hash of all attributes.
   Proof proof = Proof::kFamily;
+  uint64_t declared = 0;  // If its sender has an instance id, a hash of its stream and its metric.
+  uint64_t labels = 0;    // A hash of the resource's labels.
 };
 
-// What a portion has from one resource of an SDK.
+// What a portion has from one resource of an SDK. The views are valid as long as their source.
 struct SdkExport {
   uint64_t resource = 0;  // A hash of all attributes.
   uint64_t time_ms = 0;   // That of its first point, or 0 if the export is empty.
+  uint64_t declared = 0;  // See OtlpResource::declared_hash.
+  uint64_t parting = 0;   // A hash of the attributes that part its totals from those of others.
+  absl::string_view bytes{};
+  uint64_t start_ns = 0;       // The earliest of its running totals, or 0.
+  absl::string_view metric{};  // It has that start.
 };
 
 // A sample that needs no cell, because its series is known.

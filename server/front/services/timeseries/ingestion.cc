@@ -22,7 +22,9 @@
 #include "api/timeseries/cell_writer.h"
 #include "api/timeseries/packed_samples.h"
 #include "api/timeseries/series.h"
+#include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/otlp_labels.h"
@@ -156,15 +158,23 @@ class Ingestion::Job : public FrontContext {
 
   bool IsWanted() const { return !failed_ && calls_->Contains(call_); }
 
+  void FollowStreams(CellPortion* portion) {
+    const Instant at = now().boot;
+    for (const StartlessPoint& point : portion->startless)
+      owner_->refusals_.AddStartless(at, name_, address_, point);
+    // With other resource attributes, a stream goes on in a new series.
+    const uint64_t target =
+        collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20);
+    for (const SdkExport& sent : portion->exports)
+      owner_->senders_.Add(at, target, collection_, sent);
+    if (version_->in_force() >= range::kDeclaredStreamsVersion)
+      owner_->homes_.Lead(at, target, portion);
+    owner_->births_.Judge(at, target, portion);
+  }
+
   void Ship(CellPortion portion) {
     for (const RefusedPoints& refused : portion.refused) Refuse(refused);
-    for (const StartlessPoint& point : portion.startless)
-      owner_->refusals_.AddStartless(now().boot, name_, address_, point);
-    // With other resource attributes, a stream goes on in a new series.
-    owner_->births_.Judge(
-        now().boot,
-        collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20),
-        &portion);
+    FollowStreams(&portion);
     if (!portion.samples.empty()) deliveries_.Spawn(Append(std::move(portion.samples)));
     if (portion.cells.empty()) return;
     if (id_.has_value()) {

@@ -15,7 +15,9 @@
 #include "server/front/services/timeseries/cell_source.h"
 #include "server/front/services/timeseries/journal_writer.h"
 #include "server/front/services/timeseries/refusal_tally.h"
+#include "server/front/services/timeseries/sender_sample.h"
 #include "server/front/services/timeseries/stream_births.h"
+#include "server/front/services/timeseries/stream_homes.h"
 
 namespace rasputin::server {
 
@@ -29,6 +31,7 @@ class Ingestion : public FrontPart {
 
   std::vector<inspection::v1::RefusedMetrics> ListRefusals(const ClockReading& now) const;
   const BypassTally& bypasses() const { return bypasses_; }
+  const SenderSample& senders() const { return senders_; }
 
  private:
   class Job;
@@ -39,6 +42,8 @@ class Ingestion : public FrontPart {
   RefusalTally refusals_;
   BypassTally bypasses_;
   StreamBirths births_;
+  StreamHomes homes_;
+  SenderSample senders_;
   JournalWriter journal_{*this};
 };
 

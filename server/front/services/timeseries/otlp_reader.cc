@@ -303,13 +303,25 @@ void OtlpReader::NoteStart(const PointList& list, size_t cell, CellPortion* port
              (point_.time_ns - point_.start_ns) / kPointNanosecondsPerMs <= kYoungSdkMs) {
     point.proof = StartedPoint::Proof::kResource;
   }
+  if (portion->cells[cell].former_stream() != 0) {
+    point.declared = MixIntoHash(portion->cells[cell].stream(), list.name) | 1;
+    point.labels = resource_.labels_hash;
+  }
   portion->started.push_back(point);
 }
 
-void OtlpReader::NoteExport(uint64_t time_ms, CellPortion* portion) const {
+void OtlpReader::NoteExport(const PointList& list, CellPortion* portion) const {
   const uint64_t resource = resource_.attributes.hash();
-  if (portion->exports.empty() || portion->exports.back().resource != resource)
-    portion->exports.push_back({resource, time_ms});
+  if (portion->exports.empty() || portion->exports.back().resource != resource) {
+    portion->exports.push_back(
+        {resource, point_.time_ns / kPointNanosecondsPerMs, resource_.declared_hash,
+         resource_.has_instance_id ? resource_.labels_hash : resource, list.resource});
+  }
+  SdkExport& sent = portion->exports.back();
+  if (!list.is_cumulative || point_.start_ns == 0) return;
+  if (sent.start_ns != 0 && sent.start_ns <= point_.start_ns) return;
+  sent.start_ns = point_.start_ns;
+  sent.metric = list.name;
 }
 
 // A Collector's version or a further attribute must not make a second process of one.
@@ -360,7 +372,7 @@ absl::Status OtlpReader::Convert(const PointList& list, absl::string_view bytes,
   status = point_.has_no_value ? AddEnd(list, portion) : AddValue(list, portion);
   if (!status.ok()) return status;
   NoteReport(list);
-  if (IsOfSdk()) NoteExport(point_.time_ns / kPointNanosecondsPerMs, portion);
+  if (IsOfSdk()) NoteExport(list, portion);
   return status;
 }
 
@@ -452,7 +464,7 @@ CellPortion OtlpReader::Next() {
   portion.cells.reserve(std::min(api::kRecordCellsMax, points_.size() - next_));
   if (!idle_resource_.empty()) {
     EnterResource(std::exchange(idle_resource_, {}));
-    if (resource_.is_sdk) NoteExport(0, &portion);
+    if (resource_.is_sdk) portion.exports.push_back({resource_.attributes.hash()});
   }
   size_t bytes = 0;
   for (size_t taken = 0; next_ < points_.size() && bytes < CellPortion::kBytes; ++next_) {

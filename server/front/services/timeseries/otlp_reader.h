@@ -78,7 +78,7 @@ class OtlpReader final : public CellSource {
   // Returns whether the first total of the stream may have values that are not new.
   bool MayHavePast(const PointList& list) const;
   void NoteStart(const PointList& list, size_t cell, CellPortion* portion) const;
-  void NoteExport(uint64_t time_ms, CellPortion* portion) const;
+  void NoteExport(const PointList& list, CellPortion* portion) const;
   bool IsOfSdk() const { return resource_.is_sdk && !is_scraped_ && !is_derived_; }
   // Returns false, and does nothing, unless other processes may add to the same gauge.
   bool MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const;

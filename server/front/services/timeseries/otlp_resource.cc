@@ -46,7 +46,7 @@ void OtlpResource::Read(absl::string_view resource, const ResourceChoice& choice
   sender = NameSender(attributes.labels());
   labels.clear();
   is_sdk = counts_first_totals = has_instance_label = has_instance_id = false;
-  pid_hash = process_hash = declared_hash = 0;
+  pid_hash = process_hash = declared_hash = labels_hash = 0;
   for (const auto& [name, value] : attributes.labels()) {
     is_sdk |= name == "telemetry.sdk.name";
     counts_first_totals |= name == kCountFirstTotals && value == "true";
@@ -56,6 +56,7 @@ void OtlpResource::Read(absl::string_view resource, const ResourceChoice& choice
     if (DeclaresSender(name)) declared_hash += MixIntoHash(MixIntoHash(0, name), value);
     if (labels.size() <= api::kLabelsMax && choice.Has(name)) {
       labels.emplace_back(name, value);
+      labels_hash += MixIntoHash(MixIntoHash(0, name), value);
       has_instance_label |= name == "service.instance.id";
     } else if (NamesProcess(name)) {
       process_hash += MixIntoHash(MixIntoHash(0, name), value);

@@ -22,7 +22,8 @@ struct OtlpResource {
   absl::Status status;
   OtlpAttributes attributes;
   api::LabelViews labels;  // The chosen attributes, by name.
-  std::string sender;      // A result of NameSender.
+  uint64_t labels_hash = 0;
+  std::string sender;  // A result of NameSender.
   bool is_sdk = false;
   bool counts_first_totals = false;
   bool has_instance_label = false;

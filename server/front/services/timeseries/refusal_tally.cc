@@ -21,7 +21,8 @@ namespace {
 constexpr size_t kTalliedNameBytes = 200;
 constexpr size_t kTalliedReasonBytes = 500;
 
-// Cuts the text, and replaces the bytes that are not UTF-8.
+}  // namespace
+
 std::string TalliedText(absl::string_view bytes, size_t bytes_max) {
   std::string text(bytes.substr(0, bytes_max));
   char32_t character = 0;
@@ -33,8 +34,6 @@ std::string TalliedText(absl::string_view bytes, size_t bytes_max) {
   if (bytes.size() > bytes_max) text += "...";
   return text;
 }
-
-}  // namespace
 
 std::string NameSender(const api::LabelViews& labels) {
   const auto first_of = [labels](std::initializer_list<absl::string_view> names) {

@@ -23,6 +23,9 @@
 
 namespace rasputin::server {
 
+// Cuts the text, and replaces the bytes that are not UTF-8.
+std::string TalliedText(absl::string_view bytes, size_t bytes_max);
+
 // Returns a short text such as "shop (web-1)" from the labels of OpenTelemetry or Prometheus, or
 // none if they do not say who sends.
 std::string NameSender(const api::LabelViews& labels);
