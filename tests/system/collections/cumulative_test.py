@@ -5,6 +5,7 @@ import bisect
 import json
 import math
 import pathlib
+import re
 import time
 
 from tests.harness import network
@@ -15,6 +16,7 @@ EXPORT = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
 CUMULATIVE = 2
 HOUR = 3600
 ALL_NEW = {"rasputin.count_first_totals": "true"}
+INSTANCE = {"service.instance.id": "7"}
 BOUNDS = [0.005, 0.01, 0.1, 1]
 
 
@@ -91,10 +93,10 @@ class CumulativeTest(collections.ClusterCase):
                 self.assertAlmostEqual(found, truth, delta=point.error * truth * 1.000001,
                                        msg=metric)
 
-    def refusals(self, node):
+    def refusals(self, node, problem_id="metrics-refused"):
         done = self.cluster.cli("doctor", "--output", "json", endpoints=self.cluster.endpoint(node))
         return [line for problem in json.loads(done.stdout)["problems"]
-                if problem["id"] == "metrics-refused"
+                if problem["id"] == problem_id
                 for line in problem["details"] if self.name in line]
 
     def test_late_repeated_and_regrouped_exports_count_once_at_any_node(self):
@@ -185,8 +187,8 @@ class CumulativeTest(collections.ClusterCase):
             self.assertEqual(self.points("orders")[0].histogram.sum, 60)
         for node in (1, 2):
             self.send(self.counter(now - 3 * HOUR, [now], ALL_NEW, job="long"), node=node)
-            self.send(self.counter(now - 600, [now], job="short"), node=node)
-            self.assertEqual(self.points("orders")[0].histogram.sum, 660 + 3 * HOUR)
+            self.send(self.counter(now - 240, [now], job="short"), node=node)
+            self.assertEqual(self.points("orders")[0].histogram.sum, 300 + 3 * HOUR)
 
     def test_a_receiver_that_finds_a_further_counter_does_not_count_its_past(self):
         self.create()
@@ -200,11 +202,127 @@ class CumulativeTest(collections.ClusterCase):
 
     def test_a_collector_that_begins_to_name_the_container_counts_nothing_twice(self):
         self.create()
-        process = Process(**{"process.pid": "7"})
+        process = Process(**INSTANCE, **{"telemetry.sdk.name": "opentelemetry"})
         self.send(process.measure(1, 2))
         process.resource["container.id"] = "abc"
         self.send(process.measure(3))
         self.assert_counted(process)
+
+    def total(self, start, at, total, described=(), metric="orders"):
+        """Returns an export of one total."""
+        part = self.counter(start, [at], described)
+        (only,) = part["scope_metrics"][0]["metrics"]
+        only["name"] = metric
+        only["sum"]["data_points"][0]["as_int"] = total
+        return part
+
+    def counted(self, metric="orders"):
+        return sum(point.histogram.sum for point in self.points(metric))
+
+    def rejects(self, part):
+        answer = self.offer(part)
+        self.assertIn(answer.code, ("OK", "INVALID_ARGUMENT"), answer.message)
+        return answer.code != "OK"
+
+    def send_minutes(self, minutes, describe, node=lambda minute: 0):
+        """Sends a service that counts one order a second, with the attributes of each minute."""
+        start = int(time.time()) - 2 * HOUR
+        for minute in range(1, minutes + 1):
+            self.send(self.counter(start, [start + 60 * minute], describe(minute)),
+                      node=node(minute))
+
+    def test_a_total_that_dips_is_refused_and_reported(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute, total in enumerate((7000, 7010, 7009, 0, 7030), 10):
+            export = self.total(start, start + 60 * minute, total)
+            answer = self.offer(export, self.total(start, start + 60 * minute, 0, metric="idle"))
+            self.assertEqual(answer.responses[0].partial_success.rejected_data_points,
+                             total in (7009, 0))
+        self.assertEqual(self.counted(), 30)
+        until(lambda: any(re.search("2 points of orders.*fall.*forked.*clock.*restarted", line)
+                          for line in self.refusals(node=1)), "the report")
+
+    def test_a_clock_that_is_set_back_adds_no_past(self):
+        self.create()
+        first = int(time.time()) - 2 * HOUR
+        sent = [(first + 60 * k - 100 * (k > 10), 100_000 + 18 * k) for k in range(16)]
+        for at, total in sent[:9] + [sent[11], sent[9], sent[10]] + sent[12:]:
+            self.rejects(self.total(first - 24 * HOUR, at, total))
+        self.assertEqual(self.counted(), 18 * 15)
+
+    def test_a_source_that_restarts_under_its_old_start_goes_on_after_five_minutes(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        self.send(self.total(start, start + 60, 1000))
+        refused = [self.rejects(self.total(start, start + 60 + 60 * k, 10 * k))
+                   for k in range(1, 10)]
+        self.assertEqual(refused[:5] + refused[6:], [True] * 5 + [False] * 3)
+        self.assertEqual(self.counted(), 1000 + 80)
+
+    def test_a_new_label_in_the_first_hour_costs_one_export(self):
+        self.create()
+        self.send_minutes(20, lambda minute: {"k8s.pod.name": "p"} if minute > 10 else {},
+                          node=lambda minute: minute % 3)
+        self.assertEqual(self.counted(), 60 * 19)
+        until(lambda: self.refusals(node=1), "the baseline")
+        self.assertEqual(self.refusals(1, "metrics-doubled"), [])
+
+    def test_a_new_label_of_an_instance_repeats_nothing_even_if_it_is_young(self):
+        self.create()
+        self.send_minutes(12, lambda minute: {**INSTANCE, "k8s.pod.name": "p" * (minute > 3)},
+                          node=lambda minute: minute % 3)
+        self.assertEqual(self.counted(), 60 * 11)
+
+    def test_gateways_that_take_turns_count_an_instance_once(self):
+        self.create()
+        self.send_minutes(12, lambda minute: {**INSTANCE, "host.name": f"gateway-{minute % 2}"})
+        self.assertEqual(self.counted(), 60 * 12)
+
+    def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):
+        self.cluster.restart(range(3))  # The sample of senders then has room.
+        self.create()
+        self.send_minutes(4, lambda minute: {"host.name": f"gateway-{minute % 2}"},
+                          node=lambda minute: minute % 2)
+        (line,) = until(lambda: self.refusals(2, "metrics-doubled"), "the advice")
+        self.assertRegex(line, "such as orders .* differ in host.name$")
+
+    def test_attributes_that_are_no_labels_never_part_an_instance(self):
+        self.create()
+        self.send_minutes(12, lambda minute: {**INSTANCE, "gateway": str(minute % 3)},
+                          node=lambda minute: minute % 3)
+        self.assertEqual(self.counted(), 60 * 12)
+        self.assertEqual(self.refusals(1, "metrics-doubled"), [])
+
+    def test_two_containers_with_one_start_both_count(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        for minute in range(1, 11):
+            for second, name in (0, "a"), (20, "b"):
+                self.send(self.total(start, start + 60 * minute + second, 10 * minute,
+                                     {"container.id": name}))
+        self.assertEqual(self.counted(), 200)
+
+    def test_a_hosts_total_is_a_reported_baseline_even_at_the_start_of_its_sdk(self):
+        self.create()
+        start = int(time.time()) - HOUR
+        for second in (0, 10):
+            self.send(self.total(start, start + second, 9000 + second, metric="system.cpu.time"))
+        self.assertEqual(self.counted("system.cpu.time"), 10)
+        (line,) = until(lambda: self.refusals(node=1), "the baseline")
+        self.assertRegex(line, "1 point of system.cpu.time.*baseline.*its host")
+
+    def test_an_sdks_first_hour_counts_only_after_an_earlier_export(self):
+        self.create()
+        start = int(time.time()) - 2 * HOUR
+        idle = self.counter(start, [], {"host.name": "idle"})
+        self.send(idle, self.total(start, start + 1200, 1, metric="unseen"))
+        self.send(self.total(start, start + 1260, 2, metric="seen"))
+        self.send(self.total(start, start + HOUR + 60, 3, metric="late"))
+        self.send(idle)
+        self.send(self.total(start, start + 1200, 4, {"host.name": "idle"}, metric="only"))
+        self.assertEqual([self.counted(name) for name in ("unseen", "seen", "late", "only")],
+                         [0, 2, 0, 4])
 
     def test_a_pause_is_spread_over_its_steps_until_its_points_come(self):
         self.create("--levels", "10s:1h:1,5m:0:2")

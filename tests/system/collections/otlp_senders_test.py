@@ -69,16 +69,15 @@ class OtlpSendersTest(collections.ClusterCase):
             busy = dict(at=60 * minute, as_double=2 * (DAY + 60 * minute))
             self.send({"host.name": "h", **resource}, sum_of("busy", point(start=-DAY, **busy)),
                       sum_of("startless", point(**busy)), name=HOST_SCOPE, version=version)
-        lives = [({}, "1"), ({}, "2"), ({"os.type": "linux"}, "2"), ({}, "1")]
+        lives = [({}, "1"), ({}, "2"), ({"os.type": "linux"}, "2"), ({}, "3")]
         for minute in range(12):
             export(minute, *lives[minute // 3])
-        self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 11)
-        self.assertEqual(self.graph("rate(busy_total[2m])", 120, 660), [2] * 10)
-        # Without a start, nothing shows that a stream continues another.
-        self.assertEqual(self.query("startless", until=540).histogram.sum, 2 * 60 * 6)
+        # Each life is a stream, which begins with a baseline.
+        for metric in ("busy", "startless"):
+            self.assertEqual(self.query(metric).histogram.sum, 2 * 60 * 8)
         for minute in range(12, 15):
             export(minute, {"service.version": "3"}, "3")
-        self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 13)
+        self.assertEqual(self.query("busy").histogram.sum, 2 * 60 * 10)
         self.assertEqual(self.graph("sum(rate(busy_total[2m]))", 840, 840), [2])
 
     def test_the_tables_of_one_scrape_count_apart(self):
@@ -95,7 +94,8 @@ class OtlpSendersTest(collections.ClusterCase):
     def test_an_export_that_two_collectors_bring_in_one_batch_counts_once(self):
         for minute, collectors in enumerate(("a", "b", "ab", "a", "b")):
             self.cluster.callers[0].ok(EXPORT, resource_metrics=[dict(
-                resource=dict(attributes=attributes({**NODE, "faas.instance": collector})),
+                resource=dict(attributes=attributes(
+                    {**NODE, "service.instance.id": "1", "faas.instance": collector})),
                 scope_metrics=[dict(metrics=[
                     sum_of("relayed", point(60 * minute, -1, as_int=10 * minute))])])
                 for collector in collectors])

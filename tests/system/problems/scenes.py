@@ -589,6 +589,31 @@ def _metrics_refused(stage: Stage, watch: Watch) -> None:
     watch.see_end("metrics-refused")
 
 
+@scene("metrics-doubled")
+def _metrics_doubled(stage: Stage, watch: Watch) -> None:
+    stage.do("collection create relayed --type timeseries")
+    start = int(time.time()) - 60
+
+    def export(second: int) -> int:
+        resource = {"telemetry.sdk.name": "opentelemetry", "host.name": f"gateway-{second % 2}"}
+        point = {"startTimeUnixNano": start * 10 ** 9, "timeUnixNano": (start + second) * 10 ** 9,
+                 "asInt": second}
+        orders = {"aggregationTemporality": 2, "isMonotonic": True, "dataPoints": [point]}
+        part = {"resource": {"attributes": [{"key": key, "value": {"stringValue": value}}
+                                            for key, value in resource.items()]},
+                "scopeMetrics": [{"metrics": [{"name": "orders", "sum": orders}]}]}
+        with contextlib.closing(http.client.HTTPConnection(stage.endpoint(1))) as connection:
+            connection.request("POST", "/v1/metrics?collection=relayed",
+                               json.dumps({"resourceMetrics": [part]}),
+                               {"Content-Type": "application/json"})
+            return connection.getresponse().status
+    until(lambda: all(export(second) == 200 for second in (1, 2, 3)), "the exports")
+    (line,) = watch.see("metrics-doubled", "may count more than once")["details"]
+    assert line.endswith("differ in host.name"), line
+    stage.restart(1)  # The node would otherwise remember the sender for 10 minutes.
+    watch.see_end("metrics-doubled")
+
+
 @scene("samples-slow")
 def _samples_slow(stage: Stage, watch: Watch) -> None:
     def write() -> None:
@@ -851,7 +876,7 @@ PLAYS = {
                        "etcd-open-elsewhere", "etcd-tls-differs"]),
     "logs": Play(26700, _plain("--group-stall-seconds=5"),
                  ["log-group-behind", "log-group-stuck", "log-stream-lopsided", "metrics-refused",
-                  "samples-slow"]),
+                  "samples-slow", "metrics-doubled"]),
     "series": Play(26850, _plain("--metric-series-max=5"),
                    ["metric-many-series", "metric-at-series-limit", "backup-overdue",
                     "backup-failing"]),

@@ -101,6 +101,44 @@ TEST(OtlpReader, AStreamDependsOnAllThatTellsSendersApartButNotOnOrder) {
   EXPECT_EQ(stream(a, b + "start_time_unix_nano: 1", "name: 'library'"), 0x2e6a4eb603ea5df2u);
 }
 
+TEST(OtlpReader, AnSdkWithAnInstanceIdIsOneStreamWhateverIsAddedToItsResource) {
+  const std::string sdk = Attribute("telemetry.sdk.name", "x");
+  const std::string id = Attribute("service.instance.id", "a");
+  const std::string added = Attribute("os.type", "linux");
+  const auto cell = [](const std::string& resource, const std::string& scope = "", int start = 1) {
+    const std::string point = absl::StrCat("start_time_unix_nano: ", start);
+    return ReadExport(resource, CounterOf(point), {}, scope).cells.at(0);
+  };
+  EXPECT_EQ(cell(sdk + id).stream(), cell(sdk + id + added).stream());
+  EXPECT_NE(cell(sdk + id).former_stream(), cell(sdk + id + added).former_stream());
+  std::set<uint64_t> streams = {cell(sdk + id).stream(), cell(sdk + id, "", 2).stream(),
+                                cell(sdk + id, "version: '2'").stream(),
+                                cell(sdk + Attribute("service.instance.id", "b")).stream()};
+  for (const char* name : {"service.name", "service.namespace", "process.pid"})
+    streams.insert(cell(sdk + id + Attribute(name, "7")).stream());
+  EXPECT_EQ(streams.size(), 7u);
+  for (const auto& other : {cell(sdk), cell(id), cell(sdk + id, "", 0),
+                            cell(sdk + id, "name: 'spanmetricsconnector'")}) {
+    EXPECT_EQ(other.former_stream(), 0u);
+  }
+}
+
+TEST(OtlpReader, AHostsFirstTotalCountsOnlyIfItsSenderSaysSoOrAReceiverFindsItYoung) {
+  const std::string sdk = Attribute("telemetry.sdk.name", "x");
+  for (const char* name : {"system.cpu.time", "container.cpu.time"}) {
+    const std::string metric =
+        absl::StrCat("name: '", name, "' sum { aggregation_temporality: 2 is_monotonic: true ",
+                     "data_points { as_int: 5 start_time_unix_nano: 1 time_unix_nano: 9000000 } }");
+    const CellPortion plain = ReadExport(sdk, metric);
+    EXPECT_TRUE(plain.cells.at(0).may_be_counted());
+    EXPECT_EQ(plain.started.at(0).proof, StartedPoint::Proof::kNone);
+    const std::string says_so = sdk + Attribute("rasputin.count_first_totals", "true");
+    EXPECT_FALSE(ReadExport(says_so, metric).cells.at(0).may_be_counted());
+    const CellPortion scraped = ReadExport("", metric, {}, "name: 'otelcol/hostmetricsreceiver'");
+    EXPECT_FALSE(scraped.cells.at(0).may_be_counted());
+  }
+}
+
 TEST(OtlpReader, AStreamThatBeganBeforeItsLabelsChangedMayBeCounted) {
   IngestTarget target;
   target.options.set_resource_attributes_changed_ms(5000);
@@ -130,9 +168,8 @@ TEST(OtlpReader, AFirstTotalCountsInFullOnlyIfItIsYoung) {
     return ReadExport(resource, point).cells.at(0).may_be_counted();
   };
   for (const std::string& resource : {Attribute("telemetry.sdk.name", "x"), std::string()}) {
-    const uint64_t young_minutes = resource.empty() ? 5 : 60;
-    EXPECT_FALSE(has_past(resource, young_minutes));
-    EXPECT_TRUE(has_past(resource, young_minutes + 1));
+    EXPECT_FALSE(has_past(resource, 5));
+    EXPECT_TRUE(has_past(resource, 6));
     EXPECT_TRUE(ReadExport(resource, CounterOf()).cells.at(0).may_be_counted());
   }
 }
@@ -151,7 +188,8 @@ TEST(OtlpReader, ALineageOutlastsWhatACollectorChanges) {
         ReadExport(resource, CounterOf("start_time_unix_nano: " + start), {}, scope);
     storage::v1::RunningTotal total;
     EXPECT_TRUE(kv::DecodeTotal(portion.cells.at(0).total(), &total));
-    return total.lineage();
+    EXPECT_EQ(total.lineage(), 0u);
+    return portion.cells.at(0).lineage();
   };
   EXPECT_EQ(lineage("", ""), lineage(Attribute("os.type", "linux"), "version: '2'"));
   const std::set<uint32_t> lineages = {0, lineage("", ""), lineage("", "", "2"),

@@ -20,8 +20,9 @@ class StreamBirthsTest : public testing::Test {
   std::vector<uint64_t> Send(uint64_t minute, const std::vector<uint64_t>& streams,
                              uint64_t family = 1) {
     CellPortion portion;
+    portion.exports.push_back({resource_, minute * 60'000});
     for (const uint64_t stream : streams) {
-      portion.started.push_back({portion.cells.size(), family});
+      portion.started.push_back({portion.cells.size(), family, resource_, proof_});
       storage::v1::RecordedCell& cell = portion.cells.emplace_back();
       cell.set_stream(stream);
       cell.set_time_ms(minute * 60'000);
@@ -37,6 +38,8 @@ class StreamBirthsTest : public testing::Test {
 
   StreamBirths births_;
   uint64_t collection_ = 100;
+  uint64_t resource_ = 1;
+  StartedPoint::Proof proof_ = StartedPoint::Proof::kFamily;
 };
 
 TEST_F(StreamBirthsTest, AStreamBesideKnownOnesIsYoungForAWhileAlsoInARetry) {
@@ -62,6 +65,22 @@ TEST_F(StreamBirthsTest, NorIsOneAfterAPartOfAnExportOrAfterAPause) {
   EXPECT_THAT(Send(17, {3, 4, 5, 6, 7}), IsEmpty());
   collection_ = 200;
   EXPECT_THAT(Send(18, {3, 4, 5, 6, 7, 8}), IsEmpty());
+}
+
+TEST_F(StreamBirthsTest, InAnSdksHourAStreamIsYoungIfAnEarlierExportOfItsResourceLackedIt) {
+  proof_ = StartedPoint::Proof::kResource;
+  EXPECT_THAT(Send(10, {1}), IsEmpty());
+  EXPECT_THAT(Send(10, {2}, /*family=*/2), IsEmpty());
+  EXPECT_THAT(Send(11, {1}), IsEmpty());
+  EXPECT_THAT(Send(11, {3}, /*family=*/3), ElementsAre(3));
+  resource_ = 2;
+  EXPECT_THAT(Send(12, {4}, /*family=*/4), IsEmpty());
+}
+
+TEST_F(StreamBirthsTest, NothingMakesAStreamYoungWhosePastIsKnown) {
+  proof_ = StartedPoint::Proof::kNone;
+  Send(10, {1});
+  EXPECT_THAT(Send(11, {1, 2}), IsEmpty());
 }
 
 }  // namespace
