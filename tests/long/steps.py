@@ -187,6 +187,8 @@ STEPS = (
     _replacements("rollback", "rollback.py"),
     _mixed("finish", _RELEASE, "finish_test.py", "--mixed"),
     _mixed("older-cluster", "56288b8", "older_test.py", "--commit", "56288b8"),
+    _mixed("released-totals", _RELEASE, "totals_test.py"),
+    _mixed("older-totals", "56288b8", "totals_test.py", "--commit", "56288b8"),
     _released_drivers("released"), _released_drivers("today"),
     Step("released-examples", "released-scenarios", 1, _PROGRAMS,
          ["tests/released/manual_tools.py"], alone=True, amounts=r"^Ran (\d+) tests",
