@@ -9,6 +9,8 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -135,6 +137,15 @@ bool IsStep(const RunningTotal& before, const RunningTotal& total) {
          HasNotFallen(before.counts(), total.counts()) &&
          HasNotFallen(before.positive(), total.positive()) &&
          HasNotFallen(before.negative(), total.negative());
+}
+
+bool Falls(const std::optional<TotalPoint>& from, const TotalPoint& to) {
+  return from.has_value() && !CanFollow(to.total, from->total);
+}
+
+PointChain::const_iterator FirstFrom(const PointChain& chain, uint64_t time_ns) {
+  return std::partition_point(chain.begin(), chain.end(),
+                              [time_ns](const TotalPoint& one) { return one.time_ns < time_ns; });
 }
 
 size_t EncodedChain::Load() const { return bytes.size() + weight / kWeightPerLoad; }
@@ -335,6 +346,20 @@ bool ListNewestPoints(absl::string_view points, std::vector<api::Mark>* marks) {
     while (reader.Next()) continue;
     marks->push_back(
         {chain.stream, reader.point().time_ns, reader.point().total.SerializeAsString()});
+    return reader.ok();
+  });
+}
+
+bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks) {
+  return ForEachChain(points, [marks](const EncodedChain& chain) {
+    if (!IsSharedChain(chain.stream)) return true;
+    std::map<uint64_t, uint64_t> newest_ns;
+    ChainReader reader(chain);
+    for (const TotalPoint& point = reader.point(); reader.Next();) {
+      if (point.counts() && point.total.guest() != 0)
+        newest_ns[point.total.guest()] = point.time_ns;
+    }
+    for (const auto& [stream, time_ns] : newest_ns) marks->push_back({stream, time_ns, {}});
     return reader.ok();
   });
 }

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,7 +30,7 @@ enum class PointRole : uint8_t {
   kCopy = 0,       // Another cell has the point, or had it.
   kOwn = 1,        // It adds what it has beyond the point before. Without one, it is a baseline.
   kFromZero = 2,   // Likewise, but without a point before it adds its whole total.
-  kUncounted = 3,  // It adds nothing: it is a gauge, or another cell or chain has counted it.
+  kUncounted = 3,  // It adds nothing: it is a gauge or a new baseline, or was counted elsewhere.
 };
 
 struct TotalPoint {
@@ -47,6 +48,15 @@ using PointChain = std::vector<TotalPoint>;
 
 // Returns whether `total` differs from `before` only in numbers that have not fallen.
 bool IsStep(const storage::v1::RunningTotal& before, const storage::v1::RunningTotal& total);
+// Returns whether there is an earlier point, from which a stream cannot get to the later one
+// without a reset.
+bool Falls(const std::optional<TotalPoint>& from, const TotalPoint& to);
+// Returns the first point at this time or later.
+PointChain::const_iterator FirstFrom(const PointChain& chain, uint64_t time_ns);
+
+// [C-58] Returns the id of the chain that the streams of a lineage have shared. It is stored.
+inline uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
+inline bool IsSharedChain(uint64_t chain) { return static_cast<uint32_t>(chain) == 0; }
 
 struct EncodedChain {
   // Its bytes and its weight together. Those of a cell are at most api::kPointsBytesMax.
@@ -122,6 +132,9 @@ bool ForEachGrowth(absl::string_view points, GrowthGrain grain,
 bool HasSoundPoints(absl::string_view cell);
 // Adds the newest point of each chain.
 bool ListNewestPoints(absl::string_view points, std::vector<api::Mark>* marks);
+// Adds each stream that has points in the shared chains of a cell, with its newest time and without
+// a state. Returns false if the points are malformed.
+bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks);
 
 }  // namespace rasputin::kv
 

@@ -19,6 +19,7 @@
 #include "api/timeseries/cell_reader.h"
 #include "kv/history/row_reader.h"
 #include "kv/timeseries/running_total.h"
+#include "kv/timeseries/series_counts.h"
 
 namespace rasputin::kv {
 namespace {
@@ -42,14 +43,6 @@ std::optional<TotalPoint> PointOfMark(uint64_t time_ns, absl::string_view state)
   return point;
 }
 
-// Returns the newest point that the cell has counted without keeping its points [C-21].
-std::optional<TotalPoint> CountedPointOf(const api::Histogram& cell, uint64_t stream) {
-  for (const api::Mark& mark : cell.marks()) {
-    if (mark.stream == stream) return PointOfMark(mark.time_ns, mark.state);
-  }
-  return std::nullopt;
-}
-
 // Returns whether the cell's values may include all that the total has, and so all earlier points.
 bool HasCountedAll(const api::Histogram& cell, const storage::v1::RunningTotal& total) {
   return KindOf(total) == api::MetricKind::kCounter
@@ -66,11 +59,6 @@ bool HasStream(absl::string_view payload, uint64_t stream) {
          has_mark || !ForEachChain(cell.points, [stream](const EncodedChain& chain) {
            return chain.stream != stream;
          });
-}
-
-PointChain::const_iterator FirstFrom(const PointChain& chain, uint64_t time_ns) {
-  return std::partition_point(chain.begin(), chain.end(),
-                              [time_ns](const TotalPoint& one) { return one.time_ns < time_ns; });
 }
 
 // Returns whether the chain has the time itself, or the stream's next point with the one before.
@@ -91,6 +79,26 @@ bool FindInChain(const PointChain* chain, CellPlace place, uint64_t time_ns,
 }
 
 }  // namespace
+
+std::optional<TotalPoint> CountedPointOf(const api::Histogram& cell, uint64_t stream) {
+  for (const api::Mark& mark : cell.marks()) {
+    if (mark.stream == stream) return PointOfMark(mark.time_ns, mark.state);
+  }
+  return std::nullopt;
+}
+
+bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
+  if (!around.after.has_value()) return Falls(around.before, point);
+  return int{Falls(around.before, point)} + int{Falls(point, *around.after)} >
+         int{Falls(around.before, *around.after)};
+}
+
+bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
+                    const StreamMark* newest, uint64_t now_ms) {
+  return newest != nullptr && point.time_ns <= newest->time_ns && !around.before.has_value() &&
+         !around.after.has_value() && !around.is_before_counted &&
+         point.time_ms() + kSeriesLiveMs > now_ms;
+}
 
 bool PointPlacer::is_full() {
   if (!first_load_.has_value()) first_load_ = load_;
@@ -178,43 +186,6 @@ PointPlacer::Neighbours PointPlacer::FindNext(uint64_t stream, uint64_t time_ns)
   }
   FindAfter(stream, time_ns, kNeverMs, &around);
   return around;
-}
-
-std::optional<PointPlacer::Found> PointPlacer::Find(uint64_t stream, uint64_t time_ns) {
-  for (int level = 0; level < levels_.size(); ++level) {
-    const CellPlace place{levels_.StartOf(level, time_ns / kPointNsPerMs), level};
-    const PointChain* const chain = Open(place).chains.Find(stream);
-    if (chain == nullptr) continue;
-    const auto point = FirstFrom(*chain, time_ns);
-    if (point == chain->end() || point->time_ns != time_ns || !point->counts()) continue;
-    Found found{*point, std::nullopt, place};
-    if (point != chain->begin()) found.before = *std::prev(point);
-    return found;
-  }
-  return std::nullopt;
-}
-
-std::optional<TotalPoint> PointPlacer::FindLive(uint64_t stream, uint64_t from_ns, uint64_t to_ns,
-                                                std::optional<CellPlace> except) {
-  std::optional<TotalPoint> last;
-  const auto offer = [&](const TotalPoint& point) {
-    if (point.time_ns > (last.has_value() ? last->time_ns : from_ns) && point.time_ns <= to_ns)
-      last = point;
-  };
-  const uint64_t until_ms = to_ns / kPointNsPerMs;
-  ForEachCell(stream, from_ns / kPointNsPerMs, &until_ms, [&](CellPlace place, Cell* cell) {
-    if ((cell->header.is_filled && !cell->header.is_shared) ||
-        (except.has_value() && place.start_ms == except->start_ms && place.level == except->level))
-      return true;
-    if (const auto counted = CountedPointOf(cell->rest, stream)) offer(*counted);
-    const PointChain* const chain = cell->chains.Find(stream);
-    if (chain == nullptr) return true;
-    for (const TotalPoint& point : *chain) {
-      if (point.counts() || point.is_void()) offer(point);
-    }
-    return true;
-  });
-  return last;
 }
 
 PointPlacer::Neighbours PointPlacer::FindSame(uint64_t stream, uint64_t time_ns) {
@@ -327,19 +298,6 @@ bool PointPlacer::Link(uint64_t stream, const TotalPoint& point, const Neighbour
     return true;
   }
   return false;
-}
-
-bool PointPlacer::Void(uint64_t stream, const Found& found) {
-  TotalPoint point = {found.point.time_ns, PointRole::kUncounted, false, found.point.total};
-  point.total.clear_guest();
-  point.total.set_is_superseded(true);
-  Cell& cell = Open(found.place);
-  // The next point may no longer be a step either.
-  const size_t load = 2 * LoadOfPoint(point.total);
-  if (!cell.chains.HasRoom(load, CellChains::kLoadMax)) return false;
-  cell.chains.Put(stream, std::move(point), load);
-  cell.is_changed = true;
-  return true;
 }
 
 absl::Status PointPlacer::Finish(std::vector<PlacedCell>* changed) {

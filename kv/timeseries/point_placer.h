@@ -29,6 +29,10 @@
 
 namespace rasputin::kv {
 
+// A sender with a coarse clock gives one time to points that follow each other closely. So many of
+// them may grow, and each gets the next nanosecond.
+inline constexpr uint64_t kEqualTimesMax = 1000;
+
 class PointPlacer {
  public:
   // The points of a stream around one time.
@@ -42,12 +46,14 @@ class PointPlacer {
     bool is_counted = false;
   };
 
-  // A point that counts.
-  struct Found {
-    TotalPoint point;
-    std::optional<TotalPoint> before;
-    CellPlace place;
+  struct Cell {
+    api::Histogram rest;  // It has all but the points.
+    CellChains chains;
+    RowHeader header;
+    bool is_changed = false;
   };
+  // Returns false to stop.
+  using Visitor = absl::FunctionRef<bool(CellPlace, Cell*)>;
 
   // All arguments must outlive the placer. `head` is null if the series has no cell.
   PointPlacer(const RangeScope& scope, uint64_t version, const CellLevels& levels,
@@ -70,11 +76,6 @@ class PointPlacer {
   Neighbours FindSame(uint64_t stream, uint64_t time_ns);
   // Works like Locate, but finds a point before the time only together with one after it.
   Neighbours FindNext(uint64_t stream, uint64_t time_ns);
-  std::optional<Found> Find(uint64_t stream, uint64_t time_ns);
-  // [C-57] Returns the stream's last point after `from_ns` and up to `to_ns` that counts or
-  // has counted, in a cell that a sender has written. It leaves out the cell `except`.
-  std::optional<TotalPoint> FindLive(uint64_t stream, uint64_t from_ns, uint64_t to_ns,
-                                     std::optional<CellPlace> except);
   // Puts the point into the cell of this level, or else of a finer one. Returns false, and does
   // nothing, if they are all full.
   bool Insert(uint64_t stream, TotalPoint point, const Neighbours& around, int level,
@@ -82,9 +83,11 @@ class PointPlacer {
   // Gives a copy of the point to the one after it, which moves to a finer level if its cell is
   // full. Returns false if they are all full.
   bool Link(uint64_t stream, const TotalPoint& point, const Neighbours& around);
-  // [C-58] Makes the point void. Returns false, and does nothing, if its cell is full.
-  bool Void(uint64_t stream, const Found& found);
-  std::string UnitOf(CellPlace place) { return Open(place).rest.unit(); }
+  const CellLevels& levels() const { return levels_; }
+  // The cell is valid as long as the placer.
+  Cell& Open(CellPlace place);
+  // Visits those cells with the stream that end after `from_ms` and begin by `*until_ms`, in order.
+  void ForEachCell(uint64_t stream, uint64_t from_ms, const uint64_t* until_ms, Visitor visit);
   // Adds the changed cells. An error means an engine failure or damage [H-18].
   absl::Status Finish(std::vector<PlacedCell>* changed);
   // [C-57] Returns the header that the row of a changed cell had.
@@ -93,20 +96,9 @@ class PointPlacer {
   }
 
  private:
-  struct Cell {
-    api::Histogram rest;  // It has all but the points.
-    CellChains chains;
-    RowHeader header;
-    bool is_changed = false;
-  };
   using Key = std::pair<uint64_t, int>;  // The beginning and the level.
-  // Returns false to stop.
-  using Visitor = absl::FunctionRef<bool(CellPlace, Cell*)>;
 
-  Cell& Open(CellPlace place);
   Cell& Keep(CellPlace place, const RowView& row);
-  // Visits those cells with the stream that end after `from_ms` and begin by `*until_ms`, in order.
-  void ForEachCell(uint64_t stream, uint64_t from_ms, const uint64_t* until_ms, Visitor visit);
   // Looks at no cell that begins after `until_ms`.
   void FindAfter(uint64_t stream, uint64_t time_ns, uint64_t until_ms, Neighbours* around);
   // Returns the beginning of the last block between these times that has the stream, or `from_ms`.
@@ -124,6 +116,15 @@ class PointPlacer {
   std::optional<size_t> first_load_;
   absl::Status status_;
 };
+
+// Returns the newest point that the cell has counted without keeping its points [C-21].
+std::optional<TotalPoint> CountedPointOf(const api::Histogram& cell, uint64_t stream);
+// Returns whether the point would make a total fall more often than it does without it.
+bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around);
+// [C-23] Returns whether only the mark is left of the points around it, which have counted what
+// this one has. An old point is no delayed copy but a backfill.
+bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
+                    const StreamMark* newest, uint64_t now_ms);
 
 }  // namespace rasputin::kv
 

@@ -21,9 +21,11 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/history/row_reader.h"
 #include "kv/timeseries/point_chain.h"
+#include "kv/timeseries/selected_series.h"
 #include "kv/timeseries/series_deletion.h"
 #include "kv/timeseries/series_editor.h"
 #include "kv/timeseries/series_page.h"
+#include "kv/timeseries/series_roll_up.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
@@ -119,14 +121,23 @@ class CumulativeTest : public testing::TestWithParam<bool> {
   }
 
   template <typename Edit>
-  void WithEditor(Edit edit) {
+  void WithRows(Edit edit) {
     {
-      SeriesEditor editor(scope_, now_ms_ << 16, command_.levels(), &batch_);
-      keeps_points_ ? editor.UsePoints() : editor.UseNewFormat();
-      edit(&editor);
-      EXPECT_TRUE(editor.Finish().ok());
+      SelectedSeries rows(scope_, now_ms_ << 16, command_.levels(),
+                          keeps_points_ ? SeriesFormat::kPoints : SeriesFormat::kNewest, &batch_);
+      rows.Select(series_);
+      edit(&rows);
+      EXPECT_TRUE(rows.Finish().ok());
     }
     EXPECT_TRUE(batch_.Commit().ok());
+  }
+
+  template <typename Edit>
+  void WithEditor(Edit edit) {
+    WithRows([&](SelectedSeries* rows) {
+      SeriesEditor editor(rows);
+      edit(&editor);
+    });
   }
 
   CellFate Offer(uint64_t stream, uint64_t offset_ms, const storage::v1::RunningTotal& total,
@@ -182,11 +193,10 @@ class CumulativeTest : public testing::TestWithParam<bool> {
 
   void RollUpAt(uint64_t second) {
     now_ms_ = kStartMs + second * 1000;
-    WithEditor([&](SeriesEditor* editor) {
+    WithRows([&](SelectedSeries* rows) {
       int64_t rows_left = 1000;
       storage::v1::RollUpResult result;
-      editor->Select(series_);
-      EXPECT_TRUE(editor->RollUp(&rows_left, &result));
+      EXPECT_TRUE(SeriesRollUp(rows, 0).Run(&rows_left, &result));
     });
   }
 
@@ -538,11 +548,9 @@ TEST_P(KeptPointsTest, ARollUpMovesOnlyCellsThatWereFilledBeforeItsLevelsWereCon
   const auto roll_up = [&](uint64_t confirmed) {
     storage::v1::RollUpResult result;
     ++now_ms_;
-    WithEditor([&](SeriesEditor* editor) {
+    WithRows([&](SelectedSeries* rows) {
       int64_t rows_left = 1000;
-      editor->MoveFilledUntil(confirmed);
-      editor->Select(series_);
-      const bool is_done = editor->RollUp(&rows_left, &result);
+      const bool is_done = SeriesRollUp(rows, confirmed).Run(&rows_left, &result);
       EXPECT_EQ(is_done, result.met_fill_at() == 0);
     });
     return result.met_fill_at();

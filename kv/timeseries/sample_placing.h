@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/string_view.h"
 #include "api/timeseries/cell_parts.h"
+#include "api/timeseries/cell_reader.h"
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/series_rows.h"
 
@@ -21,6 +23,12 @@ struct PlacedCell {
   CellPlace place;
   std::string payload;
 };
+
+// Takes an encoded cell.
+inline bool HasSamples(absl::string_view histogram) {
+  api::EncodedCell cell;
+  return api::SplitCell(histogram, &cell) && !cell.samples.empty();
+}
 
 // Returns the payload of a stored cell, or no bytes.
 using CellReader = absl::FunctionRef<std::string(CellPlace place)>;

@@ -25,9 +25,11 @@
 #include "kv/timeseries/levels.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/receipt.h"
+#include "kv/timeseries/selected_series.h"
 #include "kv/timeseries/series_counts.h"
 #include "kv/timeseries/series_deletion.h"
 #include "kv/timeseries/series_editor.h"
+#include "kv/timeseries/series_roll_up.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
@@ -51,7 +53,7 @@ bool IsSeriesOf(const RangeScope& scope, absl::string_view key) {
 
 bool IsValid(const RangeScope& scope, const RecordCommand& command) {
   const CellLevels levels(command.levels());
-  if (!levels.AreValid()) return false;
+  if (!levels.AreValid() || (command.by_identity() && !command.keeps_points())) return false;
   const bool replaces = command.replace();
   std::vector<api::Sample> piece;
   return std::all_of(command.cells().begin(), command.cells().end(), [&](const RecordedCell& cell) {
@@ -71,6 +73,12 @@ bool IsValid(const RangeScope& scope, const RecordCommand& command) {
     return replaces ? levels.Fits(cell.level(), cell.time_ms(), summary->buckets_joined)
                     : summary->buckets_joined == 1;
   });
+}
+
+SeriesFormat FormatOfRecord(const RecordCommand& command) {
+  if (command.keeps_points()) return SeriesFormat::kPoints;
+  if (command.packs()) return SeriesFormat::kPacked;
+  return command.new_format() ? SeriesFormat::kNewest : SeriesFormat::kFirst;
 }
 
 // Returns a refusal, or as its response the receipt of the request's earlier commands.
@@ -118,10 +126,8 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
   std::string receipt(earlier->response);
 
   if (command.early) record.set_series_max(~uint64_t{0});  // [C-16]
-  SeriesEditor editor(scope, command.version, record.levels(), batch);
-  if (record.new_format()) editor.UseNewFormat();
-  if (record.packs()) editor.UsePacking();
-  if (record.keeps_points()) editor.UsePoints();
+  SelectedSeries rows(scope, command.version, record.levels(), FormatOfRecord(record), batch);
+  SeriesEditor editor(&rows);
   storage::v1::RecordResult result;
   for (const RecordedCell& cell : record.cells()) {
     if (FateAt(receipt, cell.place()) != CellFate::kUnseen) continue;
@@ -132,7 +138,7 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
     }
     SetFate(cell.place(), fate, &receipt);
   }
-  if (absl::Status status = editor.Finish(); !status.ok()) return status;
+  if (absl::Status status = rows.Finish(); !status.ok()) return status;
   for (const RecordedCell& cell : record.cells()) {
     absl::Status status = PutFence(scope, cell.series(), record.drained(),
                                    /*is_early=*/record.keeps_points(), command.version, batch);
@@ -186,19 +192,19 @@ absl::StatusOr<Outcome> ApplyRollUp(const RangeScope& scope, const Command& comm
     result.set_index_end(*std::move(end));
     return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
   }
-  SeriesEditor editor(scope, command.version, roll_up.levels(), batch);
-  if (roll_up.packs()) editor.UsePacking();
-  editor.MoveFilledUntil(roll_up.levels_confirmed());
-  editor.counts().Correct(roll_up);
+  SelectedSeries rows(scope, command.version, roll_up.levels(),
+                      roll_up.packs() ? SeriesFormat::kPacked : SeriesFormat::kFirst, batch);
+  SeriesRollUp mover(&rows, roll_up.levels_confirmed());
+  rows.counts().Correct(roll_up);
   int64_t rows_left = roll_up.rows_max();
   for (const std::string& series : roll_up.series()) {
-    editor.Select(series);
-    if (!editor.RollUp(&rows_left, &result)) break;
+    rows.Select(series);
+    if (!mover.Run(&rows_left, &result)) break;
     result.set_series_done(result.series_done() + 1);
     if (--rows_left <= 0) break;
   }
-  if (absl::Status status = editor.Finish(); !status.ok()) return status;
-  result.set_series_removed(editor.removed());
+  if (absl::Status status = rows.Finish(); !status.ok()) return status;
+  result.set_series_removed(rows.removed());
   return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
 }
 

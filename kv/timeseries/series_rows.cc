@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "absl/strings/strip.h"
 #include "api/timeseries/cell_writer.h"
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/series.h"
@@ -29,6 +30,9 @@ constexpr char kFormat = 1;
 constexpr char kSecondHeadFormat = 2;
 constexpr char kThirdHeadFormat = 3;
 constexpr char kHeadRunFormat = 4;
+constexpr char kByIdentityFormat = 5;
+// Only a fence has the stream 0, and no fence has this time.
+constexpr absl::string_view kFallPrefix("\0\0\0\0\0\0\0\0\xff\xff\xff\xff\xff\xff\xff\xff", 16);
 // No time of a cell begins so, and the key of a stream is longer than that of a cell.
 constexpr absl::string_view kStreamsPrefix = "\xfe\x01";
 
@@ -108,12 +112,28 @@ bool KeepsHistory(const RangeScope& scope, uint64_t version) {
 }
 
 std::optional<StreamMark> StreamMark::Decode(absl::string_view bytes) {
+  std::optional<StreamFall> fall;
+  if (absl::ConsumePrefix(&bytes, kFallPrefix)) {
+    if (bytes.size() < 32) return std::nullopt;
+    const uint64_t size = ReadFixed64(bytes.substr(24));
+    if (size > bytes.size() - 32) return std::nullopt;
+    fall = {ReadFixed64(bytes), ReadFixed64(bytes.substr(8)), ReadFixed64(bytes.substr(16)),
+            std::string(bytes.substr(32, size))};
+    bytes.remove_prefix(32 + size);
+  }
   if (bytes.size() < 16) return std::nullopt;
-  return StreamMark{ReadFixed64(bytes), ReadFixed64(bytes.substr(8)),
-                    std::string(bytes.substr(16))};
+  return StreamMark{ReadFixed64(bytes), ReadFixed64(bytes.substr(8)), std::string(bytes.substr(16)),
+                    std::move(fall)};
 }
 
 void StreamMark::AppendTo(std::string* out) const {
+  if (fall.has_value()) {
+    absl::StrAppend(out, kFallPrefix);
+    for (const uint64_t number : {fall->time_ns, fall->until_ns, fall->lasted_ns})
+      AppendFixed64(number, out);
+    AppendFixed64(fall->total.size(), out);
+    out->append(fall->total);
+  }
   AppendFixed64(stream, out);
   AppendFixed64(time_ns, out);
   out->append(total);
@@ -121,6 +141,8 @@ void StreamMark::AppendTo(std::string* out) const {
 
 absl::StatusOr<SeriesHead> SeriesHead::Decode(absl::string_view payload) {
   SeriesHead head;
+  head.is_by_identity = !payload.empty() && payload[0] == kByIdentityFormat;
+  if (head.is_by_identity) payload.remove_prefix(1);
   for (; payload.size() >= 10 && payload[0] == kHeadRunFormat; payload.remove_prefix(10))
     head.runs.emplace_back(static_cast<uint8_t>(payload[1]), ReadFixed64(payload.substr(2)));
   if (payload.size() >= 9 && payload[0] == kThirdHeadFormat) {
@@ -150,7 +172,8 @@ std::string SeriesHead::Encode() const {
   while (used > 0 && oldest_ms[used - 1] == kNeverMs) --used;
   std::string payload;
   if (used == 0) return payload;
-  payload.reserve(35 + 8 * used + mark.total.size() + 10 * runs.size());
+  payload.reserve(36 + 8 * used + mark.total.size() + 10 * runs.size());
+  if (is_by_identity) payload.push_back(kByIdentityFormat);
   for (const auto& [lane, run] : runs) {
     payload.push_back(kHeadRunFormat);
     payload.push_back(static_cast<char>(lane));

@@ -1,6 +1,6 @@
 // Checks that the streams of one lineage count either as one sender, or each on its own [C-58].
 
-#include "kv/timeseries/shared_chain.h"
+#include "kv/timeseries/replay_totals.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -19,8 +19,10 @@
 #include "kv/engine/testing/memory_engine.h"
 #include "kv/history/row_reader.h"
 #include "kv/timeseries/point_chain.h"
+#include "kv/timeseries/selected_series.h"
 #include "kv/timeseries/series_deletion.h"
 #include "kv/timeseries/series_editor.h"
+#include "kv/timeseries/series_roll_up.h"
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
@@ -46,14 +48,23 @@ class SharedChainTest : public testing::Test {
   }
 
   template <typename Edit>
-  void WithEditor(Edit edit) {
+  void WithRows(Edit edit) {
     {
-      SeriesEditor editor(scope_, now_ms_ << 16, command_.levels(), &batch_);
-      keeps_points_ ? editor.UsePoints() : editor.UsePacking();
-      edit(&editor);
-      EXPECT_TRUE(editor.Finish().ok());
+      SelectedSeries rows(scope_, now_ms_ << 16, command_.levels(),
+                          keeps_points_ ? SeriesFormat::kPoints : SeriesFormat::kPacked, &batch_);
+      rows.Select(series_);
+      edit(&rows);
+      EXPECT_TRUE(rows.Finish().ok());
     }
     EXPECT_TRUE(batch_.Commit().ok());
+  }
+
+  template <typename Edit>
+  void WithEditor(Edit edit) {
+    WithRows([&](SelectedSeries* rows) {
+      SeriesEditor editor(rows);
+      edit(&editor);
+    });
   }
 
   // Sends one command, and returns how many points were refused.
@@ -92,12 +103,10 @@ class SharedChainTest : public testing::Test {
   }
 
   void RollUp() {
-    WithEditor([&](SeriesEditor* editor) {
+    WithRows([&](SelectedSeries* rows) {
       int64_t rows_left = 100'000;
       storage::v1::RollUpResult result;
-      editor->MoveFilledUntil(~uint64_t{0});
-      editor->Select(series_);
-      editor->RollUp(&rows_left, &result);
+      SeriesRollUp(rows, ~uint64_t{0}).Run(&rows_left, &result);
     });
   }
 

@@ -1,4 +1,6 @@
-// See series_editor.h. This part has the points of streams.
+// See replay_totals.h.
+
+#include "kv/timeseries/replay_totals.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -7,40 +9,17 @@
 #include <string>
 #include <tuple>
 #include <utility>
-#include <vector>
 
-#include "absl/strings/string_view.h"
-#include "api/timeseries/cell_parts.h"
-#include "api/timeseries/cell_reader.h"
-#include "kv/timeseries/gauge_shares.h"
-#include "kv/timeseries/point_chain.h"
-#include "kv/timeseries/point_placer.h"
 #include "kv/timeseries/running_total.h"
-#include "kv/timeseries/series_counts.h"
-#include "kv/timeseries/series_editor.h"
-#include "kv/timeseries/series_end.h"
-#include "kv/timeseries/shared_chain.h"
 
 namespace rasputin::kv {
 namespace {
 
-// A sender with a coarse clock gives one time to points that follow each other closely. So many of
-// them may grow, and each gets the next nanosecond.
-constexpr uint64_t kEqualTimesMax = 1000;
 // The times of the things in one scrape differ by less.
 constexpr uint64_t kOneScrapeNs = 5 * kPointNsPerMs;
 // A command that has read so many points, in some tenths of a second, leaves further chains to the
 // senders' next exports.
 constexpr size_t kDissolvingWorkMax = 20'000;
-
-// [C-23] Only the mark is left of the points around it. They have counted what this one has. An
-// old point is no delayed copy but a backfill.
-bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
-                    const StreamMark* newest, uint64_t now_ms) {
-  return newest != nullptr && point.time_ns <= newest->time_ns && !around.before.has_value() &&
-         !around.after.has_value() && !around.is_before_counted &&
-         point.time_ms() + kSeriesLiveMs > now_ms;
-}
 
 bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
                         const storage::v1::RunningTotal& total) {
@@ -50,51 +29,38 @@ bool LosesValuesIfFirst(const storage::v1::RecordedCell& cell,
 
 }  // namespace
 
-PointPlacer& SeriesEditor::Placer() {
-  if (!placer_.has_value())
-    placer_.emplace(scope_, version_, levels_, *batch_, series_, exists_ ? &head_ : nullptr);
-  return *placer_;
+bool ReplayTotals::Record(CellPlace place, const storage::v1::RecordedCell& cell) {
+  if (rows_->keeps_points() || HasSharedChain(cell)) return KeepPoint(place, cell);
+  rows_->FlushPoints();
+  return CountPoint(place, cell, /*may_continue=*/true);
 }
 
-void SeriesEditor::FlushPoints() {
-  if (!placer_.has_value()) return;
-  std::vector<PlacedCell> changed;
-  status_.Update(placer_->Finish(&changed));
-  for (const auto& [place, payload] : changed) {
-    // [C-57] Points change no plain value, so a fill may go on replacing those.
-    const RowHeader before = placer_->HeaderOf(place);
-    Write(CellKey(series_, place.start_ms, place.level), place, payload,
-          {before.is_filled, before.is_filled && (before.is_shared || !fills_)});
-  }
-  placer_.reset();
-}
-
-bool SeriesEditor::HasSharedChain(const storage::v1::RecordedCell& cell) {
+bool ReplayTotals::HasSharedChain(const storage::v1::RecordedCell& cell) {
   return DecodeTotal(cell.total(), &total_) && total_.lineage() != 0 &&
-         FindMark(ChainOfLineage(total_.lineage())) != nullptr;
+         rows_->FindMark(ChainOfLineage(total_.lineage())) != nullptr;
 }
 
-bool SeriesEditor::IsClosed(const StreamMark& mark) {
+bool ReplayTotals::IsClosed(const StreamMark& mark) {
   return DecodeTotal(mark.total, &total_before_) && total_before_.is_superseded();
 }
 
-std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
+std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
                                                   const storage::v1::RecordedCell& cell) {
   const uint64_t stream = point.total.guest();
   const uint64_t shared = ChainOfLineage(point.total.lineage());
   if (shared == 0) return stream;
   const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
-  const StreamMark* const newest = FindMark(shared);
+  const StreamMark* const newest = rows_->FindMark(shared);
   if (newest == nullptr) return ChooseFirstChain(point);
   const bool is_late = point.time_ns <= newest->time_ns;
   if (IsClosed(*newest)) return GoApart(point, newest->time_ns, cell.place());
   const bool is_last_guest = total_before_.guest() == stream;
   if (!is_late && is_last_guest && !is_one_of_many) return shared;
   const StreamMark last = *newest;
-  const PointPlacer::Neighbours around = Placer().Locate(shared, point.time_ns, &last);
+  const PointPlacer::Neighbours around = rows_->Placer().Locate(shared, point.time_ns, &last);
   if (is_late && !around.same.has_value() && !around.after.has_value()) {
     // Below cluster version 14, each stream had a mark of its own.
-    const StreamMark* const own = FindMark(stream);
+    const StreamMark* const own = rows_->FindMark(stream);
     if (own != nullptr && own->time_ns >= point.time_ns && !IsClosed(*own)) return stream;
     const std::optional<StreamMark> earlier =
         FindRelative(shared, point.total.lineage(), &total_before_);
@@ -105,7 +71,7 @@ std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
     const bool is_too_high =
         !around.before.has_value() || CanFollow(point.total, around.before->total);
     if (is_too_high && Doubt(point, last)) return std::nullopt;
-    const StreamMark* const own = FindMark(stream);
+    const StreamMark* const own = rows_->FindMark(stream);
     const bool is_reset = own != nullptr && own->time_ns < point.time_ns &&
                           DecodeTotal(own->total, &total_) && !CanFollow(point.total, total_);
     if (is_reset) return shared;
@@ -116,10 +82,10 @@ std::optional<uint64_t> SeriesEditor::ChooseChain(const TotalPoint& point,
 }
 
 // A stream from below cluster version 14 keeps its own chain until a relative continues it.
-std::optional<uint64_t> SeriesEditor::ChooseFirstChain(const TotalPoint& point) {
+std::optional<uint64_t> ReplayTotals::ChooseFirstChain(const TotalPoint& point) {
   const uint64_t stream = point.total.guest();
   const uint32_t lineage = point.total.lineage();
-  const StreamMark* const own = FindMark(stream);
+  const StreamMark* const own = rows_->FindMark(stream);
   const bool is_known = own != nullptr;
   if (is_known && !IsClosed(*own)) return stream;
   storage::v1::RunningTotal other;
@@ -131,14 +97,14 @@ std::optional<uint64_t> SeriesEditor::ChooseFirstChain(const TotalPoint& point) 
   }
   if (!CanFollow(point.total, other)) return stream;
   other.set_guest(relative->stream);
-  SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
+  rows_->SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
   return ChainOfLineage(lineage);
 }
 
 // The points that have stayed in the shared chain have counted all growth between them.
-std::optional<uint64_t> SeriesEditor::ChooseBesideClosed(const TotalPoint& point) {
+std::optional<uint64_t> ReplayTotals::ChooseBesideClosed(const TotalPoint& point) {
   const uint64_t shared = ChainOfLineage(point.total.lineage());
-  const PointPlacer::Neighbours around = Placer().FindNext(shared, point.time_ns);
+  const PointPlacer::Neighbours around = rows_->Placer().FindNext(shared, point.time_ns);
   const std::optional<TotalPoint>& next = around.same.has_value() ? around.same : around.after;
   if (!next.has_value() || !next->counts()) return point.total.guest();
   const bool fits = !Contradicts(point, around);
@@ -150,26 +116,26 @@ std::optional<uint64_t> SeriesEditor::ChooseBesideClosed(const TotalPoint& point
 }
 
 // A clock that was set back puts high totals before lower ones, but only until it has caught up.
-bool SeriesEditor::Doubt(const TotalPoint& point, const StreamMark& newest) {
+bool ReplayTotals::Doubt(const TotalPoint& point, const StreamMark& newest) {
   const uint64_t stream = point.total.guest();
   if (DecodeTotal(newest.total, &total_) && total_.guest() == stream) return true;
-  const StreamMark* const own = FindMark(stream);
+  const StreamMark* const own = rows_->FindMark(stream);
   if (own == nullptr || !DecodeTotal(own->total, &total_)) return false;
   if (total_.doubted_until_ms() != 0 || own->time_ns >= point.time_ns)
     return point.time_ms() <= std::max(total_.doubted_until_ms(), own->time_ns / kPointNsPerMs);
   total_.set_doubted_until_ms(newest.time_ns / kPointNsPerMs);
-  SetMark(own, stream, own->time_ns, total_.SerializeAsString());
+  rows_->SetMark(own, stream, own->time_ns, total_.SerializeAsString());
   return true;
 }
 
 // However long the stream was away, the one that has followed it was another sender.
-std::optional<uint64_t> SeriesEditor::GoApart(const TotalPoint& point, uint64_t closed_ns,
+std::optional<uint64_t> ReplayTotals::GoApart(const TotalPoint& point, uint64_t closed_ns,
                                               uint32_t place) {
   const uint64_t stream = point.total.guest();
   const uint64_t shared = ChainOfLineage(point.total.lineage());
-  const StreamMark* const own = FindMark(stream);
+  const StreamMark* const own = rows_->FindMark(stream);
   if (own != nullptr && own->time_ns < point.time_ns && IsClosed(*own)) {
-    const std::optional<TotalPoint> next = Placer().FindNext(shared, own->time_ns + 1).after;
+    const std::optional<TotalPoint> next = rows_->Placer().FindNext(shared, own->time_ns + 1).after;
     if (next.has_value() && next->total.guest() != stream && next->time_ns < point.time_ns &&
         !Part({shared, next->time_ns, next->total.SerializeAsString()}, next->time_ns,
               next->time_ns, place))
@@ -178,16 +144,16 @@ std::optional<uint64_t> SeriesEditor::GoApart(const TotalPoint& point, uint64_t 
   return point.time_ns <= closed_ns ? ChooseBesideClosed(point) : stream;
 }
 
-bool SeriesEditor::Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place) {
+bool ReplayTotals::Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place) {
   if (dissolving_work_ > kDissolvingWorkMax) return false;
-  const std::optional<SharedChain::Dissolved> dissolved =
+  const std::optional<ReplaySharedChain::Dissolved> dissolved =
       Dissolve(std::move(last), from_ns, needed_ns);
-  if (dissolved.has_value() && dissolved->has_baseline) baselines_.push_back(place);
+  if (dissolved.has_value() && dissolved->has_baseline) baselines_->push_back(place);
   return dissolved.has_value();
 }
 
-void SeriesEditor::NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total) {
-  const StreamMark* const newest = FindMark(chain);
+void ReplayTotals::NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total) {
+  const StreamMark* const newest = rows_->FindMark(chain);
   storage::v1::RunningTotal last;
   storage::v1::RunningTotal added;
   if (newest == nullptr || !DecodeTotal(newest->total, &last) || !DecodeTotal(total, &added) ||
@@ -198,43 +164,43 @@ void SeriesEditor::NoteGuests(uint64_t chain, uint64_t time_ns, const std::strin
 }
 
 // Such marks stay out of the head, which the shared chain needs for each point.
-void SeriesEditor::NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total) {
+void ReplayTotals::NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total) {
   const uint64_t stream = total.guest();
-  const StreamMark* const own = FindMark(stream);
+  const StreamMark* const own = rows_->FindMark(stream);
   if (stream == 0 || (own != nullptr && own->time_ns > time_ns)) return;
   const bool has_left =
       own != nullptr && DecodeTotal(own->total, &total_) && total_.first_left_ms() != 0;
   total.set_first_left_ms(has_left ? total_.first_left_ms() : time_ns / kPointNsPerMs);
   total.clear_guest();
   total.set_is_superseded(true);
-  SetMark(own == nullptr ? &row_mark_ : own, stream, time_ns, total.SerializeAsString());
+  if (own == nullptr) return rows_->SetMarkInRow(stream, time_ns, total.SerializeAsString());
+  rows_->SetMark(own, stream, time_ns, total.SerializeAsString());
 }
 
-std::optional<SharedChain::Dissolved> SeriesEditor::Dissolve(StreamMark last, uint64_t from_ns,
-                                                             uint64_t needed_ns) {
-  FlushPoints();
-  const SharedChain chain(&Placer(), std::move(last), from_ns);
+std::optional<ReplaySharedChain::Dissolved> ReplayTotals::Dissolve(StreamMark last,
+                                                                   uint64_t from_ns,
+                                                                   uint64_t needed_ns) {
+  rows_->FlushPoints();
+  const ReplaySharedChain chain(&rows_->Placer(), std::move(last), from_ns);
   dissolving_work_ += chain.work();
-  const auto find_mark = [this](uint64_t stream) { return FindMark(stream); };
-  std::optional<SharedChain::Dissolved> dissolved;
+  const auto find_mark = [this](uint64_t stream) { return rows_->FindMark(stream); };
+  std::optional<ReplaySharedChain::Dissolved> dissolved;
   if (chain.Reaches(needed_ns)) dissolved = chain.Dissolve(find_mark);
   if (!dissolved.has_value()) {
     if (chain.Reaches(needed_ns)) dissolved = chain.DissolveMarks(find_mark);
-    std::vector<PlacedCell> discarded;
-    status_.Update(Placer().Finish(&discarded));
-    placer_.reset();
+    rows_->DiscardPoints();
   }
-  FlushPoints();
+  rows_->FlushPoints();
   if (!dissolved.has_value()) return dissolved;
   for (const auto& [stream, mark] : dissolved->marks)
-    SetMark(FindMark(stream), stream, mark.time_ns, mark.total);
+    rows_->SetMark(rows_->FindMark(stream), stream, mark.time_ns, mark.total);
   return dissolved;
 }
 
 // A receiver gives one start and nearly one time to all things that it scrapes, such as tables.
-bool SeriesEditor::IsOneOfMany(const TotalPoint& point) {
+bool ReplayTotals::IsOneOfMany(const TotalPoint& point) {
   const auto key = [&](uint64_t time_ns, uint64_t stream) {
-    return std::tuple(point.total.lineage(), series_, time_ns, stream);
+    return std::tuple(point.total.lineage(), rows_->series(), time_ns, stream);
   };
   const uint64_t own = point.total.guest();
   offered_.insert(key(point.time_ns, own));
@@ -245,7 +211,7 @@ bool SeriesEditor::IsOneOfMany(const TotalPoint& point) {
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
-bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell) {
+bool ReplayTotals::KeepPoint(CellPlace place, const storage::v1::RecordedCell& cell) {
   TotalPoint point;
   if (!DecodeTotal(cell.total(), &point.total)) return true;
   point.time_ns = cell.time_ms() * kPointNsPerMs + cell.nanoseconds();
@@ -256,10 +222,10 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   if (*chain == cell.stream()) point.total.clear_guest();
   const bool is_native = !point.total.native().empty();
   const auto locate = [&] {
-    const StreamMark* const newest = FindMark(*chain);
+    const StreamMark* const newest = rows_->FindMark(*chain);
     return cell.is_gauge() && newest != nullptr && point.time_ns <= newest->time_ns
-               ? Placer().FindSame(*chain, point.time_ns)
-               : Placer().Locate(*chain, point.time_ns, newest);
+               ? rows_->Placer().FindSame(*chain, point.time_ns)
+               : rows_->Placer().Locate(*chain, point.time_ns, newest);
   };
   PointPlacer::Neighbours around = locate();
   for (uint64_t tries = 1; around.same.has_value(); ++tries) {
@@ -273,7 +239,7 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   }
   // If a late total were taken for a reset, the sender's whole past would count again.
   if (!is_native && ((around.after.has_value() && AddsReset(point, around)) ||
-                     IsAmongDeleted(point, around, FindMark(*chain), now_ms())))
+                     IsAmongDeleted(point, around, rows_->FindMark(*chain), rows_->now_ms())))
     return false;
   // A first total that was counted in full has included all earlier ones.
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
@@ -284,7 +250,7 @@ bool SeriesEditor::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   return PutPoint(place, cell, *chain, std::move(point), around);
 }
 
-bool SeriesEditor::PutPoint(CellPlace place, const storage::v1::RecordedCell& cell, uint64_t chain,
+bool ReplayTotals::PutPoint(CellPlace place, const storage::v1::RecordedCell& cell, uint64_t chain,
                             TotalPoint point, const PointPlacer::Neighbours& around) {
   // A late point may know better that the stream has a past, so it takes a first total back.
   const bool precedes_first = !around.before.has_value() && around.after.has_value() &&
@@ -303,17 +269,18 @@ bool SeriesEditor::PutPoint(CellPlace place, const storage::v1::RecordedCell& ce
   const bool may_lose_values = point.role != PointRole::kFromZero &&
                                LosesValuesIfFirst(cell, point.total) && !around.before.has_value();
   const bool is_guest = point.total.guest() != 0;
-  const bool is_kept = Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
+  const bool is_kept =
+      rows_->Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
   if (is_kept && is_guest && (is_join || around.after.has_value()))
     NoteGuests(chain, time_ns, total);
-  const StreamMark* const mark = FindMark(chain);
+  const StreamMark* const mark = rows_->FindMark(chain);
   if ((mark == nullptr || precedes_first) && is_kept && may_lose_values)
-    baselines_.push_back(cell.place());
+    baselines_->push_back(cell.place());
   if (mark != nullptr && mark->time_ns >= time_ns) return is_kept;
-  if (is_kept) SetMark(mark, chain, time_ns, total);
+  if (is_kept) rows_->SetMark(mark, chain, time_ns, total);
   // A step that is only counted could not be taken back.
   if (is_kept || is_native || is_join) return is_kept;
-  FlushPoints();
+  rows_->FlushPoints();
   storage::v1::RecordedCell of_chain = cell;
   of_chain.set_stream(chain);
   of_chain.set_total(total);
@@ -321,10 +288,10 @@ bool SeriesEditor::PutPoint(CellPlace place, const storage::v1::RecordedCell& ce
 }
 
 // The front end has checked the total, so one that is impossible can be left out.
-bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& point,
+bool ReplayTotals::CountPoint(CellPlace place, const storage::v1::RecordedCell& point,
                               bool may_continue) {
   if (!DecodeTotal(point.total(), &total_)) return true;
-  const StreamMark* const mark = FindMark(point.stream());
+  const StreamMark* const mark = rows_->FindMark(point.stream());
   const bool goes_on = mark != nullptr && DecodeTotal(mark->total, &total_before_);
   uint64_t time_ns = point.time_ms() * kPointNsPerMs + point.nanoseconds();
   if (mark != nullptr && time_ns <= mark->time_ns) {
@@ -335,21 +302,21 @@ bool SeriesEditor::CountPoint(CellPlace place, const storage::v1::RecordedCell& 
   const bool begins = mark == nullptr || (goes_on && total_before_.is_superseded());
   if (may_continue && begins && total_.lineage() != 0 && ContinueRelative(place, point, time_ns))
     return true;
-  const std::string key = CellKey(series_, place.start_ms, place.level);
-  Load(key, place);
+  const std::string key = rows_->KeyOf(place);
+  rows_->Load(key, place, &scratch_);
   scratch_.Describe(KindOf(total_), point.unit());
-  if (mark == nullptr && LosesValuesIfFirst(point, total_)) baselines_.push_back(point.place());
+  if (mark == nullptr && LosesValuesIfFirst(point, total_)) baselines_->push_back(point.place());
   if (goes_on || (mark == nullptr && !point.may_be_counted()))
     AddGrowth(total_, goes_on ? &total_before_ : nullptr, point.time_ms(), &scratch_);
-  Expect(scratch_.AddMark({point.stream(), time_ns, point.total()}));
-  Write(key, place, scratch_.Encode());
-  SetMark(mark, point.stream(), time_ns, point.total());
+  rows_->Expect(scratch_.AddMark({point.stream(), time_ns, point.total()}));
+  rows_->Write(key, place, scratch_.Encode());
+  rows_->SetMark(mark, point.stream(), time_ns, point.total());
   return true;
 }
 
-std::optional<StreamMark> SeriesEditor::FindRelative(uint64_t stream, uint32_t lineage,
+std::optional<StreamMark> ReplayTotals::FindRelative(uint64_t stream, uint32_t lineage,
                                                      storage::v1::RunningTotal* total) {
-  return SearchMarks(
+  return rows_->SearchMarks(
       [&](const StreamMark& mark) {
         return mark.stream != stream && DecodeTotal(mark.total, total) &&
                total->lineage() == lineage && !total->is_superseded();
@@ -357,28 +324,9 @@ std::optional<StreamMark> SeriesEditor::FindRelative(uint64_t stream, uint32_t l
       kRelativeRowsMax);
 }
 
-std::optional<StreamMark> SeriesEditor::SearchMarks(
-    absl::FunctionRef<bool(const StreamMark&)> is_wanted, size_t rows_max) {
-  const auto is_relative = [&](const StreamMark& mark) {
-    return mark.stream != 0 && is_wanted(mark);
-  };
-  if (!exists_ && !placer_.has_value()) return std::nullopt;
-  if (is_relative(head_.mark)) return head_.mark;
-  std::optional<StreamMark> relative;
-  const auto visit = [&](absl::string_view, const RowView& row) {
-    std::optional<StreamMark> mark = StreamMark::Decode(row.payload);
-    if (!Expect(mark.has_value())) return false;
-    if (is_relative(*mark)) relative = std::move(mark);
-    return !relative.has_value() && --rows_max > 0;
-  };
-  status_.Update(
-      ForEachRow(scope_, StreamKey(series_, 0), SeriesEnd(series_), version_, *batch_, visit));
-  return relative;
-}
-
 // [C-21] The earlier of the two streams gets the time of the later one, so that its delayed points
 // add nothing. It keeps its total, in case that it is another process after all and goes on.
-bool SeriesEditor::ContinueRelative(CellPlace place, const storage::v1::RecordedCell& point,
+bool ReplayTotals::ContinueRelative(CellPlace place, const storage::v1::RecordedCell& point,
                                     uint64_t time_ns) {
   storage::v1::RunningTotal other;
   const std::optional<StreamMark> relative = FindRelative(point.stream(), total_.lineage(), &other);
@@ -386,13 +334,13 @@ bool SeriesEditor::ContinueRelative(CellPlace place, const storage::v1::Recorded
   const bool is_later = time_ns > relative->time_ns;
   storage::v1::RunningTotal& earlier = is_later ? other : total_;
   if (!CanFollow(is_later ? total_ : other, earlier)) return false;
-  const std::string key = CellKey(series_, place.start_ms, place.level);
-  Load(key, place);
+  const std::string key = rows_->KeyOf(place);
+  rows_->Load(key, place, &scratch_);
   scratch_.Describe(KindOf(total_), point.unit());
   const auto set_mark = [this](uint64_t stream, uint64_t mark_ns, const std::string& total) {
     // The flag can make the largest total too large for a cell. The copy outside is enough then.
     static_cast<void>(scratch_.AddMark({stream, mark_ns, total}));
-    SetMark(FindMark(stream), stream, mark_ns, total);
+    rows_->SetMark(rows_->FindMark(stream), stream, mark_ns, total);
   };
   earlier.set_is_superseded(true);
   if (is_later) {
@@ -402,32 +350,7 @@ bool SeriesEditor::ContinueRelative(CellPlace place, const storage::v1::Recorded
   } else {
     set_mark(point.stream(), relative->time_ns, total_.SerializeAsString());
   }
-  if (!scratch_.empty()) Write(key, place, scratch_.Encode());
-  return true;
-}
-
-bool SeriesEditor::AddShare(const storage::v1::RecordedCell& point) {
-  GaugeShares::Report report{point.stream(), point.share_start_ms(), point.time_ms(), {}};
-  if (DecodeTotal(point.total(), &total_) && api::IsRecordable(total_.sum()))
-    report.value = total_.sum();
-  const StreamMark* const mark = FindMark(kSharesStream);
-  GaugeShares shares(mark == nullptr ? absl::string_view() : absl::string_view(mark->total));
-  if (keeps_points_) shares.ForgetAfterOutage(report);
-  const std::optional<GaugeShares::Sum> sum = shares.Take(report);
-  if (!sum.has_value()) return true;
-  if (sum->is_guessed && keeps_points_) return false;
-  const int level = levels_.LevelFor(sum->time_ms, now_ms());
-  const CellPlace place{levels_.StartOf(level, sum->time_ms), level};
-  const std::string key = CellKey(series_, place.start_ms, place.level);
-  Load(key, place);
-  scratch_.Describe(api::MetricKind::kGauge, point.unit());
-  if (sum->value.has_value()) {
-    scratch_.Add(*sum->value, sum->time_ms);
-  } else {
-    NoteEnd(sum->time_ms, &scratch_);
-  }
-  Write(key, place, scratch_.Encode());
-  SetMark(mark, kSharesStream, shares.NewestMs() * 1'000'000, shares.Encode());
+  if (!scratch_.empty()) rows_->Write(key, place, scratch_.Encode());
   return true;
 }
 

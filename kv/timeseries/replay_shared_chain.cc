@@ -1,6 +1,6 @@
-// See shared_chain.h.
+// See replay_shared_chain.h.
 
-#include "kv/timeseries/shared_chain.h"
+#include "kv/timeseries/replay_shared_chain.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/string_view.h"
+#include "kv/timeseries/cell_chains.h"
 #include "kv/timeseries/running_total.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 
@@ -24,31 +24,7 @@ constexpr size_t kSharedLoadMax = 2 << 20;
 constexpr size_t kSharedCellsLoadMax = 32 << 20;
 constexpr size_t kCellLoadLikeAPoint = 4096;
 
-bool Falls(const std::optional<TotalPoint>& from, const TotalPoint& to) {
-  return from.has_value() && !CanFollow(to.total, from->total);
-}
-
 }  // namespace
-
-bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks) {
-  return ForEachChain(points, [marks](const EncodedChain& chain) {
-    if (!IsSharedChain(chain.stream)) return true;
-    std::map<uint64_t, uint64_t> newest_ns;
-    ChainReader reader(chain);
-    for (const TotalPoint& point = reader.point(); reader.Next();) {
-      if (point.counts() && point.total.guest() != 0)
-        newest_ns[point.total.guest()] = point.time_ns;
-    }
-    for (const auto& [stream, time_ns] : newest_ns) marks->push_back({stream, time_ns, {}});
-    return reader.ok();
-  });
-}
-
-bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
-  if (!around.after.has_value()) return Falls(around.before, point);
-  return int{Falls(around.before, point)} + int{Falls(point, *around.after)} >
-         int{Falls(around.before, *around.after)};
-}
 
 bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around) {
   const auto is_other = [&point](const std::optional<TotalPoint>& neighbour) {
@@ -59,17 +35,17 @@ bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around)
                                       (is_other(around.after) && Falls(point, *around.after)));
 }
 
-SharedChain::SharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns)
+ReplaySharedChain::ReplaySharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns)
     : placer_(placer), last_(std::move(last)) {
   uint64_t time_ns = last_.time_ns;
-  std::optional<PointPlacer::Found> found = placer->Find(last_.stream, time_ns);
+  std::optional<Found> found = Find(last_.stream, time_ns);
   for (size_t load = 0;
        work_ < kSharedPointsMax && load < kSharedLoadMax && placer->load() < kSharedCellsLoadMax;
        ++work_) {
     if (found.has_value()) load += LoadOfPoint(found->point.total);
     const std::optional<TotalPoint> before =
         found.has_value() ? points_.emplace_back(*std::move(found)).before : SkipCounted(time_ns);
-    found = before.has_value() ? placer->Find(last_.stream, before->time_ns) : std::nullopt;
+    found = before.has_value() ? Find(last_.stream, before->time_ns) : std::nullopt;
     is_whole_ = !before.has_value() || (!found.has_value() && !SkipCounted(before->time_ns));
     if (is_whole_ || (time_ns < from_ns && !points_.empty())) break;
     time_ns = before->time_ns;
@@ -78,8 +54,36 @@ SharedChain::SharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns)
   std::ranges::reverse(points_);
 }
 
+std::optional<ReplaySharedChain::Found> ReplaySharedChain::Find(uint64_t stream,
+                                                                uint64_t time_ns) const {
+  for (int level = 0; level < placer_->levels().size(); ++level) {
+    const CellPlace place{placer_->levels().StartOf(level, time_ns / kPointNsPerMs), level};
+    const PointChain* const chain = placer_->Open(place).chains.Find(stream);
+    if (chain == nullptr) continue;
+    const auto point = FirstFrom(*chain, time_ns);
+    if (point == chain->end() || point->time_ns != time_ns || !point->counts()) continue;
+    Found found{*point, std::nullopt, place};
+    if (point != chain->begin()) found.before = *std::prev(point);
+    return found;
+  }
+  return std::nullopt;
+}
+
+bool ReplaySharedChain::Void(uint64_t stream, const Found& found) const {
+  TotalPoint point = {found.point.time_ns, PointRole::kUncounted, false, found.point.total};
+  point.total.clear_guest();
+  point.total.set_is_superseded(true);
+  PointPlacer::Cell& cell = placer_->Open(found.place);
+  // The next point may no longer be a step either.
+  const size_t load = 2 * LoadOfPoint(point.total);
+  if (!cell.chains.HasRoom(load, CellChains::kLoadMax)) return false;
+  cell.chains.Put(stream, std::move(point), load);
+  cell.is_changed = true;
+  return true;
+}
+
 // A full cell has counted some points without keeping them. None of them follows another stream's.
-std::optional<TotalPoint> SharedChain::SkipCounted(uint64_t time_ns) const {
+std::optional<TotalPoint> ReplaySharedChain::SkipCounted(uint64_t time_ns) const {
   const std::optional<TotalPoint> same = placer_->FindSame(last_.stream, time_ns).same;
   if (time_ns <= 1 || (same.has_value() && same->is_void())) return std::nullopt;
   PointPlacer::Neighbours around = placer_->Locate(last_.stream, time_ns - 1, &last_);
@@ -88,11 +92,11 @@ std::optional<TotalPoint> SharedChain::SkipCounted(uint64_t time_ns) const {
   return std::move(before);
 }
 
-bool SharedChain::Reaches(uint64_t time_ns) const {
+bool ReplaySharedChain::Reaches(uint64_t time_ns) const {
   return is_whole_ || (!points_.empty() && points_.front().point.time_ns <= time_ns);
 }
 
-size_t SharedChain::FindFirstJoin() const {
+size_t ReplaySharedChain::FindFirstJoin() const {
   size_t index = 0;
   while (index + 1 < points_.size() &&
          points_[index].point.total.guest() == points_[index + 1].point.total.guest())
@@ -100,7 +104,7 @@ size_t SharedChain::FindFirstJoin() const {
   return index;
 }
 
-std::optional<SharedChain::Dissolved> SharedChain::Dissolve(FindMark find_mark) const {
+std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::Dissolve(FindMark find_mark) const {
   Dissolved result;
   // The point of which the chain has only a copy may be deleted, and its stream goes on from it.
   if (is_whole_ && !points_.empty() && points_.front().before.has_value())
@@ -114,8 +118,9 @@ std::optional<SharedChain::Dissolved> SharedChain::Dissolve(FindMark find_mark) 
   return result;
 }
 
-std::optional<SharedChain::Dissolved> SharedChain::DissolveMarks(FindMark find_mark) const {
-  const auto is_join = [](const PointPlacer::Found& one) {
+std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::DissolveMarks(
+    FindMark find_mark) const {
+  const auto is_join = [](const Found& one) {
     return one.before.has_value() && one.before->total.guest() != one.point.total.guest();
   };
   if (std::ranges::any_of(points_, is_join)) return std::nullopt;
@@ -124,10 +129,10 @@ std::optional<SharedChain::Dissolved> SharedChain::DissolveMarks(FindMark find_m
   return result;
 }
 
-bool SharedChain::Move(const PointPlacer::Found& found, const PointPlacer::Found* boundary,
-                       FindMark find_mark, Dissolved* result) const {
+bool ReplaySharedChain::Move(const Found& found, const Found* boundary, FindMark find_mark,
+                             Dissolved* result) const {
   const uint64_t stream = found.point.total.guest();
-  if (stream == 0 || !placer_->Void(last_.stream, found)) return false;
+  if (stream == 0 || !Void(last_.stream, found)) return false;
   TotalPoint point = found.point;
   point.total.clear_guest();
   const auto noted = result->marks.find(stream);
@@ -139,7 +144,7 @@ bool SharedChain::Move(const PointPlacer::Found& found, const PointPlacer::Found
   PointPlacer::Neighbours around = placer_->Locate(stream, point.time_ns, mark);
   // A fill repeats a roll-up in any order, so another cell with this point may be about to go.
   if (around.same.has_value()) {
-    const std::optional<PointPlacer::Found> same = placer_->Find(stream, point.time_ns);
+    const std::optional<Found> same = Find(stream, point.time_ns);
     return same.has_value() && same->place.level == found.place.level;
   }
   const bool follows_own = found.before.has_value() && found.before->total.guest() == stream &&
@@ -157,11 +162,12 @@ bool SharedChain::Move(const PointPlacer::Found& found, const PointPlacer::Found
                           HasGrown(point.total, storage::v1::RunningTotal::default_instance());
   OfferOwnMark(found.point, find_mark, result);
   return placer_->Insert(stream, std::move(point), around, found.place.level,
-                         placer_->UnitOf(found.place));
+                         placer_->Open(found.place).rest.unit());
 }
 
 // The mark with which a stream has left this chain names a point that is about to move.
-void SharedChain::OfferOwnMark(TotalPoint point, FindMark find_mark, Dissolved* result) const {
+void ReplaySharedChain::OfferOwnMark(TotalPoint point, FindMark find_mark,
+                                     Dissolved* result) const {
   const uint64_t stream = point.total.guest();
   if (stream == 0 || point.total.is_superseded()) return;
   const StreamMark* const stored = find_mark(stream);
@@ -174,7 +180,7 @@ void SharedChain::OfferOwnMark(TotalPoint point, FindMark find_mark, Dissolved* 
   result->marks[stream] = {stream, point.time_ns, point.total.SerializeAsString()};
 }
 
-void SharedChain::Close(FindMark find_mark, Dissolved* result) const {
+void ReplaySharedChain::Close(FindMark find_mark, Dissolved* result) const {
   storage::v1::RunningTotal total;
   if (!DecodeTotal(last_.total, &total)) total.set_sum(0);
   OfferOwnMark({last_.time_ns, PointRole::kOwn, false, total}, find_mark, result);

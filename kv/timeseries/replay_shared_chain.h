@@ -1,10 +1,11 @@
 // Reads the end of the chain that the streams of one lineage share, and dissolves it [C-58].
 //
-// It changes cells only through the placer, and leaves the marks to its caller. The class is
+// It changes cells only through the placer, and leaves the marks to its caller. Only commands
+// without `by_identity` and fills need it, so what it writes must never change. The class is
 // deterministic, and not thread-safe.
 
-#ifndef RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
-#define RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
+#ifndef RASPUTIN_KV_TIMESERIES_REPLAY_SHARED_CHAIN_H_
+#define RASPUTIN_KV_TIMESERIES_REPLAY_SHARED_CHAIN_H_
 
 #include <algorithm>
 #include <cstddef>
@@ -14,8 +15,6 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
-#include "absl/strings/string_view.h"
-#include "api/timeseries/cell_parts.h"
 #include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/point_placer.h"
 #include "kv/timeseries/series_rows.h"
@@ -27,20 +26,10 @@ inline uint64_t FinalBefore(uint64_t time_ns) {
   return time_ns - std::min(time_ns, 3'600'000 * kPointNsPerMs);
 }
 
-// The id is stored. It does not depend on which stream came first, so restored and new points meet
-// in one chain.
-inline uint64_t ChainOfLineage(uint32_t lineage) { return uint64_t{lineage} << 32; }
-inline bool IsSharedChain(uint64_t chain) { return static_cast<uint32_t>(chain) == 0; }
-
-// Adds each stream that has points in the shared chains of a cell, with its newest time and without
-// a state. Returns false if the points are malformed.
-bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks);
-// Returns whether the point would make a total fall more often than it does without it.
-bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around);
 // Returns whether the point and those of other streams around it cannot be of one sender.
 bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around);
 
-class SharedChain {
+class ReplaySharedChain {
  public:
   // Returns the mark of a chain, or null. It is valid until the next call.
   using FindMark = absl::FunctionRef<const StreamMark*(uint64_t chain)>;
@@ -52,7 +41,7 @@ class SharedChain {
 
   // Reads from the point that `last` names back to the first one before `from_ns`, as far as time
   // and memory allow. The placer must outlive the object.
-  SharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns);
+  ReplaySharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns);
 
   // Returns whether all points from this time on were read.
   bool Reaches(uint64_t time_ns) const;
@@ -66,23 +55,32 @@ class SharedChain {
   std::optional<Dissolved> DissolveMarks(FindMark find_mark) const;
 
  private:
+  // A point that counts.
+  struct Found {
+    TotalPoint point;
+    std::optional<TotalPoint> before;
+    CellPlace place;
+  };
+
+  std::optional<Found> Find(uint64_t stream, uint64_t time_ns) const;
+  // Makes the point void. Returns false, and does nothing, if its cell is full.
+  bool Void(uint64_t stream, const Found& found) const;
   // Returns the last point before this time, unless it or the point of this time is void.
   std::optional<TotalPoint> SkipCounted(uint64_t time_ns) const;
   // Returns the index of the first point that another stream's follows, or else of the last point.
   size_t FindFirstJoin() const;
   // `boundary` is the first point that moves, if earlier ones stay, and else null.
-  bool Move(const PointPlacer::Found& found, const PointPlacer::Found* boundary, FindMark find_mark,
-            Dissolved* result) const;
+  bool Move(const Found& found, const Found* boundary, FindMark find_mark, Dissolved* result) const;
   void OfferOwnMark(TotalPoint point, FindMark find_mark, Dissolved* result) const;
   void Close(FindMark find_mark, Dissolved* result) const;
 
   PointPlacer* const placer_;
   const StreamMark last_;
-  std::vector<PointPlacer::Found> points_;  // They ascend.
+  std::vector<Found> points_;  // They ascend.
   size_t work_ = 0;
   bool is_whole_ = false;  // No earlier point counts in the chain.
 };
 
 }  // namespace rasputin::kv
 
-#endif  // RASPUTIN_KV_TIMESERIES_SHARED_CHAIN_H_
+#endif  // RASPUTIN_KV_TIMESERIES_REPLAY_SHARED_CHAIN_H_
