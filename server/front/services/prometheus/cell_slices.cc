@@ -24,18 +24,24 @@ struct CellSlice {
   api::Histogram values;
 };
 
-}  // namespace
-
-bool ForEachSlice(const api::Histogram& cell, uint64_t first_interval_ms,
-                  const SampleWindow& window,
-                  absl::FunctionRef<void(const CellTimes&, const api::Histogram&)> visit) {
-  const uint64_t slice_ms = std::min(kSliceMs, first_interval_ms);
-  const uint64_t grain_ms =
-      (window.last_ms - std::min(window.first_ms, window.last_ms)) / kGraphStepsMax;
+struct SlicesOfTrack {
   // The key has the slots of the end and the beginning, and whether there were points in between.
   std::map<std::tuple<uint64_t, uint64_t, bool>, CellSlice> slices;
   bool has_joined = false;
+};
+
+}  // namespace
+
+bool ForEachSlice(
+    const api::Histogram& cell, uint64_t first_interval_ms, const SampleWindow& window,
+    absl::FunctionRef<uint32_t(const kv::StreamGrowth&)> track_of,
+    absl::FunctionRef<void(uint32_t track, const CellTimes&, const api::Histogram&)> visit) {
+  const uint64_t slice_ms = std::min(kSliceMs, first_interval_ms);
+  const uint64_t grain_ms =
+      (window.last_ms - std::min(window.first_ms, window.last_ms)) / kGraphStepsMax;
+  std::map<uint32_t, SlicesOfTrack> tracks;
   const auto add = [&](const kv::StreamGrowth& growth) {
+    auto& [slices, has_joined] = tracks[track_of(growth)];
     const uint64_t time_ms = growth.point->time_ms();
     const bool is_long = (growth.is_dense || growth.follows_pause()) && growth.since_ms < time_ms;
     const bool is_dense = is_long && growth.is_dense;
@@ -56,9 +62,11 @@ bool ForEachSlice(const api::Histogram& cell, uint64_t first_interval_ms,
         {growth.stream, growth.point->time_ns, growth.point->total.SerializeAsString()}));
   };
   if (!kv::ForEachGrowth(cell.points(), {grain_ms, grain_ms}, add)) return false;
-  for (auto& [key, slice] : slices) {
-    slice.times.is_inner = has_joined && key != slices.rbegin()->first;
-    if (!slice.values.empty()) visit(slice.times, slice.values);
+  for (auto& [track, of_track] : tracks) {
+    for (auto& [key, slice] : of_track.slices) {
+      slice.times.is_inner = of_track.has_joined && key != of_track.slices.rbegin()->first;
+      if (!slice.values.empty()) visit(track, slice.times, slice.values);
+    }
   }
   return true;
 }

@@ -10,16 +10,18 @@
 
 #include "absl/functional/function_ref.h"
 #include "api/timeseries/histogram.h"
+#include "kv/timeseries/point_chain.h"
 #include "server/front/services/prometheus/sample_times.h"
 #include "server/front/services/prometheus/selector.h"
 
 namespace rasputin::server {
 
-// Gives `visit` each slice in the order of time, with a mark for each of its streams. `newest_ms`
-// is not set. Returns false if the points are malformed.
-bool ForEachSlice(const api::Histogram& cell, uint64_t first_interval_ms,
-                  const SampleWindow& window,
-                  absl::FunctionRef<void(const CellTimes&, const api::Histogram&)> visit);
+// Gives `visit` the slices of each track in the order of time, with a mark for each of their
+// streams. `newest_ms` is not set. Returns false if the points are malformed.
+bool ForEachSlice(
+    const api::Histogram& cell, uint64_t first_interval_ms, const SampleWindow& window,
+    absl::FunctionRef<uint32_t(const kv::StreamGrowth&)> track_of,
+    absl::FunctionRef<void(uint32_t track, const CellTimes&, const api::Histogram&)> visit);
 
 }  // namespace rasputin::server
 

@@ -17,6 +17,8 @@ namespace rasputin::server {
 
 inline constexpr char kNameLabel[] = "__name__";
 inline constexpr char kBoundLabel[] = "le";
+// It numbers the tracks of a series from the second on (stream_tracks.h).
+inline constexpr char kStreamLabel[] = "rasputin_stream";
 
 using LabelSet = std::map<std::string, std::string>;
 

@@ -14,10 +14,13 @@
 #include <vector>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
 #include "api/timeseries/cell_reader.h"
 #include "api/timeseries/series.h"
+#include "kv/timeseries/point_chain.h"
+#include "kv/timeseries/series_end.h"
 #include "kv/timeseries/series_rows.h"
 #include "server/front/services/prometheus/cell_slices.h"
 #include "server/front/services/prometheus/gap_filler.h"
@@ -92,21 +95,24 @@ void QueryResult::Open(const std::string& series) {
     std::tie(open_, is_open_) = sources_.try_emplace(series);
   }
   if (!is_open_) return;
-  open_->second = Source();
+  open_->second.state = Source::State::kHeld;
   least_key_.clear();
   std::string rank;
   sample_key_ = SampleKey(series, &rank);
 }
 
 void QueryResult::Close() {
+  const bool is_first_reading = std::exchange(is_open_, false) && !has_seen_all_;
+  const uint32_t tracks = is_first_reading ? AssignTracks() : 1;
   series_.clear();
   open_derived_.clear();
-  if (!std::exchange(is_open_, false) || has_seen_all_) return;
+  if (!is_first_reading) return;
   Source& source = open_->second;
   // A result that was cut must stay too large.
   if (Bytes() > bytes_max_) return;
-  if (least_key_.empty() || Bytes() > room_) {
+  if (least_key_.empty() || tracks > 1 || Bytes() > room_) {
     bytes_ -= source.bytes;
+    source.bytes *= tracks;
     source.state = Source::State::kDropped;
     source.cells = std::vector<HeldCell>();
     source.families.clear();
@@ -116,8 +122,22 @@ void QueryResult::Close() {
     sources_.erase(open_);
     return;
   }
-  bytes_ += kHeldSeriesBytes + open_->first.size() + least_key_.size();
+  bytes_ += kHeldSeriesBytes + open_->first.size() + least_key_.size() +
+            source.tracks.size() * StreamTracks::kStreamBytes;
   waiting_.emplace_hint(waiting_.end(), std::exchange(least_key_, {}), open_);
+}
+
+uint32_t QueryResult::AssignTracks() {
+  uint32_t most = 1;
+  for (const auto& [key, derived] : std::exchange(open_derived_, {})) {
+    const uint32_t tracks =
+        derived.streams.Assign(selector().window().first_ms, &open_->second.tracks);
+    // This notes the keys of their series.
+    for (uint32_t track = 1; track < tracks; ++track)
+      DerivedOf({std::get<0>(key), std::get<1>(key), track});
+    most = std::max(most, tracks);
+  }
+  return most;
 }
 
 bool QueryResult::AddCell(const storage::v1::SeriesCell& stored, const kv::CellLevels& levels) {
@@ -139,16 +159,42 @@ bool QueryResult::AddCell(const storage::v1::SeriesCell& stored, const kv::CellL
 }
 
 bool QueryResult::AddDerived(const CellTimes& of_cell, uint64_t first_interval_ms) {
-  const Derived derived = DerivedOfCell();
-  const auto add = [&](const CellTimes& times, const api::Histogram& values) {
+  const api::MetricKind kind =
+      cell_.kind() == api::MetricKind::kSample ? api::MetricKind::kUnknown : cell_.kind();
+  Derived& first = DerivedOf({kind, cell_.unit(), 0});
+  const auto add = [&](uint32_t track, const CellTimes& times, const api::Histogram& values) {
+    const Derived& derived = track == 0 ? first : DerivedOf({kind, cell_.unit(), track});
     Grow(derived.family->Add(times, values));
     if (derived.totals == nullptr || !values.spans().empty()) return;
     Hold(
         {times.start_ms, times.interval_ms, false, values.Encode(), times.since_ms, times.is_inner},
         derived.totals);
   };
-  if (cell_.summary().count != 0 || !cell_.marks().empty()) add(of_cell, cell_);
-  return cell_.points().empty() || ForEachSlice(cell_, first_interval_ms, selector().window(), add);
+  const TracksOfStreams& tracks = open_->second.tracks;
+  const auto track_of = [&](const kv::StreamGrowth& growth) {
+    if (!has_seen_all_ &&
+        first.streams.Note(growth.stream, growth.since_ms, growth.point->time_ms()))
+      Grow(StreamTracks::kStreamBytes);
+    const auto found = tracks.find(growth.stream);
+    return found == tracks.end() ? 0 : found->second;
+  };
+  if (cell_.summary().count != 0 || !cell_.marks().empty()) add(0, of_cell, cell_);
+  if (!cell_.points().empty() &&
+      !ForEachSlice(cell_, first_interval_ms, selector().window(), track_of, add)) {
+    return false;
+  }
+  // An end names no stream, so it holds for all tracks.
+  for (const api::Mark& mark : cell_.marks()) {
+    if (mark.stream != kv::kEndStream) continue;
+    api::Histogram end;
+    end.Describe(cell_.kind(), cell_.unit());
+    kv::NoteEnd(mark.time_ns / kv::kPointNsPerMs, &end);
+    for (const auto& [key, derived] : open_derived_) {
+      const uint32_t track = std::get<2>(key);
+      if (track != 0 && key == DerivedKey(kind, cell_.unit(), track)) add(track, of_cell, end);
+    }
+  }
+  return true;
 }
 
 void QueryResult::Hold(HeldCell cell, std::vector<HeldCell>* cells) {
@@ -156,18 +202,23 @@ void QueryResult::Hold(HeldCell cell, std::vector<HeldCell>* cells) {
   cells->push_back(std::move(cell));
 }
 
-QueryResult::Derived QueryResult::DerivedOfCell() {
-  const api::MetricKind kind =
-      cell_.kind() == api::MetricKind::kSample ? api::MetricKind::kUnknown : cell_.kind();
-  Derived& derived = open_derived_[{kind, cell_.unit()}];
+QueryResult::Derived& QueryResult::DerivedOf(const DerivedKey& of) {
+  Derived& derived = open_derived_[of];
   if (derived.family != nullptr) return derived;
+  const auto& [kind, unit, track] = of;
   const LabelSet stored = StoredLabels(series_);
   const std::string name =
-      selector().NameOf(api::Unescaped(EscapedMetricOf(series_)), kind, cell_.unit(), stored);
+      selector().NameOf(api::Unescaped(EscapedMetricOf(series_)), kind, unit, stored);
   LabelSet labels = SpellLabels(stored);
+  // A sender's label of this name yields on track 0 too, or it could name a track of another
+  // series.
+  ImposeLabel(kStreamLabel, absl::StrCat(track + 1), &labels);
+  if (track == 0) labels.erase(kStreamLabel);
   NoteKey(LeastKeyOf(name, kind, labels, &selector()));
+  // A bound that came later would be missing in the series whose turn is over.
   derived.family =
-      &open_->second.families.emplace_back(name, kind, labels, &selector(), &bounds_[name]);
+      &open_->second.families.emplace_back(name, kind, labels, &selector(), &bounds_[name],
+                                           /*adds_bounds=*/!has_seen_all_);
   Grow(kHeldFamilyBytes + series_.size());
   // A query that also selects the classic series would count each value twice.
   if (kind != api::MetricKind::kHistogram || selector().AdmitsName(name + "_count")) return derived;
@@ -220,18 +271,23 @@ QueryResult::Progress QueryResult::Continue() {
   return Progress::kGoesOn;
 }
 
-// The stored series that follow usually have their turn next.
+// The stored series that follow usually have their turn next. Reading past those that are held
+// costs less than a read for each gap between them.
 void QueryResult::Want(Sources::iterator first) {
   const absl::string_view metric = EscapedMetricOf(first->first);
   const uint64_t room = std::min(kWantedBytes, room_ - std::min(room_, Bytes()));
   uint64_t bytes = 0;
   auto last = first;
-  for (size_t count = 1;; ++count, ++last) {
-    last->second.state = Source::State::kWanted;
-    bytes += std::exchange(last->second.bytes, 0);
-    const auto next = std::next(last);
-    if (count == kWantedSeriesMax || next == sources_.end() ||
-        next->second.state != Source::State::kDropped || bytes + next->second.bytes > room ||
+  auto next = first;
+  for (size_t count = 1;; ++count) {
+    bytes += next->second.bytes;
+    if (next->second.state == Source::State::kDropped) {
+      last = next;
+      last->second.state = Source::State::kWanted;
+      last->second.bytes = 0;
+    }
+    if (++next == sources_.end() || count == kWantedSeriesMax ||
+        next->second.state == Source::State::kUsed || bytes + next->second.bytes > room ||
         !absl::StartsWith(next->first, metric)) {
       break;
     }
@@ -241,8 +297,8 @@ void QueryResult::Want(Sources::iterator first) {
 
 // A source that is still wanted has been deleted meanwhile, and has nothing.
 size_t QueryResult::Render(Sources::iterator place) {
-  Source source = std::exchange(place->second, {Source::State::kUsed, 0, {}, {}, {}});
-  bytes_ -= source.bytes;
+  Source source = std::exchange(place->second, {Source::State::kUsed, 0, {}, {}, {}, {}});
+  bytes_ -= source.bytes + source.tracks.size() * StreamTracks::kStreamBytes;
   size_t work = kObjectWork;
   if (!source.cells.empty()) {
     std::string rank;

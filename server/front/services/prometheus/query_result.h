@@ -2,7 +2,8 @@
 //
 // That is not the order of the stored series, and the labels of one depend on its cells. So the
 // object first sees all cells, and holds as many as it has room for. It asks for the others again
-// when their turn comes. No two series of the result have the same labels. The object sends
+// when their turn comes. It does the same for a series with several tracks (stream_tracks.h), which
+// only its last cell reveals. No two series of the result have the same labels. The object sends
 // nothing, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_QUERY_RESULT_H_
@@ -15,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -29,6 +31,7 @@
 #include "server/front/services/prometheus/series_family.h"
 #include "server/front/services/prometheus/series_points.h"
 #include "server/front/services/prometheus/step_filter.h"
+#include "server/front/services/prometheus/stream_tracks.h"
 
 namespace rasputin::server {
 
@@ -73,14 +76,17 @@ class QueryResult {
     std::vector<HeldCell> cells;  // They have samples or native histograms.
     std::list<SeriesFamily> families;
     std::map<std::string, std::vector<HeldCell>> totals;  // For total_points.h, by their key.
+    TracksOfStreams tracks;                               // The first reading finds them.
   };
   using Sources = std::map<std::string, Source>;
 
-  // Where the cells of one kind and unit go.
+  // Where the cells of one kind, unit and track go.
   struct Derived {
     SeriesFamily* family = nullptr;
     std::vector<HeldCell>* totals = nullptr;
+    StreamTracks streams;  // The first reading notes all streams here, on track 0.
   };
+  using DerivedKey = std::tuple<api::MetricKind, std::string, uint32_t>;
 
   // The cells of one series of the result, by the rank of their copy.
   struct Ready {
@@ -100,10 +106,12 @@ class QueryResult {
 
   void Open(const std::string& series);
   void Close();
+  // Returns the greatest number of tracks that a family of the open series has.
+  uint32_t AssignTracks();
   bool AddCell(const storage::v1::SeriesCell& stored, const kv::CellLevels& levels);
-  // These two work on `cell_`.
+  // This works on `cell_`.
   bool AddDerived(const CellTimes& of_cell, uint64_t first_interval_ms);
-  Derived DerivedOfCell();
+  Derived& DerivedOf(const DerivedKey& of);
   void Hold(HeldCell cell, std::vector<HeldCell>* cells);
   void Grow(uint64_t bytes);
   void NoteKey(std::string key);
@@ -133,7 +141,7 @@ class QueryResult {
   bool is_open_ = false;
   std::string sample_key_;
   std::string least_key_;
-  std::map<std::pair<api::MetricKind, std::string>, Derived> open_derived_;
+  std::map<DerivedKey, Derived> open_derived_;
 
   std::map<std::string, BucketBounds> bounds_;  // By name.
   Sources sources_;

@@ -15,7 +15,9 @@
 #include "absl/base/casts.h"
 #include "absl/strings/str_cat.h"
 #include "api/timeseries/series.h"
+#include "kv/timeseries/point_chain.h"
 #include "kv/timeseries/running_total.h"
+#include "kv/timeseries/series_end.h"
 #include "prometheus/remote.pb.h"
 
 namespace rasputin::server {
@@ -58,10 +60,39 @@ class QueryResultTest : public testing::Test {
     AddCell("a.b", {}, seconds, cell);
   }
 
+  // Gives each point a cell, with a copy of the one before. A point has its time and its total. A
+  // lower total is a new baseline.
+  void AddStream(uint64_t stream, const std::vector<std::pair<uint64_t, int>>& points,
+                 const api::LabelViews& labels = {}) {
+    kv::PointChain chain;
+    for (const auto& [seconds, total] : points) {
+      kv::TotalPoint point{seconds * 1'000'000'000, kv::PointRole::kFromZero, false, like_};
+      point.total.set_sum(total);
+      if (like_.shape() == storage::v1::RunningTotal::SHAPE_EXPONENTIAL) {
+        point.total.set_count(total);
+        point.total.mutable_positive()->add_counts(total);
+      }
+      if (!chain.empty() && total < chain[0].total.sum()) {
+        point.role = kv::PointRole::kUncounted;
+        chain.clear();
+      }
+      chain.push_back(point);
+      std::string encoded;
+      kv::AppendChain(stream, chain, &encoded);
+      api::Histogram cell;
+      cell.Describe(kv::KindOf(like_), "");
+      cell.set_points(encoded);
+      AddCell("n", labels, seconds, cell);
+      point.role = kv::PointRole::kCopy;
+      chain = {point};
+    }
+  }
+
   // Gives the rows as ranges do. Returns false if the result is too large.
   bool Drive(uint64_t bytes_max, QueryResult* result) {
-    std::stable_sort(rows_.begin(), rows_.end(),
-                     [](const auto& a, const auto& b) { return a.key() < b.key(); });
+    std::stable_sort(rows_.begin(), rows_.end(), [](const auto& a, const auto& b) {
+      return std::pair(a.key(), a.cells(0).start_ms()) < std::pair(b.key(), b.cells(0).start_ms());
+    });
     std::pair<std::string, std::string> wanted = {"", "\xff"};
     for (;;) {
       for (const auto& row : rows_) {
@@ -116,6 +147,7 @@ class QueryResultTest : public testing::Test {
   kv::CellLevels::List levels_;
   prometheus::Query query_;
   prometheus::ReadOptions options_;
+  storage::v1::RunningTotal like_;  // The shape of the totals of AddStream.
   uint64_t room_ = UINT64_MAX;
   prometheus::QueryResult decoded_;
   std::vector<storage::v1::TimeseriesRow> rows_;
@@ -247,6 +279,76 @@ TEST_F(QueryResultTest, AnExponentialHistogramIsNativeUnderItsBareName) {
   }
   EXPECT_EQ(text, "2/5:11@1000 2/5:12@1060 ");
   EXPECT_NE(Read({})->front(), "a_b_seconds:");
+}
+
+TEST_F(QueryResultTest, StreamsThatOverlapAreSeriesOfTheirOwnAndARestartIsNone) {
+  AddStream(7, {{945, 1}, {1005, 2}, {1065, 3}, {1125, 4}});
+  AddStream(8, {{960, 10}, {1020, 20}});
+  AddStream(5, {{1080, 5}});
+  const Lines both = {"n_total: 2@1005 3@1065 4@1125",
+                      "n_total rasputin_stream=2: 20@1020 25@1080"};
+  EXPECT_EQ(Read({}), both);
+  EXPECT_EQ(Read({{kStreamLabel, Matcher::EQ, ""}}), Lines{both[0]});
+  EXPECT_EQ(Read({{kStreamLabel, Matcher::EQ, "2"}}), Lines{both[1]});
+}
+
+TEST_F(QueryResultTest, TheNumberOfAStreamDoesNotDependOnWhichReportsFirst) {
+  AddStream(8, {{945, 1}, {1005, 2}});
+  AddStream(7, {{960, 10}, {1020, 20}});
+  EXPECT_EQ(Read({}), (Lines{"n_total: 20@1020", "n_total rasputin_stream=2: 2@1005"}));
+}
+
+TEST_F(QueryResultTest, TracksAreSortedAmongOtherSeriesAndASendersLabelYields) {
+  for (const api::LabelViews& labels : {api::LabelViews{{"z", "1"}}, api::LabelViews{{"z", "3"}}}) {
+    AddStream(7, {{1000, 1}, {1060, 2}}, labels);
+    AddStream(8, {{1030, 3}}, labels);
+  }
+  AddStream(7, {{1000, 4}}, {{"z", "2"}});
+  AddStream(7, {{1000, 5}}, {{"rasputin.stream", "2"}, {"z", "1"}});
+  for (const uint64_t room : {0, 1 << 20}) {
+    room_ = room;
+    EXPECT_EQ(
+        Read({}),
+        (Lines{"n_total exported_rasputin_stream=2 z=1: 5@1000",
+               "n_total rasputin_stream=2 z=1: 3@1030", "n_total rasputin_stream=2 z=3: 3@1030",
+               "n_total z=1: 1@1000 2@1060", "n_total z=2: 4@1000", "n_total z=3: 1@1000 2@1060"}));
+  }
+}
+
+TEST_F(QueryResultTest, ThousandsOfStreamsShareFewTracksAndLoseNothing) {
+  for (uint64_t i = 0; i < 2000; ++i) AddStream(10 + i, {{1000 + i % 100, 0}, {1020 + i % 100, 2}});
+  ASSERT_EQ(Read({}, 4 << 20)->size(), StreamTracks::kTracksMax);
+  double sum = 0;
+  for (const auto& series : decoded_.timeseries()) sum += series.samples().rbegin()->value();
+  EXPECT_EQ(sum, 4000);
+}
+
+TEST_F(QueryResultTest, TheBaselineAfterALastingFallAddsNothing) {
+  AddStream(7, {{1000, 50}, {1030, 60}, {1060, 5}, {1090, 7}});
+  EXPECT_EQ(Read({}), Lines{"n_total: 50@1000 60@1030 62@1090"});
+}
+
+TEST_F(QueryResultTest, TheEndOfASeriesEndsEachTrack) {
+  AddStream(7, {{1000, 1}, {1060, 2}});
+  AddStream(8, {{1030, 3}});
+  api::Histogram end;
+  end.Describe(api::MetricKind::kCounter, "");
+  kv::NoteEnd(1'090'000, &end);
+  AddCell("n", {}, 1090, end);
+  EXPECT_EQ(Read({}), (Lines{"n_total: 1@1000 2@1060 nan@1090",
+                             "n_total rasputin_stream=2: 3@1030 nan@1090"}));
+}
+
+TEST_F(QueryResultTest, AHistogramHasItsTracksInBothForms) {
+  like_.set_shape(storage::v1::RunningTotal::SHAPE_EXPONENTIAL);
+  AddStream(7, {{1000, 1}, {1060, 2}});
+  AddStream(8, {{1030, 3}});
+  EXPECT_EQ(
+      Read({{"le", Matcher::EQ, "+Inf"}}),
+      (Lines{"n_bucket le=+Inf: 1@1000 2@1060", "n_bucket le=+Inf rasputin_stream=2: 3@1030"}));
+  ASSERT_EQ(Read({{kNameLabel, Matcher::EQ, "n"}}), (Lines{"n:", "n rasputin_stream=2:"}));
+  EXPECT_EQ(decoded_.timeseries(0).histograms(1).count_float(), 2);
+  EXPECT_EQ(decoded_.timeseries(1).histograms(0).count_float(), 3);
 }
 
 TEST_F(QueryResultTest, AResultIsWholeOrTooLargeAtAnyLimit) {

@@ -116,7 +116,8 @@ kv::SeriesFilter::Conditions Selector::ConditionsFor(const std::string& metric) 
   for (const timeseries::v1::Condition& condition : conditions_) {
     const std::string& label = condition.label();
     // The series of buckets have another name than their histogram.
-    const bool is_made_here = absl::EndsWith(label, kNameLabel) || label == "exported_le" ||
+    const bool is_made_here = absl::EndsWith(label, kNameLabel) ||
+                              absl::EndsWith(label, kStreamLabel) || label == "exported_le" ||
                               (label == kBoundLabel && name_ != metric);
     if (!is_made_here) *conditions.Add() = condition;
   }

@@ -58,7 +58,7 @@ bool HasBuckets(api::MetricKind kind) {
 }  // namespace
 
 SeriesFamily::SeriesFamily(std::string name, api::MetricKind kind, LabelSet labels,
-                           Selector* selector, BucketBounds* bounds)
+                           Selector* selector, BucketBounds* bounds, bool adds_bounds)
     : name_(std::move(name)),
       kind_(kind),
       labels_(std::move(labels)),
@@ -66,7 +66,8 @@ SeriesFamily::SeriesFamily(std::string name, api::MetricKind kind, LabelSet labe
       bounds_(HasBuckets(kind) && selector->AdmitsName(name_ + "_bucket") ? bounds : nullptr),
       is_wanted_(bounds_ != nullptr || selector->AdmitsName(name_) ||
                  (HasBuckets(kind) && (selector->AdmitsName(name_ + "_sum") ||
-                                       selector->AdmitsName(name_ + "_count")))) {}
+                                       selector->AdmitsName(name_ + "_count")))),
+      adds_bounds_(adds_bounds) {}
 
 size_t SeriesFamily::Add(const CellTimes& times, const api::Histogram& cell) {
   if (!is_wanted_) return 0;
@@ -126,7 +127,8 @@ void SeriesFamily::CountBuckets(const api::Histogram& cell, Values* values) {
   std::vector<std::pair<double, double>> counts;
   const auto count = [&](double low, double high, uint64_t number) {
     for (const double bound : {low, high}) {
-      if (std::isfinite(bound) && bounds_->size() < kSharedBoundsMax) bounds_->insert(bound);
+      if (adds_bounds_ && std::isfinite(bound) && bounds_->size() < kSharedBoundsMax)
+        bounds_->insert(bound);
     }
     if (number != 0) counts.emplace_back(high, static_cast<double>(number));
   };

@@ -1,9 +1,9 @@
-// Turns the cells of one series of OTLP or Record into the series that Prometheus expects.
+// Turns the cells of one track of a series of OTLP or Record into those that Prometheus expects.
 //
 // A gauge and a counter give one series. A histogram gives `_count`, `_sum`, and `_bucket` for each
 // bound. Cells of no kind give those and a gauge. Cells hold what happened in their interval, so
-// the class adds them up to running totals, in which restarts and processes with equal labels cause
-// no resets. It is not thread-safe.
+// the class adds them up to running totals, in which restarts cause no resets. It is not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_SERIES_FAMILY_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_PROMETHEUS_SERIES_FAMILY_H_
@@ -33,9 +33,10 @@ class SeriesFamily {
   // Returns false if no further one is wanted.
   using Sink = std::function<bool(std::string key, std::vector<api::Sample> samples)>;
 
-  // `name` is a result of PrometheusMetricName. Both pointers must outlive the object.
+  // `name` is a result of PrometheusMetricName. Both pointers must outlive the object. Without
+  // `adds_bounds`, it makes do with the bounds that there are.
   SeriesFamily(std::string name, api::MetricKind kind, LabelSet labels, Selector* selector,
-               BucketBounds* bounds);
+               BucketBounds* bounds, bool adds_bounds);
 
   // Takes the cells in the order of their beginnings. Returns by how many bytes memory has grown.
   // It finds `newest_ms` by itself, and leaves out the cell's points.
@@ -72,6 +73,7 @@ class SeriesFamily {
   Selector* const selector_;
   BucketBounds* const bounds_;  // It is null if no bucket is wanted.
   const bool is_wanted_;        // The name of one of its series is selected.
+  const bool adds_bounds_;
   bool has_marks_ = false;
   bool is_summary_ = false;
   Values origin_;  // What the senders of the first cell have counted since their start.
