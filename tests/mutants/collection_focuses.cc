@@ -168,6 +168,21 @@ void Senders(ClusterOptions* cluster, sim::collections::LoadOptions* load, Fault
   load->settings = {{"senders.hosts", 1}, {"senders.repeats", 3}, {"senders.deletions", 1}};
 }
 
+// Senders fork, and their clocks are set back.
+void FallingTotals(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("senders", cluster, load, plan);
+  load->settings = {{"senders.hosts", 1}, {"senders.forks", 2}, {"senders.set_backs", 2}};
+}
+
+// The cluster version rises under running senders, and older commands come late.
+void SenderUpgrades(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  Only("senders", cluster, load, plan);
+  load->upgrade = true;
+  load->held_back = 0.2;
+  load->held_back_mean = 300 * kMillisecond;
+  load->settings = {{"senders.hosts", 1}, {"senders.deletions", 0}};
+}
+
 // Late points come between the pages of a query.
 void LatePoints(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("senders", cluster, load, plan);
@@ -326,6 +341,8 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"poison", Poison},
     {"roll-ups", RollUps},
     {"senders", Senders},
+    {"falls", FallingTotals},
+    {"sender-upgrades", SenderUpgrades},
     {"late-points", LatePoints},
     {"handovers", CollectionHandovers},
     {"sample-snapshots", SampleSnapshots},

@@ -13,6 +13,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "range/types/formats.h"
+#include "rasputin/admin/v1/admin.pb.h"
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
@@ -96,6 +98,7 @@ void LeaveOut(const SimulationOptions& options, Setup* setup) {
   consider("held_back", &load.held_back);
   consider("clock_offset_max", &load.clock_offset_max);
   consider("flips", &load.flips);
+  consider("upgrade", &load.upgrade);
   SwitchOff(options.without, &setup->plan);
   if (options.clients_max != 0) load.clients = std::min(load.clients, options.clients_max);
 }
@@ -119,10 +122,20 @@ Setup DrawSetup(const SimulationOptions& options) {
   }
   if (options.keyspaces) setup.load.burst_interval_mean /= 2;  // There are only two workloads.
   if (random.Chance(0.5)) cluster.store.bulk_beside_keys_bytes = 512;
+  // Other workloads make calls that need the newest cluster version.
+  if (options.aim == nullptr && !options.keyspaces && options.without.count("senders") == 0 &&
+      random.Chance(0.08)) {
+    setup.load.upgrade = true;
+    setup.load.workloads = {"senders", "samples", "timeseries"};
+  }
   if (options.aim != nullptr) options.aim(&cluster, &setup.load, &plan);
   LeaveOut(options, &setup);
   cluster.front.history.permit_duration = cluster.store.lease_duration;
   if (!cluster.placement) plan.drains = plan.decommissions = plan.store_losses = false;
+  if (setup.load.upgrade) {
+    cluster.cluster_version = range::kOldestClusterVersion;
+    plan.decommissions = plan.store_losses = false;
+  }
   // A damaged value must have a copy on another store.
   if (setup.load.flips > 0) {
     plan.voters_min = 3;
@@ -151,6 +164,7 @@ class CollectionRun {
   void Tick();
   void Prepare();
   void PlanFlips();
+  void Upgrade();
   void Disturb();
   void Recover();
   void AwaitEqualReplicas();
@@ -214,6 +228,12 @@ void CollectionRun::Prepare() {
       [this](int node, range::RangeId range, consensus::Index index, const absl::Cord& bytes) {
         OnApplied(node, range, index, bytes);
       });
+  for (int node = 0; node < cluster_.stores() && setup_.load.upgrade; ++node) {
+    server::UpgradeOptions upgrade;
+    upgrade.period = std::chrono::seconds(1);
+    stage_.manifests[node].Record(range::kOldestClusterVersion, range::kOldestClusterVersion);
+    cluster_.node(node).SetProgram(upgrade, &stage_.manifests[node]);
+  }
   cluster_.Start();
   Tick();
   for (const WorkloadKind& kind : setup_.kinds) {
@@ -240,8 +260,16 @@ void CollectionRun::PlanFlips() {
   }
 }
 
+void CollectionRun::Upgrade() {
+  stage_.Call(Rpc::kClusterFinishUpgrade, admin::v1::FinishUpgradeRequest(),
+              [this](const Reply& reply) {
+                if (!reply.ok()) stage_.After(100 * kMillisecond, [this] { Upgrade(); });
+              });
+}
+
 void CollectionRun::Disturb() {
   PlanFlips();
+  if (setup_.load.upgrade) stage_.After(stage_.random.Between(0, length_ / 2), [this] { Upgrade(); });
   FaultPlan plan = setup_.plan;
   plan.wall_steps = plan.splits = plan.merges = false;  // Tick and the troupes do these.
   nemesis_.emplace(&cluster_, plan, std::vector<std::string>(), cluster_.ClientEndpoint(0),

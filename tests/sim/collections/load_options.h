@@ -31,6 +31,7 @@ struct LoadOptions {
   double held_back = 0;      // This share of the requests between nodes comes late.
   RealTime held_back_mean = 100 * kMillisecond;
   RealTime clock_offset_max = 0;  // No wall clock is further from the true time.
+  bool upgrade = false;  // The cluster has the oldest version until some moment of the faults.
   int flips = 0;                  // So many bits are flipped in the bulk files of one store.
 };
 

@@ -8,9 +8,9 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -21,6 +21,7 @@
 #include "absl/strings/str_cat.h"
 #include "otlp/otlp.pb.h"
 #include "prometheus/remote.pb.h"
+#include "range/types/formats.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "tests/sim/collections/sent_values.h"
 
@@ -48,27 +49,40 @@ constexpr char kRestarted[] = "senders: a series got points of several processes
 constexpr char kOvertaken[] = "senders: a point came after a newer one";
 constexpr char kSentAgain[] = "senders: a point was acknowledged again";
 constexpr char kRenamed[] = "senders: a Collector changed the resource of a point";
-constexpr char kTwinsParted[] = "senders: two processes had one start time";
+constexpr char kTwins[] = "senders: two processes had one start time";
+constexpr char kForked[] = "senders: a fork repeated an earlier total";
+constexpr char kSetBack[] = "senders: a clock was set back";
+constexpr char kFallRefused[] = "senders: a total was refused because its stream would fall";
+constexpr char kUpgraded[] = "senders: a stream went on across an upgrade";
 constexpr char kSeriesDeleted[] = "senders: a series was deleted";
 constexpr char kTotalRead[] = "senders: a total had several gauges";
 constexpr char kSamplesRead[] = "senders: samples were read back";
 constexpr char kNativesRead[] = "senders: native histograms were read back";
 
+struct Process {
+  uint64_t start_ns = 0;
+  bool is_twin = false;     // It has another's start, and an attribute that is no label.
+  bool is_renamed = false;  // It has an instance id, and a Collector changes some of its resources.
+  bool began_before_upgrade = false;
+  bool may_fall = false;  // It has forked, or its clock was set back.
+  uint64_t lag_ms = 0;
+
+  // It does if its last resource before an upgrade is not its first one after.
+  bool may_get_baseline() const { return is_renamed && began_before_upgrade; }
+};
+
 struct SentPoint {
   Instrument instrument;
   int host;
-  uint64_t start_ns;  // It also names the process.
+  Process* process;
   uint64_t time_ms;
   SentValues::Set values;  // A cumulative point has those of the earlier ones too.
   bool acknowledged = false;
-  int twin = 0;  // If this is not 0, it tells the resources of two processes with one start apart.
-  // These two points first show that there are two processes, so they are always sent together.
-  std::optional<size_t> companion = std::nullopt;
 };
 
 template <typename Point>
 Point* Stamped(const SentPoint& sent, Point* point) {
-  point->set_start_time_unix_nano(sent.start_ns);
+  point->set_start_time_unix_nano(sent.process->start_ns);
   point->set_time_unix_nano(sent.time_ms * 1'000'000);
   otlp::KeyValue* const attribute = point->add_attributes();
   attribute->set_key("host");
@@ -119,10 +133,15 @@ void AddExponentialPoint(const SentPoint& sent, otlp::ExponentialHistogram* hist
 void AddToExport(const SentPoint& sent, bool is_renamed,
                  otlp::ExportMetricsServiceRequest* request) {
   otlp::ResourceMetrics* const resource = request->add_resource_metrics();
-  resource->mutable_resource()->add_attributes()->set_key("telemetry.sdk.name");
-  if (is_renamed) resource->mutable_resource()->add_attributes()->set_key("os.type");
-  if (sent.twin != 0)
-    resource->mutable_resource()->add_attributes()->set_key(absl::StrCat("twin", sent.twin));
+  const auto describe = [resource](const char* key) {
+    otlp::KeyValue* const attribute = resource->mutable_resource()->add_attributes();
+    attribute->set_key(key);
+    attribute->mutable_value()->set_string_value("a");
+  };
+  describe("telemetry.sdk.name");
+  if (sent.process->is_renamed) describe("service.instance.id");
+  if (sent.process->is_twin) describe("container.id");
+  if (is_renamed) describe("os.type");
   otlp::Metric* const metric = resource->add_scope_metrics()->add_metrics();
   metric->set_name(kMetricNames[sent.instrument]);
   if (sent.instrument == kExplicit) return AddExplicitPoint(sent, metric->mutable_histogram());
@@ -178,7 +197,9 @@ class Senders final : public Workload {
         deletions_(stage->Setting("senders.deletions", 0, 2)),
         late_(stage->Setting("senders.late", 0, 5)),
         renames_(stage->Setting("senders.renames", 0, 5)),
-        twins_(stage->Setting("senders.twins", 0, 5)) {}
+        twins_(stage->Setting("senders.twins", 0, 5)),
+        forks_(stage->Setting("senders.forks", 0, 3)),
+        set_backs_(stage->Setting("senders.set_backs", 0, 3)) {}
 
   void Prepare() override {
     type::v1::CollectionOptions options;
@@ -209,8 +230,8 @@ class Senders final : public Workload {
       const std::vector<size_t>& earlier = points_of_[instrument];
       if (!earlier.empty() && (values_[instrument].full() || random_.Between(0, 9) < repeats_)) {
         chosen.push_back(earlier[random_.Below(earlier.size())]);
-      } else if (instrument == kCounter && random_.Between(0, 9) < twins_) {
-        chosen.push_back(MakePointOfTwin());
+      } else if (!earlier.empty() && MayFall(instrument, forks_)) {
+        chosen.push_back(MakePointOfFork(points_[earlier[random_.Below(earlier.size())]]));
       } else if (const size_t point = MakePoint(instrument); random_.Chance(0.85)) {
         chosen.push_back(point);
       }
@@ -231,7 +252,8 @@ class Senders final : public Workload {
     for (const std::vector<size_t>& points : points_of_) {
       if (points.empty()) continue;
       const Instrument instrument = points_[points[0]].instrument;
-      const bool alone = instrument == kGauge || values_[instrument].has_deletions();
+      const bool alone = instrument == kGauge || values_[instrument].has_deletions() ||
+                         std::ranges::any_of(points, [this](size_t one) { return MayBeRefused(one); });
       for (size_t i = 0; i < points.size(); i += alone ? 1 : points.size()) {
         stage_->Insist("an export", [&](const Stage::Tried& tried) {
           Send(alone ? std::vector<size_t>{points[i]} : points, tried);
@@ -251,97 +273,111 @@ class Senders final : public Workload {
     stage_->Violate("Each Value Once", absl::StrCat(kMetricNames[instrument], ": ", problem));
   }
 
-  size_t MakePoint(Instrument instrument) {
-    const int host = static_cast<int>(random_.Below(hosts_));
+  // Below this version, a fall is a reset and streams with one start may be joined.
+  bool IsUpgraded() const { return stage_->LowestVersion() >= range::kDeclaredStreamsVersion; }
+
+  bool MayFall(Instrument instrument, int64_t tenths) {
+    return instrument < kGauge && IsUpgraded() && random_.Between(0, 9) < tenths;
+  }
+
+  // `other` is null, or a process of the same host whose start the new one may have.
+  Process* BeginProcess(Instrument instrument, const Process* other) {
+    Process& process = processes_.emplace_back();
     // The first total of a stream counts only if it has begun recently.
-    const uint64_t start_ns = (stage_->clocks.TrueMs() - 2000) * 1'000'000 + points_.size();
-    SentPoint point{instrument, host, start_ns, 0, values_[instrument].Add(host, ++moment_)};
-    const uint64_t age_ms = random_.Below(random_.Between(0, 9) < late_ ? 1500 : 60);
-    point.time_ms = stage_->clocks.TrueMs() - age_ms;
-    // The times of a stream ascend, and so do those of the gauges and samples of a host.
-    const auto [place, is_first] =
-        newest_.try_emplace({instrument, host, instrument < kGauge && random_.Chance(0.3)}, 0);
-    if (!is_first) {
-      const SentPoint& before = points_[place->second];
-      point.time_ms = std::max(point.time_ms, before.time_ms + 1);
-      if (instrument < kGauge && random_.Chance(0.8)) {
-        point.start_ns = before.start_ns;
-        point.values |= before.values;
-      } else if (instrument < kGauge) {
-        stage_->Hit(kRestarted);
-      }
+    process.start_ns = (stage_->clocks.TrueMs() - 2000) * 1'000'000 + points_.size();
+    if (instrument >= kGauge) return &process;
+    process.began_before_upgrade = !IsUpgraded();
+    const auto is_its_twin = [other](const Process& one) {
+      return one.is_twin && one.start_ns == other->start_ns;
+    };
+    if (other != nullptr && !other->began_before_upgrade && random_.Between(0, 9) < twins_ &&
+        std::ranges::none_of(processes_, is_its_twin)) {
+      stage_->Hit(kTwins);
+      process.start_ns = other->start_ns;
+      process.is_twin = true;
+    } else {
+      process.is_renamed = random_.Between(0, 9) < renames_;
     }
-    place->second = points_.size();
-    points_of_[instrument].push_back(points_.size());
+    return &process;
+  }
+
+  size_t Add(const SentPoint& point) {
+    points_of_[point.instrument].push_back(points_.size());
     points_.push_back(point);
     return points_.size() - 1;
   }
 
-  size_t ContinueTwin(SentPoint point, uint64_t time_ms) {
-    point.time_ms = std::max(time_ms, point.time_ms + 1);
-    point.values |= values_[kCounter].Add(point.host, ++moment_);
-    point.acknowledged = false;
-    point.companion.reset();
-    points_of_[kCounter].push_back(points_.size());
-    points_.push_back(point);
-    return newest_of_twins_[point.twin] = points_.size() - 1;
+  size_t MakePoint(Instrument instrument) {
+    const int host = static_cast<int>(random_.Below(hosts_));
+    const uint64_t age_ms = random_.Below(random_.Between(0, 9) < late_ ? 1500 : 60);
+    SentPoint point{instrument, host, nullptr, stage_->clocks.TrueMs() - age_ms,
+                    values_[instrument].Add(host, ++moment_)};
+    const bool is_second = instrument < kGauge && random_.Chance(0.3);
+    const auto [place, is_first] = newest_.try_emplace({instrument, host, is_second}, 0);
+    const size_t newest = std::exchange(place->second, points_.size());
+    if (is_first || instrument >= kGauge || random_.Chance(0.2)) {
+      const auto other = newest_.find({instrument, host, !is_second});
+      point.process = BeginProcess(
+          instrument, other == newest_.end() ? nullptr : points_[other->second].process);
+      if (!is_first && instrument < kGauge) stage_->Hit(kRestarted);
+    } else {
+      point.process = points_[newest].process;
+      point.values |= points_[newest].values;
+      point.time_ms -= point.process->lag_ms;
+      if (point.process->began_before_upgrade && IsUpgraded()) stage_->Hit(kUpgraded);
+    }
+    if (is_first) return Add(point);
+    // The times of a stream ascend, and so do those of the gauges and samples of a host.
+    point.time_ms = std::max(point.time_ms, points_[newest].time_ms + 1);
+    if (MayFall(instrument, set_backs_)) {
+      stage_->Hit(kSetBack);
+      const uint64_t step_ms = random_.Below(600);
+      point.time_ms = points_[newest].time_ms - step_ms;
+      point.process->lag_ms += step_ms;
+      point.process->may_fall = true;
+    }
+    return Add(point);
   }
 
-  // [C-58] The second process begins with a higher total, which looks like the first one's growth.
-  size_t MakePointOfTwin() {
-    const uint64_t now_ms = stage_->clocks.TrueMs();
-    if (newest_of_twins_.empty()) {
-      const uint64_t start_ns = (now_ms - 2000) * 1'000'000 + points_.size();
-      return ContinueTwin({kCounter, 0, start_ns, 0, 0, false, 1}, now_ms - random_.Below(1500));
-    }
-    SentPoint first = points_[newest_of_twins_[1]];
-    if (newest_of_twins_.size() == 1) {
-      const size_t low = ContinueTwin(first, std::max(now_ms, first.time_ms + 2));
-      if (values_[kCounter].full()) return low;
-      first.twin = 2;
-      first.values = 0;
-      const size_t high = ContinueTwin(first, points_[low].time_ms - 1);
-      points_[low].companion = high;
-      points_[high].companion = low;
-      return high;
-    }
-    const size_t second = newest_of_twins_[2];
-    if (points_[second].companion.has_value() && !points_[second].acknowledged) return second;
-    stage_->Hit(kTwinsParted);
-    return ContinueTwin(random_.Chance(0.5) ? first : points_[second], now_ms - random_.Below(60));
+  // An idle process goes on reporting what it had at the fork, under the same identity.
+  size_t MakePointOfFork(SentPoint point) {
+    // From such a low baseline, values would count again.
+    if (point.process->may_get_baseline()) return MakePoint(point.instrument);
+    stage_->Hit(kForked);
+    point.process->may_fall = true;
+    point.time_ms = std::max(point.time_ms, stage_->clocks.TrueMs() - random_.Below(60));
+    point.acknowledged = false;
+    return Add(point);
+  }
+
+  bool MayBeRefused(size_t point) const {
+    const Process& process = *points_[point].process;
+    return process.may_fall || process.began_before_upgrade;
   }
 
   // Tells `answered` whether the answer is final. The limit of series may refuse points, and so may
-  // a deletion.
-  void Send(std::vector<size_t> chosen, const Stage::Tried& answered) {
-    for (size_t i = chosen.size(); i-- > 0;) {
-      if (const std::optional<size_t> other = points_[chosen[i]].companion)
-        chosen.push_back(*other);
-    }
+  // a deletion, a fall and an upgrade.
+  void Send(const std::vector<size_t>& chosen, const Stage::Tried& answered) {
     otlp::ExportMetricsServiceRequest request;
     prometheus::WriteRequest write;
     const bool has_samples = points_[chosen[0]].instrument >= kSamples;
-    const SentValues& values = values_[points_[chosen[0]].instrument];
     for (const size_t index : chosen) {
       const SentPoint& point = points_[index];
-      const bool is_renamed =
-          point.instrument < kGauge && point.twin == 0 && random_.Between(0, 9) < renames_;
+      const bool is_renamed = point.process->is_renamed && random_.Chance(0.5);
       if (is_renamed) stage_->Hit(kRenamed);
       has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
       const auto overtakes = [&point](const SentPoint& other) {
-        return other.acknowledged && other.start_ns == point.start_ns &&
+        return other.acknowledged && other.process == point.process &&
                other.values > point.values;
       };
       if (std::any_of(points_.begin(), points_.end(), overtakes)) stage_->Hit(kOvertaken);
     }
-    const auto replied = [this, chosen, &values, answered](const Reply& reply) {
+    const auto replied = [this, chosen, answered](const Reply& reply) {
       std::string refusal = reply.code == absl::StatusCode::kInvalidArgument ? reply.message : "";
       if (reply.ok())
         refusal =
             Parse<otlp::ExportMetricsServiceResponse>(reply.body).partial_success().error_message();
-      const bool is_deleted = values.has_deletions() && absl::StrContains(refusal, "are deleted");
-      if (!refusal.empty() && !is_deleted && !absl::StrContains(refusal, "the series is new"))
-        stage_->Violate("Errors", refusal);
+      if (!refusal.empty()) JudgeRefusal(chosen, refusal);
       if (reply.ok() && refusal.empty()) Acknowledge(chosen);
       answered(reply.ok() || !refusal.empty());
     };
@@ -349,10 +385,24 @@ class Senders final : public Workload {
     stage_->Call(Rpc::kMetricsExport, request, replied);
   }
 
+  void JudgeRefusal(const std::vector<size_t>& chosen, const std::string& refusal) {
+    const auto any_has = [&](bool Process::*trait) {
+      return std::ranges::any_of(chosen, [&](size_t one) { return points_[one].process->*trait; });
+    };
+    if (absl::StrContains(refusal, "the series is new")) return;
+    if (absl::StrContains(refusal, "forked") && any_has(&Process::may_fall))
+      return stage_->Hit(kFallRefused);
+    const bool may_be_left_out = values_[points_[chosen[0]].instrument].has_deletions() ||
+                                 any_has(&Process::began_before_upgrade);
+    if (!may_be_left_out || !absl::StrContains(refusal, "are deleted"))
+      stage_->Violate("Errors", refusal);
+  }
+
   void Acknowledge(const std::vector<size_t>& chosen) {
     for (const size_t index : chosen) {
       SentPoint& point = points_[index];
       if (std::exchange(point.acknowledged, true) && !stage_->ending) stage_->Hit(kSentAgain);
+      if (point.process->may_get_baseline()) continue;
       values_[point.instrument].Acknowledge(point.values, ++moment_);
     }
   }
@@ -488,16 +538,18 @@ class Senders final : public Workload {
   const int64_t repeats_;    // So many tenths of the points are earlier ones.
   const int64_t deletions_;  // This is the weight of an action.
   const int64_t late_;       // So many tenths of the points may be old.
-  const int64_t renames_;    // So many tenths of the totals pass a Collector that renames them.
-  const int64_t twins_;      // So many tenths of a counter's points are those of the twins.
+  const int64_t renames_;    // So many tenths of the processes pass a Collector that renames them.
+  const int64_t twins_;      // So many tenths of the processes have the start of another.
+  const int64_t forks_;      // So many tenths of the totals come from an idle fork.
+  const int64_t set_backs_;  // A clock is set back before so many tenths of the totals.
   std::array<Instrument, 2> instruments_{};
   uint64_t moment_ = 0;
   std::array<SentValues, kInstruments> values_;
+  std::deque<Process> processes_;
   std::vector<SentPoint> points_;
   std::array<std::vector<size_t>, kInstruments> points_of_;
   // The newest point of each instrument, host, and one of the host's two processes.
   std::map<std::tuple<Instrument, int, bool>, size_t> newest_;
-  std::map<int, size_t> newest_of_twins_;
 };
 
 }  // namespace
@@ -505,7 +557,7 @@ class Senders final : public Workload {
 // It runs with the limits that the workload `timeseries` draws.
 WorkloadKind SendersWorkload() {
   WorkloadKind kind{"senders",
-                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwinsParted, kSeriesDeleted,
+                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwins, kForked, kSetBack, kFallRefused, kUpgraded, kSeriesDeleted,
                      kTotalRead, kSamplesRead, kNativesRead}};
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Senders>(stage);

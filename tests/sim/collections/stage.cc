@@ -13,6 +13,7 @@
 #include "api/messages/message_text.h"
 #include "kv/format/key.h"
 #include "kv/range_state/range_snapshot.h"
+#include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 
@@ -231,6 +232,13 @@ uint64_t Stage::CreateCollection(const std::string& name, type::v1::CollectionTy
   const Reply reply = Demand(Rpc::kCollectionCreateCollection, request);
   collections.push_back(Parse<admin::v1::CreateCollectionResponse>(reply.body).collection());
   return collections.back().id();
+}
+
+uint32_t Stage::LowestVersion() const {
+  uint32_t lowest = range::kNewestClusterVersion;
+  for (const auto& [node, manifest] : manifests)
+    lowest = std::min(lowest, manifest.recorded().in_force);
+  return lowest;
 }
 
 std::vector<range::RangeDescriptor> Stage::Ranges(uint64_t collection_id) const {

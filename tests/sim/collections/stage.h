@@ -67,6 +67,8 @@ class Stage : public FrontStage {
   uint64_t CreateCollection(const std::string& name, type::v1::CollectionType type,
                             const type::v1::CollectionOptions& options = {});
 
+  // Returns the cluster version that all stores know to be in force.
+  uint32_t LowestVersion() const;
   // Returns the ranges of a collection in key order, each as its most advanced replica knows it.
   std::vector<range::RangeDescriptor> Ranges(uint64_t collection_id) const;
   // Returns the data rows of a collection by user key, from the engine of each range's leader, or
@@ -74,6 +76,7 @@ class Stage : public FrontStage {
   std::map<std::string, std::string> Rows(uint64_t collection_id);
 
   const LoadOptions load;
+  std::map<int, Manifest> manifests;  // Only a run with an upgrade has them, one for each node.
   bool splits = true;
   std::deque<type::v1::Collection> collections;  // They are in the order of their creation.
   std::map<std::string, uint64_t> situations;
