@@ -153,6 +153,24 @@ class PrometheusTest(PrometheusCase):
         self.assertEqual(rate["metric"]["service_name"], "shop")
         self.assertAlmostEqual(float(rate["value"][1]), 10)
 
+    def test_two_processes_with_the_same_labels_have_their_true_rate(self):
+        self.create(UNROLLED)
+        reader, start = self.start_reader(), yesterday()
+        for born in (start + 25, start + 40):
+            points = [dict(start_time_unix_nano=born * 10 ** 9, as_int=age,
+                           time_unix_nano=(born + age) * 10 ** 9) for age in range(60, 1801, 60)]
+            (answer,) = self.send(EXPORT, resource_metrics=[dict(
+                resource=dict(attributes=attributes(service_name="shop")),
+                scope_metrics=[dict(metrics=[dict(name="orders", sum=dict(
+                    aggregation_temporality=CUMULATIVE, is_monotonic=True,
+                    data_points=points))])])])
+            self.assertFalse(answer.HasField("partial_success"), answer)
+        steps = range(start + 600, start + 1501, 60)
+        for query, truth in (("sum(rate(orders_total[2m]))", 2), ("sum(rate(orders_total[5m]))", 2),
+                             ('sum(rate(orders_total{rasputin_stream="2"}[5m]))', 1)):
+            self.compare(query, reader.graph(query, steps[0], steps[-1], steps.step),
+                         {(): dict.fromkeys(steps, truth)}, 1e-9)
+
     def test_recorded_values_have_quantiles_and_a_single_event_is_an_increase(self):
         self.create(UNROLLED)
         reader, start = self.start_reader(), yesterday()
