@@ -147,7 +147,7 @@ bool ResourceChoice::Has(absl::string_view name) const {
 void OtlpAttributes::Clear() {
   labels_.clear();
   texts_.clear();
-  hash_ = 0;
+  hash_ = request_hash_ = 0;
 }
 
 bool OtlpAttributes::Add(absl::string_view key_value) {
@@ -159,7 +159,9 @@ bool OtlpAttributes::Add(absl::string_view key_value) {
     if (fields.tag() == api::BytesTag(otlp::KeyValue::kValueFieldNumber)) value = fields.bytes();
   }
   if (!fields.ok()) return false;
-  hash_ += MixIntoHash(MixIntoHash(0, key), value);
+  const uint64_t hash = MixIntoHash(MixIntoHash(0, key), value);
+  hash_ += hash;
+  if (key == kCountFirstTotals) request_hash_ += hash;
   api::FlatFields first(value);
   if (first.Next() && first.tag() == api::BytesTag(otlp::AnyValue::kStringValueFieldNumber) &&
       first.encoded().size() == value.size()) {

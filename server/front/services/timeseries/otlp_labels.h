@@ -29,7 +29,7 @@ bool HasEarlierName(const api::LabelViews::value_type& a, const api::LabelViews:
 void SortByName(api::LabelViews* labels);
 
 // With this attribute of its resource, a sender says that all its first totals are new [C-21]. It
-// is never a label, or adding it would count the sender's past in new series.
+// is neither a label nor part of a stream, or adding it would count the sender's past again.
 inline constexpr absl::string_view kCountFirstTotals = "rasputin.count_first_totals";
 
 // Says which attributes of a resource become labels.
@@ -61,12 +61,15 @@ class OtlpAttributes {
   // They are in the order of the message.
   const api::LabelViews& labels() const { return labels_; }
   uint64_t hash() const { return hash_; }
+  // It leaves out kCountFirstTotals.
+  uint64_t identity_hash() const { return hash_ - request_hash_; }
 
  private:
   Texts form_ = Texts::kPlain;
   api::LabelViews labels_;
   std::list<std::string> texts_;  // The values that were no strings.
   uint64_t hash_ = 0;
+  uint64_t request_hash_ = 0;  // The part of `hash_` that kCountFirstTotals has added.
 };
 
 // Parsing a point or a resource can take fifty times its size.

@@ -209,7 +209,8 @@ size_t OtlpReader::EnterList(uint32_t index) {
     return MixIntoHash(MixIntoHash(MixIntoHash(resource, list.unit), scope_hash_), list.kind);
   };
   list_hash_ = hash_with(resource_.attributes.hash());
-  declared_list_hash_ = hash_with(resource_.declared_hash);
+  declared_list_hash_ =
+      hash_with(IsOfInstance() ? resource_.declared_hash : resource_.attributes.identity_hash());
   return bytes;
 }
 
@@ -264,7 +265,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
         MixIntoHash(MixIntoHash(list_hash, point_.start_ns), point_.attributes.hash()), 1);
   };
   cell->set_stream(stream_in(list_hash_));
-  if (IsOfSdk() && resource_.has_instance_id && point_.start_ns != 0) {
+  if (declared_list_hash_ != list_hash_ && point_.start_ns != 0) {
     cell->set_former_stream(cell->stream());
     cell->set_stream(stream_in(declared_list_hash_));
   }
@@ -303,7 +304,7 @@ void OtlpReader::NoteStart(const PointList& list, size_t cell, CellPortion* port
              (point_.time_ns - point_.start_ns) / kPointNanosecondsPerMs <= kYoungSdkMs) {
     point.proof = StartedPoint::Proof::kResource;
   }
-  if (portion->cells[cell].former_stream() != 0) {
+  if (IsOfInstance()) {
     point.declared = MixIntoHash(portion->cells[cell].stream(), list.name) | 1;
     point.labels = resource_.labels_hash;
   }

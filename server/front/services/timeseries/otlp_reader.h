@@ -80,6 +80,7 @@ class OtlpReader final : public CellSource {
   void NoteStart(const PointList& list, size_t cell, CellPortion* portion) const;
   void NoteExport(const PointList& list, CellPortion* portion) const;
   bool IsOfSdk() const { return resource_.is_sdk && !is_scraped_ && !is_derived_; }
+  bool IsOfInstance() const { return IsOfSdk() && resource_.has_instance_id; }
   // Returns false, and does nothing, unless other processes may add to the same gauge.
   bool MakeShare(const PointList& list, storage::v1::RecordedCell* cell) const;
   absl::Status AddQuantiles(const PointList& list, CellPortion* portion);

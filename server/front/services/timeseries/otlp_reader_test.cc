@@ -123,6 +123,13 @@ TEST(OtlpReader, AnSdkWithAnInstanceIdIsOneStreamWhateverIsAddedToItsResource) {
   }
 }
 
+TEST(OtlpReader, AskingForFirstTotalsMakesNoNewStream) {
+  const std::string counter = CounterOf("start_time_unix_nano: 1");
+  const CellPortion asking = ReadExport(Attribute("rasputin.count_first_totals", "true"), counter);
+  EXPECT_EQ(asking.cells.at(0).stream(), ReadExport("", counter).cells.at(0).stream());
+  EXPECT_NE(asking.cells.at(0).former_stream(), 0u);
+}
+
 TEST(OtlpReader, AHostsFirstTotalCountsOnlyIfItsSenderSaysSoOrAReceiverFindsItYoung) {
   const std::string sdk = Attribute("telemetry.sdk.name", "x");
   for (const char* name : {"system.cpu.time", "container.cpu.time"}) {
