@@ -78,8 +78,9 @@ void StreamBirths::JudgeFamily(Instant now, absl::Span<const StartedPoint> point
     } else {
       birth = BirthInResource(point, cell.time_ms());
     }
-    if (birth.after_ms == 0 || cell.time_ms() > birth.first_point_ms + kYoungStreamMs ||
-        !cell.may_be_counted())
+    // A point from before the birth shows that the stream is older than it seemed.
+    if (birth.after_ms == 0 || cell.time_ms() <= birth.after_ms ||
+        cell.time_ms() > birth.first_point_ms + kYoungStreamMs || !cell.may_be_counted())
       continue;
     cell.set_may_be_counted(false);
     storage::v1::RunningTotal more;

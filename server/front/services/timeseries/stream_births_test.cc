@@ -77,6 +77,13 @@ TEST_F(StreamBirthsTest, InAnSdksHourAStreamIsYoungIfAnEarlierExportOfItsResourc
   EXPECT_THAT(Send(12, {4}, /*family=*/4), IsEmpty());
 }
 
+TEST_F(StreamBirthsTest, ALatePartOfThatEarlierExportIsNotYoung) {
+  proof_ = StartedPoint::Proof::kResource;
+  Send(10, {1});
+  EXPECT_THAT(Send(11, {2}, /*family=*/2), ElementsAre(2));
+  EXPECT_THAT(Send(10, {2}, /*family=*/2), IsEmpty());
+}
+
 TEST_F(StreamBirthsTest, NothingMakesAStreamYoungWhosePastIsKnown) {
   proof_ = StartedPoint::Proof::kNone;
   Send(10, {1});
