@@ -10,7 +10,8 @@ from typing import NamedTuple
 MINUTE = 60 * 10 ** 9
 Total = tuple[int, ...]
 Attributes = frozenset[tuple[str, str]]
-LABELS = ("service.name", "service.instance.id", "k8s.pod.name")
+IDENTITY = ("service.name", "service.instance.id", "process.pid")
+LABEL = "k8s.pod.name"  # Of the other attributes of a resource, only this one is a label.
 
 
 class Point(NamedTuple):
@@ -26,19 +27,24 @@ class Point(NamedTuple):
         return "telemetry.sdk.name" in dict(self.resource) and not self.is_scraped
 
     def stream(self) -> tuple[object, ...]:
-        """A stream is what its sender declares, and lies within one series."""
+        """A stream is what its sender declares."""
         resource = self.resource
         if self.is_of_sdk() and self.start and "service.instance.id" in dict(resource):
-            resource = frozenset(one for one in resource if one[0] in (*LABELS, "process.pid"))
+            resource = frozenset(one for one in resource if one[0] in IDENTITY)
         return resource, self.metric, self.status, self.start
+
+    def label(self) -> str:
+        return dict(self.resource).get(LABEL, "")
 
 
 def falls(before: Total, total: Total) -> bool:
     return any(new < old for old, new in zip(before, total))
 
 
-def counts_in_full(point: Point, exports: list[list[Point]]) -> bool:
-    """Judges a first total. `exports` are the earlier ones of its resource and metric."""
+def counts_in_full(point: Point, exports: list[list[Point]], first_label: str) -> bool:
+    """Judges a first total by the earlier exports of its resource and metric."""
+    if point.label() != first_label:
+        return False  # Its stream has begun in another series.
     age = abs(point.time - point.start)
     if not point.start or point.is_scraped:
         return age <= 5 * MINUTE
@@ -53,7 +59,9 @@ def counts_in_full(point: Point, exports: list[list[Point]]) -> bool:
 
 
 @dataclasses.dataclass
-class Stream:
+class Chain:
+    """The totals of one stream in one series."""
+
     totals: dict[int, Total] = dataclasses.field(default_factory=dict)  # By their times.
     in_full: set[int] = dataclasses.field(default_factory=set)  # As the first, these would count.
     baselines: set[int] = dataclasses.field(default_factory=set)
@@ -70,8 +78,10 @@ class Stream:
         after = min((one for one in self.totals if one > time), default=None)
         if point.start and before and falls(self.totals[before], total):
             return not after and self.fall_lasts(point) and self.offer(point, in_full)
-        if point.start and after and after not in self.baselines:
-            if falls(total, self.totals[after]):
+        if after and after not in self.baselines:
+            # A late total adds no fall, even where falls are resets.
+            low, high = self.totals[before] if before else (), self.totals[after]
+            if falls(low, total) + falls(total, high) > falls(low, high):
                 return False
         self.totals[time] = total
         if in_full:

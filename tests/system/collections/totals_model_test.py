@@ -2,6 +2,7 @@
 """Compares the sums of random senders with totals_model.py. RASPUTIN_SEED chooses other senders."""
 
 import collections
+import itertools
 import os
 import pathlib
 import random
@@ -15,7 +16,7 @@ from tests.system.collections.totals_model import MINUTE, Point
 
 EXPORT = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export"
 SEED = int(os.environ.get("RASPUTIN_SEED", 1))
-SECOND = MINUTE // 60
+MS = 10 ** 6
 ZERO = (time.time_ns() // (60 * MINUTE) - 6) * 60 * MINUTE
 KINDS = ("sum", "histogram", "exponential_histogram")
 # A histogram has a bucket for each of these values. A counter counts the values.
@@ -39,16 +40,16 @@ def exports_of(draw, name, habit):
     """Yields the exports of one sender, each a list of points with three buckets."""
     resource, is_scraped = describe(draw, name), draw.random() < 0.1
     prefix = draw.choice([""] * 8 + ["system.", "container."])
-    now = ZERO + draw.randrange(10 * MINUTE)
+    now = ZERO + draw.randrange(600_000) * MS
     start = now - draw.choice((1, 1, 1, 4, 20, 55, 2000)) * MINUTE if draw.random() < 0.85 else 0
     workers = [[draw.randrange(50) for _ in VALUES]]
-    turn, added = draw.randrange(2, EXPORTS // 2), draw.choice(("os.type", "k8s.pod.name"))
+    turn, added = draw.randrange(2, EXPORTS // 2), draw.choice(("os.type", model.LABEL))
     for number in range(EXPORTS):
         if habit != "coarse" or draw.random() < 0.6:
             is_outage = draw.random() < 0.08
-            now += draw.randrange(*((400, 900) if is_outage else (10, 70))) * SECOND + 1000
+            now += draw.randrange(10_000, 70_000) * MS + is_outage * 9 * MINUTE
         if habit == "set-back" and number % turn == 1:
-            now -= draw.randrange(30 * SECOND, 4 * MINUTE)
+            now -= draw.randrange(30_000, 240_000) * MS
         if habit == "restarts" and number in (turn, 2 * turn + 5):
             workers = [[0] * len(VALUES)]
         if habit in ("forks", "twins") and number == turn:
@@ -83,6 +84,10 @@ def attributes(pairs):
     return [dict(key=key, value=dict(string_value=value)) for key, value in sorted(pairs)]
 
 
+def sender_of(resource):
+    return dict(resource)["service.name"]
+
+
 def sum_of(total):
     return total[0] if len(total) == 1 else sum(n * value for n, value in zip(total, VALUES))
 
@@ -114,8 +119,9 @@ class TotalsModelTest(ClusterCase):
         self.name = "totals"
         self.cluster.rasputin("collection", "create", self.name, "--type", "timeseries",
                               "--levels", "10s:0:1,2m:0:1,20m:0:2")
-        self.streams = collections.defaultdict(model.Stream)
+        self.chains = collections.defaultdict(model.Chain)
         self.exports = collections.defaultdict(list)
+        self.first_labels = {}
         self.is_thinned = False
 
     def send(self, exports, kind):
@@ -123,12 +129,17 @@ class TotalsModelTest(ClusterCase):
         exports = [[one._replace(metric=one.metric + kind,
                                  total=(sum(one.total),) if kind == "sum" else one.total)
                     for one in export] for export in exports]
+        if kind != "sum" and self.is_thinned:
+            # A total can get the next nanosecond only while its own time is stored.
+            exports = [one for one in exports if "coarse" not in sender_of(one[0].resource)]
+        for one in itertools.chain(*exports):
+            self.first_labels.setdefault(one.stream(), one.label())
         refused = 0
-        for export in exports:
+        for export in sorted(exports, key=lambda export: export[0].time):
             earlier = self.exports[export[0].resource, export[0].metric]
             for one in export:
-                in_full = model.counts_in_full(one, earlier)
-                refused += not self.streams[one.stream()].offer(one, in_full)
+                in_full = model.counts_in_full(one, earlier, self.first_labels[one.stream()])
+                refused += not self.chains[(*one.stream(), one.label())].offer(one, in_full)
             earlier.append(export)
         # Only a node that gets a sender's exports can see a stream begin.
         answer = self.cluster.callers[0].call(
@@ -143,9 +154,9 @@ class TotalsModelTest(ClusterCase):
 
     def compare(self, metrics):
         expected, found = collections.Counter(), collections.Counter()
-        for (resource, metric, *_), stream in self.streams.items():
-            for growth in stream.growths() if metric in metrics else ():
-                sender = dict(resource)["service.name"]
+        for (resource, metric, *_), chain in self.chains.items():
+            for growth in chain.growths() if metric in metrics else ():
+                sender = sender_of(resource)
                 expected[sender, metric, "sum"] += sum_of(growth)
                 expected[sender, metric, "count"] += sum(growth) * (len(growth) > 1)
         for metric in metrics:
@@ -174,8 +185,9 @@ class TotalsModelTest(ClusterCase):
         self.name += "-copy"
         self.cluster.rasputin("restore", folder, "--into", self.name)
         self.exports.clear()
-        for stream in self.streams.values():
-            stream.fall = []
+        self.first_labels.clear()
+        for chain in self.chains.values():
+            chain.fall = []
 
     def test_random_senders_count_as_the_rules_say(self):
         draw = random.Random(SEED)
@@ -193,7 +205,7 @@ class TotalsModelTest(ClusterCase):
                 events[number]()
             for kind in KINDS:
                 self.send(exports, kind)
-        self.assertTrue(any(stream.baselines for stream in self.streams.values()), "no fall lasted")
+        self.assertTrue(any(chain.baselines for chain in self.chains.values()), "no fall lasted")
 
 
 if __name__ == "__main__":
