@@ -279,16 +279,16 @@ func (c comparison) growthBounds() (low, high float64) {
 		if p.isStale() {
 			continue
 		}
-		growth, happened := 0.0, c.w.events[p.t]
+		growth, happened := 0.0, c.w.eventOf(c.held.labels, p.t)
 		if before != nil {
 			if growth = c.total(p) - c.total(*before); growth < 0 {
 				growth = c.total(p)
 			}
-			if before.t > from+slack && p.t <= c.t-slack && happened != continued && p.t >= counts {
+			if before.t > from+slack && p.t <= c.t-slack && happened != baseline && p.t >= counts {
 				low += growth
 			}
 		}
-		if happened == fromZero {
+		if happened == fromZero || happened == fell {
 			growth = c.total(p)
 		}
 		// The growth during a pause counts only in a window that has both of its ends.

@@ -56,6 +56,9 @@ func judgeExports(v *verdict) {
 	}
 	if has("workers") && v.takes(number) {
 		judgeWorkers(v, number)
+		if !*control {
+			judgeStreams(v, number)
+		}
 	}
 }
 

@@ -39,8 +39,10 @@ func drawEpochs(d dice) []epoch {
 type event int
 
 const (
-	fromZero  event = iota + 1 // Its totals have all happened since the export before.
-	continued                  // Its totals include a past, which must not count again.
+	fromZero event = iota + 1 // New streams begin, whose first totals count in full.
+	baseline                  // New streams begin, whose first totals include a past that must not count again.
+	fell                      // The same streams go on from zero. They have no start time.
+	resumed                   // The same streams go on.
 )
 
 // The first total of a new process counts in full if its start is at most so old.
@@ -121,7 +123,7 @@ func (s *sender) begin(t, interval int64) event {
 	default:
 		return fromZero
 	}
-	return continued
+	return baseline
 }
 
 // restart lets the sender come back with or without a change of its resource.
@@ -148,13 +150,15 @@ func (s *sender) restart(t, interval int64) event {
 		for _, one := range s.streams {
 			one.reset()
 		}
-		return fromZero
+		return fell
 	case s.mode == sameStart:
 		s.start = t
-	case s.mode == bootStart && change == "process.pid" && t-s.start <= youngStart:
+	case s.mode == bootStart && change == "":
+		return resumed
+	case s.mode == bootStart && t-s.start <= youngStart:
 		return fromZero
 	}
-	return continued
+	return baseline
 }
 
 func (s *sender) export(t int64, isStale func() bool) {

@@ -41,6 +41,7 @@ var promoted = []string{"service.name", "service.namespace", "service.instance.i
 type reference struct {
 	db     *tsdb.DB
 	server *httptest.Server
+	otlp   *config.OTLPConfig
 }
 
 func newReference() *reference {
@@ -61,7 +62,12 @@ func newReference() *reference {
 	routes.Handle(readPath, remote.NewReadHandler(quiet, nil, db, current, 0, 100, 1<<30))
 	routes.Handle(otlpPath, remote.NewOTLPWriteHandler(quiet, prometheus.NewRegistry(), db, current,
 		remote.OTLPOptions{ConvertDelta: true}))
-	return &reference{db, httptest.NewServer(routes)}
+	return &reference{db, httptest.NewServer(routes), &settings.OTLPConfig}
+}
+
+// promoteAll gives each resource series of its own. It must come before the first export.
+func (r *reference) promoteAll() {
+	r.otlp.PromoteAllResourceAttributes, r.otlp.PromoteResourceAttributes = true, nil
 }
 
 func (r *reference) close() {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
@@ -16,7 +17,7 @@ import (
 
 func (w *world) judgeTotals(v *verdict, number int) {
 	for _, in := range w.instruments {
-		if in.isDelta || in.kind == "gauge" || in.kind == "updown" {
+		if !in.isRunningTotal() {
 			continue
 		}
 		for _, e := range w.epochs {
@@ -28,11 +29,19 @@ func (w *world) judgeTotals(v *verdict, number int) {
 	}
 }
 
-func (w *world) compareTotals(in *instrument, e epoch) string {
-	selector := fmt.Sprintf(`{__name__=~"%s(_bucket|_count|_sum)?",quantile=""}`, in.translated)
+func (in *instrument) isRunningTotal() bool {
+	return !in.isDelta && in.kind != "gauge" && in.kind != "updown"
+}
+
+func (in *instrument) totalsSelector() string {
 	if in.kind == "exponential" { // Both sides give a native histogram for this form.
-		selector = fmt.Sprintf("{%q}", in.translated)
+		return fmt.Sprintf("{%q}", in.translated)
 	}
+	return fmt.Sprintf(`{__name__=~"%s(_bucket|_count|_sum)?",quantile=""}`, in.translated)
+}
+
+func (w *world) compareTotals(in *instrument, e epoch) string {
+	selector := in.totalsSelector()
 	hints := storage.SelectHints{Start: e.from - lookback, End: e.to + lookback, Func: "rate"}
 	theirs := must(samples(w.theirs.db, selector, hints))
 	// For the long range Rasputin interpolates no samples, and for the short one it adds many.
@@ -73,11 +82,10 @@ func (l line) values() line {
 func (w *world) findLost(held, given line, e epoch) (t int64, objection string) {
 	cell := w.cell(held.labels, e)
 	var shared *point
-	low, high := 0.0, 0.0
+	growth := 0.0
 	for i, p := range held.points {
 		if i > 0 {
-			least, most := w.growth(held.points[i-1], p)
-			low, high = low+least, high+most
+			growth += w.growth(held.labels, held.points[i-1], p)
 		}
 		ours := given.at(p.t)
 		if ours == nil {
@@ -88,24 +96,33 @@ func (w *world) findLost(held, given line, e epoch) (t int64, objection string) 
 			}
 			continue
 		}
-		if shared != nil && !isBetween(ours.f, shared.f+low, shared.f+high) {
-			return p.t, fmt.Sprintf("the growth should be between %v and %v", low, high)
+		if shared != nil && !near(ours.f, shared.f+growth) {
+			return p.t, fmt.Sprint("the growth should be ", growth)
 		}
-		shared, low, high = ours, 0, 0
+		shared, growth = ours, 0
 	}
 	return 0, ""
 }
 
-// growth returns what a total has grown by. If a new stream continues it, the first point of that
-// may be a baseline.
-func (w *world) growth(before, p point) (least, most float64) {
-	switch {
-	case w.events[p.t] == fromZero || p.f < before.f:
-		return p.f, p.f
-	case w.events[p.t] == continued:
-		return 0, p.f - before.f
+// eventOf returns what the export of this time means for the series. The totals of a host are
+// older than their start says, so a new stream of them begins with a baseline.
+func (w *world) eventOf(series labels.Labels, t int64) event {
+	in := w.instrumentOf(series)
+	if w.events[t] == fromZero && !in.isDelta && strings.HasPrefix(in.name, "system.") {
+		return baseline
 	}
-	return p.f - before.f, p.f - before.f
+	return w.events[t]
+}
+
+// growth returns what a total has grown by.
+func (w *world) growth(series labels.Labels, before, p point) float64 {
+	switch happened := w.eventOf(series, p.t); {
+	case happened == baseline:
+		return 0
+	case happened == fromZero || happened == fell || p.f < before.f:
+		return p.f
+	}
+	return p.f - before.f
 }
 
 func (w *world) findInvented(held, given line, e epoch) (t int64, objection string) {

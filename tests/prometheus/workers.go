@@ -1,12 +1,11 @@
 // This file judges the sums over processes that have the same labels.
 //
-// Prometheus would mix their samples in one series. So it gets each with an instance of its own.
+// Prometheus would mix their samples in one series. So it promotes all attributes of a resource.
 
 package main
 
 import (
 	"cmp"
-	"math"
 	"slices"
 )
 
@@ -14,9 +13,12 @@ func judgeWorkers(v *verdict, number int) {
 	c, theirs := newCollection("workers", v.seed, defaultLevels), newReference()
 	defer c.close()
 	defer theirs.close()
+	if theirs.promoteAll(); *control {
+		c.stand.promoteAll()
+	}
 	d := newDice(v.seed, 3)
 	interval, from := pick(d, 15*second, minute), *endMs-40*minute
-	var same, apart []export
+	var all []export
 	processes := int(d.between(2, 5))
 	for worker := range int64(processes) {
 		start := from + d.between(0, interval)
@@ -29,32 +31,22 @@ func judgeWorkers(v *verdict, number int) {
 		for t := start + interval; t < *endMs; t += interval {
 			s.streams[1].sum += float64(1 + worker)
 			s.export(t, func() bool { return false })
-			s.export(t, func() bool { return false })
-			ours, named := s.exports[0], s.exports[1]
-			named.resource.Resource().Attributes().PutInt("service.instance.id", worker)
-			same, apart, s.exports = append(same, ours), append(apart, named), nil
 		}
+		all = append(all, s.exports...)
 	}
-	if *control {
-		same = slices.Clone(apart)
-	}
-	for _, exports := range [][]export{same, apart} {
-		slices.SortStableFunc(exports, func(a, b export) int { return cmp.Compare(a.t, b.t) })
-	}
-	for _, m := range exportsInOrder(apart) {
+	slices.SortStableFunc(all, func(a, b export) int { return cmp.Compare(a.t, b.t) })
+	for _, m := range exportsInOrder(all) {
 		theirs.take(m)
 	}
-	c.deliver(v, d, drawExports(d, c.sendOrdered(v, same)))
+	c.deliver(v, d, drawExports(d, c.sendOrdered(v, all)))
 	if !*control {
-		judgeLateShare(v, number, c, same[len(same)/2])
+		judgeLateShare(v, number, c, all[len(all)/2])
 	}
-	// A window of Rasputin may hold one export of each worker more or less.
 	steps := span{from + 15*minute, *endMs - 2*minute, 37 * second}
-	for expression, share := range map[string]float64{"sum(connections)": 0,
-		"sum(rate(requests_total[10m]))": float64(interval) / float64(10*minute)} {
+	for _, expression := range []string{"sum(connections)", "sum(rate(requests_total[2m]))",
+		"sum(rate(requests_total[10m]))"} {
 		ours, err := ask(pick(d, c.readers...), expression, steps)
-		found := differences(must(ask(theirs.db, expression, steps)), ours,
-			func(a, b *point) bool { return math.Abs(a.f-b.f) <= share*a.f })
+		found := differences(must(ask(theirs.db, expression, steps)), ours, alike)
 		if len(found) > 0 {
 			v.fail(number, "%s of workers with the same labels (error: %v)\n  %v", expression, err,
 				found[0])
