@@ -40,7 +40,7 @@ type event int
 
 const (
 	fromZero event = iota + 1 // New streams begin, whose first totals count in full.
-	baseline                  // New streams begin, whose first totals include a past that must not count again.
+	baseline                  // New streams begin, whose first totals add nothing.
 	fell                      // The same streams go on from zero. They have no start time.
 	resumed                   // The same streams go on.
 )
