@@ -279,6 +279,15 @@ class CumulativeTest(collections.ClusterCase):
         self.send_minutes(12, lambda minute: {**INSTANCE, "host.name": f"gateway-{minute % 2}"})
         self.assertEqual(self.counted(), 60 * 12)
 
+    def test_gateways_in_any_order_count_an_instance_at_most_once(self):
+        # The last gateway stays alone, so the stream leaves its first series.
+        for order, missing in ("ababbbaabbbba", 0), ("abbbabaab", 2), ("abab" + "b" * 14, 1):
+            with self.subTest(order):
+                self.name = order
+                self.create()
+                self.send_minutes(len(order), lambda at: {**INSTANCE, "host.name": order[at - 1]})
+                self.assertEqual(self.counted(), 60 * (len(order) - missing))
+
     def test_doctor_names_the_attribute_of_gateways_that_send_to_different_nodes(self):
         self.cluster.restart(range(3))  # The sample of senders then has room.
         self.create()

@@ -8,7 +8,9 @@
 namespace rasputin::server {
 namespace {
 
-constexpr Duration kSilentHomeKept = std::chrono::minutes(10);
+constexpr Duration kSilentStreamKept = std::chrono::minutes(10);
+// A stream that has not come with the labels of its home for so long gets another.
+constexpr uint64_t kHomeLeftMs = 10 * 60 * 1000;
 // Further streams are not remembered.
 constexpr size_t kHomesBytesMax = 32 << 20;
 
@@ -17,47 +19,49 @@ constexpr size_t kHomesBytesMax = 32 << 20;
 void StreamHomes::Lead(Instant now, uint64_t target, CellPortion* portion) {
   if (now >= forgets_at_) ForgetSilent(now);
   for (StartedPoint& point : portion->started) {
-    if (point.declared == 0 || (IsFull() && !homes_.contains(point.declared + target))) continue;
+    if (point.declared == 0 || (IsFull() && !streams_.contains(point.declared + target))) continue;
     storage::v1::RecordedCell& cell = portion->cells[point.cell];
-    const auto [place, is_new] = homes_.try_emplace(point.declared + target);
-    Home& home = place->second;
-    if (is_new) {
-      home.labels = point.labels;
-      home.first_ms = home.last_ms = cell.time_ms();
+    const auto [place, is_new] = streams_.try_emplace(point.declared + target);
+    Stream& stream = place->second;
+    if (is_new) stream.first_labels = stream.labels = point.labels;
+    stream.seen_at = now;
+    if (cell.time_ms() >= stream.labels_ms) Follow(point.labels, cell, &stream);
+    if (point.labels != stream.first_labels) {
+      cell.set_may_be_counted(true);
+      point.proof = StartedPoint::Proof::kNone;
     }
-    if (point.labels == home.labels) {
-      home.seen_at = now;
-      if (cell.time_ms() > home.last_ms) NoteReturn(cell, &home);
-      continue;
-    }
-    home.away_ms = std::max(home.away_ms, cell.time_ms());
-    cell.set_may_be_counted(true);
-    point.proof = StartedPoint::Proof::kNone;
-    if (cell.time_ms() > home.first_ms && cell.time_ms() < home.next_turn_ms)
-      cell.set_series(home.series);
+    if (stream.home.empty() || cell.time_ms() < stream.home_from_ms) continue;
+    if (point.labels != stream.labels) cell.set_series(stream.home);
+    if (stream.restarts && cell.time_ms() == stream.home_from_ms) cell.set_is_gauge(true);
   }
 }
 
-void StreamHomes::NoteReturn(const storage::v1::RecordedCell& cell, Home* home) {
-  const bool was_away = home->away_ms >= home->last_ms && home->away_ms <= cell.time_ms();
-  if (was_away && home->series.empty() && !IsFull()) {
-    home->series = cell.series();
-    series_bytes_ += home->series.size();
+void StreamHomes::Follow(uint64_t labels, const storage::v1::RecordedCell& cell, Stream* stream) {
+  const uint64_t bit = uint64_t{1} << labels % 64;
+  if (labels == stream->labels) {
+    stream->has_grown_elsewhere |= (stream->seen & ~bit) != 0 && cell.time_ms() > stream->labels_ms;
+  } else if (!stream->home.empty() && cell.time_ms() <= stream->labels_ms + kHomeLeftMs) {
+    return;
+  } else if (!stream->home.empty() || ((stream->seen & bit) != 0 && !IsFull())) {
+    stream->restarts = stream->has_grown_elsewhere || !stream->home.empty();
+    series_bytes_ += cell.series().size() - stream->home.size();
+    stream->home = cell.series();
+    stream->home_from_ms = cell.time_ms();
   }
-  const uint64_t round_ms = cell.time_ms() - home->last_ms;
-  home->last_ms = cell.time_ms();
-  home->next_turn_ms = was_away && !home->series.empty() ? home->last_ms + round_ms : 0;
+  stream->labels = labels;
+  stream->labels_ms = cell.time_ms();
+  stream->seen |= bit;
 }
 
 bool StreamHomes::IsFull() const {
-  return homes_.size() * sizeof(Home) + series_bytes_ >= kHomesBytesMax;
+  return streams_.size() * sizeof(Stream) + series_bytes_ >= kHomesBytesMax;
 }
 
 void StreamHomes::ForgetSilent(Instant now) {
-  forgets_at_ = now + kSilentHomeKept;
-  std::erase_if(homes_, [&](const auto& one) {
-    if (now < one.second.seen_at + kSilentHomeKept) return false;
-    series_bytes_ -= one.second.series.size();
+  forgets_at_ = now + kSilentStreamKept;
+  std::erase_if(streams_, [&](const auto& one) {
+    if (now < one.second.seen_at + kSilentStreamKept) return false;
+    series_bytes_ -= one.second.home.size();
     return true;
   });
 }

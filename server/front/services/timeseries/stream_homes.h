@@ -1,9 +1,9 @@
-// Remembers in which series a node has first seen each stream of an SDK with an instance id [C-21].
+// Keeps each stream of an SDK with an instance id in one series at a time [C-21].
 //
 // Such a stream stays the same when a Collector changes its labels, but no range can join two
-// series. So its first total in another series is only a baseline. While gateways bring it under
-// their labels in turn (A, B, A), all points go to its *home*, the series of A. That ends as soon
-// as A misses its turn, because other nodes may know only B, and then both series would grow. The
+// series. So its first total under new labels is only a baseline. Once it returns to labels that it
+// has had, several gateways bring it, and that series becomes its *home*, to which all its points
+// go. A single change of labels moves no point, because other nodes may know only the new ones. The
 // class is deterministic, and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_TIMESERIES_STREAM_HOMES_H_
@@ -27,21 +27,24 @@ class StreamHomes {
 
  private:
   // The times are those of points.
-  struct Home {
-    uint64_t labels = 0;
-    uint64_t first_ms = 0;
-    uint64_t last_ms = 0;
-    uint64_t away_ms = 0;       // The newest point under other labels.
-    uint64_t next_turn_ms = 0;  // It is 0 unless such a point lay between the last two at home.
-    std::string series;         // It is only kept once the stream has alternated.
+  struct Stream {
+    uint64_t first_labels = 0;
+    uint64_t labels = 0;     // Those of its home, or else of its newest point.
+    uint64_t labels_ms = 0;  // It last came with them at this time.
+    uint64_t seen = 0;       // Each set of labels that it has had sets one bit.
+    bool has_grown_elsewhere = false;
+    std::string home;
+    uint64_t home_from_ms = 0;
+    bool restarts =
+        false;  // The point of that time adds nothing, since other series have its growth.
     Instant seen_at;
   };
 
-  void NoteReturn(const storage::v1::RecordedCell& cell, Home* home);
+  void Follow(uint64_t labels, const storage::v1::RecordedCell& cell, Stream* stream);
   bool IsFull() const;
   void ForgetSilent(Instant now);
 
-  std::unordered_map<uint64_t, Home> homes_;
+  std::unordered_map<uint64_t, Stream> streams_;
   size_t series_bytes_ = 0;
   Instant forgets_at_;
 };

@@ -13,7 +13,7 @@ namespace rasputin::server {
 namespace {
 
 // Sends one point each minute, under the labels of each letter. Returns the series that they reach,
-// in capitals where a first total would not count.
+// in capitals where a first total would not count, and "-" for a point that adds nothing.
 std::string LeadMinutes(const std::string& letters, uint64_t declared = 1) {
   StreamHomes homes;
   std::string reached;
@@ -27,6 +27,7 @@ std::string LeadMinutes(const std::string& letters, uint64_t declared = 1) {
     homes.Lead(Instant() + minute, 100, &portion);
     const char series = cell.series().at(0);
     reached += cell.may_be_counted() ? static_cast<char>(std::toupper(series)) : series;
+    if (cell.is_gauge()) reached.back() = '-';
   }
   return reached;
 }
@@ -38,13 +39,15 @@ TEST(StreamHomes, PointsGoHomeWhileGatewaysTakeTurns) {
 
 TEST(StreamHomes, ASingleChangeOfLabelsMovesNoPoint) { EXPECT_EQ(LeadMinutes("aabbb"), "aaBBB"); }
 
-TEST(StreamHomes, NoPointGoesHomeOnceThatHasMissedItsTurn) {
-  EXPECT_EQ(LeadMinutes("ababbbb"), "aBaABBB");
-  EXPECT_EQ(LeadMinutes("abaabb"), "aBaaBB");
+TEST(StreamHomes, PointsGoHomeInAnyOrder) { EXPECT_EQ(LeadMinutes("ababbbaab"), "aBaAAAaaA"); }
+
+TEST(StreamHomes, AReturnAddsNothingIfAnotherSeriesHasGrown) {
+  EXPECT_EQ(LeadMinutes("abbaba"), "aBB-Aa");
+  EXPECT_EQ(LeadMinutes("a" + std::string(20, 'b') + "aa"), "a" + std::string(20, 'B') + "-a");
 }
 
-TEST(StreamHomes, ASilentHomeIsForgotten) {
-  EXPECT_EQ(LeadMinutes("a" + std::string(10, 'b') + "cbc"), "a" + std::string(9, 'B') + "bCbB");
+TEST(StreamHomes, AStreamLeavesAHomeWhoseLabelsHaveEnded) {
+  EXPECT_EQ(LeadMinutes("aba" + std::string(12, 'b') + "a"), "aBa" + std::string(10, 'A') + "-Bb");
 }
 
 TEST(StreamHomes, ASenderWithoutAnInstanceIdIsLeftAlone) {
