@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/route/prefix.h"
 #include "client/internal/attempts.h"
 #include "client/internal/batch_results.h"
 #include "client/internal/caller.h"
@@ -22,7 +23,6 @@
 #include "client/internal/request_stamp.h"
 #include "client/internal/scan_stream.h"
 #include "client/internal/session.h"
-#include "client/route/prefix.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
 #include "rasputin/lease/v1/lease.grpc.pb.h"
@@ -45,7 +45,7 @@ constexpr auto kTurnWaitTime = std::chrono::seconds(2);
 
 void NarrowToPrefix(const std::string& prefix, std::string* start, std::string* end) {
   if (*start < prefix) *start = prefix;
-  const std::string behind = EndOfPrefix(prefix);
+  const std::string behind = api::EndOfPrefix(prefix);
   if (end->empty() || (!behind.empty() && behind < *end)) *end = behind;
 }
 

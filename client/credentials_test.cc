@@ -22,16 +22,16 @@
 #include <thread>
 #include <utility>
 
+#include "api/identity/secret_file.h"
+#include "api/identity/testing/test_authority.h"
+#include "api/identity/token.h"
+#include "api/route/full_key.h"
 #include "client/client.h"
-#include "client/identity/secret_file.h"
-#include "client/identity/testing/test_authority.h"
-#include "client/identity/token.h"
+#include "client/internal/tls/credential_source.h"
+#include "client/internal/tls/diagnosis.h"
 #include "client/pipeline.h"
-#include "client/route/full_key.h"
 #include "client/status.h"
 #include "client/testing/fake_server.h"
-#include "client/tls/credential_source.h"
-#include "client/tls/diagnosis.h"
 #include "google/rpc/status.pb.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -41,14 +41,16 @@ namespace {
 
 using testing::HasSubstr;
 
-std::string Read(const std::string& path) { return ReadPublicFile(path).value(); }
+std::string Read(const std::string& path) { return api::ReadPublicFile(path).value(); }
 void Write(const std::string& path, const std::string& text) {
-  ASSERT_TRUE(ReplaceFile(path, text, 0600).ok());
+  ASSERT_TRUE(api::ReplaceFile(path, text, 0600).ok());
 }
 void CopyCertificate(const std::string& from, const std::string& to) {
   for (const char* name : {"/tls.crt", "/tls.key"}) Write(to + name, Read(from + name));
 }
-std::string Token(char seed) { return MakeToken(std::string(kTokenRandomBytes, seed)).text; }
+std::string Token(char seed) {
+  return api::MakeToken(std::string(api::kTokenRandomBytes, seed)).text;
+}
 
 grpc::Status Refusal(grpc::StatusCode code, v1::ErrorReason reason) {
   v1::ErrorDetail detail;
@@ -64,9 +66,9 @@ struct Directory : admin::v1::DirectoryService::Service {
                            admin::v1::LookupRangeResponse* response) override {
     type::v1::RangeDescriptor* range = response->mutable_route()->mutable_range();
     range->set_range_id(2);
-    range->set_collection_id(kDefaultCollectionId);
-    range->set_start_key(FullKey(kDefaultCollectionId, "k"));
-    range->set_end_key(FullKey(kDefaultCollectionId, "l"));
+    range->set_collection_id(api::kDefaultCollectionId);
+    range->set_start_key(api::FullKey(api::kDefaultCollectionId, "k"));
+    range->set_end_key(api::FullKey(api::kDefaultCollectionId, "l"));
     response->mutable_route()->set_leader_store_id(1);
     response->add_stores()->set_store_id(1);
     response->mutable_stores(0)->set_client_address("127.0.0.1:" + std::to_string(leader_port));
@@ -203,7 +205,7 @@ class CredentialsTest : public testing::TestWithParam<bool> {
     return std::string(status.message());
   }
 
-  const TestAuthority authority_;
+  const api::TestAuthority authority_;
   TlsServer server_{authority_.NodeFolder()};
   ClientOptions options_;
   kv::v1::SetRequest set_;
@@ -215,9 +217,9 @@ INSTANTIATE_TEST_SUITE_P(Pipelined, CredentialsTest, testing::Bool());
 
 TEST_P(CredentialsTest, SendsNothingToAWrongServerAndNamesTheCause) {
   const std::pair<std::string, const char*> cases[] = {
-      {TestAuthority().NodeFolder(), "no authority in"},
+      {api::TestAuthority().NodeFolder(), "no authority in"},
       {authority_.NodeFolder({"node1"}), "for node1, not for 127.0.0.1"},
-      {authority_.NodeFolder({"127.0.0.1"}, TestAuthority::Expired()), "has expired"},
+      {authority_.NodeFolder({"127.0.0.1"}, api::TestAuthority::Expired()), "has expired"},
       {authority_.UserFolder("root"), "not a node's"},
       {authority_.Folder({"other", "", {"127.0.0.1"}, "", 0}), "belongs to the cluster other"}};
   for (const auto& [folder, cause] : cases) {
@@ -331,14 +333,14 @@ TEST_P(CredentialsTest, RecoversOnceItsFilesAreThereAndRight) {
   const std::string right = Read(path);
   Write(path, "");
   EXPECT_THAT(RefusalAt(server_.address()), HasSubstr(path));
-  Write(path, TestAuthority().authority().certificate_pem());
+  Write(path, api::TestAuthority().authority().certificate_pem());
   EXPECT_THAT(Set().ToString(), HasSubstr("no authority in"));
   Write(path, right);
   EXPECT_EQ(Set(), absl::OkStatus());
 }
 
 TEST(CredentialSource, KeepsAFormerCertificateButNeverAFormerAuthority) {
-  const TestAuthority authority;
+  const api::TestAuthority authority;
   const std::string folder = authority.UserFolder("web");
   CredentialSource source(folder, "");
   auto now = CredentialSource::Clock::now();
@@ -346,12 +348,12 @@ TEST(CredentialSource, KeepsAFormerCertificateButNeverAFormerAuthority) {
   const CredentialsPtr first = later();
   Write(folder + "/tls.key", Read(authority.UserFolder("web") + "/tls.key"));
   EXPECT_EQ(later(), first);
-  CopyCertificate(authority.UserFolder("web", TestAuthority::Expired()), folder);
+  CopyCertificate(authority.UserFolder("web", api::TestAuthority::Expired()), folder);
   EXPECT_EQ(later(), first);
   CopyCertificate(authority.UserFolder("root"), folder);
   EXPECT_EQ(later(), first);
 
-  const TestAuthority next;
+  const api::TestAuthority next;
   CopyCertificate(next.UserFolder("web"), folder);
   Write(folder + "/ca.crt", next.authority().certificate_pem());
   const CredentialsPtr second = later();
@@ -365,9 +367,9 @@ TEST(CredentialSource, KeepsAFormerCertificateButNeverAFormerAuthority) {
 }
 
 TEST(CredentialSource, LogsANearExpiryDailyAndUnusableFilesOnce) {
-  const TestAuthority authority;
-  const int64_t long_ago = TestAuthority::NowSeconds() - 350 * Validity::kDaySeconds;
-  const std::string folder = authority.UserFolder("web", Validity::Days(long_ago, 365));
+  const api::TestAuthority authority;
+  const int64_t long_ago = api::TestAuthority::NowSeconds() - 350 * api::Validity::kDaySeconds;
+  const std::string folder = authority.UserFolder("web", api::Validity::Days(long_ago, 365));
   CredentialSource source(folder, "");
   auto now = CredentialSource::Clock::now();
   const auto log_after_hours = [&](int hours) {
@@ -380,13 +382,14 @@ TEST(CredentialSource, LogsANearExpiryDailyAndUnusableFilesOnce) {
   EXPECT_EQ(log_after_hours(23), "");
   EXPECT_THAT(log_after_hours(1), HasSubstr("valid only until"));
 
-  CopyCertificate(authority.UserFolder("web", TestAuthority::Expired()), folder);
+  CopyCertificate(authority.UserFolder("web", api::TestAuthority::Expired()), folder);
   EXPECT_THAT(log_after_hours(1), HasSubstr("keeps its former"));
   std::this_thread::sleep_for(std::chrono::seconds(1));  // The cause quotes the wall clock.
   EXPECT_EQ(log_after_hours(1), "");
 
-  CopyCertificate(authority.UserFolder("web", Validity::Days(TestAuthority::NowSeconds(), 7)),
-                  folder);
+  CopyCertificate(
+      authority.UserFolder("web", api::Validity::Days(api::TestAuthority::NowSeconds(), 7)),
+      folder);
   EXPECT_EQ(log_after_hours(24), "");
 }
 

@@ -21,11 +21,11 @@
 #include "client/internal/exit_flush.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
+#include "client/internal/streams/dispatcher.h"
+#include "client/internal/streams/pending_operation.h"
+#include "client/internal/streams/window.h"
 #include "client/limits.h"
 #include "client/status.h"
-#include "client/streams/dispatcher.h"
-#include "client/streams/pending_operation.h"
-#include "client/streams/window.h"
 
 namespace rasputin::client {
 

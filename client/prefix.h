@@ -3,6 +3,12 @@
 #ifndef RASPUTIN_CLIENT_PREFIX_H_
 #define RASPUTIN_CLIENT_PREFIX_H_
 
-#include "client/route/prefix.h"  // IWYU pragma: export
+#include "api/route/prefix.h"
+
+namespace rasputin::client {
+
+using api::EndOfPrefix;
+
+}  // namespace rasputin::client
 
 #endif  // RASPUTIN_CLIENT_PREFIX_H_

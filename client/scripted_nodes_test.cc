@@ -21,6 +21,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
+#include "api/route/full_key.h"
 #include "client/admin.h"
 #include "client/client.h"
 #include "client/internal/change_cursor.h"
@@ -32,7 +33,6 @@
 #include "client/recipes/cache.h"
 #include "client/recipes/follow_key.h"
 #include "client/recipes/lock.h"
-#include "client/route/full_key.h"
 #include "client/status.h"
 #include "client/transaction.h"
 #include "google/protobuf/text_format.h"
@@ -290,8 +290,8 @@ TEST_F(Scripted, ACommitGoesToTheLeaderOfItsHomeAndAStaleGetToAFollower) {
       "replicas {store_id: 1} replicas {store_id: 2}}} stores {store_id: 1 client_address: '",
       leader.address(), "'} stores {store_id: 2 client_address: '", follower.address(), "'}"));
   route.set_cluster_id(1);
-  route.mutable_route()->mutable_range()->set_start_key(FullKey(10, "m"));
-  route.mutable_route()->mutable_range()->set_end_key(FullKey(10, "n"));
+  route.mutable_route()->mutable_range()->set_start_key(api::FullKey(10, "m"));
+  route.mutable_route()->mutable_range()->set_end_key(api::FullKey(10, "n"));
   for (Node* node : {&node_, &leader, &follower}) {
     node->On("LookupRange", {Say(api::MessageText(route))});
     node->On("Get", {Say("value: '" + node->address() + "'")});
@@ -320,7 +320,7 @@ TEST_F(Scripted, AStaleGetStaysAtTheEndpointIfTheReplicasSpanZones) {
       "replicas {store_id: 1} replicas {store_id: 2}}} stores {store_id: 1 client_address: '",
       far.address(), "'} stores {store_id: 2 locality {key: 'zone' value: 'b'} client_address: '",
       far.address(), "'}"));
-  route.mutable_route()->mutable_range()->set_start_key(FullKey(10, ""));
+  route.mutable_route()->mutable_range()->set_start_key(api::FullKey(10, ""));
   for (Node* node : {&node_, &far}) {
     node->On("LookupRange", {Say(api::MessageText(route))});
     node->On("Get", {Say("value: '" + node->address() + "'")});

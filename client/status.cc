@@ -67,30 +67,30 @@ CallError MakeCallError(absl::StatusCode code, const std::string& message,
   return error;
 }
 
-Failure FailureOf(const CallError& error) {
+api::Failure FailureOf(const CallError& error) {
   CHECK(error.code != absl::StatusCode::kOk);
   if (!error.detail.has_value()) {
     // Nobody here cancels: a call that is cancelled was cut off by a server that stops.
     const bool broken =
         error.code == absl::StatusCode::kUnavailable || error.code == absl::StatusCode::kCancelled;
-    return broken ? Failure::kBroken : Failure::kFinal;
+    return broken ? api::Failure::kBroken : api::Failure::kFinal;
   }
   switch (KnownReasonOf(error)) {
     case v1::ERROR_REASON_NOT_LEADER:
-      return Failure::kNotLeader;
+      return api::Failure::kNotLeader;
     case v1::ERROR_REASON_RANGE_MISMATCH:
-      return Failure::kRangeMismatch;
+      return api::Failure::kRangeMismatch;
     case v1::ERROR_REASON_OVERLOADED:
-      return Failure::kOverloaded;
+      return api::Failure::kOverloaded;
     case v1::ERROR_REASON_STORE_UNREACHABLE:
-      return Failure::kNotSent;
+      return api::Failure::kNotSent;
     case v1::ERROR_REASON_OUTCOME_UNKNOWN:
-      return Failure::kOutcomeUnknown;
+      return api::Failure::kOutcomeUnknown;
     case v1::ERROR_REASON_CONFLICT:
     case v1::ERROR_REASON_CLOCKS_DIFFER:
-      return Failure::kHeldUp;
+      return api::Failure::kHeldUp;
     default:
-      return Failure::kFinal;
+      return api::Failure::kFinal;
   }
 }
 

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -29,7 +29,7 @@ CallError MakeCallError(absl::StatusCode code, const std::string& message,
                         const std::string& details);
 
 // How the retry policy sees it. Must not be OK (CHECK).
-Failure FailureOf(const CallError& error);
+api::Failure FailureOf(const CallError& error);
 
 // The same code and message; the reason is kept as a payload. An error whose outcome is unknown has
 // the code UNKNOWN unless gRPC said DEADLINE_EXCEEDED or CANCELLED. A message that gRPC refused for

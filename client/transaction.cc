@@ -9,6 +9,7 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "api/route/retry_policy.h"
 #include "client/internal/attempts.h"
 #include "client/internal/delivery_time.h"
 #include "client/internal/position_watch.h"
@@ -17,7 +18,6 @@
 #include "client/internal/run_checks.h"
 #include "client/internal/run_snapshot.h"
 #include "client/internal/scan_stream.h"
-#include "client/route/retry_policy.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -474,8 +474,8 @@ class TransactionRunner {
   }
 
  private:
-  static RetryOptions Pauses() {
-    RetryOptions pauses;
+  static api::RetryOptions Pauses() {
+    api::RetryOptions pauses;
     pauses.backoff_max = kPauseMax;
     return pauses;
   }
@@ -530,10 +530,10 @@ class TransactionRunner {
       if (!turn_.empty()) return absl::OkStatus();
       if (Clock::now() + kTurnTimeMin >= end_) return conflict;
     }
-    AttemptResult result;
-    result.failure = Failure::kHeldUp;
+    api::AttemptResult result;
+    result.failure = api::Failure::kHeldUp;
     result.time_left = end_ - Clock::now();
-    const RetryDecision next = backoff_.Next(result);
+    const api::RetryDecision next = backoff_.Next(result);
     if (!next.retry) return conflict;
     if (WaitOptions{client_->cancellation()}.Pause(next.wait)) return absl::OkStatus();
     return AsNotExecuted(CancelledByCaller());
@@ -560,7 +560,7 @@ class TransactionRunner {
   const Clock::time_point usual_end_;
   const Clock::time_point queued_end_;
   Clock::time_point end_;  // It is the later one once the transaction has queued.
-  Backoff backoff_;
+  api::Backoff backoff_;
   std::string turn_;  // The next run has it.
 };
 

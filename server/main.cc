@@ -34,12 +34,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "api/console/console_secret.h"
+#include "api/identity/secret_file.h"
 #include "api/messages/protobuf_log.h"
+#include "api/route/host_port.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
-#include "client/console/console_secret.h"
-#include "client/identity/secret_file.h"
-#include "client/route/host_port.h"
 #include "consensus/log/frame.h"
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
@@ -334,7 +334,7 @@ std::string ConsoleSecretOf(const Flags& flags) {
   const std::string& path = flags.console_secret_file;
   if (path.empty()) {
     if (!flags.dev || flags.is_secured()) return "";
-    const absl::StatusOr<std::string> made = rasputin::client::NewConsoleSecret();
+    const absl::StatusOr<std::string> made = rasputin::api::NewConsoleSecret();
     if (!made.ok()) Die(std::string(made.status().message()));
     return *made;
   }
@@ -344,8 +344,8 @@ std::string ConsoleSecretOf(const Flags& flags) {
         "`rasputin console`",
         2);
   }
-  absl::StatusOr<std::string> secret = rasputin::client::ReadPublicFile(path);
-  if (secret.ok()) secret = rasputin::client::ParseConsoleSecret(*secret);
+  absl::StatusOr<std::string> secret = rasputin::api::ReadPublicFile(path);
+  if (secret.ok()) secret = rasputin::api::ParseConsoleSecret(*secret);
   if (secret.ok()) return *secret;
   RefuseUsage(absl::StrCat("--console-secret-file: ", secret.status().message()), 2);
 }
@@ -354,8 +354,8 @@ std::string ConsoleUrlOf(const Flags& flags) {
   const bool has_own_host =
       flags.is_http_host_given && flags.http_host != "0.0.0.0" && flags.http_host != "::";
   const std::string& host = has_own_host ? flags.http_host : flags.advertise_host;
-  return rasputin::client::ConsoleUrl(rasputin::client::JoinHostPort(host, flags.http_port),
-                                      flags.console_secret);
+  return rasputin::api::ConsoleUrl(rasputin::api::JoinHostPort(host, flags.http_port),
+                                   flags.console_secret);
 }
 
 // Tells systemd that the node has started, so that `systemctl start` waits for that and reports a
@@ -383,7 +383,7 @@ void NotifyServiceManager() {
 
 // Scripts wait for this line. A container joins it with the log, so it follows the log's format.
 void AnnounceSingleNode(const Flags& flags) {
-  const std::string endpoint = rasputin::client::JoinHostPort(flags.advertise_host, flags.cli_port);
+  const std::string endpoint = rasputin::api::JoinHostPort(flags.advertise_host, flags.cli_port);
   if (flags.free_ports) {
     // The console's secret stays out of --logfile, and standard output has only one line.
     const std::string text = absl::StrCat("The console is at ", ConsoleUrlOf(flags),

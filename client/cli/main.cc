@@ -21,8 +21,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/synchronization/mutex.h"
+#include "api/identity/cluster_secret.h"
 #include "client/cli/program.h"
-#include "client/identity/cluster_secret.h"
 
 namespace {
 
@@ -125,7 +125,7 @@ rasputin::client::CredentialDefaults DefaultCredentials() {
   defaults.certs_dir = Variable("RASPUTIN_CERTS_DIR");
   defaults.token_file = Variable("RASPUTIN_TOKEN_FILE");
   if (const char* file = getenv("RASPUTIN_SECRET_FILE")) defaults.secret_file = file;
-  defaults.machine_secret_file = rasputin::client::kDefaultSecretFile;
+  defaults.machine_secret_file = rasputin::api::kDefaultSecretFile;
   return defaults;
 }
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "client/output/output.h"
+#include "client/cli/output/output.h"
 #include "client/testing/fake_server.h"
 
 namespace rasputin::client {

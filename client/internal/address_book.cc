@@ -14,10 +14,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/route/host_port.h"
 #include "client/internal/name_lookup.h"
 #include "client/internal/quiet_thread.h"
 #include "client/internal/request_stamp.h"
-#include "client/route/host_port.h"
 
 namespace rasputin::client {
 namespace {
@@ -27,7 +27,7 @@ constexpr auto kNameLookupInterval = std::chrono::seconds(1);
 constexpr auto kFirstNameLookupWait = std::chrono::milliseconds(500);
 
 bool HasHostName(const std::string& endpoint) {
-  const std::optional<HostPort> where = SplitHostPort(endpoint);
+  const std::optional<api::HostPort> where = api::SplitHostPort(endpoint);
   in_addr parsed = {};
   return where.has_value() && where->host.find(':') == std::string::npos &&
          inet_pton(AF_INET, where->host.c_str(), &parsed) != 1;
@@ -36,7 +36,7 @@ bool HasHostName(const std::string& endpoint) {
 // Returns the addresses of an endpoint as the book writes them, or none if the lookup fails.
 std::vector<std::string> AddressesOfName(const std::string& endpoint) {
   std::vector<std::string> addresses;
-  for (const std::string& ip : IpsOfHost(SplitHostPort(endpoint)->host)) {
+  for (const std::string& ip : IpsOfHost(api::SplitHostPort(endpoint)->host)) {
     addresses.push_back(absl::StrCat(endpoint, " (", ip, ")"));
   }
   if (addresses.size() == 1) return {endpoint};
@@ -50,10 +50,10 @@ std::optional<NamedAddress> SplitNamedAddress(const std::string& address) {
   const size_t gap = address.find(" (");
   if (gap == std::string::npos || address.back() != ')') return std::nullopt;
   std::string name = address.substr(0, gap);
-  const std::optional<HostPort> where = SplitHostPort(name);
+  const std::optional<api::HostPort> where = api::SplitHostPort(name);
   if (!where.has_value()) return std::nullopt;
   const std::string ip = address.substr(gap + 2, address.size() - gap - 3);
-  return NamedAddress{std::move(name), JoinHostPort(ip, where->port)};
+  return NamedAddress{std::move(name), api::JoinHostPort(ip, where->port)};
 }
 
 AddressBook::AddressBook(const std::vector<std::string>& endpoints, bool random_first)
@@ -112,7 +112,7 @@ std::string AddressBook::BlameNames(Clock::time_point now) const {
     const bool hangs = entry.lookup.valid() && !HasEnded(entry.lookup) &&
                        now >= entry.asked_at + kFirstNameLookupWait;
     if (!HasHostName(entry.endpoint) || (entry.was_found && !hangs)) continue;
-    std::string host = SplitHostPort(entry.endpoint)->host;
+    std::string host = api::SplitHostPort(entry.endpoint)->host;
     if (std::count(hosts.begin(), hosts.end(), host) == 0) hosts.push_back(std::move(host));
   }
   if (hosts.empty()) return "";

@@ -21,7 +21,7 @@ bool HasReason(const CallError& error, v1::ErrorReason reason) {
 }  // namespace
 
 AttemptJudge::AttemptJudge(const JudgeOptions& options)
-    : options_(options), backoff_(RetryOptions(), options.seed) {}
+    : options_(options), backoff_(api::RetryOptions(), options.seed) {}
 
 bool AttemptJudge::ExecutesNothing(const CallError& error) {
   // Another node may already know a new token, or still take plaintext.
@@ -44,9 +44,9 @@ absl::Status AttemptJudge::UseToken(const std::string& token) {
 }
 
 AttemptJudge::Next AttemptJudge::OnNotReached(const std::string& message, bool better_route,
-                                              RetryDuration time_left) {
-  AttemptResult result;
-  result.failure = Failure::kNotSent;
+                                              api::RetryDuration time_left) {
+  api::AttemptResult result;
+  result.failure = api::Failure::kNotSent;
   result.repeatable = options_.repeatable;
   result.better_route = better_route;
   result.time_left = time_left;
@@ -54,10 +54,10 @@ AttemptJudge::Next AttemptJudge::OnNotReached(const std::string& message, bool b
 }
 
 AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::string& address,
-                                         bool better_route, RetryDuration time_left) {
+                                         bool better_route, api::RetryDuration time_left) {
   reached_ = true;
   if (ExecutesNothing(error)) return SkipNode(error, address, time_left);
-  AttemptResult result;
+  api::AttemptResult result;
   result.failure = FailureOfAttempt(error);
   result.repeatable = options_.repeatable;
   result.better_route = better_route;
@@ -71,8 +71,8 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
   if (error.detail.has_value() && SaysNoLeader(*error.detail) &&
       !absl::StrContains(error.message, "has halted")) {
     no_leader_ = NoLeaderError(*error.detail);
-  } else if (result.failure == Failure::kFinal ||
-             (error.detail.has_value() && result.failure != Failure::kNoRoute)) {
+  } else if (result.failure == api::Failure::kFinal ||
+             (error.detail.has_value() && result.failure != api::Failure::kNoRoute)) {
     no_leader_ = absl::OkStatus();
   }
   return {Decide(result), !error.detail.has_value(), ToAbslStatus(error)};
@@ -81,9 +81,10 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
 // Moves on from a node that serves no requests. The call fails after as many such answers as there
 // are nodes. By then every reachable node has been asked, because unreachable ones are skipped.
 AttemptJudge::Next AttemptJudge::SkipNode(const CallError& error, const std::string& address,
-                                          RetryDuration time_left) {
-  AttemptResult result;
-  result.failure = ++nodes_skipped_ < options_.nodes ? Failure::kNoRoute : Failure::kFinal;
+                                          api::RetryDuration time_left) {
+  api::AttemptResult result;
+  result.failure =
+      ++nodes_skipped_ < options_.nodes ? api::Failure::kNoRoute : api::Failure::kFinal;
   result.repeatable = options_.repeatable;
   result.better_route = true;
   result.time_left = time_left;
@@ -93,8 +94,8 @@ AttemptJudge::Next AttemptJudge::SkipNode(const CallError& error, const std::str
   return {Decide(result), true, other_port ? NotAClientPortError(address) : ToAbslStatus(error)};
 }
 
-RetryDecision AttemptJudge::Decide(const AttemptResult& result) {
-  RetryDecision decision = backoff_.Next(result);
+api::RetryDecision AttemptJudge::Decide(const api::AttemptResult& result) {
+  api::RetryDecision decision = backoff_.Next(result);
   if (decision.wait + options_.time_min > result.time_left) decision.retry = false;
   return decision;
 }

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -25,7 +25,7 @@ struct JudgeOptions {
   // The number of nodes that the client can ask.
   size_t nodes = 1;
   // No attempt begins with less time left.
-  RetryDuration time_min{};
+  api::RetryDuration time_min{};
   // Seeds the jitter of the waits between attempts.
   uint64_t seed = 0;
   // A refused attempt may have executed a part of the call, as with a batch.
@@ -35,7 +35,7 @@ struct JudgeOptions {
 class AttemptJudge {
  public:
   struct Next {
-    RetryDecision decision;
+    api::RetryDecision decision;
     bool elsewhere = false;  // Ask another node next, unless a route names one.
     absl::Status status;     // The error of this attempt. Conclude gives the error of the call.
   };
@@ -51,10 +51,10 @@ class AttemptJudge {
   absl::Status UseToken(const std::string& token);
   // Handles an attempt that was never sent because there was no connection. `better_route` says
   // that the caller knows a route that it has not tried yet.
-  Next OnNotReached(const std::string& message, bool better_route, RetryDuration time_left);
+  Next OnNotReached(const std::string& message, bool better_route, api::RetryDuration time_left);
   // Handles an attempt that was sent and failed. `address` names the node in error messages.
   Next OnError(const CallError& error, const std::string& address, bool better_route,
-               RetryDuration time_left);
+               api::RetryDuration time_left);
 
   // Returns whether any attempt was sent.
   bool reached() const { return reached_; }
@@ -62,11 +62,11 @@ class AttemptJudge {
   absl::Status Conclude(const absl::Status& last) const;
 
  private:
-  RetryDecision Decide(const AttemptResult& result);
-  Next SkipNode(const CallError& error, const std::string& address, RetryDuration time_left);
+  api::RetryDecision Decide(const api::AttemptResult& result);
+  Next SkipNode(const CallError& error, const std::string& address, api::RetryDuration time_left);
 
   const JudgeOptions options_;
-  Backoff backoff_;
+  api::Backoff backoff_;
   std::string token_;
   bool reached_ = false;
   bool outcome_unknown_ = false;  // Some attempt may have been executed.

@@ -9,14 +9,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/route/retry_policy.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/cluster_header.h"
 #include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
 #include "client/internal/refusals.h"
-#include "client/route/retry_policy.h"
+#include "client/internal/tls/diagnosis.h"
 #include "client/status.h"
-#include "client/tls/diagnosis.h"
 
 namespace rasputin::client {
 namespace {
@@ -199,14 +199,14 @@ class Attempts {
     const bool has_routes = !AttemptJudge::ExecutesNothing(error) && !IsCutOff(error);
     const bool better_route =
         hooks_.learn && hooks_.learn(has_routes ? error.detail : std::nullopt, address);
-    const RetryDuration left = options_.deadline - Clock::now();
+    const api::RetryDuration left = options_.deadline - Clock::now();
     AttemptJudge::Next next = judge_.OnError(error, address, better_route, left);
     if (!next.decision.retry && options_.outlasts_overload && error.detail.has_value() &&
         error.detail->reason() == v1::ERROR_REASON_OVERLOADED) {
       const auto& advice = error.detail->retry_after();
-      const RetryDuration wait =
-          std::max(RetryOptions().backoff_max,
-                   std::chrono::seconds(advice.seconds()) + RetryDuration(advice.nanos()));
+      const api::RetryDuration wait =
+          std::max(api::RetryOptions().backoff_max,
+                   std::chrono::seconds(advice.seconds()) + api::RetryDuration(advice.nanos()));
       next.decision = {wait + time_min_ <= left, wait};
     }
     return next;

@@ -29,7 +29,7 @@ constexpr char kDoesNotFit[] = "get this key by itself";
 
 bool AllowsRepeat(const CallError& error) {
   return error.code != absl::StatusCode::kOk && !absl::EndsWith(error.message, kDoesNotFit) &&
-         (AttemptJudge::ExecutesNothing(error) || FailureOfAttempt(error) != Failure::kFinal);
+         (AttemptJudge::ExecutesNothing(error) || FailureOfAttempt(error) != api::Failure::kFinal);
 }
 
 void ReplaceError(const absl::Status& status, OperationError* error) {
@@ -44,8 +44,8 @@ void ReplaceError(const absl::Status& status, OperationError* error) {
 // The retry loop must learn of an unknown outcome, and must not give up for one overloaded range
 // while other operations can still succeed.
 auto UrgencyOf(const CallError& error) {
-  const Failure failure = FailureOfAttempt(error);
-  return std::make_tuple(OutcomeIsUnknown(failure), failure != Failure::kOverloaded);
+  const api::Failure failure = FailureOfAttempt(error);
+  return std::make_tuple(OutcomeIsUnknown(failure), failure != api::Failure::kOverloaded);
 }
 
 // Returns the most urgent error that allows a repeat, with the longest advice of all, or else OK.

@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "absl/strings/strip.h"
+#include "api/route/hosts/shared_aliases.h"
 #include "client/internal/address_book.h"
 #include "client/internal/fork_guard.h"
 #include "client/internal/quiet_thread.h"
-#include "client/route/hosts/shared_aliases.h"
-#include "client/tls/grpc_channel.h"
-#include "client/tls/grpc_credentials.h"
+#include "client/internal/tls/grpc_channel.h"
+#include "client/internal/tls/grpc_credentials.h"
 
 namespace rasputin::client {
 namespace {
@@ -53,7 +53,7 @@ class SharedFactory : public InterceptorFactory {
 // Returns no value if gRPC can resolve the address itself.
 std::optional<NamedAddress> NameAndTarget(const std::string& address) {
   const std::string name(absl::StripPrefix(address, "dns:///"));
-  if (const auto target = TargetDespiteSharedAlias(name)) return NamedAddress{name, *target};
+  if (const auto target = api::TargetDespiteSharedAlias(name)) return NamedAddress{name, *target};
   return SplitNamedAddress(address);
 }
 

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "client/client_options.h"
-#include "client/tls/credentials.h"
+#include "client/internal/tls/credentials.h"
 
 struct grpc_call_credentials;
 

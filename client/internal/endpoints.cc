@@ -15,10 +15,10 @@
 #include <utility>
 
 #include "absl/strings/str_join.h"
+#include "api/route/host_port.h"
 #include "client/endpoint_text.h"
 #include "client/internal/error_table.h"
 #include "client/internal/quiet_thread.h"
-#include "client/route/host_port.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
@@ -408,7 +408,7 @@ std::string Endpoints::BlameNames() {
 }
 
 bool AcceptsConnections(const std::string& address, std::chrono::milliseconds timeout) {
-  const std::optional<HostPort> where = SplitHostPort(address);
+  const std::optional<api::HostPort> where = api::SplitHostPort(address);
   if (!where.has_value()) return false;
   addrinfo wanted = {};
   wanted.ai_socktype = SOCK_STREAM;

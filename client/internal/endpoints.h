@@ -29,10 +29,10 @@
 #include "client/internal/learned_channel.h"
 #include "client/internal/lookout.h"
 #include "client/internal/roll_call.h"
+#include "client/internal/tls/credential_source.h"
+#include "client/internal/tls/credentials.h"
+#include "client/internal/tls/diagnosis.h"
 #include "client/status.h"
-#include "client/tls/credential_source.h"
-#include "client/tls/credentials.h"
-#include "client/tls/diagnosis.h"
 
 namespace rasputin::client {
 

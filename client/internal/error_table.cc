@@ -7,24 +7,24 @@
 
 namespace rasputin::client {
 
-Failure FailureOfAttempt(const CallError& error) {
+api::Failure FailureOfAttempt(const CallError& error) {
   if (error.detail.has_value()) {
     const bool timed_out = error.detail->reason() == v1::ERROR_REASON_DEADLINE_EXCEEDED;
-    return timed_out ? Failure::kNoRoute : FailureOf(error);
+    return timed_out ? api::Failure::kNoRoute : FailureOf(error);
   }
   // gRPC and proxies report a connection that breaks with each of these.
   const bool broken = error.code == absl::StatusCode::kDeadlineExceeded ||
                       error.code == absl::StatusCode::kUnknown ||
                       error.code == absl::StatusCode::kInternal;
-  return broken ? Failure::kBroken : FailureOf(error);
+  return broken ? api::Failure::kBroken : FailureOf(error);
 }
 
 bool MovesOn(const CallError& error) {
   if (!error.detail.has_value()) return error.code != absl::StatusCode::kPermissionDenied;
   // A node that is cut off from the others answers with the first four.
-  const Failure failure = FailureOfAttempt(error);
-  return failure == Failure::kNotLeader || failure == Failure::kNotSent ||
-         failure == Failure::kNoRoute || failure == Failure::kOutcomeUnknown ||
+  const api::Failure failure = FailureOfAttempt(error);
+  return failure == api::Failure::kNotLeader || failure == api::Failure::kNotSent ||
+         failure == api::Failure::kNoRoute || failure == api::Failure::kOutcomeUnknown ||
          error.detail->reason() == v1::ERROR_REASON_NOT_INITIALIZED ||
          error.detail->reason() == v1::ERROR_REASON_UNAUTHENTICATED;
 }

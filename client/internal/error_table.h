@@ -5,13 +5,13 @@
 #ifndef RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_
 #define RASPUTIN_CLIENT_INTERNAL_ERROR_TABLE_H_
 
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 #include "client/status.h"
 
 namespace rasputin::client {
 
 // Unlike FailureOf, it speaks of one attempt, after whose timeout the call may still have time.
-Failure FailureOfAttempt(const CallError& error);
+api::Failure FailureOfAttempt(const CallError& error);
 
 // Returns whether calls that any node can answer should go to another node from now on.
 bool MovesOn(const CallError& error);

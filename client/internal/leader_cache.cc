@@ -10,9 +10,9 @@
 
 #include "api/nodes/distance.h"
 #include "api/nodes/node_of_store.h"
+#include "api/route/full_key.h"
+#include "api/route/host_port.h"
 #include "client/internal/request_stamp.h"
-#include "client/route/full_key.h"
-#include "client/route/host_port.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 
 namespace rasputin::client {
@@ -37,11 +37,11 @@ absl::string_view NameOrDefault(const std::string& collection) {
 
 // Returns the address of the first store of the store's node. Its stores have consecutive ports.
 std::string NodeAddressOf(const type::v1::StoreDescriptor& store) {
-  const std::optional<HostPort> own = SplitHostPort(store.client_address());
+  const std::optional<api::HostPort> own = api::SplitHostPort(store.client_address());
   const bool further = store.locality().count(api::kNodeLabel) != 0;
   const uint32_t before = further ? api::StoreNumberOf(store) - 1 : 0;
   if (!own.has_value() || before >= static_cast<uint32_t>(own->port)) return store.client_address();
-  return JoinHostPort(own->host, own->port - static_cast<int>(before));
+  return api::JoinHostPort(own->host, own->port - static_cast<int>(before));
 }
 
 }  // namespace
@@ -123,7 +123,7 @@ bool LeaderCache::SpansZones(uint64_t range_id) const {
 uint64_t LeaderCache::RangeOf(const std::string& collection, const std::string& key) const {
   const type::v1::Collection* known = router_.FindCollection(NameOrDefault(collection));
   if (known == nullptr) return 0;
-  const type::v1::RangeDescriptor* range = router_.Locate(FullKey(known->id(), key));
+  const type::v1::RangeDescriptor* range = router_.Locate(api::FullKey(known->id(), key));
   return range != nullptr && range->collection_id() == known->id() ? range->range_id() : 0;
 }
 
@@ -188,7 +188,7 @@ void LeaderCache::Learn(bool endpoint, const std::string& collection,
   if (!endpoint && cluster != cluster_id_) return;
   if (cluster != 0 && cluster != routers_cluster_) {
     if (only_cluster_ != 0 && cluster != only_cluster_) return;
-    if (std::exchange(routers_cluster_, cluster) != 0) router_ = Router();
+    if (std::exchange(routers_cluster_, cluster) != 0) router_ = api::Router();
   }
   cluster_id_ = cluster;
   router_.LearnCollection(named);

@@ -21,9 +21,9 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
+#include "api/route/router.h"
 #include "client/client_options.h"
 #include "client/internal/proxy_check.h"
-#include "client/route/router.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/v1/error.pb.h"
 
@@ -87,7 +87,7 @@ class LeaderCache {
   std::mutex mutex_;
   std::atomic<uint64_t> cluster_id_{0};
   uint64_t routers_cluster_ = 0;  // This is the last id that was not 0.
-  Router router_;
+  api::Router router_;
   std::optional<ProxyCheck> proxies_;                       // It is set with `respect_proxies`.
   std::map<const void*, std::unique_ptr<Lookup>> lookups_;  // The key is the tag in `queue_`.
   std::map<uint64_t, Clock::time_point> check_due_;         // The key is the range id.

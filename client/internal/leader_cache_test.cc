@@ -8,8 +8,8 @@
 #include <string>
 
 #include "api/nodes/node_of_store.h"
+#include "api/route/full_key.h"
 #include "client/client_options.h"
-#include "client/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {
@@ -26,8 +26,8 @@ std::string AddressAfterLookup(const std::string& endpoint, const std::string& a
   range->set_range_id(2);
   range->set_generation(1);
   range->set_collection_id(1);
-  range->set_start_key(FullKey(1, ""));
-  range->set_end_key(FullKey(2, ""));
+  range->set_start_key(api::FullKey(1, ""));
+  range->set_end_key(api::FullKey(2, ""));
   range->add_replicas()->set_store_id(4);
   type::v1::StoreDescriptor* const store = response.add_stores();
   store->set_store_id(4);

@@ -13,7 +13,7 @@
 #include "client/internal/attempt_judge.h"
 #include "client/internal/channels.h"
 #include "client/internal/cluster_header.h"
-#include "client/tls/grpc_credentials.h"
+#include "client/internal/tls/grpc_credentials.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/v1/error.pb.h"
 

@@ -15,8 +15,8 @@
 #include <string>
 
 #include "client/client_options.h"
+#include "client/internal/tls/credentials.h"
 #include "client/status.h"
-#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 

@@ -32,7 +32,8 @@ std::vector<std::string> SharedIps(const std::string& node, const std::vector<st
 
 ProxyCheck::ProxyCheck(const std::vector<std::string>& endpoints) {
   for (const std::string& typed : endpoints) {
-    const std::optional<HostPort> where = SplitHostPort(ParseEndpoint(typed).value_or(typed));
+    const std::optional<api::HostPort> where =
+        api::SplitHostPort(ParseEndpoint(typed).value_or(typed));
     if (where.has_value()) endpoints_.push_back(*where);
   }
 }
@@ -42,10 +43,10 @@ ProxyCheck::~ProxyCheck() {
 }
 
 void ProxyCheck::Compare(const std::string& address, Clock::time_point now) {
-  const std::optional<HostPort> node = SplitHostPort(address);
+  const std::optional<api::HostPort> node = api::SplitHostPort(address);
   if (FoundNode() || !node.has_value()) return;
   std::vector<std::string> hosts;
-  for (const HostPort& endpoint : endpoints_) {
+  for (const api::HostPort& endpoint : endpoints_) {
     if (endpoint.port != node->port) continue;
     found_ |= endpoint.host == node->host;
     hosts.push_back(endpoint.host);

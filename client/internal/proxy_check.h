@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
+#include "api/route/host_port.h"
 #include "client/internal/name_lookup.h"
-#include "client/route/host_port.h"
 
 namespace rasputin::client {
 
@@ -29,7 +29,7 @@ class ProxyCheck {
   bool FoundNode();
 
  private:
-  std::vector<HostPort> endpoints_;
+  std::vector<api::HostPort> endpoints_;
   std::map<std::string, Clock::time_point> lookup_due_;  // The key is the address of a node.
   std::map<std::string, NameLookup> lookups_;  // Each gives the IP addresses that are shared.
   bool found_ = false;

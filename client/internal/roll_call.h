@@ -23,8 +23,8 @@
 #include "absl/status/statusor.h"
 #include "client/cancellation.h"
 #include "client/client_options.h"
+#include "client/internal/tls/credentials.h"
 #include "client/status.h"
-#include "client/tls/credentials.h"
 
 namespace rasputin::client {
 

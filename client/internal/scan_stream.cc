@@ -12,6 +12,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "api/route/prefix.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/attempts.h"
 #include "client/internal/error_table.h"
@@ -19,7 +20,6 @@
 #include "client/internal/grpc_error.h"
 #include "client/internal/response_stream.h"
 #include "client/limits.h"
-#include "client/route/prefix.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -94,7 +94,7 @@ class ScanStream : public Reader<ScanResponse> {
     if (WaitOptions{caller_.cancellation()}.IsCancelled()) return CancelledByCaller();
     const CallError error = ErrorOf(read);
     const bool is_final =
-        FailureOfAttempt(error) == Failure::kFinal && !AttemptJudge::ExecutesNothing(error);
+        FailureOfAttempt(error) == api::Failure::kFinal && !AttemptJudge::ExecutesNothing(error);
     if (is_final || Clock::now() >= until) return ToAbslStatus(error);
     return Open(until, read, page);
   }
@@ -191,7 +191,7 @@ std::unique_ptr<Reader<ScanResponse>> OpenScanStream(Caller caller, ScanRequest 
 }
 
 std::string KeyAfter(const std::string& key) {
-  return key.size() < ClientLimits().key_bytes_max ? key + '\0' : EndOfPrefix(key);
+  return key.size() < ClientLimits().key_bytes_max ? key + '\0' : api::EndOfPrefix(key);
 }
 
 }  // namespace rasputin::client

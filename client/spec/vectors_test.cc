@@ -13,6 +13,7 @@
 
 #include "absl/strings/escaping.h"
 #include "api/checksum/crc32c.h"
+#include "api/route/retry_policy.h"
 #include "api/text/hex.h"
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/value_counter.h"
@@ -23,7 +24,6 @@
 #include "client/limits.h"
 #include "client/log.h"
 #include "client/prefix.h"
-#include "client/route/retry_policy.h"
 #include "client/status.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
@@ -76,14 +76,14 @@ TEST(Vectors, WaitsStayWithinTheirBounds) {
   for (const Json& one : Cases("waits")) {
     SCOPED_TRACE(one.dump());
     for (uint64_t seed = 0; seed < 50; ++seed) {
-      Backoff backoff(RetryOptions(), seed);
-      AttemptResult result;
-      result.failure = Failure::kNotLeader;
+      api::Backoff backoff(api::RetryOptions(), seed);
+      api::AttemptResult result;
+      result.failure = api::Failure::kNotLeader;
       result.time_left = kAmpleTime;
       for (int i = 0; i < one["waits"].get<int>(); ++i) backoff.Next(result);
       result.time_left = milliseconds(one["left_ms"].get<int>());
       result.retry_after = milliseconds(one["retry_after_ms"].get<int>());
-      const RetryDecision decision = backoff.Next(result);
+      const api::RetryDecision decision = backoff.Next(result);
       ASSERT_EQ(decision.retry, !one["wait_ms"].is_null());
       if (!decision.retry) continue;
       const double wait_ms = std::chrono::duration<double, std::milli>(decision.wait).count();

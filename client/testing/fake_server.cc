@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "google/rpc/status.pb.h"
 #include "rasputin/admin/v1/admin.grpc.pb.h"
 #include "rasputin/kv/v1/kv.grpc.pb.h"
@@ -37,8 +37,8 @@ type::v1::RangeDescriptor FakeRange() {
   type::v1::RangeDescriptor range;
   range.set_range_id(kRangeId);
   range.set_generation(1);
-  range.set_collection_id(kDefaultCollectionId);
-  range.set_start_key(KeyPrefix(kDefaultCollectionId));
+  range.set_collection_id(api::kDefaultCollectionId);
+  range.set_start_key(api::KeyPrefix(api::kDefaultCollectionId));
   for (const uint64_t store : {1, 2}) {
     type::v1::ReplicaDescriptor* replica = range.add_replicas();
     replica->set_replica_id(store);
@@ -308,7 +308,7 @@ class FakeDirectory : public DirectoryService::Service {
       response->mutable_stores(0)->set_client_address(state_->leader);
       if (state_->split_key.empty()) return;
       type::v1::RangeDescriptor* range = response->mutable_route()->mutable_range();
-      const std::string border = FullKey(kDefaultCollectionId, state_->split_key);
+      const std::string border = api::FullKey(api::kDefaultCollectionId, state_->split_key);
       range->set_generation(2);
       if (request->key() < state_->split_key) return range->set_end_key(border);
       range->set_range_id(kRangeId + 1);
@@ -523,7 +523,7 @@ class FakeClusterService : public ClusterService::Service {
   grpc::Status SplitRange(grpc::ServerContext* context, const admin::v1::SplitRangeRequest* request,
                           admin::v1::SplitRangeResponse* response) override {
     return state_->Call(context, "SplitRange", [&] {
-      const std::string key = FullKey(kDefaultCollectionId, request->split_key());
+      const std::string key = api::FullKey(api::kDefaultCollectionId, request->split_key());
       *response->mutable_left() = FakeRange();
       response->mutable_left()->set_end_key(key);
       *response->mutable_right() = FakeRange();
@@ -587,7 +587,7 @@ class FakeCollections : public CollectionService::Service {
                                const admin::v1::ListCollectionsRequest*,
                                admin::v1::ListCollectionsResponse* response) override {
     return state_->Call(context, "ListCollections", [&] {
-      response->add_collections()->set_id(kDefaultCollectionId);
+      response->add_collections()->set_id(api::kDefaultCollectionId);
       response->mutable_collections(0)->set_name("default");
       response->mutable_collections(0)->set_type(type::v1::COLLECTION_TYPE_KV);
       response->mutable_collections(0)->set_ready(true);

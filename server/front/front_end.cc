@@ -13,7 +13,7 @@
 #include <set>
 #include <utility>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/access/prefixes.h"
 #include "server/front/admission/admission.h"
 #include "server/front/autopilot/autopilot.h"
@@ -121,7 +121,7 @@ class FrontEnd::Impl {
   FrontOptions options;  // Only `settings` changes them.
   const FrontPorts ports;
   FrontCounters counters;
-  client::Router router;
+  api::Router router;
   RevisionPins pins;
   Scheduler scheduler;
   CallTable calls{&router, &scheduler};
@@ -380,7 +380,7 @@ Instant FrontEnd::NextDeadline() const {
 
 const FrontCounters& FrontEnd::counters() const { return impl_->counters; }
 
-const client::Router& FrontEnd::router() const { return impl_->router; }
+const api::Router& FrontEnd::router() const { return impl_->router; }
 
 const FrontOptions& FrontEnd::options() const { return impl_->options; }
 const SettingsFollower& FrontEnd::settings() const { return impl_->settings; }

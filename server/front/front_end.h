@@ -25,7 +25,7 @@
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_options.h"
 
-namespace rasputin::client {
+namespace rasputin::api {
 class Router;
 }
 
@@ -103,7 +103,7 @@ class FrontEnd {
   FrontLoad load() const;
 
   // The rest serves server/status/inspection.
-  const client::Router& router() const;
+  const api::Router& router() const;
   const SettingsFollower& settings() const;
   const FrontOptions& options() const;  // They follow the settings.
   // Returns whether this process has read the whole directory.

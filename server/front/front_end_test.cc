@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -177,7 +177,7 @@ TEST(FrontEnd, RepeatsAnAgeingStaleReadAtTheLeaderButNotEachOne) {
 TEST(FrontEnd, HealsARouteThatASplitHasMadeStale) {
   FakeCluster cluster;
   ASSERT_TRUE(cluster.Call(3, Rpc::kKvSet, Set("x", "1")).ok());
-  cluster.SplitSilently(client::FullKey(2, "m"), 50);
+  cluster.SplitSilently(api::FullKey(2, "m"), 50);
   cluster.SetLeader(50, 2);
   EXPECT_EQ(Value(&cluster, 3, "x"), "1");
   EXPECT_EQ(cluster.front(3).counters().stale_routes, 1u);
@@ -186,11 +186,11 @@ TEST(FrontEnd, HealsARouteThatASplitHasMadeStale) {
 
 TEST(FrontEnd, AsksTheDirectoryForWhatNoAnswerHasTaught) {
   FakeCluster cluster;
-  cluster.SplitSilently(client::FullKey(2, "m"), 50);
+  cluster.SplitSilently(api::FullKey(2, "m"), 50);
   cluster.TellObservers(50);
   cluster.TellObservers(kDefaultRange);
   cluster.Settle();
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "z")).range_id(), 50u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "z")).range_id(), 50u);
   cluster.RestartFront(3);
   // The store refuses without naming any range, as one does that never held the key.
   bool refused = false;

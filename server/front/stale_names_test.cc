@@ -7,8 +7,8 @@
 #include <optional>
 #include <string>
 
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 #include "etcd/rpc.pb.h"
 #include "kv/log/log_keys.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -58,9 +58,9 @@ class StaleNamesTest : public testing::Test {
 
   // Starts a transaction that reads two ranges, of which the second has these marks.
   void StartReading(const std::string& name, uint64_t lost_at, uint64_t fence, FakeCall* call) {
-    cluster_.SplitSilently(client::FullKey(2, "m"), 50);
-    cluster_.Mark(client::FullKey(2, "a"), 0, 0);
-    cluster_.Mark(client::FullKey(2, "z"), lost_at, fence);
+    cluster_.SplitSilently(api::FullKey(2, "m"), 50);
+    cluster_.Mark(api::FullKey(2, "a"), 0, 0);
+    cluster_.Mark(api::FullKey(2, "z"), lost_at, fence);
     cluster_.Start(1, Rpc::kTxnCommit, ReadOfBoth(name).SerializeAsString(), call);
     cluster_.Settle();
   }
@@ -122,9 +122,9 @@ TEST_F(StaleNamesTest, ARetentionThatIsUnderWayDoesNotReadALostRange) {
     return answer;
   };
   const uint64_t id = Create("events", type::v1::COLLECTION_TYPE_LOG);
-  cluster_.SplitSilently(client::FullKey(id, partition), 5000);
-  cluster_.Mark(client::KeyPrefix(id), 0, 0);
-  cluster_.Mark(client::FullKey(id, partition), kLostAt, 0);
+  cluster_.SplitSilently(api::FullKey(id, partition), 5000);
+  cluster_.Mark(api::KeyPrefix(id), 0, 0);
+  cluster_.Mark(api::FullKey(id, partition), kLostAt, 0);
   cluster_.Advance(std::chrono::seconds(2));
   ASSERT_TRUE(has_begun);
   AnnounceLoss(id, "events");
@@ -149,7 +149,7 @@ TEST_F(StaleNamesTest, APutThatRestsDuringASwapFails) {
   first.set_data("bytes");
   FakeCall put;
   cluster_.Open(1, Rpc::kObjectPut, first, &put);
-  cluster_.Mark(client::KeyPrefix(id), 0, 1);
+  cluster_.Mark(api::KeyPrefix(id), 0, 1);
   AnnounceFence(id, "files");
   cluster_.EndInput(&put);
   cluster_.RunUntilDone(put);
@@ -188,7 +188,7 @@ TEST_F(StaleNamesTest, AStreamOfEtcdNeverLearnsThatALostKeyspaceHasNoLeases) {
   renewal.set_id(5);
   FakeCall stream;
   cluster_.Open(1, Rpc::kEtcdLeaseKeepAlive, renewal, &stream);
-  cluster_.Mark(client::KeyPrefix(id), kLostAt, 0);
+  cluster_.Mark(api::KeyPrefix(id), kLostAt, 0);
   AnnounceLoss(id, "space");
   const uint64_t reads = cluster_.requests_executed(kv::Operation::kKeyspaceLeaseRead);
   cluster_.Send(renewal, &stream);

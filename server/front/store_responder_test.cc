@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/range_changes/member_change.h"
 #include "server/front/testing/fake_cluster.h"
@@ -164,7 +164,7 @@ TEST_F(StoreResponderTest, OnlyTheFullDescriptionHasDecisions) {
 }
 
 TEST_F(StoreResponderTest, AMissingReplicaNamesTheRangeThatAbsorbedIt) {
-  cluster_.SplitSilently(client::FullKey(2, "m"), 50);
+  cluster_.SplitSilently(api::FullKey(2, "m"), 50);
   cluster_.MergeSilently(2);
   for (const ForwardKind kind : {ForwardKind::kDescribeRange, ForwardKind::kTransferLease}) {
     const Response absorbed = Ask(kind, 50);

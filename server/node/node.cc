@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/console/http/http_server.h"
+#include "api/route/router.h"
 #include "api/version/commit.h"
 #include "api/version/version.h"
-#include "client/console/http/http_server.h"
-#include "client/route/router.h"
 #include "consensus/core/types.h"
 #include "kv/engine/bulk_values.h"
 #include "kv/engine/rocks_engine.h"
@@ -585,13 +585,13 @@ Listeners::Handlers Node::PortHandlers() {
     return links_.hosts()->Check(node, path, message);
   };
   handlers.pages["/healthz"] = [] {
-    return client::HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
+    return api::HttpResponse{200, "text/plain; charset=utf-8", "ok\n"};
   };
   handlers.pages["/readyz"] = [this] { return readiness_.Page(); };
   for (const bool all : {false, true}) {
     handlers.pages[all ? "/metrics/all" : "/metrics"] = [this, all] {
       inspector_.RefreshProblems();
-      client::HttpResponse page = all ? metrics_page_.RenderAll() : metrics_page_.Render();
+      api::HttpResponse page = all ? metrics_page_.RenderAll() : metrics_page_.Render();
       page.body += clients_.RenderMetrics(Now());
       return page;
     };

@@ -17,7 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/console/console.h"
+#include "api/console/console.h"
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "range/types/halt.h"
@@ -174,7 +174,7 @@ class Node {
                           return inspector_.StartClientCall(path, request, finish);
                         },
                         [this](const std::string& name) { return flags_.etcd_tls.contains(name); }};
-  client::Console console_{{flags_.console_secret}, page_calls_.port()};
+  api::Console console_{{flags_.console_secret}, page_calls_.port()};
 };
 
 }  // namespace rasputin::server

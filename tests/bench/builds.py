@@ -105,7 +105,7 @@ def unpacked(*packages: str) -> pathlib.Path:
 def _compile(name: str, *flags: str) -> pathlib.Path:
     """Compiles one file without Bazel, so that --programs needs only Rasputin's two programs."""
     source = ROOT / "tests/bench" / f"{name}.cc"
-    inputs = source.read_bytes() + (ROOT / "client/bench/rows.h").read_bytes()
+    inputs = source.read_bytes() + (ROOT / "client/cli/bench/rows.h").read_bytes()
     program = _cache(hashlib.sha256(inputs + str(flags).encode()).hexdigest()[:16]) / name
     if not program.exists():
         _build(ROOT, "g++", "-std=c++17", "-O2", "-I.", str(source), "-o", f"{program}.new", *flags)

@@ -15,8 +15,8 @@
 #include <iterator>
 #include <string>
 
-#include "client/bench/rows.h"
-#include "client/tls/grpc_credentials.h"
+#include "client/cli/bench/rows.h"
+#include "client/internal/tls/grpc_credentials.h"
 
 namespace rasputin::tests {
 namespace {

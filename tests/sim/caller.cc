@@ -8,20 +8,20 @@
 #include <chrono>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "client/status.h"
 
 namespace rasputin::sim {
 namespace {
 
-using client::Failure;
+using api::Failure;
 using range::Outcome;
 using range::RangeDescriptor;
 
 constexpr RealTime kAttemptTimeoutMin = 200 * kMillisecond;
 constexpr RealTime kAttemptTimeoutMax = 1500 * kMillisecond;
 // As the client library has it (client/internal/attempts.cc).
-constexpr client::RetryDuration kAttemptTimeMin = std::chrono::milliseconds(50);
+constexpr api::RetryDuration kAttemptTimeMin = std::chrono::milliseconds(50);
 
 Failure FailureOf(Outcome outcome) {
   switch (outcome) {
@@ -66,7 +66,7 @@ void Caller::Start(Call call, Done done) {
   if (random_.Chance(0.1) || cluster_->node(front_store_).retired()) front_store_ = AnyStore();
   deadline_ = cluster_->scheduler().now() + call_.patience;
   const uint64_t seed = random_.Next();
-  backoff_ = std::make_unique<client::Backoff>(client::RetryOptions(), seed);
+  backoff_ = std::make_unique<api::Backoff>(api::RetryOptions(), seed);
   client::JudgeOptions judge;
   judge.mutation = !call_.is_read;
   judge.repeatable = Repeatable();
@@ -99,8 +99,8 @@ int Caller::AnyStore() {
 
 int Caller::ChooseTarget(const RangeDescriptor& descriptor) {
   uint64_t store = router_.Leader(descriptor.range_id());
-  if (store == 0 || !client::HasMember(descriptor, store)) {
-    store = client::MemberToTry(descriptor, 1 + random_.Below(9), tries_);
+  if (store == 0 || !api::HasMember(descriptor, store)) {
+    store = api::MemberToTry(descriptor, 1 + random_.Below(9), tries_);
   }
   return static_cast<int>(store) - 1;
 }
@@ -182,7 +182,7 @@ void Caller::OnFrontAnswer(uint64_t attempt, uint64_t call, const FrontAnswer& a
 
 void Caller::OnFrontError(const client::CallError& error) {
   const client::AttemptJudge::Next next =
-      judge_->OnError(error, "", false, client::RetryDuration(TimeLeft()));
+      judge_->OnError(error, "", false, api::RetryDuration(TimeLeft()));
   if (next.elsewhere) front_store_ = AnyStore();
   if (next.decision.retry) return RetryAfter(next.decision.wait.count());
   const absl::Status status = judge_->Conclude(next.status);
@@ -246,19 +246,19 @@ void Caller::OnReply(uint64_t attempt, uint64_t call, const range::Response& res
 }
 
 void Caller::OnFailure(Failure failure, bool better_route, const range::Response& response) {
-  client::AttemptResult result;
+  api::AttemptResult result;
   result.failure = failure;
   result.repeatable = Repeatable();
   result.better_route = better_route;
-  result.time_left = client::RetryDuration(TimeLeft());
+  result.time_left = api::RetryDuration(TimeLeft());
   result.retry_after = response.retry_after;
-  const client::RetryDecision decision = backoff_->Next(result);
+  const api::RetryDecision decision = backoff_->Next(result);
   if (call_.pinned.has_value() && failure == Failure::kRangeMismatch) {
     return Finish(maybe_executed_ ? CallOutcome::kUnknown : CallOutcome::kNotExecuted, response);
   }
   // A batch that a split cut in two is divided by front ends only: it ends.
   const RangeDescriptor* route = Route();
-  const bool routable = client::KeyInBounds(call_.last_key, route->start_key(), route->end_key());
+  const bool routable = api::KeyInBounds(call_.last_key, route->start_key(), route->end_key());
   if (!decision.retry || !routable) {
     Finish(maybe_executed_ ? CallOutcome::kUnknown : CallOutcome::kNotExecuted, response);
     return;

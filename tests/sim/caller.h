@@ -1,7 +1,7 @@
 // One simulated caller: sends one request at a time to the store that seems to lead its range, and
 // tries again as the product's retry policy says.
 //
-// Uses the real client/route (cache and policy) where it asks stores, and the client library's
+// Uses the real api/route (cache and policy) where it asks stores, and the client library's
 // attempt_judge where it asks front ends. Knows only what answers tell. Not responsible for
 // histories (workload.h). Not thread-safe.
 
@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
+#include "api/route/retry_policy.h"
+#include "api/route/router.h"
 #include "client/internal/attempt_judge.h"
-#include "client/route/retry_policy.h"
-#include "client/route/router.h"
 #include "client/status.h"
 #include "range/types/request.h"
 #include "server/front/ports/ports.h"
@@ -68,7 +68,7 @@ class Caller {
   // One call at a time (CHECK). `done` is called later, never from here.
   void Start(Call call, Done done);
   bool busy() const { return done_ != nullptr; }
-  const client::Router& router() const { return router_; }
+  const api::Router& router() const { return router_; }
   uint64_t attempts() const { return attempts_; }
 
  private:
@@ -83,7 +83,7 @@ class Caller {
   int AnyStore();
   void OnReply(uint64_t attempt, uint64_t call, const range::Response& response);
   void OnTimeout(uint64_t attempt);
-  void OnFailure(client::Failure failure, bool better_route, const range::Response& response);
+  void OnFailure(api::Failure failure, bool better_route, const range::Response& response);
   void RetryAfter(RealTime wait);
   RealTime TimeLeft() const { return deadline_ - cluster_->scheduler().now(); }
   bool Repeatable() const { return call_.is_read || call_.id.has_value() || call_.repeatable; }
@@ -92,7 +92,7 @@ class Caller {
   Cluster* cluster_;
   int endpoint_;
   Random random_;
-  client::Router router_;
+  api::Router router_;
   Call call_;
   Done done_;
   uint64_t call_number_ = 0;
@@ -100,7 +100,7 @@ class Caller {
   uint32_t tries_ = 0;    // Of this call.
   RealTime deadline_ = 0;
   bool maybe_executed_ = false;
-  std::unique_ptr<client::Backoff> backoff_;     // Of calls to stores.
+  std::unique_ptr<api::Backoff> backoff_;        // Of calls to stores.
   std::unique_ptr<client::AttemptJudge> judge_;  // Of calls to front ends.
   range::RangeDescriptor routed_by_;
   int front_store_ = 0;  // Whose front end is asked; another one after a timeout.

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
 #include "api/nodes/node_of_store.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/type/v1/comparison.pb.h"
 #include "server/front/routing/forward_frame.h"
@@ -175,29 +175,28 @@ storage::v1::BootstrapRecord Cluster::MakeBootstrapRecord() {
     descriptor->set_range_id(id);
     descriptor->set_generation(1);
     descriptor->set_collection_id(collection);
-    descriptor->set_start_key(client::KeyPrefix(collection));
+    descriptor->set_start_key(api::KeyPrefix(collection));
     descriptor->set_end_key(end);
     for (int number = 0; number < replicas; ++number) {
       type::v1::ReplicaDescriptor* replica = descriptor->add_replicas();
       replica->set_replica_id(static_cast<uint64_t>(number) + 1);
       // The stores of a machine take its ranges in turn.
       const std::vector<uint64_t>& beside = ids.at(number);
-      replica->set_store_id(beside[(id - client::kMetaRangeId) % beside.size()]);
+      replica->set_store_id(beside[(id - api::kMetaRangeId) % beside.size()]);
     }
     descriptor->set_next_replica_id(static_cast<uint64_t>(replicas) + 1);
   };
-  add_range(client::kMetaRangeId, client::kMetaCollectionId,
-            client::KeyPrefix(client::kDefaultCollectionId), options_.stores - options_.spares);
+  add_range(api::kMetaRangeId, api::kMetaCollectionId, api::KeyPrefix(api::kDefaultCollectionId),
+            options_.stores - options_.spares);
   for (int i = 0; i <= options_.idle_ranges; ++i) {
     const std::string start = record.ranges(i).end_key();
-    const std::string end =
-        client::FullKey(client::kDefaultCollectionId, absl::StrCat("z", 100 + i));
-    add_range(client::kMetaRangeId + 1 + static_cast<uint64_t>(i), client::kDefaultCollectionId,
+    const std::string end = api::FullKey(api::kDefaultCollectionId, absl::StrCat("z", 100 + i));
+    add_range(api::kMetaRangeId + 1 + static_cast<uint64_t>(i), api::kDefaultCollectionId,
               i < options_.idle_ranges ? end : "", options_.replicas);
     record.mutable_ranges(i + 1)->set_start_key(start);
   }
   type::v1::Collection* collection = record.add_collections();
-  collection->set_id(client::kDefaultCollectionId);
+  collection->set_id(api::kDefaultCollectionId);
   collection->set_name("default");
   collection->set_type(type::v1::COLLECTION_TYPE_KV);
   collection->set_ready(true);

@@ -6,7 +6,7 @@
 #include <string>
 #include <variant>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/command.h"
 #include "range/types/descriptor.h"
 #include "server/front/admission/admission.h"
@@ -289,7 +289,7 @@ void Coverage::OnBecameLeader(int node, const consensus::Event& event) {
   const bool another = leader.node != node && leader.term != Term();
   if (another && IsJoint(event.range)) Hit(Situation::kLeaderChangedWhileJoint);
   if (another && IsSplitting(event.range)) Hit(Situation::kLeaderChangedDuringASplit);
-  if (another && event.range.value() == client::kMetaRangeId && placement_ && MovesSome()) {
+  if (another && event.range.value() == api::kMetaRangeId && placement_ && MovesSome()) {
     Hit(Situation::kControllerChangedDuringAMove);
   }
   const auto latest = latest_.find(event.range);
@@ -415,7 +415,7 @@ void Coverage::NoteMerge(const RangeDescriptor& before, const RangeDescriptor& a
 // A range that nobody knew is the child of the one that held its first key.
 void Coverage::NoteSplit(int node, const RangeDescriptor& descriptor) {
   const RangeId child(descriptor.range_id());
-  if (latest_.count(child) == 0 && child.value() > client::kMetaRangeId + 1) {
+  if (latest_.count(child) == 0 && child.value() > api::kMetaRangeId + 1) {
     OpenSplit split;
     for (const auto& [other, known] : latest_) {
       if (absorbed_.count(other) != 0) continue;
@@ -453,7 +453,7 @@ void Coverage::CompareMembers(const RangeDescriptor& before, const RangeDescript
   changed = changed || before.replicas_size() != after.replicas_size();
   if (joins && leaves) Hit(Situation::kVoterReplaced);
   if (!changed) return;
-  if (after.range_id() == client::kMetaRangeId) Hit(Situation::kMetaMembersChanged);
+  if (after.range_id() == api::kMetaRangeId) Hit(Situation::kMetaMembersChanged);
   for (const auto& replica : after.replicas()) {
     if (IsDead(replica.store_id())) return Hit(Situation::kMemberDownAtAChange);
   }

@@ -6,7 +6,7 @@
 
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
 namespace rasputin::sim {
@@ -18,7 +18,7 @@ Call MetaCall(kv::Operation operation, std::string body) {
   Call call;
   call.operation = operation;
   call.body = absl::Cord(std::move(body));
-  call.first_key = call.last_key = client::KeyPrefix(client::kMetaCollectionId);
+  call.first_key = call.last_key = api::KeyPrefix(api::kMetaCollectionId);
   return call;
 }
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 
 namespace rasputin::sim {
 
@@ -214,7 +214,7 @@ consensus::Instant FrontDesk::NextDeadline() const {
 }
 
 bool FrontDesk::Forward(range::StoreId to, server::ForwardRequest request) {
-  CHECK_LE(request.hops, client::kHopsMax) << "[H-16] a request is relayed in a circle";
+  CHECK_LE(request.hops, api::kHopsMax) << "[H-16] a request is relayed in a circle";
   const int peer = static_cast<int>(to.value()) - 1;
   unanswered_[peer].emplace(request.id, 0);
   hooks_.forward(peer, std::move(request));

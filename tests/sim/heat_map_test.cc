@@ -69,7 +69,7 @@ class SimulatedHeatMap : public testing::Test {
       reports[number + 1] =
           node.front_desk()->front().heat().Report(node.clock()->At(stage_.now()), request, now_ms);
     }
-    const client::Router& router = stage_.cluster.node(0).front_desk()->front().router();
+    const api::Router& router = stage_.cluster.node(0).front_desk()->front().router();
     return server::MergeHeat(request, now_ms, reports, server::SampleDirectory(router, request));
   }
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "tests/sim/workload.h"
 
 namespace rasputin::sim {
@@ -129,7 +129,7 @@ Report RunLiveness(const SimulationOptions& options) {
   Cluster cluster(shape);
   Workload workload(&cluster, load, random.Fork(1));
   const RealTime lease = shape.store.lease_duration.count();
-  const RangeId data(client::kMetaRangeId + 1);
+  const RangeId data(api::kMetaRangeId + 1);
   cluster.Start();
   workload.Start();
   cluster.RunFor(kLivenessWarmUp);

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/merge.h"
 
 namespace rasputin::sim {
@@ -56,7 +56,7 @@ bool MergeDriver::Settled() {
 bool MergeDriver::Choose() {
   std::vector<RangeDescriptor> ranges;
   for (auto& [id, range] : cluster_->KnownRanges()) {
-    if (id.value() != client::kMetaRangeId) ranges.push_back(std::move(range));
+    if (id.value() != api::kMetaRangeId) ranges.push_back(std::move(range));
   }
   std::sort(ranges.begin(), ranges.end(), [](const auto& a, const auto& b) {
     return std::make_pair(a.start_key(), a.generation()) <

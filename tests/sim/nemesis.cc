@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
@@ -596,7 +596,7 @@ void Nemesis::ChangeMembers() {
   // Front ends that do not read the list of stores know of the meta range's members by its first
   // descriptor only.
   if (cluster_->options().front_ends && !cluster_->options().placement &&
-      chosen->first == range::RangeId(client::kMetaRangeId)) {
+      chosen->first == range::RangeId(api::kMetaRangeId)) {
     return;
   }
   // By both ways: an operator's calls go to any front end, which does all the steps. Only that way
@@ -701,13 +701,13 @@ void Nemesis::Split() {
   ++counters_.splits_asked;
   const std::string& user_key = split_keys_[random_.Below(split_keys_.size())];
   if (cluster_->options().front_ends) return SplitByFrontEnd(user_key);
-  const std::string key = client::FullKey(client::kDefaultCollectionId, user_key);
+  const std::string key = api::FullKey(api::kDefaultCollectionId, user_key);
   storage::v1::MetaCommand command;
   command.mutable_allocate_ids()->set_range_ids(1);
   Call call;
   call.operation = kv::Operation::kMeta;
   call.body = absl::Cord(command.SerializeAsString());
-  call.first_key = call.last_key = client::KeyPrefix(client::kMetaCollectionId);
+  call.first_key = call.last_key = api::KeyPrefix(api::kMetaCollectionId);
   caller_.Start(std::move(call), [this, key](const CallResult& result) {
     if (result.outcome != CallOutcome::kAnswered || stopped_) return;
     storage::v1::MetaResult answer;
@@ -732,7 +732,7 @@ void Nemesis::SubmitSplit(uint64_t child, const std::string& key) {
   storage::v1::SplitCommand command;
   command.set_split_key(key);
   command.set_child_range_id(child);
-  command.set_child_collection_id(client::kDefaultCollectionId);
+  command.set_child_collection_id(api::kDefaultCollectionId);
   Call call;
   call.operation = kv::Operation::kSplit;
   call.body = absl::Cord(command.SerializeAsString());

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/token.h"
+#include "api/identity/token.h"
 
 namespace rasputin::sim {
 
@@ -22,9 +22,9 @@ NodeRights::NodeRights(Cluster* cluster, int node, const RightsTruth* truth, con
 void NodeRights::StartProcess(server::FrontOptions* options) {
   options->secret_number = [this] { return random_.Next(); };
   options->fresh_token = [this] {
-    std::string bytes(client::kTokenRandomBytes, 0);
+    std::string bytes(api::kTokenRandomBytes, 0);
     for (char& byte : bytes) byte = static_cast<char>(random_.Next());
-    const client::NewToken token = client::MakeToken(bytes);
+    const api::NewToken token = api::MakeToken(bytes);
     return server::FreshToken{token.text, token.id, token.secret_hash};
   };
   if (process_ != nullptr && enforced().value_or(0) > saved()) {

@@ -8,8 +8,8 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/identity.h"
-#include "client/route/full_key.h"
+#include "api/identity/identity.h"
+#include "api/route/full_key.h"
 #include "kv/format/command.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -32,14 +32,14 @@ class OlderDirectoryRun {
     for (int64_t i = random_.Between(1, cluster_.stores() / 2); i > 0; --i)
       absent_.insert(static_cast<int>(random_.Below(cluster_.stores())));
     server::Caller root;
-    root.user = client::kRootUser;
+    root.user = api::kRootUser;
     root.credential_id = std::string(64, 'f');
     root.is_admin = root.operates = true;
     stage_.caller = std::make_shared<server::Caller>(root);
     cluster_.set_restart_after_failure(kSecond);
     cluster_.set_applied_listener(
         [this](int node, range::RangeId range, consensus::Index, const absl::Cord& entry) {
-          if (range.value() == client::kMetaRangeId) OnMetaEntry(node, entry);
+          if (range.value() == api::kMetaRangeId) OnMetaEntry(node, entry);
         });
   }
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/descriptor.h"
 
 namespace rasputin::sim {
@@ -70,7 +70,7 @@ void Quarantine::CallMeta(const storage::v1::MetaCommand& command, Caller::Done 
   Call call;
   call.operation = kv::Operation::kMeta;
   call.body = absl::Cord(command.SerializeAsString());
-  call.first_key = call.last_key = client::KeyPrefix(client::kMetaCollectionId);
+  call.first_key = call.last_key = api::KeyPrefix(api::kMetaCollectionId);
   caller_.Start(std::move(call), std::move(done));
 }
 

@@ -11,8 +11,8 @@
 #include <type_traits>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/identity.h"
-#include "client/route/full_key.h"
+#include "api/identity/identity.h"
+#include "api/route/full_key.h"
 #include "kv/format/command.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -65,8 +65,7 @@ RightsLoad::RightsLoad(Cluster* cluster, int endpoint, const Random& random)
   }
   cluster->set_applied_listener(
       [this](int node, range::RangeId range, consensus::Index index, const absl::Cord& entry) {
-        if (range.value() == client::kMetaRangeId && index > applied_)
-          OnApplied(node, index, entry);
+        if (range.value() == api::kMetaRangeId && index > applied_) OnApplied(node, index, entry);
       });
 }
 
@@ -86,7 +85,7 @@ void RightsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& e
   // A command that was proposed at another generation is not executed.
   for (const range::ReplicaStatus& replica : cluster_->node(node).ListReplicas()) {
     const range::RangeDescriptor& range = replica.descriptor;
-    if (range.range_id() == client::kMetaRangeId && range.generation() != header.generation) return;
+    if (range.range_id() == api::kMetaRangeId && range.generation() != header.generation) return;
   }
   const auto command = DecodeAnswer<storage::v1::MetaCommand>(header.body);
   if (command.has_retire_store()) maybe_retired_.insert(command.retire_store().store_id());
@@ -116,7 +115,7 @@ void RightsLoad::Tick() {
 std::string RightsLoad::SomeUser() { return absl::StrCat("user", random_.Below(3)); }
 
 RightsLoad::Credential RightsLoad::CertificateOf(const std::string& user) {
-  return {user, std::string(64, user == client::kRootUser ? 'f' : user.back()), ""};
+  return {user, std::string(64, user == api::kRootUser ? 'f' : user.back()), ""};
 }
 
 RightsLoad::Credential RightsLoad::SomeCredential() {
@@ -150,7 +149,7 @@ void RightsLoad::Change(Rpc method, const Message& message, const std::string& k
       }
     }
   };
-  const auto demand = by.user == client::kRootUser ? server::Demand::kAdmin : server::Demand::kUser;
+  const auto demand = by.user == api::kRootUser ? server::Demand::kAdmin : server::Demand::kUser;
   Send({by, method, demand, message.SerializeAsString(), "", answered});
 }
 
@@ -168,7 +167,7 @@ void RightsLoad::CheckChangesOf(const std::string& key) {
 
 void RightsLoad::ChangeRole() {
   const std::string name = absl::StrCat("role", random_.Below(2));
-  const Credential root = CertificateOf(client::kRootUser);
+  const Credential root = CertificateOf(api::kRootUser);
   if (random_.Chance(0.15)) {
     auth_v1::DeleteRoleRequest request;
     request.set_name(name);
@@ -189,7 +188,7 @@ void RightsLoad::ChangeRole() {
 
 void RightsLoad::ChangeUser() {
   const std::string name = SomeUser();
-  const Credential root = CertificateOf(client::kRootUser);
+  const Credential root = CertificateOf(api::kRootUser);
   if (random_.Chance(0.2)) {
     auth_v1::DeleteUserRequest request;
     request.set_name(name);
@@ -205,7 +204,7 @@ void RightsLoad::ChangeUser() {
 
 void RightsLoad::ChangeToken() {
   const Credential own = SomeCredential();
-  const Credential by = random_.Chance(0.5) ? own : CertificateOf(client::kRootUser);
+  const Credential by = random_.Chance(0.5) ? own : CertificateOf(api::kRootUser);
   const Credential victim = SomeCredential();
   if (!victim.token.empty() && random_.Chance(0.5)) {
     auth_v1::DeleteTokenRequest request;
@@ -224,7 +223,7 @@ void RightsLoad::ChangeRefusal() {
   request.mutable_certificate()->set_key_id(key_id);
   request.set_undo(random_.Chance(0.6));
   Change<auth_v1::RefuseCertificateResponse>(Rpc::kAuthRefuseCertificate, request, "k" + key_id,
-                                             CertificateOf(client::kRootUser));
+                                             CertificateOf(api::kRootUser));
 }
 
 // All users write one key under one request id during each second. Two who get the same version
@@ -266,7 +265,7 @@ void RightsLoad::Admit(int node, const Request& request) {
   Node& machine = cluster_->node(node);
   if (!machine.alive()) return request.answered({Code::kUnavailable, "", {}, ""});
   const Credential& by = request.credential;
-  const client::Identity certificate{"sim", by.user, {}, by.id, INT64_MAX};
+  const api::Identity certificate{"sim", by.user, {}, by.id, INT64_MAX};
   const std::string header = "Bearer " + by.token;
   server::CallCredentials credentials;
   credentials.encrypted = true;
@@ -314,7 +313,7 @@ void RightsLoad::CheckStaleRead(int node, const std::string& user,
   server::Denials denials;
   const bool served = check.Check(then_seconds, &request, &results, &denials).ok();
   const bool is_fresh = std::abs(then_seconds - rights.read_at_seconds()) <= 60;
-  if (served == (is_fresh || user == client::kRootUser)) return;
+  if (served == (is_fresh || user == api::kRootUser)) return;
   cluster_->checkers().Report(
       "Admission", absl::StrCat("store ", node + 1, served ? " would serve " : " would refuse ",
                                 user, " a stale read, against the age of its rights"));
@@ -322,7 +321,7 @@ void RightsLoad::CheckStaleRead(int node, const std::string& user,
 
 Code RightsLoad::ExpectedVerdict(int node, const Request& request) const {
   const Credential& by = request.credential;
-  if (by.user == client::kRootUser) return Code::kOk;
+  if (by.user == api::kRootUser) return Code::kOk;
   const std::optional<uint64_t> revision = nodes_[static_cast<size_t>(node)]->enforced();
   if (!revision.has_value()) return Code::kUnavailable;
   const storage::v1::AccessBook& book = truth_.At(*revision);

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/harness/linearizability/instants.h"
 
@@ -12,7 +12,7 @@ namespace rasputin::sim {
 namespace {
 
 constexpr RealTime kStep = 5 * kMillisecond;
-const range::RangeId kData(client::kMetaRangeId + 1);
+const range::RangeId kData(api::kMetaRangeId + 1);
 
 }  // namespace
 

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "tests/harness/linearizability/checker.h"
 #include "tests/harness/linearizability/instants.h"
 #include "tests/sim/cluster.h"
@@ -412,7 +412,7 @@ bool SafetyRun::DirectoryConverges() {
 // Every key in exactly one range of the stores, and the meta range says the same.
 void SafetyRun::JudgeDirectory() {
   const std::vector<RangeDescriptor> known = SortedRanges();
-  std::string expected_start = client::KeyPrefix(client::kMetaCollectionId);
+  std::string expected_start = api::KeyPrefix(api::kMetaCollectionId);
   for (const RangeDescriptor& descriptor : known) {
     if (descriptor.start_key() != expected_start) {
       Violate("One Serving Range", "ranges overlap or leave a gap at the end of the run");

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/messages/message_text.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
@@ -220,7 +220,7 @@ void StoreFates::ReadStores() {
   Call call;
   call.operation = kv::Operation::kMetaRead;
   call.body = absl::Cord(query.SerializeAsString());
-  call.first_key = call.last_key = client::KeyPrefix(client::kMetaCollectionId);
+  call.first_key = call.last_key = api::KeyPrefix(api::kMetaCollectionId);
   call.is_read = true;
   reader_.Start(std::move(call), [this](const CallResult& result) {
     if (result.outcome != CallOutcome::kAnswered) return;

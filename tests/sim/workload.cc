@@ -9,7 +9,7 @@
 #include <set>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/pairs/request_parser.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/ports/ports.h"
@@ -26,9 +26,7 @@ using linearizability::Result;
 // 2026-01-01T00:00:00Z, as in sim_clock.cc: clients' clocks are right.
 constexpr uint64_t kWallOriginMs = 1'767'225'600'000;
 
-std::string FullKey(const std::string& key) {
-  return client::FullKey(client::kDefaultCollectionId, key);
-}
+std::string FullKey(const std::string& key) { return api::FullKey(api::kDefaultCollectionId, key); }
 
 template <typename Message>
 absl::Cord Encode(const Message& message) {
@@ -497,9 +495,9 @@ void Client::OnScanned(const CallResult& result, const Operation& read) {
   if (!workload_->cluster_->options().front_ends) {
     const auto page = Decode<kv::v1::ScanResponse>(result.response.body);
     const std::string& range_end = result.descriptor.end_key();
-    const bool bounded = client::CollectionOf(range_end) == client::kDefaultCollectionId;
+    const bool bounded = api::CollectionOf(range_end) == api::kDefaultCollectionId;
     const std::string end = page.more() ? page.resume_key()
-                            : bounded   ? std::string(client::UserKeyOf(range_end))
+                            : bounded   ? std::string(api::UserKeyOf(range_end))
                                         : "";
     if (page.more() && page.rows().empty() && FullKey(page.resume_key()) != range_end) {
       workload_->cluster_->coverage().Hit(Situation::kPageOfDeletions);

@@ -50,17 +50,17 @@ add_dependencies(rasputin rasputin_messages)
 set(rare_messages rasputin/admin/v1/admin.pb.cc rasputin/type/v1/load.pb.cc)
 list(REMOVE_ITEM messages ${rare_messages})
 rasputin_add_unit(messages SOURCES ${messages})
-rasputin_add_unit(route FOLDER client/route
+rasputin_add_unit(route FOLDER api/route
   SOURCES api/checksum/crc32c.cc api/text/decoding.cc api/text/utf8.cc api/timeseries/series.cc
-          client/route/hosts/shared_aliases.cc)
-rasputin_add_unit(identity FOLDER client/identity
+          api/route/hosts/shared_aliases.cc)
+rasputin_add_unit(identity FOLDER api/identity
   WITHOUT authority certificate certificate_report certificate_tree secret_file)
-rasputin_add_unit(authority SOURCES api/text/hex.cc client/identity/authority.cc)
-rasputin_add_unit(certificate SOURCES client/identity/certificate.cc)
-rasputin_add_unit(secret_file SOURCES api/base/files/durable_file.cc client/identity/secret_file.cc)
-rasputin_add_unit(tls FOLDER client/tls)
+rasputin_add_unit(authority SOURCES api/text/hex.cc api/identity/authority.cc)
+rasputin_add_unit(certificate SOURCES api/identity/certificate.cc)
+rasputin_add_unit(secret_file SOURCES api/base/files/durable_file.cc api/identity/secret_file.cc)
+rasputin_add_unit(tls FOLDER client/internal/tls)
 rasputin_add_unit(internal FOLDER client/internal SOURCES api/nodes/node_of_store.cc)
-rasputin_add_unit(streams FOLDER client/streams SOURCES client/timeseries.cc)
+rasputin_add_unit(streams FOLDER client/internal/streams SOURCES client/timeseries.cc)
 rasputin_add_unit(client FOLDER client
   WITHOUT auth bulk_writer log_group_member timeseries timeseries_recorder)
 rasputin_add_unit(recipes FOLDER client/recipes WITHOUT follow_key)

@@ -3,9 +3,9 @@
 #include "client/c/src/arguments.h"
 
 #include "absl/strings/str_cat.h"
+#include "api/route/prefix.h"
 #include "api/text/utf8.h"
 #include "client/limits.h"
-#include "client/route/prefix.h"
 #include "client/status.h"
 
 namespace rasputin::client::c {
@@ -104,7 +104,7 @@ std::pair<std::string, std::string> Arguments::Bounds(const rasputin_interval& k
   const std::string prefix = Copy(keys.prefix, kLimits.key_bytes_max, "the prefix");
   std::string start = std::max(prefix, Copy(keys.start, kLimits.key_bytes_max, "the start"));
   std::string end = Copy(keys.end, kLimits.key_bytes_max, "the end");
-  const std::string behind = EndOfPrefix(prefix);
+  const std::string behind = api::EndOfPrefix(prefix);
   if (end.empty() || (!behind.empty() && behind < end)) end = behind;
   return {std::move(start), std::move(end)};
 }

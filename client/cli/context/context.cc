@@ -5,7 +5,7 @@
 #include <chrono>
 
 #include "client/cli/context/exit_code.h"
-#include "client/tls/credentials.h"
+#include "client/internal/tls/credentials.h"
 
 namespace rasputin::client {
 

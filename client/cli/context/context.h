@@ -12,9 +12,9 @@
 #include "absl/status/status.h"
 #include "client/cli/context/status_line.h"
 #include "client/cli/context/streams.h"
+#include "client/cli/output/output.h"
 #include "client/cli/syntax/command_line.h"
 #include "client/client.h"
-#include "client/output/output.h"
 
 namespace rasputin::client {
 

@@ -10,7 +10,7 @@
 #include <streambuf>
 
 #include "client/cli/context/streams.h"
-#include "client/output/terminal_text.h"
+#include "client/cli/output/terminal_text.h"
 
 namespace rasputin::client {
 

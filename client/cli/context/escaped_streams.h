@@ -1,7 +1,7 @@
 // Escapes all that a command writes to a terminal, so that no stored text can steer that.
 //
-// client/output/terminal_text.h says what is escaped. A stream that is no terminal is not wrapped,
-// and gets the exact bytes. The streams are as thread-safe as those that they wrap.
+// client/cli/output/terminal_text.h says what is escaped. A stream that is no terminal is not
+// wrapped, and gets the exact bytes. The streams are as thread-safe as those that they wrap.
 
 #ifndef RASPUTIN_CLIENT_CLI_CONTEXT_ESCAPED_STREAMS_H_
 #define RASPUTIN_CLIENT_CLI_CONTEXT_ESCAPED_STREAMS_H_

@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "client/cli/output/output.h"
 #include "client/cli/syntax/command_line.h"
-#include "client/output/output.h"
 
 namespace rasputin::client {
 

@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/output/output.h"
+#include "client/cli/output/output.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/type/v1/load.pb.h"
 

@@ -7,7 +7,7 @@
 
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::client {
 namespace {
@@ -48,8 +48,8 @@ admin::v1::DescribeRangeResponse Report() {
   report.mutable_range()->set_range_id(7);
   report.mutable_range()->set_generation(3);
   report.mutable_range()->set_collection_id(2);
-  report.mutable_range()->set_start_key(FullKey(2, "a"));
-  report.mutable_range()->set_end_key(KeyPrefix(3));
+  report.mutable_range()->set_start_key(api::FullKey(2, "a"));
+  report.mutable_range()->set_end_key(api::KeyPrefix(3));
   for (const uint64_t store : {1, 2, 3}) {
     report.mutable_range()->add_replicas()->set_store_id(store);
   }

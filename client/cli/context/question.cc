@@ -9,7 +9,7 @@
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/line_reader.h"
 #include "client/cli/context/text_input.h"
-#include "client/output/output.h"
+#include "client/cli/output/output.h"
 
 namespace rasputin::client {
 namespace {

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "api/nodes/node_of_store.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::client {
 
@@ -16,8 +16,9 @@ using type::v1::ReplicaDescriptor;
 using type::v1::StoreDescriptor;
 
 std::string UserKeyIn(const std::string& full_key, uint64_t collection_id) {
-  if (full_key.size() < kKeyPrefixBytes || CollectionOf(full_key) != collection_id) return "";
-  const absl::string_view key = UserKeyOf(full_key);
+  if (full_key.size() < api::kKeyPrefixBytes || api::CollectionOf(full_key) != collection_id)
+    return "";
+  const absl::string_view key = api::UserKeyOf(full_key);
   return std::string(key.data(), key.size());
 }
 

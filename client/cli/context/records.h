@@ -9,7 +9,7 @@
 #include <optional>
 #include <string>
 
-#include "client/output/output.h"
+#include "client/cli/output/output.h"
 #include "rasputin/type/v1/range.pb.h"
 
 namespace rasputin::client {

@@ -10,8 +10,8 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/identity/token.h"
 #include "api/restores/unfinished_rights.h"
-#include "client/identity/token.h"
 #include "rasputin/storage/v1/access.pb.h"
 #include "server/front/access/stale_reads.h"
 #include "server/front/ports/ports.h"
@@ -52,7 +52,7 @@ absl::string_view TokenTextOf(const CallCredentials& credentials) {
 }
 
 absl::string_view TokenIdOf(const CallCredentials& credentials) {
-  const auto token = client::ParseToken(TokenTextOf(credentials));
+  const auto token = api::ParseToken(TokenTextOf(credentials));
   return token.has_value() ? token->id : absl::string_view();
 }
 
@@ -115,7 +115,7 @@ bool Authenticator::AllowsStaleReads(const Principal& principal, int64_t now_sec
   if (AgeOfCopy(now_seconds) <= kStaleReadSeconds) return true;
   // Root must be able to save data from a node whose cluster is lost.
   return principal.proof() == Principal::Proof::kCertificate &&
-         principal.caller().user == client::kRootUser;
+         principal.caller().user == api::kRootUser;
 }
 
 void Authenticator::Refresh() {
@@ -142,13 +142,13 @@ absl::Status Authenticator::CheckCopy(int64_t now_seconds) const {
       " s (--rights-age-max-seconds); not executed, ask another node"));
 }
 
-Authenticator::Result Authenticator::ByCertificate(const client::Identity& certificate,
+Authenticator::Result Authenticator::ByCertificate(const api::Identity& certificate,
                                                    int64_t now_seconds) {
   if (now_seconds >= certificate.expires_at_seconds) {
     return absl::UnauthenticatedError(
         "the certificate has expired; get a new one with `rasputin certs`, and connect again");
   }
-  const bool needs_record = !certificate.is_node() && certificate.user != client::kRootUser;
+  const bool needs_record = !certificate.is_node() && certificate.user != api::kRootUser;
   if (needs_record) {
     if (absl::Status copy = CheckCopy(now_seconds); !copy.ok()) return copy;
   }
@@ -174,7 +174,7 @@ Authenticator::Result Authenticator::ByToken(absl::string_view text, int64_t now
   if (absl::Status copy = CheckCopy(now_seconds); !copy.ok()) return copy;
   const auto known = by_token_id_.find(UncheckedId(text));
   const bool same =
-      known != by_token_id_.end() && client::EqualInConstantTime(known->second.text, text);
+      known != by_token_id_.end() && api::EqualInConstantTime(known->second.text, text);
   Result holder = same ? Result(known->second.principal) : VerifyToken(text);
   if (holder.ok() && static_cast<uint64_t>(now_seconds) >= (*holder)->caller().expires_at_seconds) {
     return TokenHasExpired();
@@ -183,20 +183,20 @@ Authenticator::Result Authenticator::ByToken(absl::string_view text, int64_t now
 }
 
 Authenticator::Result Authenticator::VerifyToken(absl::string_view text) {
-  const std::optional<client::TokenParts> parts = client::ParseToken(text);
+  const std::optional<api::TokenParts> parts = api::ParseToken(text);
   if (!parts.has_value()) {
     return absl::UnauthenticatedError(
         "the header `authorization` must read `Bearer rsp_ID_SECRET`; send the whole token as it "
         "was made, without quotes");
   }
   const storage::v1::TokenRecord* record = rights_->FindToken(parts->id);
-  if (record == nullptr || !client::SecretMatches(parts->secret, record->secret_hash())) {
+  if (record == nullptr || !api::SecretMatches(parts->secret, record->secret_hash())) {
     return absl::UnauthenticatedError(
         "the token is unknown, revoked or long expired; get a new one with `rasputin token "
         "create`");
   }
   const type::v1::Token& token = record->token();
-  if (token.user() != client::kRootUser && rights_->FindUser(token.user()) == nullptr) {
+  if (token.user() != api::kRootUser && rights_->FindUser(token.user()) == nullptr) {
     return NoSuchUser(token.user());
   }
   auto principal = std::make_shared<const Principal>(

@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "server/front/access/principal.h"
 #include "server/front/access/rights.h"
 #include "server/front/access/rights_holder.h"
@@ -25,7 +25,7 @@ namespace rasputin::server {
 
 struct CallCredentials {
   bool encrypted = false;
-  const client::Identity* certificate = nullptr;   // The handshake has verified it.
+  const api::Identity* certificate = nullptr;      // The handshake has verified it.
   std::optional<absl::string_view> authorization;  // The value of that header.
   bool authorization_repeated = false;
   bool scheme_optional = false;  // etcd's clients send the bare token.
@@ -73,7 +73,7 @@ class Authenticator {
   void Refresh();
   uint64_t AgeOfCopy(int64_t now_seconds) const;
   absl::Status CheckCopy(int64_t now_seconds) const;
-  Result ByCertificate(const client::Identity& certificate, int64_t now_seconds);
+  Result ByCertificate(const api::Identity& certificate, int64_t now_seconds);
   Result ByToken(absl::string_view text, int64_t now_seconds);
   Result VerifyToken(absl::string_view text);
 

@@ -22,7 +22,7 @@ using Code = absl::StatusCode;
 class CallCheckTest : public ::testing::Test {
  protected:
   // Returns the name of the user, or that of the error's code.
-  std::string Who(const std::optional<client::Identity>& certificate,
+  std::string Who(const std::optional<api::Identity>& certificate,
                   const std::optional<std::string>& header = {}, bool encrypted = true) {
     const auto found = authenticator_.Authenticate(
         {encrypted, certificate.has_value() ? &*certificate : nullptr, header, false}, now_);
@@ -45,8 +45,8 @@ class CallCheckTest : public ::testing::Test {
     return check.Review(now_, &denials_).code();
   }
 
-  const client::Identity web_ = CertificateOf("web");
-  const client::Identity root_ = CertificateOf("root");
+  const api::Identity web_ = CertificateOf("web");
+  const api::Identity root_ = CertificateOf("root");
   const std::string bearer_ = "Bearer " + TokenOf("web").text;
   int64_t now_ = kExpiry - 1;
   RightsHolder holder_;
@@ -133,7 +133,7 @@ TEST_F(CallCheckTest, BesideACertificateTheTokenDecidesAndBothMustBeValid) {
 
 TEST_F(CallCheckTest, CertificatesOfOneKeyAreNotConfused) {
   Set(BookOf({}));
-  client::Identity same_key = web_;
+  api::Identity same_key = web_;
   same_key.key_id = root_.key_id;
   EXPECT_EQ(Who(root_), "root");
   EXPECT_EQ(Who(same_key), "web");

@@ -9,8 +9,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/route/prefix.h"
 #include "api/wire/flat_fields.h"
-#include "client/route/prefix.h"
 #include "kv/format/wire.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -158,7 +158,7 @@ class PrefixExpansion {
     if (prefix.empty()) return out;
     out = Without(api::BytesTag(fields_.end), out);
     if (fields_.to_end != 0) out = Without(api::NumberTag(fields_.to_end), out);
-    const std::string end = client::EndOfPrefix(std::string(prefix));
+    const std::string end = api::EndOfPrefix(std::string(prefix));
     kv::AppendBytesField(fields_.end, end, &out);
     if (end.empty() && fields_.to_end != 0) kv::AppendNumberField(fields_.to_end, 1, &out);
     return out;

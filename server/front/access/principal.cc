@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/identity/identity.h"
-#include "client/route/full_key.h"
+#include "api/identity/identity.h"
+#include "api/route/full_key.h"
 #include "rasputin/auth/v1/auth.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
 #include "server/front/access/key_set.h"
@@ -52,7 +52,7 @@ Principal::Principal(Proof proof, Caller named, const Rights* rights)
   caller_.sight = this;
   if (proof == Proof::kNode) {
     grants_ = Everywhere({type::v1::ACTION_INSPECT});
-  } else if (proof == Proof::kNone || caller_.user == client::kRootUser) {
+  } else if (proof == Proof::kNone || caller_.user == api::kRootUser) {
     // These two keep their client ids. They may read every value anyway.
     std::vector<type::v1::Action> actions = {type::v1::ACTION_READ, type::v1::ACTION_WRITE,
                                              type::v1::ACTION_MANAGE, type::v1::ACTION_INSPECT,
@@ -108,14 +108,13 @@ std::vector<std::string> Principal::ListReadableCollections() const {
 // the range. Each of its bounds is a bound of a grant, or lies inside one.
 bool Principal::Cut(const std::string& collection, range::RangeDescriptor* range) const {
   const uint64_t id = range->collection_id();
-  if (client::CollectionOf(range->start_key()) != id) return false;
-  KeyInterval bounds{client::UserKeyOf(range->start_key()), {}};
-  if (client::CollectionOf(range->end_key()) == id)
-    bounds.end = client::UserKeyOf(range->end_key());
+  if (api::CollectionOf(range->start_key()) != id) return false;
+  KeyInterval bounds{api::UserKeyOf(range->start_key()), {}};
+  if (api::CollectionOf(range->end_key()) == id) bounds.end = api::UserKeyOf(range->end_key());
   const std::optional<KeyInterval> own = grants_.Hull(collection, bounds);
   if (!own.has_value()) return false;
-  range->set_start_key(client::FullKey(id, own->start));
-  range->set_end_key(client::FullKey(own->end.empty() ? id + 1 : id, own->end));
+  range->set_start_key(api::FullKey(id, own->start));
+  range->set_end_key(api::FullKey(own->end.empty() ? id + 1 : id, own->end));
   return true;
 }
 

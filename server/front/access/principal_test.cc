@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -21,7 +21,7 @@
 namespace rasputin::server {
 namespace {
 
-using client::FullKey;
+using api::FullKey;
 using std::chrono::seconds;
 
 FrontOptions Following() {
@@ -75,8 +75,8 @@ class PrincipalTest : public ::testing::Test {
     for (const std::string& page : call.encoded_pages) bytes += page;
     return bytes;
   }
-  static client::Router RoutesOf(const FakeCall& call) {
-    client::Router router;
+  static api::Router RoutesOf(const FakeCall& call) {
+    api::Router router;
     for (const std::string& bytes : call.encoded_pages) {
       admin::v1::FollowRangesResponse page;
       EXPECT_TRUE(page.ParseFromString(bytes));

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
-#include "client/route/full_key.h"
-#include "client/route/prefix.h"
+#include "api/route/full_key.h"
+#include "api/route/prefix.h"
 #include "kv/format/command.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/fields.h"
@@ -273,22 +273,21 @@ absl::Status Check::Commit() {
   TxnRequest parsed;
   if (absl::Status read = ParseTxnRequest(request_, kv::Limits(), &parsed); !read.ok()) return read;
   const auto name_of = [&parsed](const std::string& key) -> absl::string_view {
-    return parsed.collections[client::CollectionOf(key)].name;
+    return parsed.collections[api::CollectionOf(key)].name;
   };
   const storage::v1::Transaction& transaction = *parsed.transaction;
   for (int i = 0; i < parsed.given_comparisons; ++i) {
     const storage::v1::TxnComparison& one = transaction.comparisons(i);
-    const absl::string_view key = client::UserKeyOf(one.key());
-    absl::Status status =
-        one.has_interval()
-            ? Interval(name_of(one.key()), {key, client::UserKeyOf(one.interval().end())})
-            : Key(kv::Operation::kGet, name_of(one.key()), key);
+    const absl::string_view key = api::UserKeyOf(one.key());
+    absl::Status status = one.has_interval() ? Interval(name_of(one.key()),
+                                                        {key, api::UserKeyOf(one.interval().end())})
+                                             : Key(kv::Operation::kGet, name_of(one.key()), key);
     if (!status.ok()) return status;
   }
   for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
     for (const TxnOperation& one : *branch) {
       absl::Status status =
-          Key(OperationOf(one.kind()), name_of(one.key()), client::UserKeyOf(one.key()));
+          Key(OperationOf(one.kind()), name_of(one.key()), api::UserKeyOf(one.key()));
       if (!status.ok()) return status;
     }
   }
@@ -405,7 +404,7 @@ absl::Status Check::Item(Demand demand, absl::string_view message) {
   if (!name.ok()) return name.status();
   const absl::string_view collection = RealName(*given);
   if (demand == Demand::kListItems) {
-    const std::string end = client::EndOfPrefix(std::string(*name));
+    const std::string end = api::EndOfPrefix(std::string(*name));
     return Require(grants_.Covers(ACTION_READ, collection, {*name, end}),
                    "read all names with this prefix in", collection);
   }

@@ -11,7 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "api/messages/protobuf_log.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "kv/format/wire.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -292,7 +292,7 @@ TEST_F(RequestCheckProperty, ReadsOddEncodingsAsProtobufDoesOrRefusesThem) {
 
 TEST_F(RequestCheckProperty, CutBoundsAreTheHullOfTheCallersKeysInTheRange) {
   const auto bound = [](size_t i) {
-    return i < kKeys.size() ? client::FullKey(5, kKeys[i]) : client::KeyPrefix(6);
+    return i < kKeys.size() ? api::FullKey(5, kKeys[i]) : api::KeyPrefix(6);
   };
   for (int i = 0; i < 20'000; ++i) {
     if (i % 20 == 0) NewUser();
@@ -301,7 +301,7 @@ TEST_F(RequestCheckProperty, CutBoundsAreTheHullOfTheCallersKeysInTheRange) {
     range::RangeDescriptor range;
     range.set_collection_id(5);
     range.set_start_key(bound(first));
-    range.set_end_key(beyond < kKeys.size() ? bound(beyond) : Pick({"", client::FullKey(7, "x")}));
+    range.set_end_key(beyond < kKeys.size() ? bound(beyond) : Pick({"", api::FullKey(7, "x")}));
     std::vector<size_t> own;
     for (size_t key = first; key < beyond; ++key) {
       if (simple_.Either("orders", kKeys[key])) own.push_back(key);

@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/pairs/fields.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 
@@ -81,7 +81,7 @@ int64_t Admission::ScanCost(uint64_t collection) const {
 
 FairItem Admission::ItemOf(const range::Request& request) const {
   FairItem item;
-  item.collection = client::CollectionOf(request.first_key);
+  item.collection = api::CollectionOf(request.first_key);
   item.range = request.range.value();
   item.writes = kv::IsWrite(request.operation);
   item.bytes = request.body.size() + request.first_key.size() + request.last_key.size();

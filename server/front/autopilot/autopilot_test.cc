@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -27,7 +27,7 @@ using type::v1::DECISION_OUTCOME_DONE;
 using type::v1::DECISION_OUTCOME_FAILED;
 using type::v1::DECISION_OUTCOME_NOT_TAKEN;
 
-std::string Full(const std::string& key) { return client::FullKey(2, key); }
+std::string Full(const std::string& key) { return api::FullKey(2, key); }
 
 FrontOptions WithAutopilot(uint32_t splits_max = 4, uint32_t merges_max = 1) {
   FrontOptions options;
@@ -442,7 +442,7 @@ TEST(Autopilot, NothingIsMovedForAMergeThatIsNotWanted) {
   cluster.reviews[right].load.set_size_bytes(100 << 20);
   for (int i = 0; i < 300; ++i) cluster.Advance(milliseconds(100));
   EXPECT_EQ(cluster.RangeOf(Full("m"))->range_id(), right);
-  EXPECT_TRUE(client::HasMember(*cluster.RangeOf(Full("m")), 4));
+  EXPECT_TRUE(api::HasMember(*cluster.RangeOf(Full("m")), 4));
 }
 
 TEST(ListLoads, GathersRangesAndDecisionsOfAllStoresThatAnswer) {

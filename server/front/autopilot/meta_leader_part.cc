@@ -3,7 +3,7 @@
 #include "server/front/autopilot/meta_leader_part.h"
 
 #include "absl/cleanup/cleanup.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::server {
 
@@ -12,7 +12,7 @@ MetaLeaderPart::MetaLeaderPart(const FrontContext& context) : FrontPart(context)
 }
 
 void MetaLeaderPart::OnLeader(RangeId range, StoreId leader) {
-  if (range.value() != client::kMetaRangeId) return;
+  if (range.value() != api::kMetaRangeId) return;
   leads_ = leader == self_;
   leader_changed_.NotifyAll();
 }

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -75,7 +75,7 @@ class PlacementTest : public ::testing::Test {
   // Returns the stores of the members in ascending order.
   std::vector<uint64_t> Members(uint64_t range) {
     std::vector<uint64_t> stores;
-    for (const auto& one : cluster_.RangeOf(client::KeyPrefix(range))->replicas()) {
+    for (const auto& one : cluster_.RangeOf(api::KeyPrefix(range))->replicas()) {
       stores.push_back(one.store_id());
     }
     std::sort(stores.begin(), stores.end());
@@ -147,7 +147,7 @@ TEST_F(PlacementTest, AStoreThatHasJustDiedGetsNoLeadershipAndIsNotFavouredWhenI
   RunFor(seconds(5));
   Pause(true);
   for (uint64_t id = 10; id < 17; ++id) {
-    cluster_.SplitSilently(client::FullKey(2, std::to_string(id)), id);
+    cluster_.SplitSilently(api::FullKey(2, std::to_string(id)), id);
     cluster_.TellObservers(id);
     cluster_.SetLeader(id, 1);
   }
@@ -313,7 +313,7 @@ TEST_F(PlacementTest, AStoreThatMayNotBeTakenOffTheListYetIsAnObstacle) {
   Lead(1);
   RunFor(seconds(3));
   const uint64_t child = 77;
-  cluster_.SplitSilently(client::KeyPrefix(2) + "m", child);
+  cluster_.SplitSilently(api::KeyPrefix(2) + "m", child);
   cluster_.TellObservers(2);
   RunFor(seconds(1));
   ASSERT_TRUE(
@@ -523,7 +523,7 @@ TEST_F(PlacementTest, AControllerWhoseFirstReadBreaksOffReadsEverythingAgain) {
   Pause(true);
   for (uint64_t i = 0; i < 1100; ++i) {
     const uint64_t id = 10 + i;
-    cluster_.SplitSilently(client::FullKey(2, std::to_string(100000 + i)), id);
+    cluster_.SplitSilently(api::FullKey(2, std::to_string(100000 + i)), id);
     cluster_.TellObservers(id);
   }
   RunFor(seconds(5));
@@ -630,9 +630,9 @@ TEST_F(PlacementTest, ADropWhoseCallerIsGoneIsGoneOnWith) {
   drop.mutable_drop_collection()->set_collection_id(3);
   cluster_.ApplyToMeta(drop);
   RunFor(seconds(60));
-  EXPECT_FALSE(cluster_.RangeOf(client::KeyPrefix(3))->dropped()) << "its caller may live";
+  EXPECT_FALSE(cluster_.RangeOf(api::KeyPrefix(3))->dropped()) << "its caller may live";
   RunFor(seconds(40));
-  EXPECT_TRUE(cluster_.RangeOf(client::KeyPrefix(3))->dropped());
+  EXPECT_TRUE(cluster_.RangeOf(api::KeyPrefix(3))->dropped());
   admin::v1::GetCollectionRequest get;
   get.set_name("orders");
   EXPECT_EQ(cluster_.Call(2, Rpc::kCollectionGetCollection, get).result->code,

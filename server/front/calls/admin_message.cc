@@ -13,7 +13,7 @@ absl::Status CheckKey(const std::string& key) {
                                     " bytes; at most 8192 are allowed");
 }
 
-admin::v1::RangeRoute RouteOf(const range::RangeDescriptor& range, const client::Router& router) {
+admin::v1::RangeRoute RouteOf(const range::RangeDescriptor& range, const api::Router& router) {
   admin::v1::RangeRoute route;
   *route.mutable_range() = range;
   route.set_leader_store_id(router.Leader(range.range_id()));

@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/strict_request.h"
 #include "server/front/ports/ports.h"
@@ -37,7 +37,7 @@ CallResult OkResult(const Message& response) {
 absl::Status CheckKey(const std::string& key);
 
 // Returns the range together with the leader that `router` knows for it.
-admin::v1::RangeRoute RouteOf(const range::RangeDescriptor& range, const client::Router& router);
+admin::v1::RangeRoute RouteOf(const range::RangeDescriptor& range, const api::Router& router);
 
 }  // namespace rasputin::server
 

@@ -50,7 +50,7 @@ const char* DefaultMessage(ErrorReason reason) {
   }
 }
 
-ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const client::Router& router) {
+ErrorDetail DetailOf(const RangeAnswer& answer, ErrorReason reason, const api::Router& router) {
   ErrorDetail detail;
   detail.set_reason(reason);
   if (answer.range.IsSet()) {
@@ -135,7 +135,7 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
   LOG(FATAL) << "an outcome without a code: " << static_cast<int>(outcome);
 }
 
-google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router) {
+google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router) {
   CHECK(answer.response.outcome != Outcome::kOk);
   const bool is_replaced =
       answer.outcome() == Outcome::kNotFound && answer.response.message == range::kReplacedText;
@@ -148,7 +148,7 @@ google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router&
   return MakeStatus(as.code, DetailOf(answer, as.reason, router), message);
 }
 
-CallResult ToCallResult(const RangeAnswer& answer, const client::Router& router) {
+CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router) {
   if (answer.response.outcome != Outcome::kOk) return FromStatus(ToRpcStatus(answer, router));
   CallResult result;
   result.body = answer.response.body;

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "google/rpc/status.pb.h"
 #include "rasputin/v1/error.pb.h"
 #include "server/front/ports/ports.h"
@@ -45,9 +45,9 @@ CodeAndReason ClassifyOutcome(range::Outcome outcome, bool unreachable);
 
 // Turns a range's answer into the result of a call. A body is passed on unchanged. An error names
 // the range and its leader, as far as `router` knows them.
-CallResult ToCallResult(const RangeAnswer& answer, const client::Router& router);
+CallResult ToCallResult(const RangeAnswer& answer, const api::Router& router);
 // Returns the error for one operation of a batch. The outcome must not be kOk.
-google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const client::Router& router);
+google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router);
 
 // Returns an error that the front end has found itself.
 CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);

@@ -4,7 +4,7 @@
 
 #include <gtest/gtest.h>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 
 namespace rasputin::server {
 namespace {
@@ -42,7 +42,7 @@ class CallStatusTest : public ::testing::Test {
     return detail;
   }
 
-  client::Router router_;
+  api::Router router_;
 };
 
 TEST_F(CallStatusTest, NamesTheRangeTheHintAndTheDelay) {

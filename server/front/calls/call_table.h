@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/ports/ports.h"
 #include "server/front/tasks/task_group.h"
 
@@ -45,7 +45,7 @@ class CallReview {
 
 class CallTable {
  public:
-  CallTable(const client::Router* router, Scheduler* scheduler)
+  CallTable(const api::Router* router, Scheduler* scheduler)
       : router_(router), scheduler_(scheduler) {}
 
   // Returns the id of the new call. Ids are never 0 and never reused.
@@ -108,7 +108,7 @@ class CallTable {
   bool Postpone(Finished* finished, CallCompletion* completion);
   Task<> FinishAt(Instant at, Finished finished);
 
-  const client::Router* const router_;
+  const api::Router* const router_;
   Scheduler* const scheduler_;
   CallId next_call_ = 1;
   absl::flat_hash_map<CallId, CallCompletion*> calls_;  // This map is never iterated.

@@ -10,13 +10,13 @@
 
 namespace rasputin::server {
 
-bool CutRange(const Caller* caller, const client::Router& router, range::RangeDescriptor* range) {
+bool CutRange(const Caller* caller, const api::Router& router, range::RangeDescriptor* range) {
   if (SeesAllRanges(caller)) return true;
   const std::string* collection = router.CollectionName(range->collection_id());
   return collection != nullptr && caller->sight->Cut(*collection, range);
 }
 
-void HideInDetail(const Caller* caller, const client::Router& router, std::string* detail) {
+void HideInDetail(const Caller* caller, const api::Router& router, std::string* detail) {
   if (SeesAllRanges(caller)) return;
   rasputin::v1::ErrorDetail parsed;
   if (!parsed.ParseFromString(*detail)) return detail->clear();
@@ -27,7 +27,7 @@ void HideInDetail(const Caller* caller, const client::Router& router, std::strin
   CHECK(parsed.SerializeToString(detail));
 }
 
-void HideInStatus(const Caller* caller, const client::Router& router, std::string* status) {
+void HideInStatus(const Caller* caller, const api::Router& router, std::string* status) {
   if (SeesAllRanges(caller)) return;
   google::rpc::Status parsed;
   if (!parsed.ParseFromString(*status)) return status->clear();

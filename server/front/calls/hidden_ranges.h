@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {
@@ -18,10 +18,10 @@ inline bool SeesAllRanges(const Caller* caller) {
 }
 
 // Cuts the bounds. Returns false if the caller may not see the range at all.
-bool CutRange(const Caller* caller, const client::Router& router, range::RangeDescriptor* range);
+bool CutRange(const Caller* caller, const api::Router& router, range::RangeDescriptor* range);
 // These cut or remove the range in an encoded ErrorDetail, and in an encoded google.rpc.Status.
-void HideInDetail(const Caller* caller, const client::Router& router, std::string* detail);
-void HideInStatus(const Caller* caller, const client::Router& router, std::string* status);
+void HideInDetail(const Caller* caller, const api::Router& router, std::string* detail);
+void HideInStatus(const Caller* caller, const api::Router& router, std::string* status);
 
 }  // namespace rasputin::server
 

@@ -8,7 +8,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/item_key.h"
 #include "kv/pairs/request_parser.h"
 #include "rasputin/storage/v1/changes.pb.h"
@@ -53,7 +53,7 @@ RangeCall ItemRead(kv::Operation operation, uint64_t collection, absl::string_vi
   RangeCall call;
   call.operation = operation;
   call.body = std::move(body);
-  call.first_key = client::FullKey(collection, key);
+  call.first_key = api::FullKey(collection, key);
   call.repeatable = true;
   call.wants_descriptor = true;
   call.deadline = deadline;
@@ -72,8 +72,8 @@ RangeCall ItemWrite(kv::Operation operation, uint64_t collection, absl::string_v
 
 std::optional<std::string> KeyAfterRange(const range::RangeDescriptor& range,
                                          absl::string_view end) {
-  if (client::CollectionOf(range.end_key()) != range.collection_id()) return std::nullopt;
-  const absl::string_view next = client::UserKeyOf(range.end_key());
+  if (api::CollectionOf(range.end_key()) != range.collection_id()) return std::nullopt;
+  const absl::string_view next = api::UserKeyOf(range.end_key());
   if (!end.empty() && next >= end) return std::nullopt;
   return std::string(next);
 }

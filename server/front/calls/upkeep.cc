@@ -6,7 +6,7 @@
 #include <chrono>
 #include <tuple>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/calls/items.h"
 #include "server/front/directory/meta_client.h"
 
@@ -33,7 +33,7 @@ UpkeepRange RangeToVisit(const type::v1::Collection& collection, const ReplicaSu
   UpkeepRange visited;
   visited.collection = collection;
   visited.descriptor = replica.descriptor;
-  visited.start = std::string(client::UserKeyOf(replica.descriptor.start_key()));
+  visited.start = std::string(api::UserKeyOf(replica.descriptor.start_key()));
   visited.end = KeyAfterRange(replica.descriptor, {}).value_or("");
   visited.floor = replica.versions.floor;
   visited.horizon = replica.versions.horizon;
@@ -83,7 +83,7 @@ Task<> Upkeep::Tend(RangeId range) {
     const auto reading = readings_.find(id);
     // A job would take what is lost for gone, and remove what belongs to it.
     if (reading == readings_.end() || reading->second.has_loss()) continue;
-    const client::Router::Standing standing = router_->StandingOf(id);
+    const api::Router::Standing standing = router_->StandingOf(id);
     if (standing.closed && reading->second.closed_by() == 0) continue;
     visited = state;
     visited_options = EncodeOptions(reading->second);

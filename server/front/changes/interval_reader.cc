@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
@@ -164,7 +164,7 @@ void IntervalReader::Send(const std::string& start, Piece* piece) {
   RangeCall call;
   call.operation = kv::Operation::kChanges;
   call.body = absl::Cord(read.SerializeAsString());
-  call.first_key = client::FullKey(collection_, start);
+  call.first_key = api::FullKey(collection_, start);
   call.repeatable = true;
   call.any_replica = !piece->at_leader;
   call.wants_descriptor = spans_ranges();
@@ -263,7 +263,7 @@ void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescrip
   auto& [start, left] = *std::prev(at);
   Piece& right = at->second;
   if (!left.changes.empty() || !right.changes.empty() || !(left.next == right.next)) return;
-  if (client::FullKey(collection_, start) < range.start_key()) return;
+  if (api::FullKey(collection_, start) < range.start_key()) return;
   left.end = std::move(right.end);
   left.read = 0;  // The answer under way would lack the new keys.
   pieces_.erase(at);

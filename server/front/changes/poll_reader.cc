@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::server {
 namespace {
@@ -103,7 +103,7 @@ RangeCall PollReader::CallFor(const Request& request, const storage::v1::Changes
   RangeCall call;
   call.operation = kv::Operation::kChanges;
   call.body = absl::Cord(read.SerializeAsString());
-  call.first_key = client::FullKey(request.collection, read.start());
+  call.first_key = api::FullKey(request.collection, read.start());
   call.repeatable = true;
   // A range that has lost its leader must not keep a permit from the others for long.
   call.deadline =

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/change/v1/change.pb.h"
 #include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/ports/wait_tally.h"
@@ -166,7 +166,7 @@ Promise<RangeAnswer> Watches::Send(const Watch& watch, size_t index) const {
   RangeCall call;
   call.operation = kv::Operation::kWatch;
   call.body = absl::Cord(read.SerializeAsString());
-  call.first_key = client::FullKey(watch.collection, piece.start);
+  call.first_key = api::FullKey(watch.collection, piece.start);
   // With a version, the range itself tells that its history has changed.
   if (read.from_now()) call.renames = watch.renames;
   call.repeatable = true;

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
@@ -50,7 +50,7 @@ struct LeaseRanges::RowJob {
     check.set_kind(ClientLeaseRead::KIND_CHECK_KEYS);
     for (const size_t place : part) {
       storage::v1::ClientLeaseRow* sent = OnlyReads() ? check.add_rows() : change.add_rows();
-      sent->set_key(std::string(client::UserKeyOf(rows[place].full_key)));
+      sent->set_key(std::string(api::UserKeyOf(rows[place].full_key)));
       sent->set_lease_id(rows[place].lease_id);
       sent->set_version(rows[place].version);
     }
@@ -102,7 +102,7 @@ Task<AnswerOr<type::v1::Collection>> LeaseRanges::FindCollection(Instant deadlin
 }
 
 std::string LeaseRanges::FullKeyOf(const std::string& key) const {
-  return client::FullKey(collection_.id(), key);
+  return api::FullKey(collection_.id(), key);
 }
 
 ClientLeaseRead LeaseRanges::ReadFor(const Caller* caller, ClientLeaseRead::Kind kind,
@@ -185,7 +185,7 @@ Task<AnswerOr<LeaseRanges::Rows>> LeaseRanges::Change(ClientLeaseEnd command, Ro
 void LeaseRanges::Divide(RowJob* job, const Places& places) {
   for (auto first = places.begin(); first != places.end();) {
     const std::string& key = job->rows[*first].full_key;
-    std::string end = client::KeyPrefix(client::CollectionOf(key) + 1);
+    std::string end = api::KeyPrefix(api::CollectionOf(key) + 1);
     const range::RangeDescriptor* range = router_->Locate(key);
     if (range != nullptr && !range->end_key().empty()) end = std::min(end, range->end_key());
     const auto beyond = std::find_if(

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 
 namespace rasputin::server {
@@ -41,7 +41,7 @@ void LeaseReaper::OnLeader(RangeId range, StoreId leader) {
 
 Task<> LeaseReaper::WatchLeaderships() {
   // If the collection of the leases has an id up to this one, it has been found.
-  uint64_t searched_to = client::kDefaultCollectionId;
+  uint64_t searched_to = api::kDefaultCollectionId;
   while (true) {
     while (newly_led_.empty()) co_await began_to_lead_.Wait();
     const uint64_t highest_unknown = SortNewlyLed(searched_to);

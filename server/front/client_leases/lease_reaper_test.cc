@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/format/key.h"
 #include "kv/range_state/range_scope.h"
@@ -25,7 +25,7 @@ namespace {
 using std::chrono::seconds;
 using storage::v1::ClientLeaseRead;
 
-constexpr uint64_t kKeys = client::kDefaultCollectionId;
+constexpr uint64_t kKeys = api::kDefaultCollectionId;
 constexpr uint64_t kLeases = kKeys + 1;
 
 // Gives each range of a fake cluster a real keeper.
@@ -49,8 +49,8 @@ class Reaper : public testing::Test {
         cluster_.Leader(range.range_id()) != store.value())
       return std::nullopt;
     kv::RangeScope scope{range.range_id(), range.collection_id(),
-                         client::UserKeyOf(range.start_key())};
-    if (!range.end_key().empty()) scope.end = client::UserKeyOf(range.end_key());
+                         api::UserKeyOf(range.start_key())};
+    if (!range.end_key().empty()) scope.end = api::UserKeyOf(range.end_key());
     range::ClientLeaseKeeper& keeper = keepers_[range.range_id()];
     range::Response response;
     if (reads) {
@@ -79,7 +79,7 @@ class Reaper : public testing::Test {
     while (cluster_.now.boot < end) cluster_.Advance(std::chrono::milliseconds(5));
   }
   void Lead(uint64_t store) {
-    const uint64_t range = cluster_.RangeOf(client::KeyPrefix(kLeases))->range_id();
+    const uint64_t range = cluster_.RangeOf(api::KeyPrefix(kLeases))->range_id();
     term_ = term_.Next();
     cluster_.SetLeader(range, store);
     cluster_.TellObservers(range);
@@ -97,7 +97,7 @@ class Reaper : public testing::Test {
     kv::EngineBatch batch;
     const std::string row = kv::EncodeRowHeader({++version_, 0, lease_id}, 0);
     if (!stale) batch.Put(kv::DataKey(kKeys, key), row);
-    batch.Put(kv::DataKey(kLeases, kv::AttachmentKey(lease_id, client::FullKey(kKeys, key))), row);
+    batch.Put(kv::DataKey(kLeases, kv::AttachmentKey(lease_id, api::FullKey(kKeys, key))), row);
     EXPECT_TRUE(cluster_.engine()->Write(batch).ok());
   }
   // Leaves out the counter of ids and the row of the first lease.
@@ -121,7 +121,7 @@ class Reaper : public testing::Test {
 TEST_F(Reaper, ThousandsOfLeasesEndWithFewCommandsUnderANewLeader) {
   for (int i = 0; i < 2048; ++i) Attach(Grant(5000), std::to_string(i));
   for (int i = 0; i < 1100; ++i) Attach(first_ + 9, "many" + std::to_string(i));
-  cluster_.SplitSilently(client::FullKey(kKeys, "5"), 900);
+  cluster_.SplitSilently(api::FullKey(kKeys, "5"), 900);
   Lead(2);
   commands_ = 0;
   Pass(seconds(4));
@@ -153,7 +153,7 @@ TEST_F(Reaper, ALogThatCommitsNothingGetsOneEndAtATime) {
 }
 
 TEST_F(Reaper, ASecondSweepBeginsOnlyIfTheEventLoopHasTime) {
-  cluster_.SplitSilently(client::FullKey(kKeys, "m"), 900);
+  cluster_.SplitSilently(api::FullKey(kKeys, "m"), 900);
   cluster_.SetLeader(900, 0);  // So no sweep ends soon.
   for (int i = 0; i < 1024; ++i) Attach(Grant(1000), "z" + std::to_string(i));
   int sweeps = 0;
@@ -209,7 +209,7 @@ TEST_F(Reaper, ARestartedNodeFinishesAfterEachStep) {
 }
 
 TEST_F(Reaper, AnUnavailableRangeKeepsOnlyItsOwnLeaseAndRevokeSaysSo) {
-  cluster_.SplitSilently(client::FullKey(kKeys, "m"), 900);
+  cluster_.SplitSilently(api::FullKey(kKeys, "m"), 900);
   cluster_.SetLeader(900, 0);
   lease::v1::RevokeRequest revoke;
   revoke.set_lease_id(Grant(1000));
@@ -240,7 +240,7 @@ TEST_F(Reaper, KeepAliveLogsNothingAndWaitsForAnEndThatIsUnderWay) {
 }
 
 TEST_F(Reaper, GrantsStopWhenAllRangesTogetherHoldTooManyLeases) {
-  cluster_.SplitSilently(client::FullKey(kLeases, kv::ClientLeaseKey(first_ + 1)), 900);
+  cluster_.SplitSilently(api::FullKey(kLeases, kv::ClientLeaseKey(first_ + 1)), 900);
   cluster_.intercept = [this](StoreId store, const range::Request& request) {
     std::optional<range::Response> response = Serve(store, request);
     storage::v1::ClientLeaseResult result;
@@ -265,7 +265,7 @@ TEST_F(Reaper, PruningSparesKeysThatAreAttachedOrAreAttachedAgainMeanwhile) {
   read.set_attaches(1);
   range::Request request;
   request.operation = kv::Operation::kClientLeaseRead;
-  request.first_key = client::KeyPrefix(kLeases);
+  request.first_key = api::KeyPrefix(kLeases);
   request.generation = consensus::Generation(cluster_.RangeOf(request.first_key)->generation());
   request.body = read.SerializeAsString();
   ASSERT_TRUE(Serve(StoreId(1), request).has_value());

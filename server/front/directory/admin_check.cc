@@ -4,8 +4,8 @@
 
 #include <utility>
 
-#include "client/identity/identity.h"
-#include "client/identity/token.h"
+#include "api/identity/identity.h"
+#include "api/identity/token.h"
 #include "range/meta/access_keys.h"
 
 namespace rasputin::server {
@@ -43,13 +43,13 @@ RangeAnswer RefuseRevoked() {
 }  // namespace
 
 Task<RangeAnswer> CheckAdministrator(Administrator who, Instant deadline, MetaClient* meta) {
-  const bool by_token = client::IsTokenId(who.credential_id);
+  const bool by_token = api::IsTokenId(who.credential_id);
   const AccessKind kind = by_token ? AccessKind::kToken : AccessKind::kRefused;
   const auto credential =
       co_await ReadAccessEntry(meta, AccessKey(kind, who.credential_id), deadline);
   if (!credential.ok()) co_return credential;
   if (by_token ? !credential->has_token() : credential->has_refused()) co_return RefuseRevoked();
-  if (who.user == client::kRootUser) co_return RangeAnswer();
+  if (who.user == api::kRootUser) co_return RangeAnswer();
 
   const auto user =
       co_await ReadAccessEntry(meta, AccessKey(AccessKind::kUser, who.user), deadline);

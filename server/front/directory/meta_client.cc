@@ -14,7 +14,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
@@ -52,7 +52,7 @@ RangeAnswer DirectoryIsLate() {
 const RangeDescriptor* RangeHolding(const storage::v1::MetaQueryResult& result,
                                     const std::string& full_key) {
   for (const auto& range : result.ranges()) {
-    if (client::KeyInBounds(full_key, range.start_key(), range.end_key())) return &range;
+    if (api::KeyInBounds(full_key, range.start_key(), range.end_key())) return &range;
   }
   return nullptr;
 }
@@ -92,10 +92,10 @@ MetaClient::MetaClient(const FrontContext& context) : FrontPart(context) {
   const storage::v1::BootstrapRecord& record = store_->manifest().bootstrap();
   const storage::v1::StoreBook& book = options_->book;
   for (const auto& range : record.ranges()) {
-    if (range.range_id() == client::kMetaRangeId) meta_range_ = range;
+    if (range.range_id() == api::kMetaRangeId) meta_range_ = range;
     router_->Learn(range);
   }
-  CHECK_EQ(meta_range_.range_id(), client::kMetaRangeId) << "the manifest names the meta range";
+  CHECK_EQ(meta_range_.range_id(), api::kMetaRangeId) << "the manifest names the meta range";
   for (const auto& store : record.stores()) router_->LearnStore(store);
   for (const auto& collection : record.collections()) router_->LearnCollection(collection);
   for (const auto& keyspace : book.keyspaces()) router_->LearnCollection(keyspace);
@@ -107,7 +107,7 @@ MetaClient::MetaClient(const FrontContext& context) : FrontPart(context) {
 }
 
 const RangeDescriptor& MetaClient::MetaRange() {
-  const RangeDescriptor* known = router_->Find(client::kMetaRangeId);
+  const RangeDescriptor* known = router_->Find(api::kMetaRangeId);
   if (known == nullptr) {
     router_->Learn(meta_range_);
   } else if (known->generation() > meta_range_.generation()) {
@@ -122,7 +122,7 @@ RangeCall MetaClient::NewCall(kv::Operation operation, const google::protobuf::M
   RangeCall call;
   call.operation = operation;
   call.body = absl::Cord(body.SerializeAsString());
-  call.first_key = client::KeyPrefix(client::kMetaCollectionId);
+  call.first_key = api::KeyPrefix(api::kMetaCollectionId);
   call.deadline = deadline;
   return call;
 }
@@ -215,7 +215,7 @@ Task<AnswerOr<Collection>> MetaClient::FindCollection(std::string name, Instant 
     const auto read = co_await collection_reads_.Join(name, ShareCollection(name), deadline);
     if (read == nullptr) co_return DirectoryIsLate();
     // The read may have begun before a swap or a loss that this node knows by now.
-    const client::Router::Standing standing = router_->StandingOf(read->answer->id());
+    const api::Router::Standing standing = router_->StandingOf(read->answer->id());
     const bool is_overtaken =
         read->answer.ok() && (read->answer->fence() < standing.fence ||
                               (standing.closed && read->answer->closed_by() == 0));

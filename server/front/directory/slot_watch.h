@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/directory/directory_follower.h"
 #include "server/front/ports/keyspace_port.h"
 #include "server/front/routing/front_options.h"
@@ -22,7 +22,7 @@ class SlotWatch {
  public:
   // All pointers must outlive the object.
   SlotWatch(const FrontOptions* options, const DirectoryFollower* follower,
-            const client::Router* router)
+            const api::Router* router)
       : options_(options), follower_(follower), router_(router) {}
 
   // Calls FrontOptions::on_keyspaces if there is news, and returns whether it did.
@@ -31,7 +31,7 @@ class SlotWatch {
  private:
   const FrontOptions* const options_;
   const DirectoryFollower* const follower_;
-  const client::Router* const router_;
+  const api::Router* const router_;
   uint64_t changes_seen_ = 0;
   std::optional<std::vector<KeyspaceSlot>> reported_;
 };

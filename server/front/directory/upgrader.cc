@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/directory/cluster_version.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/directory/upgrade_plan.h"
@@ -65,7 +65,7 @@ Task<> Upgrader::Watch() {
     const admin::v1::StoreVersion own = version_->Describe(now());
     if (std::min(*version, own.in_force()) >= own.known()) co_return;
     const std::optional<ReplicaSummary> meta =
-        store_->FindReplica(now(), RangeId(client::kMetaRangeId));
+        store_->FindReplica(now(), RangeId(api::kMetaRangeId));
     if (!meta.has_value() || !meta->serving) continue;
     co_await Attempt(now().boot + kAttemptDuration, /*only_if_due=*/true);
   }

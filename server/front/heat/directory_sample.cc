@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/spans.h"
 #include "server/front/heat/window.h"
 
@@ -21,15 +21,14 @@ size_t CountBelow(const DirectorySample& directory, const std::string& key) {
 
 void NameRow(const DirectorySample& directory, bool follows_equal_keys, admin::v1::HeatRow* row) {
   const uint64_t id = row->collection_id();
-  const std::string start = client::FullKey(id, row->start_key());
+  const std::string start = api::FullKey(id, row->start_key());
   size_t first = CountBelow(directory, start);
   const size_t beyond_start = CountBelow(directory, start + '\0');
-  size_t beyond =
-      CountBelow(directory, row->end_key().empty() ? heat_map::EndOfCollection(id)
-                                                   : client::FullKey(id, row->end_key()));
+  size_t beyond = CountBelow(directory, row->end_key().empty() ? heat_map::EndOfCollection(id)
+                                                               : api::FullKey(id, row->end_key()));
   if (first == beyond_start) {
     // No range begins at the row's first key, so the one before it holds that key.
-    if (first > 0 && client::CollectionOf(directory[first - 1].start_key) == id) --first;
+    if (first > 0 && api::CollectionOf(directory[first - 1].start_key) == id) --first;
   } else if (!row->end_key().empty() && row->end_key() == row->start_key()) {
     // The last of the ranges that begin with these bytes reaches into the next row.
     beyond = std::max(first + 1, beyond_start - 1);
@@ -43,7 +42,7 @@ void NameRow(const DirectorySample& directory, bool follows_equal_keys, admin::v
 
 }  // namespace
 
-DirectorySample SampleDirectory(const client::Router& router,
+DirectorySample SampleDirectory(const api::Router& router,
                                 const admin::v1::GetHeatMapRequest& request) {
   DirectorySample sample;
   sample.reserve(router.RangeCount());

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "rasputin/admin/v1/inspection.pb.h"
 
 namespace rasputin::server {
@@ -23,7 +23,7 @@ struct SampledRange {
 using DirectorySample = std::vector<SampledRange>;
 
 // Returns the ranges that the request asks for in key order, without those of dropped collections.
-DirectorySample SampleDirectory(const client::Router& router,
+DirectorySample SampleDirectory(const api::Router& router,
                                 const admin::v1::GetHeatMapRequest& request);
 
 // Sets `range_id` and `ranges` in the rows of a map.

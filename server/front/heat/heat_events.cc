@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/window.h"
 
 namespace rasputin::server::heat_map {
@@ -28,7 +28,7 @@ void HeatEvents::Report(const Question& question, heat::v1::HeatReport* report) 
   for (const std::deque<Event>& list : lists_) {
     size_t found = 0;
     for (auto it = list.rbegin(); it != list.rend() && it->at_ms >= question.since_ms; ++it) {
-      const uint64_t collection_id = client::CollectionOf(it->key.view());
+      const uint64_t collection_id = api::CollectionOf(it->key.view());
       if (it->at_ms == kNoTime || !IsShown(question.collection_id, collection_id)) continue;
       if (++found > kEventsShownMax) {
         report->set_events_omitted(report->events_omitted() + 1);

@@ -8,7 +8,7 @@
 #include <limits>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::server::heat_map {
 namespace {
@@ -71,7 +71,7 @@ StoredPart StoredPart::Of(KeyTable::Id key, const Span& load) {
   return part;
 }
 
-HeatHistory::HeatHistory(const client::Router* router, int64_t now_ms, int64_t offset_ms)
+HeatHistory::HeatHistory(const api::Router* router, int64_t now_ms, int64_t offset_ms)
     : router_(router) {
   for (size_t resolution = 0; resolution < tiers_.size(); ++resolution) {
     tiers_[resolution].known_since_ms = tiers_[resolution].due_ms = now_ms;
@@ -179,7 +179,7 @@ void HeatHistory::ThinOutKeys(int64_t now_ms) {
   }
   // With the first and the last key of each collection, no load moves into another collection.
   for (size_t i = 1; i < used.size(); ++i) {
-    if (client::CollectionOf(keys_.Get(used[i - 1])) != client::CollectionOf(keys_.Get(used[i]))) {
+    if (api::CollectionOf(keys_.Get(used[i - 1])) != api::CollectionOf(keys_.Get(used[i]))) {
       worth[used[i - 1]] = worth[used[i]] = std::numeric_limits<double>::max();
     }
   }

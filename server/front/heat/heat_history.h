@@ -13,7 +13,7 @@
 #include <deque>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/heat/key_table.h"
 #include "server/front/heat/small_count.h"
 #include "server/front/heat/spans.h"
@@ -56,7 +56,7 @@ struct StoredColumn {
 class HeatHistory {
  public:
   // The router must outlive the object.
-  HeatHistory(const client::Router* router, int64_t now_ms, int64_t offset_ms);
+  HeatHistory(const api::Router* router, int64_t now_ms, int64_t offset_ms);
 
   // These are the bounds of the column that is being counted.
   int64_t open_since_ms() const { return tiers_[0].open_since_ms; }
@@ -89,7 +89,7 @@ class HeatHistory {
   // Returns by id how much the picture would lose with each key. Unused keys have 0.
   std::vector<double> WorthOfKeys(int64_t now_ms) const;
 
-  const client::Router* const router_;
+  const api::Router* const router_;
   std::array<Tier, kResolutions.size()> tiers_;
   KeyTable keys_;
 };

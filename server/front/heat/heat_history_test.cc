@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 
 namespace rasputin::server::heat_map {
 namespace {
@@ -22,8 +22,7 @@ std::vector<Span> RandomSpans(std::mt19937* random, SpareKeys* spare) {
   std::vector<Span> spans;
   for (uint64_t i = 0; i < 60; ++i) {
     const uint64_t id = 1 + i % 4 * 2;
-    const std::string start =
-        client::FullKey(id, std::to_string(1'000'000 + (*random)() % 999'999));
+    const std::string start = api::FullKey(id, std::to_string(1'000'000 + (*random)() % 999'999));
     spans.push_back(
         SpanOfRange(spare->emplace_front(start), spare->emplace_front(start + "z"), spare));
     spans.back().counts[0] = static_cast<double>(id);
@@ -34,7 +33,7 @@ std::vector<Span> RandomSpans(std::mt19937* random, SpareKeys* spare) {
 }
 
 TEST(HeatHistory, LosingKeysKeepsTheOrderAndEachCollectionsLoad) {
-  const client::Router router;
+  const api::Router router;
   HeatHistory history(&router, 0, 0);
   std::mt19937 random(1);
   for (int column = 1; column <= 360; ++column) {
@@ -54,8 +53,8 @@ TEST(HeatHistory, LosingKeysKeepsTheOrderAndEachCollectionsLoad) {
         const absl::string_view end = history.keys().Get(column->parts[i + 1].key);
         ASSERT_LT(start, end);
         if (column->parts[i].ranges == 0) continue;
-        ASSERT_EQ(client::CollectionOf(start), client::CollectionOf(end));
-        reads[client::CollectionOf(start)] += column->parts[i].Load().counts[0];
+        ASSERT_EQ(api::CollectionOf(start), api::CollectionOf(end));
+        reads[api::CollectionOf(start)] += column->parts[i].Load().counts[0];
       }
       for (const uint64_t id : {1, 3, 5, 7}) {
         const double served =

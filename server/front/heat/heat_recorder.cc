@@ -38,7 +38,7 @@ bool EndsBefore(const range::RangeDescriptor& a, const range::RangeDescriptor& b
 }  // namespace
 
 struct HeatRecorder::State {
-  State(StorePort* store_port, const client::Router* routes)
+  State(StorePort* store_port, const api::Router* routes)
       : store(store_port), router(routes), open(store_port, routes) {}
 
   uint64_t self() const { return store->manifest().store_id(); }
@@ -47,7 +47,7 @@ struct HeatRecorder::State {
   void NoteDepartures(int64_t now_ms);
 
   StorePort* const store;
-  const client::Router* const router;
+  const api::Router* const router;
   heat_map::OpenColumn open;
   heat_map::HeatEvents events;
   std::optional<heat_map::HeatHistory> history;  // The first Run makes it.
@@ -89,7 +89,7 @@ void HeatRecorder::State::NoteDepartures(int64_t now_ms) {
   for (const type::v1::StoreDescriptor& one : router->Stores()) stores.push_back(one.store_id());
 }
 
-HeatRecorder::HeatRecorder(StorePort* store, const client::Router* router)
+HeatRecorder::HeatRecorder(StorePort* store, const api::Router* router)
     : state_(std::make_unique<State>(store, router)) {}
 
 HeatRecorder::~HeatRecorder() = default;

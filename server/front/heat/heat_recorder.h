@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "rasputin/admin/v1/inspection.pb.h"
 #include "rasputin/heat/v1/heat.pb.h"
 #include "server/front/ports/ports.h"
@@ -20,7 +20,7 @@ namespace rasputin::server {
 class HeatRecorder {
  public:
   // Both must outlive the object.
-  HeatRecorder(StorePort* store, const client::Router* router);
+  HeatRecorder(StorePort* store, const api::Router* router);
   ~HeatRecorder();
 
   // Finds splits and merges by comparison with the router, so it must come before the router learns

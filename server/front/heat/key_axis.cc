@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/reported_part.h"
 
 namespace rasputin::server::heat_map {
@@ -40,7 +40,7 @@ std::optional<CheckedReport> CheckedReport::Of(const heat::v1::HeatReport& repor
   CheckedReport checked{&report, {}};
   for (absl::string_view rest = report.keys(); !rest.empty();) {
     const size_t size = static_cast<uint8_t>(rest.front());
-    if (size < client::kKeyPrefixBytes || size > kShortKeyBytes + 1 || size >= rest.size() ||
+    if (size < api::kKeyPrefixBytes || size > kShortKeyBytes + 1 || size >= rest.size() ||
         checked.keys.size() == ReportedPart::kKeysMax) {
       return std::nullopt;
     }
@@ -66,7 +66,7 @@ void KeyAxis::CollectKeys(const std::vector<CheckedReport>& reports,
                           const DirectorySample& directory) {
   for (const SampledRange& range : directory) {
     keys_.emplace_back(range.start_key);
-    in_directory_.push_back(client::CollectionOf(range.start_key));
+    in_directory_.push_back(api::CollectionOf(range.start_key));
   }
   const auto of_directory = static_cast<ptrdiff_t>(keys_.size());
   in_directory_.erase(std::unique(in_directory_.begin(), in_directory_.end()), in_directory_.end());
@@ -82,13 +82,13 @@ void KeyAxis::CollectKeys(const std::vector<CheckedReport>& reports,
       }
     }
     for (size_t i = 0; i < report.keys.size(); ++i) {
-      if (begins_load[i]) collections_.push_back(client::CollectionOf(report.keys[i]));
+      if (begins_load[i]) collections_.push_back(api::CollectionOf(report.keys[i]));
     }
   }
   std::sort(collections_.begin(), collections_.end());
   collections_.erase(std::unique(collections_.begin(), collections_.end()), collections_.end());
   for (const uint64_t id : collections_) {
-    keys_.emplace_back(spare_.emplace_front(client::KeyPrefix(id)));
+    keys_.emplace_back(spare_.emplace_front(api::KeyPrefix(id)));
     keys_.emplace_back(spare_.emplace_front(EndOfCollection(id)));
   }
   std::sort(keys_.begin() + of_directory, keys_.end());
@@ -103,7 +103,7 @@ void KeyAxis::CountRanges(const DirectorySample& directory) {
     double ranges = 0;
     for (; range != directory.end() && range->start_key == keys_[slice]; ++range) ++ranges;
     if (ranges == 0 && std::binary_search(collections_.begin(), collections_.end(),
-                                          client::CollectionOf(keys_[slice]))) {
+                                          api::CollectionOf(keys_[slice]))) {
       ranges = 1;
     }
     ranges_below_.push_back(ranges_below_.back() + ranges);

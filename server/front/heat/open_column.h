@@ -9,7 +9,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/heat/key_table.h"
 #include "server/front/heat/spans.h"
 #include "server/front/ports/ports.h"
@@ -19,7 +19,7 @@ namespace rasputin::server::heat_map {
 class OpenColumn {
  public:
   // Both must outlive the object.
-  OpenColumn(StorePort* store, const client::Router* router) : store_(store), router_(router) {}
+  OpenColumn(StorePort* store, const api::Router* router) : store_(store), router_(router) {}
 
   // Notes that the range has had these bounds until now, and may soon have others. It does not call
   // the store.
@@ -43,7 +43,7 @@ class OpenColumn {
   };
 
   StorePort* const store_;
-  const client::Router* const router_;
+  const api::Router* const router_;
   std::vector<Former> unsettled_;
   std::vector<Former> settled_;
 };

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/reported_part.h"
 
 namespace rasputin::server::heat_map {
@@ -32,8 +32,8 @@ double CountOf(admin::v1::HeatMeasure measure, const Counts& counts) {
 ReportWriter::ReportWriter(const admin::v1::GetHeatMapRequest& request, int64_t offset_ms,
                            const KeyTable* keys, heat::v1::HeatReport* report)
     : measure_(request.measure()),
-      first_key_(request.collection_id() == 0 ? EndOfCollection(client::kMetaCollectionId)
-                                              : client::KeyPrefix(request.collection_id())),
+      first_key_(request.collection_id() == 0 ? EndOfCollection(api::kMetaCollectionId)
+                                              : api::KeyPrefix(request.collection_id())),
       end_key_(
           EndOfCollection(request.collection_id() == 0 ? UINT64_MAX : request.collection_id())),
       offset_ms_(offset_ms),

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/cuts.h"
 
 namespace rasputin::server::heat_map {
@@ -68,9 +68,9 @@ std::vector<CollectionHeat> ListCollections(uint64_t wanted, const KeyAxis& keys
                                             const SliceProfile& profile) {
   std::vector<CollectionHeat> collections;
   for (size_t slice = 0; slice < keys.slices();) {
-    const uint64_t id = client::CollectionOf(keys.key(slice));
+    const uint64_t id = api::CollectionOf(keys.key(slice));
     CollectionHeat collection{{slice, slice}};
-    for (; slice < keys.slices() && client::CollectionOf(keys.key(slice)) == id; ++slice) {
+    for (; slice < keys.slices() && api::CollectionOf(keys.key(slice)) == id; ++slice) {
       collection.load += profile.load[slice];
     }
     collection.slices.end = slice;
@@ -104,7 +104,7 @@ void LimitCollections(size_t rows_max, std::vector<CollectionHeat>* collections)
             });
 }
 
-std::string ShownKey(absl::string_view key) { return std::string(client::UserKeyOf(Shorten(key))); }
+std::string ShownKey(absl::string_view key) { return std::string(api::UserKeyOf(Shorten(key))); }
 
 // The small factor keeps an error of rounding from raising a whole number.
 uint32_t RoundCellUp(double per_second) {
@@ -155,7 +155,7 @@ void AddRows(const std::vector<RowSlices>& rows, const KeyAxis& keys, const Time
              admin::v1::GetHeatMapResponse* map) {
   for (const RowSlices& slices : rows) {
     admin::v1::HeatRow* row = map->add_rows();
-    row->set_collection_id(client::CollectionOf(keys.key(slices.begin)));
+    row->set_collection_id(api::CollectionOf(keys.key(slices.begin)));
     row->set_start_key(ShownKey(keys.key(slices.begin)));
     if (keys.key(slices.end) != EndOfCollection(row->collection_id())) {
       row->set_end_key(ShownKey(keys.key(slices.end)));

@@ -7,7 +7,7 @@
 #include <limits>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/heat/cuts.h"
 
 namespace rasputin::server::heat_map {
@@ -20,7 +20,7 @@ constexpr size_t kBordersMax = 96;
 // asked.
 class RangeCounter {
  public:
-  explicit RangeCounter(const client::Router* router) : router_(router) {}
+  explicit RangeCounter(const api::Router* router) : router_(router) {}
 
   // Returns at least 1.
   double Between(absl::string_view start, absl::string_view end) {
@@ -35,7 +35,7 @@ class RangeCounter {
   }
 
  private:
-  const client::Router* const router_;
+  const api::Router* const router_;
   std::vector<absl::string_view> starts_;
 };
 
@@ -73,7 +73,7 @@ void AppendOverlay(const Span* begin, const Span* end, RangeCounter* counter,
 }
 
 // Returns spans without overlaps, with a span without load in each gap.
-std::vector<Span> Flatten(const std::vector<Span>& spans, const client::Router& router) {
+std::vector<Span> Flatten(const std::vector<Span>& spans, const api::Router& router) {
   RangeCounter counter(&router);
   std::vector<Span> flat;
   flat.reserve(2 * spans.size());
@@ -129,12 +129,12 @@ void MarkBorders(const std::vector<Span>& flat, std::vector<Piece>* pieces) {
   std::vector<Run> runs;
   for (size_t i = 0; i < flat.size(); ++i) {
     if (flat[i].ranges == 0) continue;
-    const absl::string_view prefix = flat[i].start.substr(0, client::kKeyPrefixBytes);
+    const absl::string_view prefix = flat[i].start.substr(0, api::kKeyPrefixBytes);
     if (runs.empty() || runs.back().prefix != prefix) runs.push_back({prefix, i});
     runs.back().end = i + 1;
     runs.back().mass += (*pieces)[i].mass;
   }
-  if (client::CollectionOf(runs.front().prefix) == client::kMetaCollectionId) {
+  if (api::CollectionOf(runs.front().prefix) == api::kMetaCollectionId) {
     runs.front().mass = std::numeric_limits<double>::max();
   }
   std::stable_sort(runs.begin(), runs.end(),
@@ -157,20 +157,20 @@ void Span::AddLoad(const Span& other) {
 
 std::string EndOfCollection(uint64_t collection_id) {
   if (collection_id == UINT64_MAX) return std::string(kShortKeyBytes + 1, '\xff');
-  return client::KeyPrefix(collection_id + 1);
+  return api::KeyPrefix(collection_id + 1);
 }
 
 Span SpanOfRange(absl::string_view start, absl::string_view end, SpareKeys* spare) {
   Span span{Shorten(start), Shorten(end)};
-  if (start.substr(0, client::kKeyPrefixBytes) != end.substr(0, client::kKeyPrefixBytes)) {
-    span.end = spare->emplace_front(EndOfCollection(client::CollectionOf(start)));
+  if (start.substr(0, api::kKeyPrefixBytes) != end.substr(0, api::kKeyPrefixBytes)) {
+    span.end = spare->emplace_front(EndOfCollection(api::CollectionOf(start)));
   } else if (span.end <= span.start) {
     span.end = spare->emplace_front(std::string(span.start) + '\0');
   }
   return span;
 }
 
-std::vector<Span> Condense(const std::vector<Span>& spans, const client::Router& router) {
+std::vector<Span> Condense(const std::vector<Span>& spans, const api::Router& router) {
   if (spans.empty()) return {};
   const std::vector<Span> flat = Flatten(spans, router);
   std::vector<Piece> pieces = PiecesOfSpans(flat);

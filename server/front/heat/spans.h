@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 
 namespace rasputin::server::heat_map {
 
@@ -51,7 +51,7 @@ inline bool StartsBefore(const Span& a, const Span& b) { return a.start < b.star
 // Turns spans with load, which are sorted by their starts and may overlap, into at most kPartsMax
 // parts. Each part ends where the next begins, and the last one only marks the end. The sums of the
 // counts stay the same. A span that others divide is shared out by the number of ranges.
-std::vector<Span> Condense(const std::vector<Span>& spans, const client::Router& router);
+std::vector<Span> Condense(const std::vector<Span>& spans, const api::Router& router);
 
 }  // namespace rasputin::server::heat_map
 

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/admin/v1/inspection.pb.h"
 
 namespace rasputin::server::heat_map {
@@ -44,7 +44,7 @@ Window WindowOf(const admin::v1::GetHeatMapRequest& request, uint64_t now_ms);
 
 // Returns whether a request with the collection id `wanted` asks for this collection.
 constexpr bool IsShown(uint64_t wanted, uint64_t collection_id) {
-  return wanted == 0 ? collection_id > client::kMetaCollectionId : collection_id == wanted;
+  return wanted == 0 ? collection_id > api::kMetaCollectionId : collection_id == wanted;
 }
 
 // Returns the greatest multiple of `step` that is not above `value`.

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -76,7 +76,7 @@ class HistoryTest : public ::testing::Test {
     admin::v1::SplitRangeRequest split;
     split.set_split_key("m");
     EXPECT_TRUE(cluster_.Call(1, Rpc::kClusterSplitRange, split).ok());
-    right_ = cluster_.RangeOf(client::FullKey(2, "m"))->range_id();
+    right_ = cluster_.RangeOf(api::FullKey(2, "m"))->range_id();
     cluster_.intercept = [this](StoreId store, const range::Request& request) {
       return Play(store, request);
     };
@@ -215,7 +215,7 @@ TEST_F(HistoryTest, ASnapshotIsGivenOnlyWhenEveryRangeIsClosedAtIt) {
 }
 
 TEST_F(HistoryTest, ASnapshotIsTheHighestFloorEvenOfARangeThatTheNodeDoesNotKnow) {
-  cluster_.SplitSilently(client::FullKey(2, "t"), 9000);
+  cluster_.SplitSilently(api::FullKey(2, "t"), 9000);
   windows_[9000].ahead = 7;
   EXPECT_EQ(Snapshot(), Clock() + 7);
   for (const uint64_t range : {kLeft, right_, uint64_t{9000}}) {

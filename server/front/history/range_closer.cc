@@ -12,7 +12,7 @@
 #include <list>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -83,9 +83,9 @@ struct RangeCloser::Job {
 void RangeCloser::Job::AddSpans(const std::vector<CollectionInterval>& intervals) {
   std::map<std::string, std::string> ends;
   for (const auto& [collection, start, end] : intervals) {
-    std::string& known = ends[client::FullKey(collection, start)];
-    known = std::max(known, end.empty() ? client::KeyPrefix(collection + 1)
-                                        : client::FullKey(collection, std::max(end, start + '\0')));
+    std::string& known = ends[api::FullKey(collection, start)];
+    known = std::max(known, end.empty() ? api::KeyPrefix(collection + 1)
+                                        : api::FullKey(collection, std::max(end, start + '\0')));
   }
   for (const auto& [start, end] : ends) {
     if (waiting.empty() || start >= waiting.back().end) {
@@ -102,7 +102,7 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
   answered.NotifyAll();
   if (!closed.ok()) return NoteFailure(closed);
   const std::string& end = closed.descriptor.end_key();
-  if (!client::KeyInBounds(span.start, closed.descriptor.start_key(), end)) {
+  if (!api::KeyInBounds(span.start, closed.descriptor.start_key(), end)) {
     return waiting.push_back(span);
   }
   result.floors_differ |= result.floor != 0 && result.floor != closed->floor();
@@ -114,7 +114,7 @@ void RangeCloser::Job::NoteAnswer(const Span& span,
   ++result.ranges;
   if (request.hold == nullptr) GatherHolds(closed->window(), &result.holds);
   if (closed->ended_before() != 0) {
-    uint64_t& ended_before = result.ended_before[client::CollectionOf(span.start)];
+    uint64_t& ended_before = result.ended_before[api::CollectionOf(span.start)];
     ended_before = std::max(ended_before, closed->ended_before());
   }
   if (!end.empty() && end < span.end) waiting.push_back({end, span.end});
@@ -155,11 +155,11 @@ Task<AnswerOr<RangeCloser::Result>> RangeCloser::Close(std::vector<CollectionInt
 
 void RangeCloser::Enqueue(const std::shared_ptr<Job>& job, Span span,
                           const range::RangeDescriptor& range) {
-  const uint64_t collection = client::CollectionOf(span.start);
+  const uint64_t collection = api::CollectionOf(span.start);
   // One waiter stands for all the following spans that begin in the same range.
   for (std::list<Span>& rest = job->waiting;
-       !rest.empty() && client::CollectionOf(rest.front().start) == collection &&
-       client::KeyInBounds(rest.front().start, span.end, range.end_key());
+       !rest.empty() && api::CollectionOf(rest.front().start) == collection &&
+       api::KeyInBounds(rest.front().start, span.end, range.end_key());
        rest.pop_front()) {
     span.end = std::move(rest.front().end);
   }
@@ -211,7 +211,7 @@ RangeCall RangeCloser::SharedCall(const std::vector<Waiter>& waiters) {
   command.set_end_before(request.end_before);
   command.set_seal(request.seal);
   if (request.retention_ms) command.mutable_retention()->set_duration_ms(*request.retention_ms);
-  if (request.hold) *command.mutable_hold() = request.hold(client::CollectionOf(key));
+  if (request.hold) *command.mutable_hold() = request.hold(api::CollectionOf(key));
   return CloseCall(command, key, deadline);
 }
 

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -21,7 +21,7 @@ class RealTimeOrder : public FrontPart {
   // These return true if answers about the collection must wait, or if that is not known.
   bool AppliesTo(const type::v1::Collection& collection) const {
     return collection.options().real_time_order() ||
-           (default_unknown_ && collection.id() == client::kDefaultCollectionId);
+           (default_unknown_ && collection.id() == api::kDefaultCollectionId);
   }
   bool AppliesTo(uint64_t collection_id) const;
 

@@ -228,7 +228,7 @@ using consensus::wire::ForwardKind;
 // The body of a kDescribeRange request that asks for the short answer.
 inline constexpr char kBriefly[] = "briefly";
 
-// A request on its way to another store. It travels at most client::kHopsMax hops.
+// A request on its way to another store. It travels at most api::kHopsMax hops.
 using ForwardRequest = consensus::wire::BasicForwardRequest<kv::Operation, kv::RequestId>;
 
 struct ForwardReply {

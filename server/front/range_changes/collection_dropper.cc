@@ -14,7 +14,7 @@
 
 #include "api/restores/closed_name.h"
 #include "api/restores/revision_rule.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
 #include "server/front/directory/meta_client.h"
@@ -51,7 +51,7 @@ struct CollectionDropper::KeySpan {
 struct CollectionDropper::Progress {
   // Returns true if the span may still hold keys of the collection.
   bool MayHoldKeys(const KeySpan& span) const {
-    return !span.cursor.empty() && client::CollectionOf(span.cursor) == id &&
+    return !span.cursor.empty() && api::CollectionOf(span.cursor) == id &&
            (span.end.empty() || span.cursor < span.end);
   }
   void Fail(const RangeAnswer& answer) {
@@ -102,7 +102,7 @@ Task<AnswerOr<uint64_t>> CollectionDropper::DropById(uint64_t collection_id, Ins
   drop.replaced = collection.name() != api::NameWithoutId(collection.name());
   drop.id = collection_id;
   drop.deadline = deadline;
-  drop.waiting.emplace_back().cursor = client::KeyPrefix(collection_id);
+  drop.waiting.emplace_back().cursor = api::KeyPrefix(collection_id);
   co_await EmptySpans(&drop);
   if (drop.failure.has_value()) co_return AnswerOr<uint64_t>(*drop.failure, drop.emptied);
 
@@ -116,7 +116,7 @@ Task<RangeAnswer> CollectionDropper::RememberRevision(type::v1::Collection keysp
                                                       Instant deadline) {
   RangeCall read;
   read.operation = kv::Operation::kKeyspaceRead;
-  read.first_key = client::KeyPrefix(keyspace.id());
+  read.first_key = api::KeyPrefix(keyspace.id());
   read.repeatable = true;
   read.by_id = true;
   read.deadline = deadline;

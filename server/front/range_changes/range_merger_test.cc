@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -23,7 +23,7 @@ using std::chrono::milliseconds;
 
 constexpr uint64_t kLeft = 2;
 
-std::string Full(const std::string& key) { return client::FullKey(2, key); }
+std::string Full(const std::string& key) { return api::FullKey(2, key); }
 
 class RangeMergerTest : public ::testing::Test {
  protected:

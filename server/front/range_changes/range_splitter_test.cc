@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -19,7 +19,7 @@ using range::Outcome;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-std::string Full(const std::string& key) { return client::FullKey(2, key); }
+std::string Full(const std::string& key) { return api::FullKey(2, key); }
 
 std::string SplitAt(const std::string& key) {
   admin::v1::SplitRangeRequest split;

@@ -8,7 +8,7 @@
 #include <map>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
@@ -25,10 +25,10 @@ Task<AnswerOr<std::vector<std::string>>> RangeWalk::Send(uint64_t collection,
   RangeCall call;
   call.operation = operation;
   call.body = absl::Cord(std::move(body));
-  call.first_key = client::KeyPrefix(collection);
+  call.first_key = api::KeyPrefix(collection);
   call.mutates = call.repeatable = call.wants_descriptor = call.by_id = true;
   call.deadline = deadline_;
-  const std::string last = client::KeyPrefix(collection + 1);
+  const std::string last = api::KeyPrefix(collection + 1);
   AnswerOr<std::vector<std::string>> answers;
   TaskGroup spans(scheduler_);
   while (call.first_key < last && answers.ok()) {

@@ -8,14 +8,14 @@
 #include <chrono>
 #include <optional>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/paced.h"
 #include "server/front/admission/admission.h"
 #include "server/front/routing/fence_check.h"
 
 namespace rasputin::server {
 
-using client::Failure;
+using api::Failure;
 using range::Outcome;
 using range::Response;
 
@@ -33,21 +33,20 @@ bool LagsBehind(const RangeCall& call, const Response& response) {
   return std::any_of(response.descriptors.begin(), response.descriptors.end(),
                      [&call](const range::RangeDescriptor& range) {
                        return range.generation() < call.pinned->generation() &&
-                              client::KeyInBounds(call.first_key, range.start_key(),
-                                                  range.end_key());
+                              api::KeyInBounds(call.first_key, range.start_key(), range.end_key());
                      });
 }
 
 // [H-16] A client that names its write repeats it at another node, so a replica that has lost all
 // its peers in the middle of that write should not keep it waiting.
 bool IsCutOff(const ClockReading& now, const RangeCall& call, StoreId self,
-              const client::Router& router, const StorePort& store) {
+              const api::Router& router, const StorePort& store) {
   if (!call.maybe_executed || !call.mutates || kv::FamilyOf(call.operation) != kv::Family::kPairs) {
     return false;
   }
   const range::RangeDescriptor* range = router.Find(call.range.value());
-  return range != nullptr && range->replicas_size() > 2 &&
-         client::HasMember(*range, self.value()) && store.ListSupporting(now).empty();
+  return range != nullptr && range->replicas_size() > 2 && api::HasMember(*range, self.value()) &&
+         store.ListSupporting(now).empty();
 }
 
 bool HasSoughtEnough(const ClockReading& now, const RangeCall& call) {
@@ -64,7 +63,7 @@ bool SharesPolls(const RangeCall& call) {
 }  // namespace
 
 Dispatcher::Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
-                       Admission* admission, client::Router* router, FrontCounters* counters,
+                       Admission* admission, api::Router* router, FrontCounters* counters,
                        StoreRequestHandler* handler, Lookup lookup)
     : options_(options),
       scheduler_(scheduler),
@@ -101,7 +100,7 @@ void Dispatcher::Send(const ClockReading& now, RangeCall call, Done done,
   const uint64_t id = ids_.Next();
   call.renames = std::min({call.renames, scheduler_->stamp(), router_->renames()});
   PendingCall* pending = calls_.Add(id, std::move(call), std::move(done),
-                                    client::Backoff(options_.retry, options_.seed ^ id));
+                                    api::Backoff(options_.retry, options_.seed ^ id));
   pending->began = now.boot;
   if (pending->call.patient_until != Instant::min()) {
     Patience::Begin(now, &pending->call);
@@ -144,7 +143,7 @@ void Dispatcher::SendToRange(const ClockReading& now, PendingCall* pending,
     return calls_.Finish(pending, std::move(other));
   }
   if (!pending->call.last_key.empty() &&
-      !client::KeyInBounds(pending->call.last_key, range->start_key(), range->end_key())) {
+      !api::KeyInBounds(pending->call.last_key, range->start_key(), range->end_key())) {
     Response split;
     split.outcome = Outcome::kRangeMismatch;
     split.message = "the keys lie in different ranges";
@@ -341,7 +340,7 @@ void Dispatcher::OnAnswer(const ClockReading& now, PendingCall* pending, StoreId
       return OnFailure(now, pending, Failure::kOutcomeUnknown, false, std::move(response));
     case Outcome::kNotFound:
       // The collection was dropped. Its name may belong to a new one by now.
-      router_->ForgetCollectionById(client::CollectionOf(pending->call.first_key));
+      router_->ForgetCollectionById(api::CollectionOf(pending->call.first_key));
       return calls_.Finish(pending, std::move(response));
     default:
       return calls_.Finish(pending, std::move(response));
@@ -379,11 +378,11 @@ void Dispatcher::OnMismatch(const ClockReading& now, PendingCall* pending, Respo
   // now.
   const range::RangeDescriptor* known = router_->Find(pending->call.range.value());
   const bool holds =
-      better && known != nullptr && client::HasMember(*known, pending->route.next_hop.value());
+      better && known != nullptr && api::HasMember(*known, pending->route.next_hop.value());
   if (!holds) router_->LearnLeader(pending->call.range.value(), 0);
   // Without a better route, the next attempt asks the directory. The route to the meta range is
   // kept, because it cannot be looked up.
-  if (!better && pending->call.range.value() != client::kMetaRangeId) {
+  if (!better && pending->call.range.value() != api::kMetaRangeId) {
     router_->Forget(pending->call.range.value());
   }
   OnFailure(now, pending, Failure::kRangeMismatch, better, std::move(response));
@@ -393,7 +392,7 @@ void Dispatcher::OnFenced(const ClockReading& now, PendingCall* pending,
                           const range::RangeDescriptor& range, Response refusal) {
   // The next call asks the meta range for the name, and for a mark that may be gone by now.
   // A row that need not be out of date stays, because background jobs and ports depend on it.
-  const client::Router::Standing standing = router_->StandingOf(range.collection_id());
+  const api::Router::Standing standing = router_->StandingOf(range.collection_id());
   const bool may_be_allowed = !standing.closed || pending->call.mutates;
   if (standing.fence < range.fence() || (range.lost_at() != 0 && may_be_allowed))
     router_->ForgetCollectionById(range.collection_id());
@@ -447,17 +446,17 @@ void Dispatcher::OnHeldUp(const ClockReading& now, PendingCall* pending, Respons
 
 void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failure failure,
                            bool better_route, Response response) {
-  if (client::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
+  if (api::OutcomeIsUnknown(failure)) pending->call.maybe_executed = true;
   pending->route.needs_leader |= pending->route.at_follower;
   pending->unreachable = failure == Failure::kNotSent || failure == Failure::kNoRoute;
   Prolong(now, pending);
-  client::AttemptResult result;
+  api::AttemptResult result;
   result.failure = failure;
   result.repeatable = pending->call.repeatable;
   result.better_route = better_route;
   result.time_left = pending->call.deadline - now.boot;
   result.retry_after = response.retry_after;
-  const client::RetryDecision decision = pending->backoff.Next(result);
+  const api::RetryDecision decision = pending->backoff.Next(result);
   const bool lacks_leader =
       !better_route && failure != Failure::kOverloaded && failure != Failure::kRangeMismatch;
   if (pending->call.kind != ForwardKind::kRange || !decision.retry ||
@@ -472,7 +471,7 @@ void Dispatcher::OnFailure(const ClockReading& now, PendingCall* pending, Failur
   // Only a replica hears of a new leader (OnNewLeader). Other nodes have to ask more often.
   const range::RangeDescriptor* range = router_->Find(pending->call.range.value());
   const bool must_ask = failure != Failure::kOverloaded && range != nullptr &&
-                        !client::HasMember(*range, self_.value()) &&
+                        !api::HasMember(*range, self_.value()) &&
                         result.retry_after == Duration::zero();
   const Duration wait = must_ask ? std::min(decision.wait, kLeaderPollMax) : decision.wait;
   if (!stopping_ && lacks_leader) return AwaitLeader(now, pending, now.boot + wait);
@@ -588,7 +587,7 @@ void Dispatcher::WakeNewlyLed(const ClockReading& now) {
       pending->outdated_at = repeat_at;
       calls_.Hasten(pending, repeat_at);
     }
-    pending->backoff = client::Backoff(options_.retry, options_.seed ^ pending->id);
+    pending->backoff = api::Backoff(options_.retry, options_.seed ^ pending->id);
   }
 }
 

@@ -8,7 +8,7 @@
 //
 // Invariants: A mutation that may have been executed is sent again only if it has a RequestId or is
 // idempotent. It is never reported as "not executed" unless that is certain. No request travels
-// more than client::kHopsMax hops.
+// more than api::kHopsMax hops.
 
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_DISPATCHER_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_DISPATCHER_H_
@@ -20,8 +20,8 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/retry_policy.h"
-#include "client/route/router.h"
+#include "api/route/retry_policy.h"
+#include "api/route/router.h"
 #include "server/front/admission/admission.h"
 #include "server/front/admission/front_counters.h"
 #include "server/front/ports/ports.h"
@@ -57,7 +57,7 @@ class Dispatcher {
 
   // All pointers must outlive the dispatcher. Requests reach the local store through `admission`.
   Dispatcher(const FrontOptions& options, const FrontPorts& ports, Scheduler* scheduler,
-             Admission* admission, client::Router* router, FrontCounters* counters,
+             Admission* admission, api::Router* router, FrontCounters* counters,
              StoreRequestHandler* handler, Lookup lookup);
   Dispatcher(const Dispatcher&) = delete;
   ~Dispatcher();
@@ -124,7 +124,7 @@ class Dispatcher {
   void LineUp(const ClockReading& now, PendingCall* pending, range::Response refusal);
   // Handles kLocked and kClocksDiffer, which pass with time.
   void OnHeldUp(const ClockReading& now, PendingCall* pending, range::Response response);
-  void OnFailure(const ClockReading& now, PendingCall* pending, client::Failure failure,
+  void OnFailure(const ClockReading& now, PendingCall* pending, api::Failure failure,
                  bool better_route, range::Response response);
   // Sets the timer of a call that has found no leader, and would like to ask again at `wanted`.
   void AwaitLeader(const ClockReading& now, PendingCall* pending, Instant wanted);
@@ -139,7 +139,7 @@ class Dispatcher {
   Scheduler* const scheduler_;
   const StoreId self_;
   const StorePort* const store_;
-  client::Router* const router_;
+  api::Router* const router_;
   FrontCounters* const counters_;
   const Lookup lookup_;
 

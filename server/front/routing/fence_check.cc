@@ -2,20 +2,19 @@
 
 #include "server/front/routing/fence_check.h"
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::server {
 
 std::optional<range::Response> RefuseByFence(const RangeCall& call,
                                              const range::RangeDescriptor& range,
-                                             const client::Router& router) {
+                                             const api::Router& router) {
   using kv::Operation;
   const Operation operation = call.operation;
   const bool is_by_name = (kv::IsOfClients(operation) || operation == Operation::kClose) &&
-                          !call.by_id &&
-                          client::CollectionOf(call.first_key) == range.collection_id();
+                          !call.by_id && api::CollectionOf(call.first_key) == range.collection_id();
   if (!is_by_name) return std::nullopt;
-  const client::Router::Standing standing = router.StandingOf(range.collection_id());
+  const api::Router::Standing standing = router.StandingOf(range.collection_id());
   // The caller may have looked up the name that the collection had before.
   const bool is_outdated = standing.since > call.renames;
   // The attachments of leases are all that is left to tell who had a lock in a lost range.

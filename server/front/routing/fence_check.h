@@ -9,7 +9,7 @@
 
 #include <optional>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/routing/range_call.h"
 
 namespace rasputin::server {
@@ -21,7 +21,7 @@ inline bool IsLostOrFenced(const range::RangeDescriptor& range) {
 // Returns the refusal if the call must not go to the range.
 std::optional<range::Response> RefuseByFence(const RangeCall& call,
                                              const range::RangeDescriptor& range,
-                                             const client::Router& router);
+                                             const api::Router& router);
 
 }  // namespace rasputin::server
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "api/route/retry_policy.h"
 #include "api/wire/big_endian.h"
-#include "client/route/retry_policy.h"
 #include "server/front/routing/range_call.h"
 
 namespace rasputin::server {
@@ -72,7 +72,7 @@ void ForwardReceiver::OnStoreRequest(const ClockReading& now, StoreId from, Inst
   }
   const StoreId hint = reply.response.leader_store;
   const bool may_relay = reply.response.outcome == Outcome::kNotLeader && hint.IsSet() &&
-                         hint != self_ && hint != from && request.hops < client::kHopsMax;
+                         hint != self_ && hint != from && request.hops < api::kHopsMax;
   if (may_relay && peers_->Relay(now, from, hint, deadline, std::move(request))) return;
   port_->Reply(from, std::move(reply));
 }
@@ -83,7 +83,7 @@ void ForwardReceiver::OnLocalAnswer(const ClockReading& now, LocalAttempts::Forw
   const StoreId from = forwarded->from;
   const StoreId hint = response.leader_store;
   const Instant deadline = forwarded->deadline;
-  const bool must_stop = hint == from || request.hops >= client::kHopsMax;
+  const bool must_stop = hint == from || request.hops >= api::kHopsMax;
   const bool may_relay = request.kind == ForwardKind::kRange &&
                          response.outcome == Outcome::kNotLeader && hint.IsSet() && hint != self_ &&
                          !must_stop && now.boot < deadline;

@@ -2,12 +2,12 @@
 //
 // A reply travels back along the path of its request. Only the origin retries, never a relay,
 // because the origin alone knows all earlier attempts. No request travels more than
-// client::kHopsMax hops. The class is deterministic and not thread-safe.
+// api::kHopsMax hops. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_FORWARD_RECEIVER_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_FORWARD_RECEIVER_H_
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/local_attempts.h"
 #include "server/front/routing/peer_requests.h"
@@ -18,9 +18,8 @@ namespace rasputin::server {
 class ForwardReceiver {
  public:
   // All pointers must outlive the object.
-  ForwardReceiver(StoreId self, const client::Router* router, const StorePort* store,
-                  PeerPort* port, StoreRequestHandler* handler, LocalAttempts* local,
-                  PeerRequests* peers)
+  ForwardReceiver(StoreId self, const api::Router* router, const StorePort* store, PeerPort* port,
+                  StoreRequestHandler* handler, LocalAttempts* local, PeerRequests* peers)
       : self_(self),
         router_(router),
         store_(store),
@@ -47,7 +46,7 @@ class ForwardReceiver {
   void AddKnownRange(const ForwardRequest& request, range::Response* response) const;
 
   const StoreId self_;
-  const client::Router* const router_;
+  const api::Router* const router_;
   const StorePort* const store_;
   PeerPort* const port_;
   StoreRequestHandler* const handler_;

@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "api/route/retry_policy.h"
 #include "api/wire/big_endian.h"
-#include "client/route/retry_policy.h"
 #include "gtest/gtest.h"
 #include "server/front/routing/testing/routing_bench.h"
 
@@ -86,7 +86,7 @@ TEST_F(ForwardReceiverTest, AnInquiryFollowsItsRequestThroughARelay) {
 
 TEST_F(ForwardReceiverTest, ARequestIsRelayedNeitherBackNorBeyondItsLastHop) {
   Serve(1, Outcome::kNotLeader, 2);
-  Serve(client::kHopsMax, Outcome::kNotLeader, 3);
+  Serve(api::kHopsMax, Outcome::kNotLeader, 3);
   EXPECT_TRUE(port.requests.empty());
   EXPECT_EQ(port.replies.size(), 2u);
 }

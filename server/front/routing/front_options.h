@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 #include "kv/pairs/limits.h"
 #include "range/load/merge_decider.h"
 #include "range/placement/snapshot.h"
@@ -185,7 +185,7 @@ struct DiskSpace {
   uint64_t available_bytes = 0;
 };
 
-// A token that was just made; see client/identity/token.h.
+// A token that was just made; see api/identity/token.h.
 struct FreshToken {
   std::string text;  // Only the caller may see this.
   std::string id;
@@ -209,7 +209,7 @@ struct SettingsOptions {
 struct FrontOptions {
   uint64_t seed = 1;
   kv::Limits limits;
-  client::RetryOptions retry;
+  api::RetryOptions retry;
   // A call without a deadline ends after this long. For a scan the limit applies to each page.
   Duration call_duration_max = std::chrono::seconds(60);
   // A call is answered this long before its deadline, or a tenth of its time if that is less. At

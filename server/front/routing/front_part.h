@@ -8,7 +8,7 @@
 
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/admission/front_counters.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/dispatcher.h"
@@ -29,9 +29,8 @@ class WaitTally;
 class FrontContext {
  public:
   FrontContext(const FrontOptions* options, StorePort* store, FrontCounters* counters,
-               client::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
-               MetaClient* meta, ClusterVersion* version, CallTable* calls,
-               std::vector<FrontPart*>* parts)
+               api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
+               ClusterVersion* version, CallTable* calls, std::vector<FrontPart*>* parts)
       : options_(options),
         store_(store),
         counters_(counters),
@@ -53,7 +52,7 @@ class FrontContext {
   const FrontOptions* const options_;
   StorePort* const store_;
   FrontCounters* const counters_;
-  client::Router* const router_;
+  api::Router* const router_;
   Scheduler* const scheduler_;
   Dispatcher* const dispatcher_;
   MetaClient* const meta_;

@@ -10,7 +10,7 @@
 
 namespace rasputin::server {
 
-consensus::StoreId FirstStoreOfNode(const client::Router& router, consensus::StoreId store) {
+consensus::StoreId FirstStoreOfNode(const api::Router& router, consensus::StoreId store) {
   const type::v1::StoreDescriptor* const own = router.FindStore(store.value());
   if (own == nullptr || api::StoreNumberOf(*own) == 1) return store;
   // The ids ascend, so a store wins over the one that it has replaced.
@@ -22,8 +22,8 @@ consensus::StoreId FirstStoreOfNode(const client::Router& router, consensus::Sto
   return store;
 }
 
-consensus::StoreId HolderOnNode(const client::Router& router,
-                                const type::v1::RangeDescriptor& range, consensus::StoreId store) {
+consensus::StoreId HolderOnNode(const api::Router& router, const type::v1::RangeDescriptor& range,
+                                consensus::StoreId store) {
   const type::v1::ReplicaDescriptor* best = range::FindStore(range, store);
   if (best != nullptr && range::IsVoter(*best)) return store;
   const type::v1::StoreDescriptor* const own = router.FindStore(store.value());
@@ -37,7 +37,7 @@ consensus::StoreId HolderOnNode(const client::Router& router,
   return consensus::StoreId(best == nullptr ? 0 : best->store_id());
 }
 
-consensus::StoreId NearerVoter(const client::Router& router, const type::v1::RangeDescriptor& range,
+consensus::StoreId NearerVoter(const api::Router& router, const type::v1::RangeDescriptor& range,
                                consensus::StoreId store, consensus::StoreId leader) {
   const type::v1::StoreDescriptor* const own = router.FindStore(store.value());
   if (own == nullptr) return {};

@@ -13,7 +13,7 @@ namespace {
 // Each place is a region and a zone. The stores 1 to 3 hold the range, and store 4 asks.
 uint64_t NearerAmong(const std::vector<std::string>& places, uint64_t leader,
                      type::v1::ReplicaRole role = type::v1::REPLICA_ROLE_VOTER) {
-  client::Router router;
+  api::Router router;
   type::v1::RangeDescriptor range;
   for (size_t i = 0; i < places.size(); ++i) {
     type::v1::StoreDescriptor store;

@@ -22,7 +22,7 @@ class OverloadLinesTest : public testing::Test {
     call.range = RangeId(range);
     call.operation = operation;
     PendingCall& pending = calls_.emplace_back(calls_.size() + 1, std::move(call),
-                                               PendingCall::Done(), client::Backoff({}, 1));
+                                               PendingCall::Done(), api::Backoff({}, 1));
     pending.began = now_;
     pending.last_failure = range::Refuse(range::Outcome::kOverloaded);
     lines_.Add(now_, &pending);

@@ -6,7 +6,7 @@
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_PATIENCE_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_PATIENCE_H_
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/peer_reach.h"
 #include "server/front/routing/range_call.h"
@@ -22,7 +22,7 @@ range::Response AsShortWait(range::Response response);
 class Patience {
  public:
   // All pointers must outlive the object.
-  Patience(const client::Router* router, const StorePort* store, const PeerReach* reach)
+  Patience(const api::Router* router, const StorePort* store, const PeerReach* reach)
       : router_(router), store_(store), reach_(reach) {}
 
   // Bounds the patience of a new call that has RangeCall::patient_until, and gives the attempts of
@@ -35,7 +35,7 @@ class Patience {
  private:
   bool SeemsLed(const ClockReading& now, bool seems_busy, const RangeCall& call) const;
 
-  const client::Router* const router_;
+  const api::Router* const router_;
   const StorePort* const store_;
   const PeerReach* const reach_;
 };

@@ -2,7 +2,7 @@
 //
 // A store is *silent* from the moment that a request to it times out or cannot be sent, until it
 // answers again. The class is not responsible for sending, nor for knowing leaders
-// (client/route/router.h). It is deterministic and not thread-safe.
+// (api/route/router.h). It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_ROUTING_PEER_REACH_H_
 #define RASPUTIN_SERVER_FRONT_ROUTING_PEER_REACH_H_
@@ -10,7 +10,7 @@
 #include <map>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "consensus/core/types.h"
 #include "rasputin/type/v1/range.pb.h"
 
@@ -24,7 +24,7 @@ class PeerReach {
  public:
   // `probe_interval` is the shortest time between two probes of a silent store. `router` knows the
   // siblings of this store, and must outlive the object.
-  PeerReach(StoreId self, Duration probe_interval, const client::Router* router)
+  PeerReach(StoreId self, Duration probe_interval, const api::Router* router)
       : self_(self), probe_interval_(probe_interval), router_(router) {}
 
   // Reports that a direct request to the peer timed out or could not be sent. Returns true if the
@@ -58,7 +58,7 @@ class PeerReach {
 
   const StoreId self_;
   const Duration probe_interval_;
-  const client::Router* const router_;
+  const api::Router* const router_;
   std::map<StoreId, Silence> silent_;
   std::map<StoreId, Instant> answered_;  // The time of each store's last answer.
   std::map<StoreId, StoreId> failed_relay_;

@@ -20,7 +20,7 @@ class PeerReachTest : public testing::Test {
   uint64_t Via(uint64_t target) { return reach_.Via(range_, StoreId(target)).value(); }
 
   type::v1::RangeDescriptor range_;
-  client::Router router_;
+  api::Router router_;
   PeerReach reach_;
   Instant now_;
 };

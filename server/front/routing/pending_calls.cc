@@ -9,7 +9,7 @@
 #include <memory>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/pairs/fields.h"
 #include "server/front/admission/admission.h"
 #include "server/front/ports/wait_tally.h"
@@ -69,7 +69,7 @@ bool IsRead(const RangeCall& call) {
 }  // namespace
 
 PendingCall* PendingCalls::Add(uint64_t id, RangeCall&& call, PendingCall::Done&& done,
-                               client::Backoff backoff) {
+                               api::Backoff backoff) {
   auto pending = std::make_unique<PendingCall>(id, std::move(call), std::move(done), backoff);
   const auto [entry, is_new] = calls_.emplace(id, std::move(pending));
   CHECK(is_new) << "two calls have the same id";
@@ -118,7 +118,7 @@ Instant PendingCalls::NextDeadline() const {
 
 bool PendingCalls::Park(PendingCall* pending, uint64_t more_requests) {
   CHECK(!pending->parked);
-  Parked& parked = parked_[client::CollectionOf(pending->call.first_key)];
+  Parked& parked = parked_[api::CollectionOf(pending->call.first_key)];
   const uint64_t bytes = pending->call.body.size();
   if (parked.requests >= parked_requests_max_ + more_requests ||
       (parked.requests > 0 && parked.bytes + bytes > parked_bytes_max_)) {
@@ -144,7 +144,7 @@ bool PendingCalls::ParkUnled(PendingCall* pending, uint64_t calls_max, uint64_t 
 }
 
 bool PendingCalls::IsParkingFull(const RangeCall& call) const {
-  const auto parked = parked_.find(client::CollectionOf(call.first_key));
+  const auto parked = parked_.find(api::CollectionOf(call.first_key));
   return parked != parked_.end() && parked->second.requests >= parked_requests_max_;
 }
 
@@ -156,7 +156,7 @@ void PendingCalls::Unpark(PendingCall* pending) {
     unled_.bytes -= pending->call.body.size();
     return;
   }
-  const auto parked = parked_.find(client::CollectionOf(pending->call.first_key));
+  const auto parked = parked_.find(api::CollectionOf(pending->call.first_key));
   CHECK(parked != parked_.end());
   CHECK_GE(parked->second.bytes, pending->call.body.size());
   parked->second.bytes -= pending->call.body.size();
@@ -221,8 +221,7 @@ void PendingCalls::CountWaits(const ClockReading& now, WaitTally* tally) const {
     } else if (pending.last_failure.has_value()) {
       waits_for = ObstacleOf(pending.last_failure->outcome);
     }
-    tally->Add(
-        {waiter, waits_for, client::CollectionOf(call.first_key), call.range.value(), waited});
+    tally->Add({waiter, waits_for, api::CollectionOf(call.first_key), call.range.value(), waited});
   }
 }
 

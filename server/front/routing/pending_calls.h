@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "client/route/retry_policy.h"
+#include "api/route/retry_policy.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/range_call.h"
 #include "server/front/routing/store_chooser.h"
@@ -37,13 +37,13 @@ struct PendingCall {
     kBackingOff,  // The call waits for the time of its next attempt.
   };
 
-  PendingCall(uint64_t call_id, RangeCall&& range_call, Done&& on_done, client::Backoff policy)
+  PendingCall(uint64_t call_id, RangeCall&& range_call, Done&& on_done, api::Backoff policy)
       : id(call_id), call(std::move(range_call)), done(std::move(on_done)), backoff(policy) {}
 
   const uint64_t id;
   RangeCall call;
   Done done;
-  client::Backoff backoff;
+  api::Backoff backoff;
   State state = State::kBackingOff;
   // Only PendingCalls changes it. A call has none only while its timer is being handled.
   std::optional<std::set<std::pair<Instant, uint64_t>>::const_iterator> timer;
@@ -79,8 +79,7 @@ class PendingCalls {
       : parked_requests_max_(parked_requests_max), parked_bytes_max_(parked_bytes_max) {}
 
   // The id must be new. The caller must set the timer of the call, which lives until Finish.
-  PendingCall* Add(uint64_t id, RangeCall&& call, PendingCall::Done&& done,
-                   client::Backoff backoff);
+  PendingCall* Add(uint64_t id, RangeCall&& call, PendingCall::Done&& done, api::Backoff backoff);
   // Returns null if the call has finished.
   PendingCall* Find(uint64_t id) const;
   // Returns the calls in the order of their timers.

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "server/front/ports/wait_tally.h"
 
@@ -22,12 +22,12 @@ class PendingCallsTest : public testing::Test {
  protected:
   PendingCall* Add(Duration due_in, uint64_t collection = 2, size_t bytes = 0) {
     RangeCall call;
-    call.first_key = client::FullKey(collection, "k");
+    call.first_key = api::FullKey(collection, "k");
     call.body = std::string(bytes, 'v');
     const auto done = [this](const ClockReading&, RangeAnswer answer) {
       outcomes_.push_back(answer.outcome());
     };
-    PendingCall* pending = calls_.Add(++last_id_, std::move(call), done, client::Backoff({}, 1));
+    PendingCall* pending = calls_.Add(++last_id_, std::move(call), done, api::Backoff({}, 1));
     calls_.SetTimer(pending, now_.boot + due_in);
     return pending;
   }

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/routing/node_stores.h"
 
 namespace rasputin::server {
@@ -20,7 +20,7 @@ StoreId StoreChooser::ForRange(const ClockReading& now, const RangeCall& call,
   route->destination = StoreId(router_->Leader(range.range_id()));
   StoreId near;
   if (call.any_replica && !route->needs_leader) {
-    near = client::HasMember(range, self_.value()) ? self_ : HolderOnNode(*router_, range, self_);
+    near = api::HasMember(range, self_.value()) ? self_ : HolderOnNode(*router_, range, self_);
     if (!near.IsSet()) near = NearerVoter(*router_, range, self_, route->destination);
   }
   const bool is_remote = near.IsSet() && near != self_;
@@ -45,18 +45,18 @@ StoreId StoreChooser::ForRange(const ClockReading& now, const RangeCall& call,
 // follow. A store that does not hold a range answers with what its node knows about that range.
 StoreId StoreChooser::CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const {
   const auto members = static_cast<uint32_t>(range.replicas_size());
-  if (range.range_id() != client::kMetaRangeId || members == 0) {
-    return StoreId(client::MemberToTry(range, self_.value(), attempt));
+  if (range.range_id() != api::kMetaRangeId || members == 0) {
+    return StoreId(api::MemberToTry(range, self_.value(), attempt));
   }
   std::vector<uint64_t> others;
   for (const auto& store : router_->Stores()) {
-    if (!client::HasMember(range, store.store_id()) && store.store_id() != self_.value()) {
+    if (!api::HasMember(range, store.store_id()) && store.store_id() != self_.value()) {
       others.push_back(store.store_id());
     }
   }
   const uint32_t position = attempt % (members + static_cast<uint32_t>(others.size()));
   if (position >= members) return StoreId(others[position - members]);
-  return StoreId(client::MemberToTry(range, self_.value(), position));
+  return StoreId(api::MemberToTry(range, self_.value(), position));
 }
 
 StoreId StoreChooser::ForStoreRequest(const ClockReading& now, const RangeCall& call) {

@@ -9,7 +9,7 @@
 
 #include <cstdint>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/peer_reach.h"
 #include "server/front/routing/peer_requests.h"
@@ -29,7 +29,7 @@ struct CallRoute {
 class StoreChooser {
  public:
   // All pointers must outlive the object.
-  StoreChooser(StoreId self, const client::Router* router, PeerReach* reach, PeerRequests* peers)
+  StoreChooser(StoreId self, const api::Router* router, PeerReach* reach, PeerRequests* peers)
       : self_(self), router_(router), reach_(reach), peers_(peers) {}
 
   // Returns the next hop of a call to `range`, and notes its destination in `route`. The result is
@@ -46,7 +46,7 @@ class StoreChooser {
   StoreId CandidateOf(const range::RangeDescriptor& range, uint32_t attempt) const;
 
   const StoreId self_;
-  const client::Router* const router_;
+  const api::Router* const router_;
   PeerReach* const reach_;
   PeerRequests* const peers_;
 };

@@ -9,8 +9,8 @@
 
 #include <algorithm>
 
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 #include "kv/format/key.h"
 #include "kv/pairs/state_machine.h"
 #include "kv/txn/txn_commands.h"
@@ -41,7 +41,7 @@ bool IsForDroppedCollection(const range::Request& request, const RangeDescriptor
       kv::IsOfKeyspaces(request.operation) || request.operation <= kv::Operation::kScan ||
       (request.operation >= kv::Operation::kSet && request.operation <= kv::Operation::kBatch);
   return of_clients &&
-         (range.dropped() || client::CollectionOf(request.first_key) != range.collection_id());
+         (range.dropped() || api::CollectionOf(request.first_key) != range.collection_id());
 }
 
 Response Refusal(std::string message) {
@@ -84,7 +84,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   }
   std::optional<ReplicaSummary> FindReplica(const ClockReading&, RangeId range) const override {
     const auto found = cluster->ranges_.find(range.value());
-    if (found == cluster->ranges_.end() || !client::HasMember(found->second, id)) {
+    if (found == cluster->ranges_.end() || !api::HasMember(found->second, id)) {
       return std::nullopt;
     }
     ReplicaSummary summary;
@@ -110,7 +110,7 @@ struct FakeCluster::Node final : StorePort, PeerPort, StoresPort {
   ReplicaCounts CountReplicas(const ClockReading&) const override {
     ReplicaCounts counts;
     for (const auto& [range_id, range] : cluster->ranges_) {
-      if (!client::HasMember(range, id)) continue;
+      if (!api::HasMember(range, id)) continue;
       ++counts.replicas;
       if (cluster->Leader(range_id) == id) ++counts.serving;
     }
@@ -226,8 +226,8 @@ FakeCluster::FakeCluster(uint64_t stores, FrontOptions options, uint64_t members
     range.set_range_id(id);
     range.set_generation(1);
     range.set_collection_id(id);
-    range.set_start_key(client::KeyPrefix(id));
-    if (id == 1) range.set_end_key(client::KeyPrefix(2));
+    range.set_start_key(api::KeyPrefix(id));
+    if (id == 1) range.set_end_key(api::KeyPrefix(2));
     for (uint64_t store = 1; store <= members_; ++store) {
       auto* replica = range.add_replicas();
       replica->set_replica_id(store);
@@ -389,7 +389,7 @@ void FakeCluster::RunUntilDone(const FakeCall& call) {
 RangeDescriptor FakeCluster::SplitSilently(const std::string& full_key, uint64_t child_id) {
   const RangeDescriptor parent = *RangeOf(full_key);
   const range::SplitDescriptors halves =
-      range::Split(parent, full_key, child_id, client::CollectionOf(full_key));
+      range::Split(parent, full_key, child_id, api::CollectionOf(full_key));
   ranges_[parent.range_id()] = halves.left;
   ranges_[child_id] = halves.right;
   leaders_[child_id] = leaders_[parent.range_id()];
@@ -537,7 +537,7 @@ Response FakeCluster::ExecuteAdmitted(const range::Request& request, const Range
     case kv::Operation::kGet:
       return FromKv(kv::Get(scope, request.body, engine_));
     case kv::Operation::kScan: {
-      const bool bounded = client::CollectionOf(range.end_key()) == range.collection_id();
+      const bool bounded = api::CollectionOf(range.end_key()) == range.collection_id();
       return FromKv(kv::ScanPage(scope, range::UserKey(range.start_key()),
                                  bounded ? range::UserKey(range.end_key()) : absl::string_view(),
                                  request.body, engine_));
@@ -613,7 +613,7 @@ Response FakeCluster::ChangeReplicas(uint64_t store, RangeId range_id,
   changed.set_generation(range.generation() + 1);
   range = changed;
   ++steps_taken;
-  if (!client::HasMember(range, store)) leaders_[range_id.value()] = range.replicas(0).store_id();
+  if (!api::HasMember(range, store)) leaders_[range_id.value()] = range.replicas(0).store_id();
   return response;
 }
 
@@ -642,7 +642,7 @@ Response FakeCluster::ExecuteDrop(uint64_t range_id) {
   RangeDescriptor& range = ranges_.at(range_id);
   if (range.dropped()) return Response();
   const std::string begin = kv::DataKey(range.collection_id(), range::UserKey(range.start_key()));
-  const bool bounded = client::CollectionOf(range.end_key()) == range.collection_id();
+  const bool bounded = api::CollectionOf(range.end_key()) == range.collection_id();
   const std::string end = bounded
                               ? kv::DataKey(range.collection_id(), range::UserKey(range.end_key()))
                               : kv::DataKey(range.collection_id() + 1, "");

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <string>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "kv/etcd/keyspace_type.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
@@ -83,7 +83,7 @@ kv::RangeScope FakeCluster::ScopeOf(const range::RangeDescriptor& range) const {
 bool FakeCluster::AnyReplicaAnswers(uint64_t store, const range::Request& request,
                                     const range::RangeDescriptor& range) const {
   return kv::IsOfKeyspaces(request.operation) && !kv::IsWrite(request.operation) &&
-         client::HasMember(range, store) &&
+         api::HasMember(range, store) &&
          kv::KeyspaceType().PlanRead(request.operation, request.body).any_state;
 }
 

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <optional>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -20,7 +20,7 @@ using range::Outcome;
 
 constexpr uint64_t kLeft = 2;
 
-std::string Full(const std::string& key) { return client::FullKey(2, key); }
+std::string Full(const std::string& key) { return api::FullKey(2, key); }
 
 bool Serves(FakeCluster* cluster, uint64_t store, const std::string& key) {
   kv::v1::SetRequest set;

@@ -11,7 +11,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/admission/fair_queue.h"
 #include "server/front/transactions/attempt.h"
 
@@ -185,7 +185,7 @@ std::shared_ptr<CommitGate::Pass> CommitGate::PassFor(const storage::v1::Transac
 
 void CommitGate::AddPlaces(const std::string& key, const std::string& end, uint64_t bytes,
                            Pass* pass) {
-  if (pass->places_.empty()) pass->collection_ = client::CollectionOf(key);
+  if (pass->places_.empty()) pass->collection_ = api::CollectionOf(key);
   const range::RangeDescriptor* range = router_->Locate(key);
   while (range != nullptr) {
     Flow* const flow = FlowOf(range->range_id());

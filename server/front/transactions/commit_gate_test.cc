@@ -5,7 +5,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_replace.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "server/front/transactions/testing/commit_bench.h"
 
@@ -17,7 +17,7 @@ class Gate : public CommitBench {
   // Only node 2 is cut off from the last range.
   static bool IsForLastRange(const Message& message) {
     return message.asker == 2 && !message.reply.has_value() &&
-           message.request.payload.first_key >= client::FullKey(2, "p");
+           message.request.payload.first_key >= api::FullKey(2, "p");
   }
 
   void Renew() {

@@ -9,7 +9,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/locks/lock_rows.h"
 #include "server/front/ports/wait_tally.h"
 #include "server/front/transactions/attempt.h"
@@ -49,7 +49,7 @@ Task<RangeAnswer> Coordinator::Commit(CommitCall call) {
   // Without a route, the dispatcher finds out whether the keys lie in one range.
   const range::RangeDescriptor* range = router_->Locate(extent.first_key);
   if (HomeOf(*call.transaction) == nullptr || (range != nullptr && !extent.FitsInto(*range)) ||
-      client::CollectionOf(extent.first_key) != client::CollectionOf(extent.last_key)) {
+      api::CollectionOf(extent.first_key) != api::CollectionOf(extent.last_key)) {
     co_return co_await CommitAsJob(std::move(call), /*maybe_executed=*/false);
   }
   RangeCall whole =

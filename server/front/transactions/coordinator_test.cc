@@ -12,7 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "kv/format/key.h"
 #include "kv/locks/lock_rows.h"
@@ -720,7 +720,7 @@ TEST_F(Groups, ASummaryHoldsUntilOneOfItsRangesChanges) {
 }
 
 TEST(LockRows, HaveTheDocumentedKey) {
-  EXPECT_EQ(absl::BytesToHexString(kv::LockRowKey(client::FullKey(10, "k1"), {7, 1}, 0)),
+  EXPECT_EQ(absl::BytesToHexString(kv::LockRowKey(api::FullKey(10, "k1"), {7, 1}, 0)),
             "6c000000000000000a6b31000100000000000000070000000000000001");
 }
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/algorithm/container.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/txn/answer.h"
 
@@ -31,8 +31,8 @@ std::vector<std::string> DeferrableKeysOf(const range::RangeRequest& request) {
              kv::ParseRequest(request.operation, body, &batch).ok()) {
     for (const kv::ParsedOperation& one : batch.operations) {
       if (one.kind == Operation::kGet) continue;
-      keys.push_back(client::FullKey(client::CollectionOf(request.first_key),
-                                     std::string(body.Subcord(one.key.offset, one.key.size))));
+      keys.push_back(api::FullKey(api::CollectionOf(request.first_key),
+                                  std::string(body.Subcord(one.key.offset, one.key.size))));
     }
   } else if (request.operation == Operation::kCommit && whole.ParseFromString(std::string(body)) &&
              whole.turn() == 0) {

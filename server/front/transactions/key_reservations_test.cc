@@ -5,7 +5,7 @@
 #include <chrono>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::server {
@@ -20,11 +20,11 @@ class Reservations : public ::testing::Test {
                const std::string& end = "") {
     storage::v1::TxnTurn wanted;
     wanted.set_number(turn);
-    wanted.set_key(client::FullKey(2, key));
+    wanted.set_key(api::FullKey(2, key));
     wanted.set_shared(shared);
     wanted.set_ran_ms(1000);
     wanted.set_is_interval(!end.empty());
-    wanted.set_end(client::FullKey(2, end));
+    wanted.set_end(api::FullKey(2, end));
     return !reservations_.Reserve(At(ms), wanted).has_value();
   }
 
@@ -32,16 +32,16 @@ class Reservations : public ::testing::Test {
   bool Defers(int ms, const std::string& key, uint64_t turn = 0, const std::string& other = "") {
     storage::v1::Transaction commit;
     commit.set_turn(turn);
-    commit.add_comparisons()->set_key(client::FullKey(2, key));
+    commit.add_comparisons()->set_key(api::FullKey(2, key));
     commit.add_operations()->set_kind(storage::v1::TxnOperation::KIND_SET);
-    commit.mutable_operations(0)->set_key(client::FullKey(2, key));
+    commit.mutable_operations(0)->set_key(api::FullKey(2, key));
     range::RangeRequest request;
     if (!other.empty()) {
-      request.last_key = client::FullKey(2, other);
+      request.last_key = api::FullKey(2, other);
       (*commit.add_operations() = commit.operations(0)).set_key(request.last_key);
     }
     request.operation = kv::Operation::kCommit;
-    request.first_key = client::FullKey(2, key);
+    request.first_key = api::FullKey(2, key);
     request.body = commit.SerializeAsString();
     return reservations_.Defer(At(ms), request).has_value();
   }

@@ -7,7 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/log/log_keys.h"
 
 namespace rasputin::server {
@@ -45,7 +45,7 @@ void CompareClaim(std::string key, uint64_t number, storage::v1::Transaction* tr
 void AddLogPosition(uint64_t collection, const txn::v1::LogPosition& position,
                     storage::v1::Transaction* transaction) {
   const std::string partition =
-      client::FullKey(collection, kv::LogPartitionKey(position.stream(), position.partition()));
+      api::FullKey(collection, kv::LogPartitionKey(position.stream(), position.partition()));
   const std::string key = kv::LogGroupKey(partition, position.group(), kv::LogRow::kPosition);
   CompareClaim(kv::LogGroupKey(partition, position.group(), kv::LogRow::kClaim), position.claim(),
                transaction);

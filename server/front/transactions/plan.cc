@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "absl/strings/string_view.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/range_state/session_table.h"
 #include "kv/txn/answer.h"
 
@@ -34,7 +34,7 @@ const std::string& EndOf(const TxnParticipant& participant) {
 
 class Planner {
  public:
-  explicit Planner(const client::Router& router) : router_(router) {}
+  explicit Planner(const api::Router& router) : router_(router) {}
 
   Plan Make(absl::Span<const PlannedCommit> commits) {
     is_group_ = commits.size() > 1;
@@ -135,8 +135,7 @@ class Planner {
       piece->set_negated(negated);
       piece->mutable_interval()->set_end(end);
       piece->mutable_interval()->set_without_waiters(whole.without_waiters());
-      for (; row < whole.keys_size() && (is_last || whole.keys(row) < client::UserKeyOf(end));
-           ++row) {
+      for (; row < whole.keys_size() && (is_last || whole.keys(row) < api::UserKeyOf(end)); ++row) {
         piece->mutable_interval()->add_keys(whole.keys(row));
         piece->mutable_interval()->add_versions(whole.versions(row));
       }
@@ -175,7 +174,7 @@ class Planner {
       if (range == nullptr) return;
       plan_.outline.add_keys(participant.key());
       plan_.outline.add_ends(EndOf(participant));
-      Plan::Part& part = parts[{client::CollectionOf(participant.key()), range->start_key()}];
+      Plan::Part& part = parts[{api::CollectionOf(participant.key()), range->start_key()}];
       part.extent.Add(participant.key(), EndOf(participant));
       part.has_home |= participant.number() == 0;
       part.has_gets |= participant.gets() > 0;
@@ -204,7 +203,7 @@ class Planner {
     }
   }
 
-  const client::Router& router_;
+  const api::Router& router_;
   Plan plan_;
   bool is_group_ = false;
   uint32_t member_ = 0;
@@ -272,7 +271,7 @@ TxnComparison Plan::FailedComparison(const storage::v1::TxnVotes& votes) const {
   return failed;
 }
 
-Plan MakePlan(absl::Span<const PlannedCommit> commits, const client::Router& router) {
+Plan MakePlan(absl::Span<const PlannedCommit> commits, const api::Router& router) {
   return Planner(router).Make(commits);
 }
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/types/span.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
 
@@ -81,7 +81,7 @@ struct PlannedCommit {
 };
 
 // Several commits form a group [T-95]. Each of them must write then.
-Plan MakePlan(absl::Span<const PlannedCommit> commits, const client::Router& router);
+Plan MakePlan(absl::Span<const PlannedCommit> commits, const api::Router& router);
 
 }  // namespace rasputin::server
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/txn/answer.h"
 #include "server/front/transactions/parallel_calls.h"
 
@@ -36,7 +36,7 @@ RangeCall CallOf(kv::Operation operation, std::string body, const std::string& k
 std::vector<LockSite> Outside(const range::RangeDescriptor& range, std::vector<LockSite> sites) {
   std::vector<LockSite> left;
   for (LockSite& site : sites) {
-    if (client::KeyInBounds(site.key, range.start_key(), range.end_key())) {
+    if (api::KeyInBounds(site.key, range.start_key(), range.end_key())) {
       if (range.end_key().empty() || site.end <= range.end_key()) continue;
       site.key = range.end_key();
     }
@@ -47,13 +47,13 @@ std::vector<LockSite> Outside(const range::RangeDescriptor& range, std::vector<L
 
 // A site without a route goes alone, and the dispatcher looks its range up.
 std::vector<std::vector<LockSite>> GroupByRange(std::vector<LockSite> sites,
-                                                const client::Router& router) {
+                                                const api::Router& router) {
   std::stable_sort(sites.begin(), sites.end(),
                    [](const LockSite& a, const LockSite& b) { return a.key < b.key; });
   std::vector<std::vector<LockSite>> groups;
   const range::RangeDescriptor* range = nullptr;
   for (LockSite& site : sites) {
-    if (range == nullptr || !client::KeyInBounds(site.key, range->start_key(), range->end_key())) {
+    if (range == nullptr || !api::KeyInBounds(site.key, range->start_key(), range->end_key())) {
       range = router.Locate(site.key);
       groups.emplace_back();
     }
@@ -98,7 +98,7 @@ Task<Resolver::Ruling> Resolver::ResolveHome(TxnResolve resolve, std::vector<Loc
   ruling.stands = std::move(*answer);
   // A range forgets all votes when its collection is dropped.
   if (!answer.ok() || answer.descriptor.dropped() ||
-      answer.descriptor.collection_id() != client::CollectionOf(resolve.home())) {
+      answer.descriptor.collection_id() != api::CollectionOf(resolve.home())) {
     ruling.stands.set_unknown(true);
   }
   if (!answer.ok()) co_return ruling;

@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
-#include "client/identity/token.h"
+#include "api/identity/token.h"
 
 namespace rasputin::server {
 namespace {
@@ -44,8 +44,7 @@ bool BcryptHasher::Matches(const std::string& password, const std::string& hash)
       password.find('\0') != std::string::npos) {
     return false;
   }
-  return client::EqualInConstantTime(Crypt(password.substr(0, kPasswordBytesMax), hash.c_str()),
-                                     hash);
+  return api::EqualInConstantTime(Crypt(password.substr(0, kPasswordBytesMax), hash.c_str()), hash);
 }
 
 }  // namespace rasputin::server

@@ -8,7 +8,7 @@
 #include <chrono>
 #include <cstring>
 
-#include "client/identity/token.h"
+#include "api/identity/token.h"
 #include "consensus/core/types.h"
 #include "kv/format/key.h"
 #include "range/load/split_rules.h"
@@ -128,12 +128,11 @@ void SetRights(const Flags& flags, FrontOptions* front) {
   }
   front->secret_number = [] {
     uint64_t number = 0;
-    std::memcpy(&number, client::SecureRandomBytes(sizeof number).data(), sizeof number);
+    std::memcpy(&number, api::SecureRandomBytes(sizeof number).data(), sizeof number);
     return number;
   };
   front->fresh_token = [] {
-    const client::NewToken token =
-        client::MakeToken(client::SecureRandomBytes(client::kTokenRandomBytes));
+    const api::NewToken token = api::MakeToken(api::SecureRandomBytes(api::kTokenRandomBytes));
     return FreshToken{token.text, token.id, token.secret_hash};
   };
 }

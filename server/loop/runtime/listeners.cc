@@ -95,7 +95,7 @@ absl::Status Listeners::Listen(const Flags& flags, Handlers handlers) {
   absl::StatusOr<std::vector<int>> sockets =
       ListenOn(flags.http_host, flags.http_port, "--http-port");
   if (!sockets.ok()) return sockets.status();
-  absl::StatusOr<std::unique_ptr<client::HttpServer>> http = client::HttpServer::Start(
+  absl::StatusOr<std::unique_ptr<api::HttpServer>> http = api::HttpServer::Start(
       *std::move(sockets),
       {std::move(handlers.pages), std::move(handlers.other_pages), shares.http});
   if (!http.ok()) return http.status();

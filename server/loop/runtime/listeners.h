@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "server/loop/runtime/loop_access.h"
 #include "server/net/accept/accept_loop.h"
 #include "server/net/peer/peer_listener.h"
@@ -52,8 +52,8 @@ class Listeners {
     std::vector<InboundCallMethod> peer_calls;
     Handshaker* handshaker = nullptr;  // With null, the ports take only plaintext.
     ClaimCheck peer_claims;
-    std::map<std::string, client::HttpServer::Handler> pages;
-    client::HttpServer::LateHandler other_pages;  // It may be empty.
+    std::map<std::string, api::HttpServer::Handler> pages;
+    api::HttpServer::LateHandler other_pages;  // It may be empty.
   };
 
   // The registry and the event loop must outlive this object.
@@ -82,7 +82,7 @@ class Listeners {
   AcceptLoop accept_loop_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<PeerListener> peer_listener_;
-  std::unique_ptr<client::HttpServer> http_server_;
+  std::unique_ptr<api::HttpServer> http_server_;
 };
 
 }  // namespace rasputin::server

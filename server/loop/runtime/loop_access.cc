@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "range/types/descriptor.h"
 #include "server/loop/runtime/callback_completion.h"
 #include "server/os/clock/clock.h"

@@ -6,8 +6,8 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "client/console/data_question.h"
-#include "client/console/question.h"
+#include "api/console/data_question.h"
+#include "api/console/question.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/os/clock/clock.h"
 
@@ -26,17 +26,17 @@ CallResult PageCallFailure(absl::StatusCode code, const char* sentence) {
 
 std::optional<Rpc> FrontMethodOfPage(const std::string& path) {
   const std::pair<const char*, Rpc> methods[] = {
-      {client::RpcPathOf(client::ConsoleTopic::kRange), Rpc::kClusterDescribeRange},
-      {client::RpcPathOf(client::ConsoleTopic::kCollections), Rpc::kCollectionListCollections},
-      {client::kDataScanPath, Rpc::kKvScan},
-      {client::kDataDumpPath, Rpc::kKeyspaceDump},
-      {client::kDataStreamsPath, Rpc::kLogList},
-      {client::kDataPartitionsPath, Rpc::kLogDescribe},
-      {client::kDataRecordsPath, Rpc::kLogRead},
-      {client::kDataObjectsPath, Rpc::kObjectList},
-      {client::kDataObjectPath, Rpc::kObjectGet},
-      {client::kDataMetricsPath, Rpc::kTimeseriesListMetrics},
-      {client::kDataCellsPath, Rpc::kTimeseriesScan}};
+      {api::RpcPathOf(api::ConsoleTopic::kRange), Rpc::kClusterDescribeRange},
+      {api::RpcPathOf(api::ConsoleTopic::kCollections), Rpc::kCollectionListCollections},
+      {api::kDataScanPath, Rpc::kKvScan},
+      {api::kDataDumpPath, Rpc::kKeyspaceDump},
+      {api::kDataStreamsPath, Rpc::kLogList},
+      {api::kDataPartitionsPath, Rpc::kLogDescribe},
+      {api::kDataRecordsPath, Rpc::kLogRead},
+      {api::kDataObjectsPath, Rpc::kObjectList},
+      {api::kDataObjectPath, Rpc::kObjectGet},
+      {api::kDataMetricsPath, Rpc::kTimeseriesListMetrics},
+      {api::kDataCellsPath, Rpc::kTimeseriesScan}};
   for (const auto& [known, method] : methods) {
     if (path == known) return method;
   }
@@ -49,7 +49,7 @@ class JoiningCompletion final : public CallCompletion {
   explicit JoiningCompletion(PageCalls::Finish finish) : finish_(std::move(finish)) {}
 
   bool Page(absl::Cord response) override {
-    if (joined_.size() < client::kDataStreamBytesMax) joined_.Append(std::move(response));
+    if (joined_.size() < api::kDataStreamBytesMax) joined_.Append(std::move(response));
     return true;
   }
   void Done(CallResult result) override {
@@ -67,8 +67,8 @@ class JoiningCompletion final : public CallCompletion {
 
 }  // namespace
 
-client::Console::Call PageCalls::port() {
-  return [this](const std::string& path, std::string request, const client::Console::Done& done) {
+api::Console::Call PageCalls::port() {
+  return [this](const std::string& path, std::string request, const api::Console::Done& done) {
     Start(path, absl::Cord(std::move(request)), [done](const CallResult& result) {
       if (result.code != absl::StatusCode::kOk) {
         return done(absl::Status(result.code, result.message));

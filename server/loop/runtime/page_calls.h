@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
-#include "client/console/console.h"
+#include "api/console/console.h"
 #include "server/front/ports/ports.h"
 #include "server/loop/turn/event_loop.h"
 #include "server/os/background/work_scheduler.h"
@@ -38,7 +38,7 @@ class PageCalls {
         has_own_tls_(std::move(has_own_tls)) {}
 
   // Returns the console's port. It refers to this object.
-  client::Console::Call port();
+  api::Console::Call port();
 
  private:
   struct Waiting {

@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-#include "client/console/question.h"
+#include "api/console/question.h"
 #include "gtest/gtest.h"
 #include "server/loop/runtime/testing/test_runtime.h"
 #include "server/os/background/testing/manual_scheduler.h"
@@ -17,10 +17,9 @@ namespace {
 
 class PageCallsTest : public ::testing::Test {
  protected:
-  std::future<absl::StatusOr<std::string>> Ask(client::ConsoleTopic topic) {
+  std::future<absl::StatusOr<std::string>> Ask(api::ConsoleTopic topic) {
     const auto answer = std::make_shared<std::promise<absl::StatusOr<std::string>>>();
-    calls_.port()(client::RpcPathOf(topic), "",
-                  [answer](auto result) { answer->set_value(result); });
+    calls_.port()(api::RpcPathOf(topic), "", [answer](auto result) { answer->set_value(result); });
     return answer->get_future();
   }
 
@@ -37,9 +36,9 @@ class PageCallsTest : public ::testing::Test {
 TEST_F(PageCallsTest, ALoopThatHangsFailsOnlyTheCallsThatNeedIt) {
   node_.access().Run([this] {
     std::thread([this] {
-      auto range = Ask(client::ConsoleTopic::kRange);
-      auto collections = Ask(client::ConsoleTopic::kCollections);
-      EXPECT_TRUE(Ask(client::ConsoleTopic::kProblems).get().ok());
+      auto range = Ask(api::ConsoleTopic::kRange);
+      auto collections = Ask(api::ConsoleTopic::kCollections);
+      EXPECT_TRUE(Ask(api::ConsoleTopic::kProblems).get().ok());
       background_.Advance();
       EXPECT_TRUE(absl::IsUnavailable(range.get().status()));
       EXPECT_TRUE(absl::IsUnavailable(collections.get().status()));
@@ -49,12 +48,12 @@ TEST_F(PageCallsTest, ALoopThatHangsFailsOnlyTheCallsThatNeedIt) {
 
 TEST_F(PageCallsTest, EveryCallEndsWithoutAStoreAndWithoutRoom) {
   for (int round = 0; round < 2; ++round) {
-    auto collections = Ask(client::ConsoleTopic::kCollections);
+    auto collections = Ask(api::ConsoleTopic::kCollections);
     background_.Advance();
     EXPECT_TRUE(absl::IsUnavailable(collections.get().status()));
   }
   inspector_has_room_ = false;
-  EXPECT_TRUE(absl::IsResourceExhausted(Ask(client::ConsoleTopic::kHeat).get().status()));
+  EXPECT_TRUE(absl::IsResourceExhausted(Ask(api::ConsoleTopic::kHeat).get().status()));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 
 namespace rasputin::server {
 namespace {
@@ -162,7 +162,7 @@ absl::StatusOr<int> ReservePort() {
 
 absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
                                           const std::string& port_flag) {
-  const std::string name = client::WithoutBrackets(host);
+  const std::string name = api::WithoutBrackets(host);
   // One socket of IPv6 takes IPv4 as well; without IPv6 in the kernel there is one of IPv4.
   const std::string names = IsEverywhere(name) ? "::" : name;
   std::vector<Address> addresses;
@@ -192,7 +192,7 @@ absl::StatusOr<std::vector<int>> ListenOn(const std::string& host, int port,
   if (!fds.empty() && cause != EADDRINUSE) return fds;
   CloseAll(fds);
   const std::string first = name.substr(0, name.find(','));
-  return absl::UnavailableError(absl::StrCat("cannot listen on ", client::JoinHostPort(first, port),
+  return absl::UnavailableError(absl::StrCat("cannot listen on ", api::JoinHostPort(first, port),
                                              ": ", CauseText(cause, first, port_flag)));
 }
 

@@ -18,7 +18,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "client/console/proto_json.h"
+#include "api/console/proto_json.h"
 #include "etcd/election.pb.h"
 #include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
@@ -211,7 +211,7 @@ class ProbeEncoder final : public ResponseEncoder {
     if (reason.empty()) return WholeResponse(200, kPlainText, R"({"health":"true","reason":""})");
     return WholeResponse(
         503, kPlainText,
-        absl::StrCat(R"({"health":"false","reason":)", client::QuoteForJson(reason), "}\n"));
+        absl::StrCat(R"({"health":"false","reason":)", api::QuoteForJson(reason), "}\n"));
   }
 
   ResponsePart Report(const absl::Status& status) const {

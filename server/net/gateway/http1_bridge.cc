@@ -27,10 +27,10 @@ constexpr int32_t kOpenWindowBytes = 1 << 30;
 // This estimate covers nghttp2's buffer for frames, its tables, and the head of a request.
 constexpr size_t kBridgeBytes = 64 << 10;
 
-client::HttpParser NewRequestParser() {
-  client::HttpParser::Options options;
+api::HttpParser NewRequestParser() {
+  api::HttpParser::Options options;
   options.head_bytes_max = kMetadataBytesMax;
-  return client::HttpParser(options);
+  return api::HttpParser(options);
 }
 
 bool IsPassedOn(absl::string_view name, absl::string_view value) {
@@ -81,8 +81,7 @@ struct Http1Bridge::Callbacks {
     const absl::string_view value = TextOf(value_bytes, value_size);
     int status = 0;
     if (name == ":status" && absl::SimpleAtoi(value, &status)) {
-      exchange.response_head =
-          absl::StrCat("HTTP/1.1 ", status, " ", client::ReasonPhraseOf(status));
+      exchange.response_head = absl::StrCat("HTTP/1.1 ", status, " ", api::ReasonPhraseOf(status));
       exchange.has_length = status == 204;  // Such a response ends with its head.
     } else if (name == kChunksHeader) {
       exchange.comes_in_chunks = true;
@@ -193,8 +192,8 @@ void Http1Bridge::Parse() {
   const std::string input = std::exchange(input_, {});
   absl::string_view rest = input;
   while (!closed_ && !exchange_.request_ended) {
-    const client::HttpParser::Event event = parser_.Next(&rest);
-    if (event == client::HttpParser::Event::kNeedsMore) break;
+    const api::HttpParser::Event event = parser_.Next(&rest);
+    if (event == api::HttpParser::Event::kNeedsMore) break;
     Take(event);
   }
   if (closed_) return;
@@ -203,15 +202,15 @@ void Http1Bridge::Parse() {
   if (exchange_.stream > 0) nghttp2_session_resume_data(session_, exchange_.stream);
 }
 
-void Http1Bridge::Take(client::HttpParser::Event event) {
-  using Event = client::HttpParser::Event;
-  const client::HttpParser::Message& request = parser_.message();
+void Http1Bridge::Take(api::HttpParser::Event event) {
+  using Event = api::HttpParser::Event;
+  const api::HttpParser::Message& request = parser_.message();
   if (event == Event::kHeader) {
     exchange_.field_bytes += request.name.size() + request.value.size() + kFieldOverheadBytes;
     exchange_.fields.emplace_back(request.name, request.value);
   }
   if (request.target.size() + exchange_.field_bytes > kHeadBytesMax ||
-      (event == Event::kRefused && request.fault == client::HttpParser::Fault::kLongHead)) {
+      (event == Event::kRefused && request.fault == api::HttpParser::Fault::kLongHead)) {
     Refuse(431, "The address and the headers may have about 16 KiB together. Shorten them.");
   } else if (event == Event::kRefused) {
     Refuse(400, request.advice);
@@ -229,7 +228,7 @@ void Http1Bridge::Take(client::HttpParser::Event event) {
 
 void Http1Bridge::Refuse(int status, absl::string_view advice) {
   if (!exchange_.responding) {
-    const std::string title = absl::StrCat(status, " ", client::ReasonPhraseOf(status));
+    const std::string title = absl::StrCat(status, " ", api::ReasonPhraseOf(status));
     const std::string text = absl::StrCat(title, ": ", advice, "\n");
     to_client_.Append(absl::StrCat("HTTP/1.1 ", title,
                                    "\r\ncontent-type: text/plain; charset=utf-8\r\n"
@@ -240,7 +239,7 @@ void Http1Bridge::Refuse(int status, absl::string_view advice) {
 }
 
 void Http1Bridge::SubmitRequest() {
-  const client::HttpParser::Message& request = parser_.message();
+  const api::HttpParser::Message& request = parser_.message();
   exchange_.is_old = request.is_old;
   if (!request.keeps_alive) keeps_alive_ = false;
   std::string path = request.target;

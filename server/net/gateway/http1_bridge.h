@@ -19,7 +19,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "client/console/http/http_parser.h"
+#include "api/console/http/http_parser.h"
 
 namespace rasputin::server {
 
@@ -65,14 +65,14 @@ class Http1Bridge {
 
   bool CanParse() const;
   void Parse();
-  void Take(client::HttpParser::Event event);
+  void Take(api::HttpParser::Event event);
   void Refuse(int status, absl::string_view advice);
   void SubmitRequest();
   void BeginResponse();
   void EndResponse();
   void Close();
 
-  client::HttpParser parser_;
+  api::HttpParser parser_;
   nghttp2_session* session_ = nullptr;
   Exchange exchange_;
   std::string input_;   // The parser has not seen these bytes.

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/console/http/http_parser.h"
-#include "client/console/proto_json.h"
+#include "api/console/http/http_parser.h"
+#include "api/console/proto_json.h"
 
 namespace rasputin::server {
 namespace {
@@ -45,7 +45,7 @@ ResponsePart ErrorOfStream(const absl::Status& status) {
   const int http_status = HttpStatusOf(status);
   const std::string older_fields =
       absl::StrCat(R"("grpc_code":)", status.raw_code(), R"(,"http_code":)", http_status,
-                   R"(,"http_status":")", client::ReasonPhraseOf(http_status), "\"");
+                   R"(,"http_status":")", api::ReasonPhraseOf(http_status), "\"");
   return {http_status,
           {{"content-type", kJsonType}},
           absl::StrCat(R"({"error":)", StatusToJsonWith(status, older_fields), "}\n")};
@@ -104,7 +104,7 @@ ResponsePart JsonEncoder::End(const absl::Status& status) {
 
 std::string StatusToJson(const absl::Status& status) {
   return absl::StrCat(R"({"code":)", status.raw_code(), R"(,"message":)",
-                      client::QuoteForJson(status.message()), "}");
+                      api::QuoteForJson(status.message()), "}");
 }
 
 ResponsePart WholeResponse(int status, absl::string_view content_type, std::string body) {
@@ -119,8 +119,7 @@ ResponsePart WholeResponse(int status, absl::string_view content_type, std::stri
 ResponsePart JsonError(const absl::Status& status) {
   ResponsePart response = WholeResponse(
       HttpStatusOf(status), kJsonType,
-      StatusToJsonWith(status,
-                       absl::StrCat(R"("error":)", client::QuoteForJson(status.message()))));
+      StatusToJsonWith(status, absl::StrCat(R"("error":)", api::QuoteForJson(status.message()))));
   if (absl::IsUnauthenticated(status)) {
     response.headers.emplace_back("www-authenticate", std::string(status.message()));
   }

@@ -13,7 +13,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/identity/testing/test_authority.h"
+#include "api/identity/testing/test_authority.h"
 #include "consensus/wire/frame.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -145,7 +145,7 @@ struct Side final : FrameSink, FrameSource {
 
 class Connect : public ::testing::Test {
  protected:
-  const client::TestAuthority authority_;
+  const api::TestAuthority authority_;
   const std::string folder_ = authority_.NodeFolder();
 };
 
@@ -206,7 +206,7 @@ TEST_F(Connect, AStreamTakesNewCertificatesWithoutABreakAndEndsForARefusedKey) {
   Side near(Mode::kRequired, folder_);
   Side far(Mode::kRequired, folder_);
   ASSERT_TRUE(near.Greet(&far));
-  near.trust.Use(FilesOf(client::TestAuthority().NodeFolder()));
+  near.trust.Use(FilesOf(api::TestAuthority().NodeFolder()));
   ASSERT_TRUE(near.RunUntil(
       &far, [&] { return absl::StrContains(near.registry.Render(), "\"certificate\"} 1"); }));
   near.trust.Use(FilesOf(authority_.NodeFolder()));

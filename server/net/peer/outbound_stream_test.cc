@@ -68,7 +68,7 @@ class Names {
   std::mutex answering;  // Lookups hang while a test holds it.
 
  private:
-  HostResolver::Result Resolve(const client::HostPort& name) {
+  HostResolver::Result Resolve(const api::HostPort& name) {
     const bool is_known = asked_++ >= unknown_;
     const std::lock_guard<std::mutex> lock(answering);
     if (!is_known) return absl::NotFoundError("no such name");
@@ -77,7 +77,7 @@ class Names {
 
   std::atomic<int> unknown_;
   std::atomic<int> asked_{0};
-  HostResolver resolver_{[this](const client::HostPort& name) { return Resolve(name); }};
+  HostResolver resolver_{[this](const api::HostPort& name) { return Resolve(name); }};
 };
 
 // A port for peers, and one stream to wherever; two threads drive them as a node does.

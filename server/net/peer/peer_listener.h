@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "server/front/ports/ports.h"
 #include "server/telemetry/audit/audit.h"
 
@@ -50,7 +50,7 @@ struct InboundCallMethod {
 
 // Decides whether a node with this certificate may send the first message of a stream or call. Any
 // thread may call it.
-using ClaimCheck = std::function<absl::Status(const client::Identity& node, const std::string& path,
+using ClaimCheck = std::function<absl::Status(const api::Identity& node, const std::string& path,
                                               const absl::Cord& message)>;
 
 class PeerListener {

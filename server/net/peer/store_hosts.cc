@@ -12,7 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/identity/hosts.h"
+#include "api/identity/hosts.h"
 #include "consensus/wire/frame.h"
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/net/peer/peer_caller.h"
@@ -42,7 +42,7 @@ void StoreHosts::Remove(consensus::StoreId store) {
   addresses_.erase(store);
 }
 
-absl::Status StoreHosts::Check(const client::Identity& node, const std::string& path,
+absl::Status StoreHosts::Check(const api::Identity& node, const std::string& path,
                                const absl::Cord& message) {
   if (path == kJoinPath) {
     peer::v1::JoinRequest request;
@@ -61,7 +61,7 @@ absl::Status StoreHosts::Check(const client::Identity& node, const std::string& 
 
 // If the announced address were enough, any node could speak for any store by announcing its own.
 // It is enough only for a store that has joined since this node last read the list.
-absl::Status StoreHosts::CheckGreeting(const client::Identity& node, consensus::StoreId store,
+absl::Status StoreHosts::CheckGreeting(const api::Identity& node, consensus::StoreId store,
                                        const std::string& announced) {
   std::string known;
   {
@@ -80,9 +80,9 @@ absl::Status StoreHosts::CheckGreeting(const client::Identity& node, consensus::
   return status;
 }
 
-absl::Status StoreHosts::CheckAddress(const client::Identity& node, const std::string& address,
+absl::Status StoreHosts::CheckAddress(const api::Identity& node, const std::string& address,
                                       const std::string& claim) {
-  if (client::CoversHost(node, HostOfAddress(address))) return absl::OkStatus();
+  if (api::CoversHost(node, HostOfAddress(address))) return absl::OkStatus();
   const std::string text =
       absl::StrCat(claim, " ", absl::CHexEscape(address.substr(0, kShownBytesMax)),
                    ", but the caller's certificate is for ",

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "consensus/core/types.h"
 
 namespace rasputin::server {
@@ -25,14 +25,13 @@ class StoreHosts {
   void Remove(consensus::StoreId store);
 
   // Returns PERMISSION_DENIED if `node` may not send `message` to the method at `path`.
-  absl::Status Check(const client::Identity& node, const std::string& path,
-                     const absl::Cord& message);
+  absl::Status Check(const api::Identity& node, const std::string& path, const absl::Cord& message);
 
  private:
-  absl::Status CheckGreeting(const client::Identity& node, consensus::StoreId store,
+  absl::Status CheckGreeting(const api::Identity& node, consensus::StoreId store,
                              const std::string& announced);
   // `claim` says what the address is.
-  absl::Status CheckAddress(const client::Identity& node, const std::string& address,
+  absl::Status CheckAddress(const api::Identity& node, const std::string& address,
                             const std::string& claim);
 
   std::atomic<consensus::Instant> logs_at_{consensus::Instant::min()};

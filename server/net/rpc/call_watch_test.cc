@@ -38,7 +38,7 @@ class CallWatchTest : public ::testing::Test {
     return text;
   }
   static CallResult ErrorOf(Outcome outcome) {
-    return ToCallResult(RefusedAnswer(outcome, "raise --flag"), client::Router());
+    return ToCallResult(RefusedAnswer(outcome, "raise --flag"), api::Router());
   }
   std::string Judged(const CallResult& error, int waited_ms) {
     Call(kSetPath, waited_ms).OnError(now_, error);

@@ -9,7 +9,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "etcd/rpc.pb.h"
 #include "server/front/access/grants.h"
 #include "server/front/access/principal.h"
@@ -290,7 +290,7 @@ AuditedCall StreamGuard::Describe() const {
   if (principal != nullptr && principal->is_user()) {
     call.principal = principal->caller().user;
     call.credential_id = principal->caller().credential_id;
-  } else if (const client::Identity* certificate = check_.credentials().certificate) {
+  } else if (const api::Identity* certificate = check_.credentials().certificate) {
     call.principal = certificate->is_node() ? "(node)" : certificate->user;
     call.credential_id = certificate->key_id;
   } else {

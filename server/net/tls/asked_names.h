@@ -13,9 +13,9 @@
 #include <string>
 
 #include "absl/strings/string_view.h"
-#include "client/identity/cluster_secret.h"
-#include "client/identity/identity.h"
-#include "client/identity/pem.h"
+#include "api/identity/cluster_secret.h"
+#include "api/identity/identity.h"
+#include "api/identity/pem.h"
 
 namespace rasputin::server {
 
@@ -25,17 +25,16 @@ class AskedNames {
   static constexpr size_t kKeptMax = 256;
 
   // `node` and `key` are those of the node's usual certificate.
-  AskedNames(std::shared_ptr<const client::ClusterSecret> secret, client::Identity node,
-             client::KeyPtr key);
+  AskedNames(std::shared_ptr<const api::ClusterSecret> secret, api::Identity node, api::KeyPtr key);
 
   // Returns a certificate like the usual one that names `asked` too. It is null if the usual one
   // does that, or if `asked` is no host.
   std::shared_ptr<x509_st> CertificateFor(absl::string_view asked);
 
  private:
-  const std::shared_ptr<const client::ClusterSecret> secret_;
-  const client::Identity node_;
-  const client::KeyPtr key_;
+  const std::shared_ptr<const api::ClusterSecret> secret_;
+  const api::Identity node_;
+  const api::KeyPtr key_;
   std::mutex mutex_;  // Guards the certificates.
   std::map<std::string, std::shared_ptr<x509_st>> kept_;
 };

@@ -6,7 +6,7 @@
 #include <ctime>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/certificate_folder.h"
+#include "api/identity/certificate_folder.h"
 
 namespace rasputin::server {
 namespace {
@@ -41,7 +41,7 @@ Counter* AddCertificateMetrics(const CertificateGauges& gauges, const std::strin
       "1 if the node's certificate or an authority expires within 30 days.",
       [seconds_left] {
         const int64_t left = std::min(seconds_left(false), seconds_left(true));
-        return left <= client::kExpiryWarningSeconds ? 1.0 : 0.0;
+        return left <= api::kExpiryWarningSeconds ? 1.0 : 0.0;
       },
       labels);
   return registry->AddCounter(
@@ -52,7 +52,7 @@ Counter* AddCertificateMetrics(const CertificateGauges& gauges, const std::strin
 bool ExpiryReminders::IsDue(const std::string& file, int64_t expires_at_seconds,
                             int64_t now_seconds) {
   int64_t& due_at = due_at_seconds_[file];
-  if (now_seconds < std::max(due_at, expires_at_seconds - client::kExpiryWarningSeconds)) {
+  if (now_seconds < std::max(due_at, expires_at_seconds - api::kExpiryWarningSeconds)) {
     return false;
   }
   due_at = now_seconds + kWarningIntervalSeconds;

@@ -10,7 +10,7 @@
 #include <cstddef>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/certificate.h"
+#include "api/identity/certificate.h"
 
 namespace rasputin::server {
 namespace {
@@ -67,12 +67,12 @@ std::string ExplainChainError(X509_STORE_CTX* check, absl::string_view file) {
   const X509* culprit = X509_STORE_CTX_get_current_cert(check);
   const char* whose = X509_STORE_CTX_get_error_depth(check) > 0 ? "has an authority that " : "";
   if (error == X509_V_ERR_CERT_HAS_EXPIRED) {
-    return absl::StrCat(whose, "expired on ", client::DateText(client::ExpiresAtSeconds(culprit)),
+    return absl::StrCat(whose, "expired on ", api::DateText(api::ExpiresAtSeconds(culprit)),
                         "; replace it");
   }
   if (error == X509_V_ERR_CERT_NOT_YET_VALID) {
     return absl::StrCat(whose, "is not valid before ",
-                        client::DateText(client::ValidFromSeconds(culprit)), "; check the clocks");
+                        api::DateText(api::ValidFromSeconds(culprit)), "; check the clocks");
   }
   return absl::StrCat("is not accepted under ", file, " (", X509_verify_cert_error_string(error),
                       "); add its authority there, or replace the certificate");
@@ -89,9 +89,9 @@ std::string TakeOpenSslError() {
 Credentials::Authorities::Authorities(const Certificates& certificates)
     : store(X509_STORE_new(), X509_STORE_free) {
   CHECK(store != nullptr);
-  for (const client::CertificatePtr& certificate : certificates) {
+  for (const api::CertificatePtr& certificate : certificates) {
     CHECK_EQ(X509_STORE_add_cert(store.get(), certificate.get()), 1);
-    key_ids.insert(client::KeyIdOf(certificate.get()));
+    key_ids.insert(api::KeyIdOf(certificate.get()));
   }
 }
 
@@ -131,7 +131,7 @@ absl::Status Credentials::MakeContext(const char* groups) {
 }
 
 bool Credentials::UseCertificate(const Certificates& chain, EVP_PKEY* key) {
-  key_id_ = client::KeyIdOf(chain.front().get());
+  key_id_ = api::KeyIdOf(chain.front().get());
   bool taken = SSL_CTX_use_cert_and_key(context(), chain.front().get(), key, nullptr, 1) == 1;
   for (size_t i = 1; taken && i < chain.size(); ++i) {
     taken = SSL_CTX_add1_chain_cert(context(), chain[i].get()) == 1;

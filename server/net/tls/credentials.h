@@ -17,8 +17,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/identity.h"
-#include "client/identity/pem.h"
+#include "api/identity/identity.h"
+#include "api/identity/pem.h"
 
 struct ssl_ctx_st;
 struct stack_st_X509;
@@ -30,7 +30,7 @@ namespace rasputin::server {
 struct Holder {
   // Exactly one of these two is set: the first by the cluster's authorities, and the second by
   // those of a keyspace.
-  std::optional<client::Identity> identity;
+  std::optional<api::Identity> identity;
   std::optional<std::string> common_name;
   std::vector<std::string> signers;  // The key ids of the authorities in the chain.
   std::vector<std::string> serials;  // A keyspace's list of revocations may name these.
@@ -61,7 +61,7 @@ class Credentials {
   virtual std::shared_ptr<x509_st> CertificateFor(absl::string_view) const { return nullptr; }
 
  protected:
-  using Certificates = std::vector<client::CertificatePtr>;
+  using Certificates = std::vector<api::CertificatePtr>;
   struct Authorities {
     Authorities() = default;
     explicit Authorities(const Certificates& certificates);

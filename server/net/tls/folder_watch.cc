@@ -11,10 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "client/identity/certificate.h"
-#include "client/identity/hosts.h"
-#include "client/identity/identity.h"
-#include "client/identity/key_advice.h"
+#include "api/identity/certificate.h"
+#include "api/identity/hosts.h"
+#include "api/identity/identity.h"
+#include "api/identity/key_advice.h"
 #include "server/net/tls/credentials.h"
 #include "server/net/tls/node_credentials.h"
 
@@ -26,7 +26,7 @@ int64_t FirstExpiryOf(const Trust& trust, bool of_authorities) {
   const std::shared_ptr<const Credentials> credentials = trust.credentials();
   int64_t first = INT64_MAX;
   for (const auto& [file, expires_at] : credentials->expiries()) {
-    if ((file != client::kCertificateFile) == of_authorities) first = std::min(first, expires_at);
+    if ((file != api::kCertificateFile) == of_authorities) first = std::min(first, expires_at);
   }
   return first;
 }
@@ -58,12 +58,12 @@ bool FolderWatch::Reload(int64_t now_seconds) {
   const bool changed = read.value_or(false);
   // A message may quote the present time, which does not make the fault a new one.
   const std::string fault =
-      absl::StrReplaceAll(read.status().message(), {{client::DateText(now_seconds), ""}});
+      absl::StrReplaceAll(read.status().message(), {{api::DateText(now_seconds), ""}});
   if (changed) {
     reloads_->Increment();
     reminders_.Reset();
     LOG(INFO) << "The node uses the new certificates in " << path_ << "; its own is valid until "
-              << client::DateText(in_use_.identity->expires_at_seconds)
+              << api::DateText(in_use_.identity->expires_at_seconds)
               << ". event=certificates-reloaded";
   } else if (read.ok() && refused_) {
     LOG(INFO) << "The folder " << path_
@@ -79,12 +79,12 @@ bool FolderWatch::Reload(int64_t now_seconds) {
 }
 
 absl::StatusOr<bool> FolderWatch::Read(int64_t now_seconds) {
-  absl::StatusOr<client::CertificateFolder> folder =
-      client::ReadCertificateFolder(path_, client::FolderUse::kNode, now_seconds);
+  absl::StatusOr<api::CertificateFolder> folder =
+      api::ReadCertificateFolder(path_, api::FolderUse::kNode, now_seconds);
   if (!folder.ok()) return folder.status();
   if (*folder == in_use_) return false;
-  const client::Identity& identity = folder->identity.value();
-  if (!client::CoversHost(identity, advertise_host_)) {
+  const api::Identity& identity = folder->identity.value();
+  if (!api::CoversHost(identity, advertise_host_)) {
     return absl::FailedPreconditionError(absl::StrCat(
         path_, "/tls.crt is for ", absl::StrJoin(identity.hosts, ", "),
         ", but others reach this node as ", advertise_host_,
@@ -99,7 +99,7 @@ absl::StatusOr<bool> FolderWatch::Read(int64_t now_seconds) {
   if (!credentials.ok()) return credentials.status();
   trust_->Set(*std::move(credentials));
   in_use_ = *std::move(folder);
-  const std::string advice = client::KeyAdvice(in_use_, path_);
+  const std::string advice = api::KeyAdvice(in_use_, path_);
   LOG_IF(WARNING, !advice.empty()) << "The file " << advice << ". event=certificate-key-unusual";
   return true;
 }
@@ -109,9 +109,9 @@ void FolderWatch::WarnOfExpiry(int64_t now_seconds) {
   for (const auto& [file, expires_at] : credentials->expiries()) {
     if (!reminders_.IsDue(file, expires_at, now_seconds)) continue;
     const bool expired = now_seconds >= expires_at;
-    const bool own = file == client::kCertificateFile;
+    const bool own = file == api::kCertificateFile;
     LOG(WARNING) << (own ? "The certificate in " : "An authority in ") << path_ << "/" << file
-                 << (expired ? " expired on " : " expires on ") << client::DateText(expires_at)
+                 << (expired ? " expired on " : " expires on ") << api::DateText(expires_at)
                  << ", and new connections that need it fail from then on; "
                  << (own ? "run `rasputin certs node NAME --renew`"
                          : "replace it as docs/operate/certificates.md describes")

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/identity/certificate_folder.h"
+#include "api/identity/certificate_folder.h"
 #include "server/net/tls/certificate_alerts.h"
 #include "server/net/tls/trust.h"
 #include "server/telemetry/metrics/metrics.h"
@@ -48,7 +48,7 @@ class FolderWatch {
   std::atomic<bool> refused_{false};
 
   std::mutex mutex_;  // Guards the rest.
-  client::CertificateFolder in_use_;
+  api::CertificateFolder in_use_;
   std::string logged_fault_;
   ExpiryReminders reminders_;
 };

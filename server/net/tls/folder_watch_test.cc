@@ -7,19 +7,19 @@
 #include <cstddef>
 #include <vector>
 
-#include "client/identity/secret_file.h"
-#include "client/identity/testing/test_authority.h"
+#include "api/identity/secret_file.h"
+#include "api/identity/testing/test_authority.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::server {
 namespace {
 
-using client::TestAuthority;
+using api::TestAuthority;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-constexpr int64_t kDay = client::Validity::kDaySeconds;
+constexpr int64_t kDay = api::Validity::kDaySeconds;
 
 class FolderWatchTest : public ::testing::Test, public google::LogSink {
  protected:
@@ -33,15 +33,15 @@ class FolderWatchTest : public ::testing::Test, public google::LogSink {
   }
   void Copy(const std::string& from, const std::vector<std::string>& files) {
     for (const std::string& file : files) {
-      ASSERT_TRUE(client::ReplaceFile(folder_ + "/" + file,
-                                      client::ReadPublicFile(from + "/" + file).value(), 0600)
+      ASSERT_TRUE(api::ReplaceFile(folder_ + "/" + file,
+                                   api::ReadPublicFile(from + "/" + file).value(), 0600)
                       .ok());
     }
   }
 
   const int64_t now_ = TestAuthority::NowSeconds();
   const TestAuthority authority_;
-  const std::string folder_ = authority_.NodeFolder({"node1"}, client::Validity::Days(now_, 40));
+  const std::string folder_ = authority_.NodeFolder({"node1"}, api::Validity::Days(now_, 40));
   MetricsRegistry registry_;
   Trust trust_{Trust::RefusedKeys()};
   FolderWatch watch_{folder_, "Node1", &trust_, &registry_};
@@ -84,7 +84,7 @@ TEST_F(FolderWatchTest, WarnsDailyFromThirtyDaysAhead) {
   EXPECT_THAT(lines_, ElementsAre(HasSubstr("expires on"), HasSubstr("expires on"),
                                   HasSubstr("keeps the old"), HasSubstr("expired on")));
   EXPECT_THAT(registry_.Render(), HasSubstr("\nrasputin_tls_expires_soon 0"));
-  Copy(authority_.NodeFolder({"node1"}, client::Validity::Days(now_, 29)), {"tls.crt", "tls.key"});
+  Copy(authority_.NodeFolder({"node1"}, api::Validity::Days(now_, 29)), {"tls.crt", "tls.key"});
   EXPECT_TRUE(watch_.Reload(now_));
   EXPECT_THAT(registry_.Render(), HasSubstr("\nrasputin_tls_expires_soon 1"));
 }

@@ -15,7 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -111,7 +111,7 @@ void Handshake::Continue() {
   }
   if (!complete.ok()) return End(complete.status());
   if (!*complete) return;
-  std::optional<client::Identity> identity = session_->identity();
+  std::optional<api::Identity> identity = session_->identity();
   if (std::optional<std::string> name = session_->common_name()) {
     socket_.SetCommonName(*std::move(name));
   }

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "consensus/core/types.h"
 #include "server/net/tls/farewell.h"
 #include "server/net/tls/handshake.h"
@@ -240,7 +240,7 @@ void Handshaker::ReviewConnections() {
 }
 
 std::string HostOfAddress(const std::string& address) {
-  return client::SplitHostPort(address).value_or(client::HostPort()).host;
+  return api::SplitHostPort(address).value_or(api::HostPort()).host;
 }
 
 }  // namespace rasputin::server

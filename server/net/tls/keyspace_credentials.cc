@@ -14,8 +14,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/certificate.h"
-#include "client/identity/pem.h"
+#include "api/identity/certificate.h"
+#include "api/identity/pem.h"
 
 namespace rasputin::server {
 namespace {
@@ -73,9 +73,9 @@ absl::StatusOr<std::shared_ptr<const KeyspaceCredentials>> KeyspaceCredentials::
 
 absl::Status KeyspaceCredentials::ReadCertificate(const KeyspaceFiles& files) {
   certificate_path_ = files.certificate.path;
-  const absl::StatusOr<Certificates> chain = client::ParseCertificates(files.certificate.bytes);
+  const absl::StatusOr<Certificates> chain = api::ParseCertificates(files.certificate.bytes);
   if (!chain.ok()) return FaultOfFile(certificate_path_, chain.status().message());
-  const absl::StatusOr<client::KeyPtr> key = client::ParseKey(files.key.bytes);
+  const absl::StatusOr<api::KeyPtr> key = api::ParseKey(files.key.bytes);
   if (!key.ok()) return FaultOfFile(files.key.path, key.status().message());
   const X509* own = chain->front().get();
   if (X509_check_private_key(own, key->get()) != 1) {
@@ -93,20 +93,20 @@ absl::Status KeyspaceCredentials::ReadCertificate(const KeyspaceFiles& files) {
         absl::StrCat("does not serve for TLS (", TakeOpenSslError(),
                      "); issue it with SHA-256, and with a key of P-256 or of RSA with 2048 bits"));
   }
-  valid_from_seconds_ = client::ValidFromSeconds(own);
-  expiries_[certificate_path_] = expires_at_seconds_ = client::ExpiresAtSeconds(own);
+  valid_from_seconds_ = api::ValidFromSeconds(own);
+  expiries_[certificate_path_] = expires_at_seconds_ = api::ExpiresAtSeconds(own);
   return absl::OkStatus();
 }
 
 absl::Status KeyspaceCredentials::ReadAuthorities(const KeyspaceFiles::File& file,
                                                   int64_t now_seconds) {
-  const absl::StatusOr<Certificates> certificates = client::ParseCertificates(file.bytes);
+  const absl::StatusOr<Certificates> certificates = api::ParseCertificates(file.bytes);
   if (!certificates.ok()) return FaultOfFile(file.path, certificates.status().message());
   authorities_path_ = file.path;
   authorities_ = Authorities(*certificates);
   std::set<int64_t> ends;
-  for (const client::CertificatePtr& authority : *certificates) {
-    ends.insert(client::ExpiresAtSeconds(authority.get()));
+  for (const api::CertificatePtr& authority : *certificates) {
+    ends.insert(api::ExpiresAtSeconds(authority.get()));
     if (certificates->size() > kNamedAuthoritiesMax) continue;
     if (SSL_CTX_add_client_CA(context(), authority.get()) != 1) {
       return FaultOfFile(file.path, absl::StrCat("has a name that cannot be used (",
@@ -124,10 +124,9 @@ absl::Status KeyspaceCredentials::ReadRevocations(const KeyspaceFiles::File& fil
                        "revokes certificates, but the port asks for none; remove it, or name an "
                        "authority with KEYSPACE:ca=FILE");
   }
-  const absl::StatusOr<std::vector<client::RevocationsPtr>> lists =
-      client::ParseRevocations(file.bytes);
+  const absl::StatusOr<std::vector<api::RevocationsPtr>> lists = api::ParseRevocations(file.bytes);
   if (!lists.ok()) return FaultOfFile(file.path, lists.status().message());
-  for (const client::RevocationsPtr& list : *lists) {
+  for (const api::RevocationsPtr& list : *lists) {
     const STACK_OF(X509_REVOKED)* entries = X509_CRL_get_REVOKED(list.get());
     for (int i = 0; i < sk_X509_REVOKED_num(entries); ++i) {
       revoked_.insert(SerialOf(X509_CRL_get_issuer(list.get()),
@@ -140,13 +139,12 @@ absl::Status KeyspaceCredentials::ReadRevocations(const KeyspaceFiles::File& fil
 absl::Status KeyspaceCredentials::CheckDates(int64_t now_seconds) const {
   if (now_seconds < valid_from_seconds_) {
     return FaultOfFile(certificate_path_,
-                       absl::StrCat("is not valid before ", client::DateText(valid_from_seconds_),
+                       absl::StrCat("is not valid before ", api::DateText(valid_from_seconds_),
                                     "; check the clocks"));
   }
   if (now_seconds < expires_at_seconds_) return absl::OkStatus();
-  return FaultOfFile(
-      certificate_path_,
-      absl::StrCat("expired on ", client::DateText(expires_at_seconds_), "; renew it"));
+  return FaultOfFile(certificate_path_,
+                     absl::StrCat("expired on ", api::DateText(expires_at_seconds_), "; renew it"));
 }
 
 absl::StatusOr<Holder> KeyspaceCredentials::Verify(X509* certificate, STACK_OF(X509) * others,
@@ -154,7 +152,7 @@ absl::StatusOr<Holder> KeyspaceCredentials::Verify(X509* certificate, STACK_OF(X
   *error = X509_V_ERR_CERT_REJECTED;
   const auto refuse = [certificate](absl::string_view why) {
     return absl::UnauthenticatedError(
-        absl::StrCat("the certificate of '", client::SubjectOf(certificate), "' ", why));
+        absl::StrCat("the certificate of '", api::SubjectOf(certificate), "' ", why));
   };
   if (!has_authorities()) return refuse("was not asked for");
   const absl::StatusOr<Certificates> chain =
@@ -163,8 +161,8 @@ absl::StatusOr<Holder> KeyspaceCredentials::Verify(X509* certificate, STACK_OF(X
   Holder holder;
   holder.common_name = CommonNameOf(certificate);
   // The holder's own certificate counts as a signer, because the file may hold just that.
-  for (const client::CertificatePtr& link : *chain) {
-    holder.signers.push_back(client::KeyIdOf(link.get()));
+  for (const api::CertificatePtr& link : *chain) {
+    holder.signers.push_back(api::KeyIdOf(link.get()));
     holder.serials.push_back(
         SerialOf(X509_get_issuer_name(link.get()), X509_get0_serialNumber(link.get())));
   }

@@ -10,8 +10,8 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "client/identity/pem.h"
-#include "client/identity/secret_file.h"
+#include "api/identity/pem.h"
+#include "api/identity/secret_file.h"
 
 namespace rasputin::server {
 namespace {
@@ -29,7 +29,7 @@ absl::StatusOr<OptionalFile> ReadFirstFile(const std::string& named, const std::
   for (const char* name : names) {
     const std::string path =
         named.empty() ? absl::StrCat(absl::StripSuffix(folder, "/"), "/", name) : named;
-    absl::StatusOr<std::string> bytes = client::ReadPublicFile(path);
+    absl::StatusOr<std::string> bytes = api::ReadPublicFile(path);
     if (bytes.ok()) return OptionalFile(KeyspaceFiles::File{path, *std::move(bytes)});
     if (!named.empty() || !absl::IsNotFound(bytes.status())) return bytes.status();
   }
@@ -43,7 +43,7 @@ absl::Status CheckNoListIsOverlooked(const std::string& folder) {
        file.increment(error)) {
     const std::string path = file->path();
     if (std::error_code ignored; !file->is_regular_file(ignored)) continue;
-    if (!client::ParseRevocations(client::ReadPublicFile(path).value_or("")).ok()) continue;
+    if (!api::ParseRevocations(api::ReadPublicFile(path).value_or("")).ok()) continue;
     return absl::FailedPreconditionError(
         absl::StrCat(path,
                      " revokes certificates, but the port would not use it; rename it to ca.crl, "

@@ -11,7 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/identity/certificate.h"
+#include "api/identity/certificate.h"
 #include "server/net/tls/credentials.h"
 #include "server/net/tls/keyspace_credentials.h"
 
@@ -20,7 +20,7 @@ namespace {
 
 std::string DescribeKeyspaceFiles(const KeyspaceFiles& files, int64_t expires_at_seconds) {
   std::string text = absl::StrCat("It shows ", files.certificate.path, ", which is valid until ",
-                                  client::DateText(expires_at_seconds), ", and ");
+                                  api::DateText(expires_at_seconds), ", and ");
   if (!files.authorities.has_value()) return text + "asks no client for a certificate";
   return absl::StrCat(text, "demands of each client a certificate from ", files.authorities->path,
                       files.revocations.has_value()
@@ -86,8 +86,7 @@ void KeyspaceTls::Reload(int64_t now_seconds) {
       if (!port.reminders.IsDue(path, expires_at, now_seconds)) continue;
       LOG(WARNING) << "A certificate in " << path
                    << (now_seconds >= expires_at ? " expired on " : " expires on ")
-                   << client::DateText(expires_at) << ", and new connections to keyspace "
-                   << keyspace
+                   << api::DateText(expires_at) << ", and new connections to keyspace " << keyspace
                    << " that need it fail from then on; renew it with the tool that made it. "
                       "event=certificate-expires";
     }

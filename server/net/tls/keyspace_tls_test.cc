@@ -8,15 +8,15 @@
 #include <memory>
 #include <string>
 
-#include "client/identity/secret_file.h"
-#include "client/identity/testing/test_authority.h"
+#include "api/identity/secret_file.h"
+#include "api/identity/testing/test_authority.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::server {
 namespace {
 
-using client::TestAuthority;
+using api::TestAuthority;
 using ::testing::HasSubstr;
 
 class KeyspaceTlsTest : public ::testing::Test {
@@ -37,11 +37,11 @@ class KeyspaceTlsTest : public ::testing::Test {
     return tls_->Find("k8s")->generation() != before;
   }
   void Write(const std::string& name, const std::string& bytes) {
-    ASSERT_TRUE(client::ReplaceFile(folder_ + "/" + name, bytes, 0644).ok());
+    ASSERT_TRUE(api::ReplaceFile(folder_ + "/" + name, bytes, 0644).ok());
   }
   void CopyPair(const std::string& from, const std::string& stem) {
-    Write(stem + ".crt", client::ReadPublicFile(from + "/tls.crt").value());
-    Write(stem + ".key", client::ReadPublicFile(from + "/tls.key").value());
+    Write(stem + ".crt", api::ReadPublicFile(from + "/tls.crt").value());
+    Write(stem + ".key", api::ReadPublicFile(from + "/tls.key").value());
   }
   void Remove(const std::string& name) { ASSERT_EQ(remove((folder_ + "/" + name).c_str()), 0); }
 

@@ -11,9 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/certificate.h"
-#include "client/identity/names.h"
-#include "client/identity/pem.h"
+#include "api/identity/certificate.h"
+#include "api/identity/names.h"
+#include "api/identity/pem.h"
 
 namespace rasputin::server {
 namespace {
@@ -25,7 +25,7 @@ constexpr char kNodeGroups[] = "X25519:P-256";
 }  // namespace
 
 absl::StatusOr<std::shared_ptr<const Credentials>> NodeCredentials::Make(
-    const client::CertificateFolder& folder, std::shared_ptr<const client::ClusterSecret> secret) {
+    const api::CertificateFolder& folder, std::shared_ptr<const api::ClusterSecret> secret) {
   auto made = std::make_shared<NodeCredentials>();
   made->cluster_name_ = folder.identity.value().cluster;
   absl::Status status = made->MakeContext(kNodeGroups);
@@ -35,27 +35,27 @@ absl::StatusOr<std::shared_ptr<const Credentials>> NodeCredentials::Make(
   return std::shared_ptr<const Credentials>(std::move(made));
 }
 
-absl::Status NodeCredentials::ReadAuthorities(const client::CertificateFolder& folder) {
-  const absl::StatusOr<Certificates> of_cluster = client::ParseCertificates(folder.authorities_pem);
+absl::Status NodeCredentials::ReadAuthorities(const api::CertificateFolder& folder) {
+  const absl::StatusOr<Certificates> of_cluster = api::ParseCertificates(folder.authorities_pem);
   if (!of_cluster.ok()) return of_cluster.status();
   cluster_ = Authorities(*of_cluster);
   if (folder.client_authorities_pem.empty()) return absl::OkStatus();
   const absl::StatusOr<Certificates> of_clients =
-      client::ParseCertificates(folder.client_authorities_pem);
+      api::ParseCertificates(folder.client_authorities_pem);
   if (!of_clients.ok()) return of_clients.status();
   clients_ = Authorities(*of_clients);
-  int64_t& first = expiries_[client::kClientAuthoritiesFile] = INT64_MAX;
-  for (const client::CertificatePtr& authority : *of_clients) {
-    first = std::min(first, client::ExpiresAtSeconds(authority.get()));
+  int64_t& first = expiries_[api::kClientAuthoritiesFile] = INT64_MAX;
+  for (const api::CertificatePtr& authority : *of_clients) {
+    first = std::min(first, api::ExpiresAtSeconds(authority.get()));
   }
   return absl::OkStatus();
 }
 
-absl::Status NodeCredentials::ReadCertificate(const client::CertificateFolder& folder,
-                                              std::shared_ptr<const client::ClusterSecret> secret) {
-  const absl::StatusOr<Certificates> chain = client::ParseCertificates(folder.chain_pem);
+absl::Status NodeCredentials::ReadCertificate(const api::CertificateFolder& folder,
+                                              std::shared_ptr<const api::ClusterSecret> secret) {
+  const absl::StatusOr<Certificates> chain = api::ParseCertificates(folder.chain_pem);
   if (!chain.ok()) return chain.status();
-  absl::StatusOr<client::KeyPtr> key = client::ParseKey(folder.key_pem);
+  absl::StatusOr<api::KeyPtr> key = api::ParseKey(folder.key_pem);
   if (!key.ok()) return key.status();
   if (!UseCertificate(*chain, key->get())) {
     return absl::InvalidArgumentError(absl::StrCat("tls.crt and tls.key do not serve for TLS (",
@@ -66,8 +66,8 @@ absl::Status NodeCredentials::ReadCertificate(const client::CertificateFolder& f
     asked_names_ =
         std::make_unique<AskedNames>(std::move(secret), folder.identity.value(), *std::move(key));
   }
-  expiries_[client::kCertificateFile] = folder.identity.value().expires_at_seconds;
-  int64_t& signers_expire_at = expiries_[client::kAuthoritiesFile] = INT64_MAX;
+  expiries_[api::kCertificateFile] = folder.identity.value().expires_at_seconds;
+  int64_t& signers_expire_at = expiries_[api::kAuthoritiesFile] = INT64_MAX;
   // What fails here would fail at every other node that has the same authorities.
   STACK_OF(X509)* others = nullptr;
   SSL_CTX_get0_chain_certs(context(), &others);
@@ -80,8 +80,8 @@ std::shared_ptr<X509> NodeCredentials::CertificateFor(absl::string_view asked) c
   return asked_names_ == nullptr ? nullptr : asked_names_->CertificateFor(asked);
 }
 
-bool NodeCredentials::NeedsClientAuthority(const client::Identity& identity) const {
-  return clients_.store != nullptr && !identity.is_node() && identity.user != client::kRootUser;
+bool NodeCredentials::NeedsClientAuthority(const api::Identity& identity) const {
+  return clients_.store != nullptr && !identity.is_node() && identity.user != api::kRootUser;
 }
 
 absl::StatusOr<Holder> NodeCredentials::Verify(X509* certificate, STACK_OF(X509) * others,
@@ -94,11 +94,11 @@ absl::StatusOr<Holder> NodeCredentials::FindHolder(X509* certificate, STACK_OF(X
                                                    bool of_server, int* error,
                                                    int64_t* expires_at_seconds) const {
   *error = X509_V_ERR_CERT_REJECTED;
-  const absl::StatusOr<client::Identity> identity = client::IdentityOf(certificate);
+  const absl::StatusOr<api::Identity> identity = api::IdentityOf(certificate);
   if (!identity.ok()) return absl::UnauthenticatedError(identity.status().message());
   const auto refuse = [&identity](absl::string_view why) {
     return absl::UnauthenticatedError(
-        absl::StrCat("the certificate of ", client::IdentityUri(*identity), " ", why));
+        absl::StrCat("the certificate of ", api::IdentityUri(*identity), " ", why));
   };
   const bool has_secret = asked_names_ != nullptr;
   if (identity->cluster != cluster_name_) {
@@ -107,8 +107,8 @@ absl::StatusOr<Holder> NodeCredentials::FindHolder(X509* certificate, STACK_OF(X
                                has_secret ? "--secret-file" : "--certs-dir"));
   }
   const bool of_client = NeedsClientAuthority(*identity);
-  const std::string file = absl::StrCat(
-      "this node's ", of_client ? client::kClientAuthoritiesFile : client::kAuthoritiesFile);
+  const std::string file =
+      absl::StrCat("this node's ", of_client ? api::kClientAuthoritiesFile : api::kAuthoritiesFile);
   const absl::StatusOr<Certificates> chain =
       (of_client ? clients_ : cluster_).Verify(certificate, others, of_server, file, error);
   if (!chain.ok() && has_secret && *error != X509_V_ERR_CERT_HAS_EXPIRED &&
@@ -125,8 +125,8 @@ absl::StatusOr<Holder> NodeCredentials::FindHolder(X509* certificate, STACK_OF(X
   holder.identity->signs_own_hosts = has_secret && identity->is_node();
   for (size_t i = 1; i < chain->size(); ++i) {
     const X509* signer = (*chain)[i].get();
-    holder.signers.push_back(client::KeyIdOf(signer));
-    *expires_at_seconds = std::min(*expires_at_seconds, client::ExpiresAtSeconds(signer));
+    holder.signers.push_back(api::KeyIdOf(signer));
+    *expires_at_seconds = std::min(*expires_at_seconds, api::ExpiresAtSeconds(signer));
   }
   if (!VouchesFor(holder)) {
     return refuse(

@@ -14,9 +14,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/certificate_folder.h"
-#include "client/identity/cluster_secret.h"
-#include "client/identity/identity.h"
+#include "api/identity/certificate_folder.h"
+#include "api/identity/cluster_secret.h"
+#include "api/identity/identity.h"
 #include "server/net/tls/asked_names.h"
 #include "server/net/tls/credentials.h"
 
@@ -26,8 +26,8 @@ class NodeCredentials final : public Credentials {
  public:
   // `folder` must have been read for FolderUse::kNode, or be issued by `secret`.
   static absl::StatusOr<std::shared_ptr<const Credentials>> Make(
-      const client::CertificateFolder& folder,
-      std::shared_ptr<const client::ClusterSecret> secret = nullptr);
+      const api::CertificateFolder& folder,
+      std::shared_ptr<const api::ClusterSecret> secret = nullptr);
 
   bool has_authorities() const override { return true; }
   // The holder must also belong to this cluster.
@@ -37,13 +37,13 @@ class NodeCredentials final : public Credentials {
   std::shared_ptr<x509_st> CertificateFor(absl::string_view asked) const override;
 
  private:
-  absl::Status ReadAuthorities(const client::CertificateFolder& folder);
-  absl::Status ReadCertificate(const client::CertificateFolder& folder,
-                               std::shared_ptr<const client::ClusterSecret> secret);
+  absl::Status ReadAuthorities(const api::CertificateFolder& folder);
+  absl::Status ReadCertificate(const api::CertificateFolder& folder,
+                               std::shared_ptr<const api::ClusterSecret> secret);
   // Does the work of Verify, and lowers `expires_at_seconds` to the end of the first signer.
   absl::StatusOr<Holder> FindHolder(x509_st* certificate, stack_st_X509* others, bool of_server,
                                     int* error, int64_t* expires_at_seconds) const;
-  bool NeedsClientAuthority(const client::Identity& identity) const;
+  bool NeedsClientAuthority(const api::Identity& identity) const;
 
   std::string cluster_name_;
   Authorities cluster_;

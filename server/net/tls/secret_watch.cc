@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/hosts.h"
-#include "client/identity/identity.h"
+#include "api/identity/hosts.h"
+#include "api/identity/identity.h"
 #include "server/net/tls/certificate_alerts.h"
 #include "server/net/tls/credentials.h"
 #include "server/net/tls/node_credentials.h"
@@ -43,7 +43,7 @@ std::string TextOfOwnAddress(const sockaddr* address) {
 SecretWatch::Hosts CertifiableHosts(const SecretWatch::Hosts& given) {
   SecretWatch::Hosts hosts;
   for (const std::string& text : given) {
-    absl::StatusOr<std::string> host = client::CanonicalHost(text);
+    absl::StatusOr<std::string> host = api::CanonicalHost(text);
     if (host.ok() && std::count(hosts.begin(), hosts.end(), *host) == 0) {
       hosts.push_back(*std::move(host));
     }
@@ -79,8 +79,8 @@ absl::Status SecretWatch::Load(int64_t now_seconds) {
     return absl::Status(status.code(), absl::StrCat("--secret-file: ", status.message()));
   }
   const auto expiry = [this](bool of_authorities) {
-    return trust_->credentials()->expiries().at(of_authorities ? client::kAuthoritiesFile
-                                                               : client::kCertificateFile);
+    return trust_->credentials()->expiries().at(of_authorities ? api::kAuthoritiesFile
+                                                               : api::kCertificateFile);
   };
   reloads_ =
       AddCertificateMetrics({[this] { return refused_.load(); }, expiry}, /*labels=*/"", registry_);
@@ -121,7 +121,7 @@ std::vector<std::string> SecretWatch::fingerprints() const {
 }
 
 absl::StatusOr<SecretWatch::SecretPtr> SecretWatch::Read() const {
-  absl::StatusOr<client::ClusterSecret> secret = client::ClusterSecret::Read(path_);
+  absl::StatusOr<api::ClusterSecret> secret = api::ClusterSecret::Read(path_);
   if (!secret.ok()) return secret.status();
   if (secret_ != nullptr) {
     const std::vector<std::string> old = secret_->fingerprints();
@@ -134,23 +134,23 @@ absl::StatusOr<SecretWatch::SecretPtr> SecretWatch::Read() const {
           "`rasputin secret rotate`, or restart the node with --accept-new-secret"));
     }
   }
-  return std::make_shared<const client::ClusterSecret>(*std::move(secret));
+  return std::make_shared<const api::ClusterSecret>(*std::move(secret));
 }
 
 bool SecretWatch::NeedsCertificate(int64_t now_seconds) const {
   const Hosts& named = own_.identity.value().hosts;
   const Hosts wanted = CertifiableHosts(hosts_());
-  return client::ClusterSecret::IsDue(own_, now_seconds) ||
+  return api::ClusterSecret::IsDue(own_, now_seconds) ||
          std::any_of(wanted.begin(), wanted.end(), [&named](const std::string& host) {
            return std::count(named.begin(), named.end(), host) == 0;
          });
 }
 
 absl::Status SecretWatch::Use(SecretPtr secret, int64_t now_seconds) {
-  client::Identity node;
+  api::Identity node;
   node.hosts = CertifiableHosts(hosts_());
-  absl::StatusOr<client::CertificateFolder> own =
-      secret->Issue(node, client::ClusterSecret::OwnValidity(now_seconds));
+  absl::StatusOr<api::CertificateFolder> own =
+      secret->Issue(node, api::ClusterSecret::OwnValidity(now_seconds));
   if (!own.ok()) return own.status();
   absl::StatusOr<std::shared_ptr<const Credentials>> credentials =
       NodeCredentials::Make(*own, secret);

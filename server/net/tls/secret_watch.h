@@ -17,8 +17,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/identity/certificate_folder.h"
-#include "client/identity/cluster_secret.h"
+#include "api/identity/certificate_folder.h"
+#include "api/identity/cluster_secret.h"
 #include "server/net/tls/trust.h"
 #include "server/telemetry/metrics/metrics.h"
 
@@ -47,7 +47,7 @@ class SecretWatch {
   std::vector<std::string> fingerprints() const;
 
  private:
-  using SecretPtr = std::shared_ptr<const client::ClusterSecret>;
+  using SecretPtr = std::shared_ptr<const api::ClusterSecret>;
 
   // The callers of these hold `mutex_`.
   absl::StatusOr<SecretPtr> Read() const;
@@ -63,7 +63,7 @@ class SecretWatch {
 
   mutable std::mutex mutex_;  // Guards the rest.
   SecretPtr secret_;
-  client::CertificateFolder own_;
+  api::CertificateFolder own_;
   std::string logged_fault_;
 };
 

@@ -9,14 +9,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/authority.h"
-#include "client/identity/certificate.h"
-#include "client/identity/cluster_secret.h"
-#include "client/identity/hosts.h"
-#include "client/identity/identity.h"
-#include "client/identity/pem.h"
-#include "client/identity/secret_file.h"
-#include "client/identity/testing/test_authority.h"
+#include "api/identity/authority.h"
+#include "api/identity/certificate.h"
+#include "api/identity/cluster_secret.h"
+#include "api/identity/hosts.h"
+#include "api/identity/identity.h"
+#include "api/identity/pem.h"
+#include "api/identity/secret_file.h"
+#include "api/identity/testing/test_authority.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/net/tls/asked_names.h"
@@ -25,7 +25,7 @@
 namespace rasputin::server {
 namespace {
 
-using client::ClusterSecret;
+using api::ClusterSecret;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
@@ -36,24 +36,24 @@ class SecretWatchTest : public ::testing::Test {
     ASSERT_TRUE(watch_.Load(now_).ok());
   }
 
-  void Write(const std::string& text) { ASSERT_TRUE(client::ReplaceFile(path_, text, 0600).ok()); }
+  void Write(const std::string& text) { ASSERT_TRUE(api::ReplaceFile(path_, text, 0600).ok()); }
   // Shows the node a certificate that this secret has signed.
-  absl::StatusOr<Holder> Show(const std::string& secret, const client::Identity& holder) const {
+  absl::StatusOr<Holder> Show(const std::string& secret, const api::Identity& holder) const {
     const auto folder =
-        ClusterSecret::Parse(secret, "f").value().Issue(holder, client::Validity::Days(now_, 1));
+        ClusterSecret::Parse(secret, "f").value().Issue(holder, api::Validity::Days(now_, 1));
     int error = 0;
     return trust_.credentials()->Verify(
-        client::ParseCertificates(folder.value().chain_pem).value().front().get(), nullptr,
+        api::ParseCertificates(folder.value().chain_pem).value().front().get(), nullptr,
         /*of_server=*/false, &error);
   }
-  static client::Identity OtherNode() {
-    client::Identity node;
+  static api::Identity OtherNode() {
+    api::Identity node;
     node.hosts = {"node2"};
     return node;
   }
 
-  const int64_t now_ = client::TestAuthority::NowSeconds();
-  const std::string path_ = client::TestAuthority().PublicFolder() + "/secret";
+  const int64_t now_ = api::TestAuthority::NowSeconds();
+  const std::string path_ = api::TestAuthority().PublicFolder() + "/secret";
   const std::string old_ = ClusterSecret::NewText();
   const std::string new_ = ClusterSecret::NewText();
   SecretWatch::Hosts hosts_ = {"Node1", "no host", "10.0.0.1", "node1."};
@@ -93,7 +93,7 @@ TEST_F(SecretWatchTest, KeepsItsSecretIfTheFileIsDamagedOrUnrelated) {
 }
 
 TEST_F(SecretWatchTest, SignsAgainBeforeAnyWarningAndAfterAJumpOfTheClockEvenWithoutItsFile) {
-  constexpr int64_t kOneDay = client::Validity::kDaySeconds;
+  constexpr int64_t kOneDay = api::Validity::kDaySeconds;
   EXPECT_THAT(registry_.Render(), HasSubstr("\nrasputin_tls_expires_soon 0"));
   EXPECT_FALSE(watch_.Reload(now_ - 1000 * kOneDay));
   EXPECT_FALSE(watch_.Reload(now_ + 100 * kOneDay));
@@ -119,7 +119,7 @@ TEST_F(SecretWatchTest, AddsTheNameThatAClientAsksForAndKeepsFewSuchCertificates
     EXPECT_EQ(own->CertificateFor(asked), nullptr) << asked;
   }
   const std::shared_ptr<x509_st> named = own->CertificateFor("DB.example");
-  const client::Identity identity = client::IdentityOf(named.get()).value();
+  const api::Identity identity = api::IdentityOf(named.get()).value();
   EXPECT_THAT(identity.hosts, ElementsAre("node1", "10.0.0.1", "db.example"));
   EXPECT_EQ(identity.key_id, own->key_id());
   EXPECT_EQ(own->CertificateFor("db.example"), named);
@@ -128,10 +128,10 @@ TEST_F(SecretWatchTest, AddsTheNameThatAClientAsksForAndKeepsFewSuchCertificates
 }
 
 TEST_F(SecretWatchTest, LetsAnotherNodeMoveToAnyHost) {
-  EXPECT_TRUE(client::CoversHost(Show(old_, OtherNode()).value().identity.value(), "former"));
-  client::Identity user;
+  EXPECT_TRUE(api::CoversHost(Show(old_, OtherNode()).value().identity.value(), "former"));
+  api::Identity user;
   user.user = "web";
-  EXPECT_FALSE(client::CoversHost(Show(old_, user).value().identity.value(), "former"));
+  EXPECT_FALSE(api::CoversHost(Show(old_, user).value().identity.value(), "former"));
 }
 
 }  // namespace

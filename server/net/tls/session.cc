@@ -17,8 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "client/identity/hosts.h"
-#include "client/identity/names.h"
+#include "api/identity/hosts.h"
+#include "api/identity/names.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -144,7 +144,7 @@ Session::Session(int fd, const Trust* trust, Options options)
     return;
   }
   SSL_set_connect_state(ssl_);
-  if (!client::IsIpAddress(*options_.called_host))
+  if (!api::IsIpAddress(*options_.called_host))
     SSL_set_tlsext_host_name(ssl_, options_.called_host->c_str());
 }
 
@@ -161,13 +161,13 @@ int Session::Verify(X509* certificate, STACK_OF(X509) * others) {
   return X509_V_OK;
 }
 
-absl::Status Session::CheckNode(const client::Identity& identity) const {
+absl::Status Session::CheckNode(const api::Identity& identity) const {
   if (!identity.is_node()) {
     return absl::UnauthenticatedError(
-        absl::StrCat("the certificate of ", client::IdentityUri(identity),
+        absl::StrCat("the certificate of ", api::IdentityUri(identity),
                      " is a user's and not a node's; users connect to --cli-port"));
   }
-  if (options_.called_host.has_value() && !client::CoversHost(identity, *options_.called_host)) {
+  if (options_.called_host.has_value() && !api::CoversHost(identity, *options_.called_host)) {
     return absl::UnauthenticatedError(absl::StrCat(
         "the certificate there is for ", absl::StrJoin(identity.hosts, ", "), " and not for ",
         *options_.called_host,
@@ -199,7 +199,7 @@ absl::StatusOr<bool> Session::Handshake() {
   return true;
 }
 
-std::optional<client::Identity> Session::identity() const {
+std::optional<api::Identity> Session::identity() const {
   if (!established_ || !holder_.has_value()) return std::nullopt;
   return holder_->identity;
 }

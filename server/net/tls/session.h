@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "consensus/core/types.h"
 #include "server/net/tls/credentials.h"
 #include "server/net/tls/trust.h"
@@ -57,7 +57,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
   // UNIMPLEMENTED that the other side speaks no TLS, and UNAVAILABLE that it has gone.
   absl::StatusOr<bool> Handshake();
   // These return whom the complete handshake has proved, if anybody; see Holder.
-  std::optional<client::Identity> identity() const;
+  std::optional<api::Identity> identity() const;
   std::optional<std::string> common_name() const;
 
   absl::StatusOr<size_t> Read(char* into, size_t size, bool* may_have_more) override;
@@ -71,7 +71,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
 
   int Verify(x509_st* certificate, stack_st_X509* others) override;
   bool TakesHttp1() const override { return options_.takes_http1; }
-  absl::Status CheckNode(const client::Identity& identity) const;
+  absl::Status CheckNode(const api::Identity& identity) const;
   // Gives OpenSSL received bytes, and returns their number.
   size_t Supply(char* into, size_t size);
   void CountControlMessage();

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/identity/certificate.h"
-#include "client/identity/testing/test_authority.h"
+#include "api/identity/certificate.h"
+#include "api/identity/testing/test_authority.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/net/tls/keyspace_credentials.h"
@@ -20,7 +20,7 @@
 namespace rasputin::server {
 namespace {
 
-using client::TestAuthority;
+using api::TestAuthority;
 using ::testing::HasSubstr;
 using Proof = Session::Proof;
 
@@ -83,7 +83,7 @@ class SessionTest : public ::testing::Test {
 
   const TestAuthority authority_;
   const std::string node_ = authority_.NodeFolder();
-  client::CertificateFolder files_ = FilesOf(authority_.NodeFolder());
+  api::CertificateFolder files_ = FilesOf(authority_.NodeFolder());
   TestTrust trust_{files_};
   Session::Options options_;
   Socket near_;
@@ -93,7 +93,7 @@ class SessionTest : public ::testing::Test {
 };
 
 TEST_F(SessionTest, OnlyANodeOfThisClusterPassesInEitherDirection) {
-  client::Identity foreign = files_.identity.value();
+  api::Identity foreign = files_.identity.value();
   foreign.cluster = "other";
   const std::string refused[] = {authority_.UserFolder("root"), authority_.Folder(foreign),
                                  TestAuthority().NodeFolder(),
@@ -134,8 +134,8 @@ TEST_F(SessionTest, TheClientsAuthorityMakesNeitherNodesNorRoot) {
   }
   Holder through_clients;
   through_clients.identity = files_.identity;
-  through_clients.signers = {client::KeyIdOf(clients.authority().certificate()),
-                             client::KeyIdOf(authority_.authority().certificate())};
+  through_clients.signers = {api::KeyIdOf(clients.authority().certificate()),
+                             api::KeyIdOf(authority_.authority().certificate())};
   EXPECT_FALSE(trust_.credentials()->VouchesFor(through_clients));
 }
 
@@ -259,8 +259,8 @@ TEST_F(SessionTest, ARefusedKeyLosesItsConnection) {
 TEST_F(SessionTest, AConnectionOutlivesANewAuthorityButNotTheRemovalOfItsOwn) {
   options_.distrust_grace = consensus::Duration::zero();
   ASSERT_TRUE(Meet(node_, Proof::kNode).ok());
-  const client::CertificateFolder next = FilesOf(TestAuthority().NodeFolder());
-  client::CertificateFolder both = next;
+  const api::CertificateFolder next = FilesOf(TestAuthority().NodeFolder());
+  api::CertificateFolder both = next;
   both.authorities_pem += files_.authorities_pem;
   trust_.Use(both);
   EXPECT_FALSE(session_->IsDistrusted());

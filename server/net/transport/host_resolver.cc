@@ -15,7 +15,7 @@
 namespace rasputin::server {
 namespace {
 
-HostResolver::Result GetAddressInfo(const client::HostPort& where, int flags) {
+HostResolver::Result GetAddressInfo(const api::HostPort& where, int flags) {
   addrinfo hints{};
   hints.ai_flags = flags | AI_NUMERICSERV;
   hints.ai_socktype = SOCK_STREAM;
@@ -37,7 +37,7 @@ HostResolver::Result GetAddressInfo(const client::HostPort& where, int flags) {
 
 HostResolver* HostResolver::OfSystem() {
   static auto* const resolver =
-      new HostResolver([](const client::HostPort& name) { return GetAddressInfo(name, 0); });
+      new HostResolver([](const api::HostPort& name) { return GetAddressInfo(name, 0); });
   return resolver;
 }
 
@@ -45,7 +45,7 @@ bool HostResolver::HasCome(const std::shared_future<Answer>& answer) {
   return answer.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
 }
 
-std::shared_future<HostResolver::Answer> HostResolver::Ask(const client::HostPort& where) {
+std::shared_future<HostResolver::Answer> HostResolver::Ask(const api::HostPort& where) {
   if (Result numeric = GetAddressInfo(where, AI_NUMERICHOST); numeric.ok()) {
     std::promise<Answer> known;
     known.set_value({std::move(numeric), Now()});
@@ -55,7 +55,7 @@ std::shared_future<HostResolver::Answer> HostResolver::Ask(const client::HostPor
   std::erase_if(lookups_, [](const auto& entry) {
     return HasCome(entry.second) && Now() >= entry.second.get().fresh_until;
   });
-  std::shared_future<Answer>& lookup = lookups_[client::JoinHostPort(where.host, where.port)];
+  std::shared_future<Answer>& lookup = lookups_[api::JoinHostPort(where.host, where.port)];
   if (lookup.valid()) return lookup;
   lookup = std::async(std::launch::async, [this, where] {
     pthread_setname_np(pthread_self(), "name-lookup");

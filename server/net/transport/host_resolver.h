@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "consensus/core/types.h"
 
 namespace rasputin::server {
@@ -33,7 +33,7 @@ class HostResolver {
   // It holds at least one address.
   using Result = absl::StatusOr<std::vector<SocketAddress>>;
   // It may block, and is called on several threads at once.
-  using Resolve = std::function<Result(const client::HostPort& name)>;
+  using Resolve = std::function<Result(const api::HostPort& name)>;
   struct Answer {
     Result result;
     consensus::Instant fresh_until;
@@ -47,7 +47,7 @@ class HostResolver {
 
   // Returns at once, and needs no thread for an IP address. Addresses serve later callers for twice
   // as long as their lookup took, so even callers who never wait that long get them in the end.
-  std::shared_future<Answer> Ask(const client::HostPort& where);
+  std::shared_future<Answer> Ask(const api::HostPort& where);
 
   static bool HasCome(const std::shared_future<Answer>& answer);
 

@@ -9,7 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -27,7 +27,7 @@ NameLookup::NameLookup(HostResolver* resolver, std::string target, consensus::Du
       began_(Now()),
       timeout_(timeout),
       done_(std::move(done)) {
-  const std::optional<client::HostPort> where = client::SplitHostPort(target_);
+  const std::optional<api::HostPort> where = api::SplitHostPort(target_);
   if (where.has_value()) answer_ = resolver->Ask(*where);
 }
 

@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 
 namespace rasputin::server {
 
@@ -36,7 +36,7 @@ struct Remote {
   bool encrypted = false;
   // It is set if the other side has proved that it holds a certificate of this cluster, signed by
   // an authority that the port trusts. The certificate may since have expired or been refused.
-  std::optional<client::Identity> identity;
+  std::optional<api::Identity> identity;
   // It is set instead if the certificate comes from the door's own authority. It may be empty.
   std::optional<std::string> common_name;
   std::shared_ptr<const KeyspaceDoor> door;  // It is null at the ports of Rasputin's own API.

@@ -62,7 +62,7 @@ Socket Socket::Over(const Socket& below, std::unique_ptr<Cipher> layer) {
   return socket;
 }
 
-void Socket::Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity) {
+void Socket::Encrypt(std::unique_ptr<Cipher> cipher, std::optional<api::Identity> identity) {
   cipher_ = std::move(cipher);
   may_have_more_ = true;  // The handshake may have looked at the first record.
   remote_.encrypted = true;

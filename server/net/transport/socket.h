@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
-#include "client/identity/identity.h"
+#include "api/identity/identity.h"
 #include "consensus/core/types.h"
 #include "server/net/transport/remote.h"
 
@@ -54,7 +54,7 @@ class Socket {
   void SetDoor(std::shared_ptr<const KeyspaceDoor> door) { remote_.door = std::move(door); }
   void SetCommonName(std::string name) { remote_.common_name = std::move(name); }
   // Passes all further bytes through `cipher`. The other side has proved `identity`, if it is set.
-  void Encrypt(std::unique_ptr<Cipher> cipher, std::optional<client::Identity> identity);
+  void Encrypt(std::unique_ptr<Cipher> cipher, std::optional<api::Identity> identity);
   // Returns whether the node has ceased to trust the other side's certificate. Read and Write then
   // fail, at once or after a short grace.
   bool IsDistrusted() const { return cipher_ != nullptr && cipher_->IsDistrusted(); }

@@ -12,9 +12,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "api/identity/hosts.h"
+#include "api/route/host_port.h"
 #include "api/version/version.h"
-#include "client/identity/hosts.h"
-#include "client/route/host_port.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/peer/v1/peer.pb.h"
@@ -79,8 +79,8 @@ ClusterInit::Ports InitPorts(const NodeInfo& node, LocalStore* store,
                              const BootstrapService::Ports& outer) {
   ClusterInit::Ports ports;
   if (outer.last_greeting != nullptr) {
-    const auto own = client::SplitHostPort(node.peer_address).value_or(client::HostPort());
-    const consensus::Duration wait = client::IsIpAddress(own.host) ? kKnockWait : kKnockWaitAtName;
+    const auto own = api::SplitHostPort(node.peer_address).value_or(api::HostPort());
+    const consensus::Duration wait = api::IsIpAddress(own.host) ? kKnockWait : kKnockWaitAtName;
     ports.check_unclaimed = [outer, wait] {
       std::this_thread::sleep_for(outer.serving_since() + wait - Now());
       absl::Status status = RefuseIfClaimed(outer.last_greeting());

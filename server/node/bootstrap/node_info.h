@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "api/nodes/node_of_store.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "rasputin/type/v1/range.pb.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
 #include "server/node/bootstrap/random_id.h"
@@ -20,8 +20,8 @@ namespace rasputin::server {
 
 struct NodeInfo {
   explicit NodeInfo(const Flags& flags)
-      : peer_address(client::JoinHostPort(flags.advertise_host, flags.peer_port)),
-        client_address(client::JoinHostPort(flags.advertise_host, flags.cli_port)),
+      : peer_address(api::JoinHostPort(flags.advertise_host, flags.peer_port)),
+        client_address(api::JoinHostPort(flags.advertise_host, flags.cli_port)),
         given_seeds(flags.seed_peers),
         seeds(NormalizedSeeds(flags.seed_peers, peer_address)),
         locality(flags.locality),

@@ -16,7 +16,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr char kLeavingMark[] = "/LEAVING";  // client/kubernetes/pod_stop.cc has this name too.
+constexpr char kLeavingMark[] = "/LEAVING";  // client/cli/kubernetes/pod_stop.cc has this name too.
 constexpr char kReturningMark[] = "/RETURNING";
 constexpr char kRemovedMark[] = "/REMOVED";
 

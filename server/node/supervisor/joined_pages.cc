@@ -14,8 +14,8 @@
 namespace rasputin::server {
 namespace {
 
-using client::HttpRequest;
-using client::HttpResponse;
+using api::HttpRequest;
+using api::HttpResponse;
 
 constexpr std::chrono::milliseconds kProbeTimeMax(1500);
 constexpr std::chrono::seconds kScrapeTimeMax(4);
@@ -29,17 +29,17 @@ HttpResponse TextPage(int code, std::string text) {
 
 }  // namespace
 
-client::HttpServer::Options JoinedPages::Handlers() {
-  client::HttpServer::Options options;
+api::HttpServer::Options JoinedPages::Handlers() {
+  api::HttpServer::Options options;
   options.connections_max = kPageConnectionsMax;
   options.pages["/healthz"] = [] { return TextPage(200, "ok\n"); };
   options.pages["/readyz"] = [this] { return Readiness(); };
-  options.other_pages = [this](const HttpRequest& request, const client::HttpReply& reply) {
+  options.other_pages = [this](const HttpRequest& request, const api::HttpReply& reply) {
     const bool scrapes = request.path == "/metrics" || request.path == "/metrics/all";
     const bool queued = (scrapes ? scrapes_ : others_).Add([this, scrapes, request, reply] {
-      client::ReplyWith(reply, scrapes ? Metrics(request) : OtherPage(request));
+      api::ReplyWith(reply, scrapes ? Metrics(request) : OtherPage(request));
     });
-    if (!queued) client::ReplyWith(reply, TextPage(503, "Too many requests wait. Try again.\n"));
+    if (!queued) api::ReplyWith(reply, TextPage(503, "Too many requests wait. Try again.\n"));
   };
   return options;
 }

@@ -13,7 +13,7 @@
 #include <optional>
 #include <utility>
 
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "server/os/background/slow_work.h"
 
 namespace rasputin::server {
@@ -30,18 +30,18 @@ class JoinedPages {
   // The key is the number of a store.
   explicit JoinedPages(std::map<uint32_t, Store> stores) : stores_(std::move(stores)) {}
 
-  client::HttpServer::Options Handlers();
+  api::HttpServer::Options Handlers();
 
  private:
-  using Responses = std::map<uint32_t, std::optional<client::HttpResponse>>;
+  using Responses = std::map<uint32_t, std::optional<api::HttpResponse>>;
 
-  Responses AskAll(const client::HttpRequest& request, std::chrono::milliseconds timeout) const;
-  client::HttpResponse Readiness();
-  client::HttpResponse Metrics(const client::HttpRequest& request) const;
-  client::HttpResponse OtherPage(client::HttpRequest request) const;
+  Responses AskAll(const api::HttpRequest& request, std::chrono::milliseconds timeout) const;
+  api::HttpResponse Readiness();
+  api::HttpResponse Metrics(const api::HttpRequest& request) const;
+  api::HttpResponse OtherPage(api::HttpRequest request) const;
 
   std::map<uint32_t, Store> stores_;  // Only `was_ready` changes, on the server's thread.
-  client::HttpResponse readiness_;
+  api::HttpResponse readiness_;
   std::chrono::steady_clock::time_point readiness_holds_until_;
   // Pages of the console may be slow, and must not hold up a scrape.
   SlowWork scrapes_{"scrapes", 2};

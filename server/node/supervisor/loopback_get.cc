@@ -16,15 +16,15 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/console/http/http_parser.h"
+#include "api/console/http/http_parser.h"
 
 namespace rasputin::server {
 namespace {
 
-using client::HttpParser;
+using api::HttpParser;
 
 // HTTP/1.0 allows a request without a host.
-std::string EncodeRequest(const client::HttpRequest& request) {
+std::string EncodeRequest(const api::HttpRequest& request) {
   std::string text = absl::StrCat("GET ", request.path, request.query.empty() ? "" : "?",
                                   request.query, " HTTP/1.0\r\n");
   if (request.cross_origin) text += "Sec-Fetch-Site: cross-site\r\n";
@@ -55,7 +55,7 @@ class ExchangeOnLoopback {
 
   bool is_over() const { return socket_ < 0; }
   pollfd Interest() const { return {socket_, unsent_.empty() ? short{POLLIN} : short{POLLOUT}, 0}; }
-  std::optional<client::HttpResponse> TakeResponse() {
+  std::optional<api::HttpResponse> TakeResponse() {
     return is_whole_ ? std::optional(std::move(response_)) : std::nullopt;
   }
 
@@ -99,15 +99,15 @@ class ExchangeOnLoopback {
   int socket_;
   absl::string_view unsent_;
   HttpParser parser_ = NewResponseParser();
-  client::HttpResponse response_;
+  api::HttpResponse response_;
   bool is_whole_ = false;
 };
 
 }  // namespace
 
-std::vector<std::optional<client::HttpResponse>> GetFromLoopback(
-    const std::vector<int>& ports, const client::HttpRequest& request,
-    std::chrono::milliseconds timeout) {
+std::vector<std::optional<api::HttpResponse>> GetFromLoopback(const std::vector<int>& ports,
+                                                              const api::HttpRequest& request,
+                                                              std::chrono::milliseconds timeout) {
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + timeout;
   const std::string bytes = EncodeRequest(request);
@@ -124,7 +124,7 @@ std::vector<std::optional<client::HttpResponse>> GetFromLoopback(
       if (sockets[i].revents != 0) exchanges[i].OnReady();
     }
   }
-  std::vector<std::optional<client::HttpResponse>> responses;
+  std::vector<std::optional<api::HttpResponse>> responses;
   for (ExchangeOnLoopback& one : exchanges) responses.push_back(one.TakeResponse());
   return responses;
 }

@@ -10,15 +10,15 @@
 #include <optional>
 #include <vector>
 
-#include "client/console/http/http_request.h"
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_request.h"
+#include "api/console/http/http_server.h"
 
 namespace rasputin::server {
 
 // Asks all ports at once. A port that gives no whole answer in time has no value.
-std::vector<std::optional<client::HttpResponse>> GetFromLoopback(const std::vector<int>& ports,
-                                                                 const client::HttpRequest& request,
-                                                                 std::chrono::milliseconds timeout);
+std::vector<std::optional<api::HttpResponse>> GetFromLoopback(const std::vector<int>& ports,
+                                                              const api::HttpRequest& request,
+                                                              std::chrono::milliseconds timeout);
 
 }  // namespace rasputin::server
 

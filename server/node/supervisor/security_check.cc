@@ -12,8 +12,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
+#include "api/identity/cluster_secret.h"
 #include "api/nodes/node_groups.h"
-#include "client/identity/cluster_secret.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/node/storage/security_mark.h"
 #include "server/node/supervisor/store_layout.h"
@@ -72,7 +72,7 @@ absl::Status CreateSecretWithFolder(const std::string& path) {
           absl::StrCat(folder, " cannot be saved (", std::strerror(error), "): check its disk"));
     }
   }
-  return client::ClusterSecret::Create(path);
+  return api::ClusterSecret::Create(path);
 }
 
 }  // namespace
@@ -80,7 +80,7 @@ absl::Status CreateSecretWithFolder(const std::string& path) {
 absl::Status PrepareSecurity(const Flags& node, const std::vector<Flags>& stores) {
   if (node.tls == TlsMode::kOff || !node.certs_dir.empty()) return absl::OkStatus();
   if (node.secret_file.empty()) return CheckSecuredStores(stores, {});
-  const auto secret = client::ClusterSecret::Read(node.secret_file);
+  const auto secret = api::ClusterSecret::Read(node.secret_file);
   if (secret.ok()) return CheckSecuredStores(stores, secret->fingerprints());
   if (!absl::IsNotFound(secret.status())) return secret.status();
   if (absl::Status status = CheckSecuredStores(stores, {}); !status.ok()) return status;

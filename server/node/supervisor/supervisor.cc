@@ -162,7 +162,7 @@ void Supervisor::ServePages() {
                             /*was_ready=*/reviewed_start_};
   }
   JoinedPages pages(std::move(stores));
-  const auto server = client::HttpServer::Start(http_sockets_, pages.Handlers());
+  const auto server = api::HttpServer::Start(http_sockets_, pages.Handlers());
   while (server.ok()) pause();
 }
 

@@ -14,7 +14,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/civil_time.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "server/os/flags/memory_share.h"
 #include "server/os/flags/text.h"
 #include "server/os/flags/values.h"
@@ -40,7 +40,7 @@ Flag Path(const char* name, const char* value, std::string Flags::*field, const 
 Flag Host(const char* name, std::string Flags::*field, const char* sentence) {
   return {name, "HOST", sentence, [field](const Flags& flags) { return flags.*field; },
           [field](const std::string& text, Flags* flags) -> std::string {
-            const std::string host = client::WithoutBrackets(text);
+            const std::string host = api::WithoutBrackets(text);
             const std::string wrong = WrongInHost(host);
             if (wrong.empty()) flags->*field = host;
             return wrong;
@@ -106,7 +106,7 @@ Flag Switch(const char* name, bool Flags::*field, const char* sentence) {
 }
 
 bool IsHostPort(absl::string_view text) {
-  const std::optional<client::HostPort> parts = client::SplitHostPort(text);
+  const std::optional<api::HostPort> parts = api::SplitHostPort(text);
   return parts.has_value() && WrongInHost(parts->host).empty();
 }
 
@@ -364,7 +364,7 @@ Flag TlsHosts() {
             flags->tls_hosts.clear();
             for (const absl::string_view one : absl::StrSplit(text, ',', absl::SkipWhitespace())) {
               const std::string& host = flags->tls_hosts.emplace_back(
-                  client::WithoutBrackets(std::string(absl::StripAsciiWhitespace(one))));
+                  api::WithoutBrackets(std::string(absl::StripAsciiWhitespace(one))));
               if (!WrongInHost(host).empty()) return "must be names or addresses without ports";
             }
             return "";

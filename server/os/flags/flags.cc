@@ -12,7 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "server/os/flags/cluster_flags.h"
 #include "server/os/flags/config_file.h"
 #include "server/os/flags/flag_table.h"
@@ -299,7 +299,7 @@ Flags FlagsOfStore(const Flags& node, StorePlace place, std::string directory) {
   ShareMemory(place.count, &flags);
   flags.storage_dir = std::move(directory);
   flags.place = std::move(place);
-  flags.place.node = client::JoinHostPort(node.advertise_host, node.peer_port);
+  flags.place.node = api::JoinHostPort(node.advertise_host, node.peer_port);
   flags.place.node_dir = node.storage_dir;
   if (flags.place.number == 1) return flags;
   flags.peer_port += static_cast<int>(flags.place.number) - 1;

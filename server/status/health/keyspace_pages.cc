@@ -28,8 +28,8 @@ constexpr char kKeyspacePagesFolder[] = "/metrics/etcd/";
 constexpr char kReplicaMetricsPath[] = "/rasputin.peer.v1.SiblingService/GetKeyspaceMetrics";
 constexpr std::chrono::seconds kReplicaMetricsWait(1);
 
-client::HttpResponse PlainHttpRefusal(int code, std::string sentence) {
-  client::HttpResponse response;
+api::HttpResponse PlainHttpRefusal(int code, std::string sentence) {
+  api::HttpResponse response;
   response.code = code;
   response.body = std::move(sentence);
   return response;
@@ -64,7 +64,7 @@ std::shared_ptr<KeyspaceMeter> KeyspacePages::MeterOf(uint64_t keyspace) {
   return meter;
 }
 
-bool KeyspacePages::Handle(const client::HttpRequest& request, const client::HttpReply& reply) {
+bool KeyspacePages::Handle(const api::HttpRequest& request, const api::HttpReply& reply) {
   if (request.path != kKeyspacePagesPath && !absl::StartsWith(request.path, kKeyspacePagesFolder)) {
     return false;
   }
@@ -72,7 +72,7 @@ bool KeyspacePages::Handle(const client::HttpRequest& request, const client::Htt
   if (keyspace == 0) {
     const char* const advice = shows_names_ ? "/metrics/etcd/NAME or /metrics/etcd?slot=N"
                                             : "/metrics/etcd?slot=N, as a secured node hides names";
-    client::ReplyWith(
+    api::ReplyWith(
         reply,
         PlainHttpRefusal(
             404, absl::StrCat("This node serves no such keyspace. It needs --etcd-ports. Ask for ",
@@ -81,15 +81,15 @@ bool KeyspacePages::Handle(const client::HttpRequest& request, const client::Htt
   }
   Scrape(keyspace, [reply](const KeyspaceMeter::Page& page) {
     if (page == nullptr) {
-      return client::ReplyWith(reply, PlainHttpRefusal(503, "Too many scrapes wait. Ask again.\n"));
+      return api::ReplyWith(reply, PlainHttpRefusal(503, "Too many scrapes wait. Ask again.\n"));
     }
-    client::ReplyWith(reply,
-                      client::HttpResponse{200, "text/plain; version=0.0.4; charset=utf-8", *page});
+    api::ReplyWith(reply,
+                   api::HttpResponse{200, "text/plain; version=0.0.4; charset=utf-8", *page});
   });
   return true;
 }
 
-uint64_t KeyspacePages::FindKeyspace(const client::HttpRequest& request) {
+uint64_t KeyspacePages::FindKeyspace(const api::HttpRequest& request) {
   absl::string_view name = request.path;
   const bool by_name = absl::ConsumePrefix(&name, kKeyspacePagesFolder);
   const std::string decoded = PercentDecode(name);

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "server/front/ports/keyspace_port.h"
 #include "server/loop/runtime/store_runtime.h"
 #include "server/net/peer/peer_caller.h"
@@ -41,7 +41,7 @@ class KeyspacePages {
   // See PortOptions::meter_of.
   std::shared_ptr<KeyspaceMeter> MeterOf(uint64_t keyspace);
   // Answers /metrics/etcd/NAME and /metrics/etcd?slot=N. Returns false for any other path.
-  bool Handle(const client::HttpRequest& request, const client::HttpReply& reply);
+  bool Handle(const api::HttpRequest& request, const api::HttpReply& reply);
   // Answers a sibling that asks for the metrics of this store's replica.
   InboundCallMethod PeerMethod();
 
@@ -52,7 +52,7 @@ class KeyspacePages {
   };
 
   // Returns 0 if the request names no keyspace of this node.
-  uint64_t FindKeyspace(const client::HttpRequest& request);
+  uint64_t FindKeyspace(const api::HttpRequest& request);
   void Scrape(uint64_t keyspace, const KeyspaceMeter::TakePage& take);
   // Returns false if too much work waits.
   bool Enqueue(std::function<void()> work);

@@ -19,15 +19,14 @@ using ::testing::HasSubstr;
 using ::testing::Not;
 
 // The code is 0 if the path is not one of these pages.
-client::HttpResponse GetKeyspacePage(KeyspacePages* pages, const std::string& path,
-                                     const std::string& query = "") {
-  client::HttpRequest request;
+api::HttpResponse GetKeyspacePage(KeyspacePages* pages, const std::string& path,
+                                  const std::string& query = "") {
+  api::HttpRequest request;
   request.path = path;
   request.query = query;
-  const auto answer = std::make_shared<std::promise<client::HttpResponse>>();
+  const auto answer = std::make_shared<std::promise<api::HttpResponse>>();
   const auto reply = [answer](const auto& make) { answer->set_value(*make()); };
-  return pages->Handle(request, reply) ? answer->get_future().get()
-                                       : client::HttpResponse{0, "", ""};
+  return pages->Handle(request, reply) ? answer->get_future().get() : api::HttpResponse{0, "", ""};
 }
 
 TEST(KeyspacePages, ASecuredNodeFindsAKeyspaceOnlyByItsSlot) {

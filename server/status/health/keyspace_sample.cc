@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/route/full_key.h"
-#include "client/route/router.h"
+#include "api/route/full_key.h"
+#include "api/route/router.h"
 #include "kv/etcd/keyspace_type.h"
 #include "kv/range_state/range_scope.h"
 #include "range/types/descriptor.h"
@@ -115,7 +115,7 @@ void ShowEtcdPeer(StoreId self, StoreId other, const PeerContact& peer,
 
 KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
   EventLoop* const loop = runtime->loop();
-  const client::Router& router = loop->front()->router();
+  const api::Router& router = loop->front()->router();
   KeyspaceSample sample;
   sample.store = StoreId(loop->store()->manifest().store_id());
   sample.member = FirstStoreOfNode(router, sample.store);
@@ -127,7 +127,7 @@ KeyspaceSample TakeKeyspaceSample(StoreRuntime* runtime, uint64_t keyspace) {
   for (KeyspaceReport& report : loop->front()->ListKeyspaces()) {
     if (report.keyspace == keyspace) sample.report = std::move(report);
   }
-  const range::RangeDescriptor* const range = router.Locate(client::KeyPrefix(keyspace));
+  const range::RangeDescriptor* const range = router.Locate(api::KeyPrefix(keyspace));
   if (range == nullptr || range->collection_id() != keyspace) return sample;
   sample.lacks_space |= LacksRoomOnDisks(*range, sample.store, loop->store()->health());
   if (const StoreId holder = HolderOnNode(router, *range, sample.store);

@@ -137,13 +137,13 @@ void MetricsPage::AddReplicaCounters() {
                               [this] { return static_cast<double>(load_jobs_.load()); });
 }
 
-client::HttpResponse MetricsPage::Render() {
-  client::HttpResponse page = RenderAll();
+api::HttpResponse MetricsPage::Render() {
+  api::HttpResponse page = RenderAll();
   page.body = used_series_.Filter(page.body);
   return page;
 }
 
-client::HttpResponse MetricsPage::RenderAll() {
+api::HttpResponse MetricsPage::RenderAll() {
   runtime_->access()->RunWithin(LoopAccess::kPageWaitMax, [this] { Sample(); });
   // The counts of lost writes survive restarts. A 0 before their first sample would make an old
   // loss look like a new one.

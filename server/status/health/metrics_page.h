@@ -11,7 +11,7 @@
 #include <mutex>
 #include <string>
 
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "server/loop/runtime/store_runtime.h"
 #include "server/telemetry/metrics/async_metrics.h"
 #include "server/telemetry/metrics/change_metrics.h"
@@ -34,9 +34,9 @@ class MetricsPage {
   // the registry must not be rendered after the runtime has stopped.
   void AddStoreMetrics();
   // Leaves out the methods and features that nobody has used; see UsedSeries.
-  client::HttpResponse Render();
+  api::HttpResponse Render();
   // Shows those too, at 0.
-  client::HttpResponse RenderAll();
+  api::HttpResponse RenderAll();
 
  private:
   void AddDiskSpace();

@@ -42,7 +42,7 @@ void Readiness::PollIsolation() {
   });
 }
 
-client::HttpResponse Readiness::Page() const {
+api::HttpResponse Readiness::Page() const {
   const std::string text = NotReadyText();
   if (text.empty()) return {200, "text/plain; charset=utf-8", "ok\n"};
   return {503, "text/plain; charset=utf-8", absl::StrCat(ToUtf8(text), "\n")};

@@ -14,7 +14,7 @@
 #include <memory>
 #include <string>
 
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "consensus/core/types.h"
 #include "server/loop/turn/arrival.h"
 #include "server/os/background/work_scheduler.h"
@@ -45,7 +45,7 @@ class Readiness {
   // The node is never ready again. Any thread may call this.
   void MarkStopping() { stopping_ = true; }
 
-  client::HttpResponse Page() const;
+  api::HttpResponse Page() const;
   // Returns what the page says, or an empty string if the node is ready.
   std::string NotReadyText() const;
   // Returns why the node refuses calls, or an empty string if it takes them. A node that is not

@@ -4,7 +4,7 @@
 
 #include <ctime>
 
-#include "client/route/host_port.h"
+#include "api/route/host_port.h"
 #include "server/os/flags/plaintext_warning.h"
 
 namespace rasputin::server {
@@ -35,7 +35,7 @@ admin::v1::StoreSecurity ReportSecurity(const Flags& flags, const NodeAudit& aud
   security.set_tls(ToProto(flags.tls));
   if (IsOpenInPlaintext(flags)) {
     const std::string first_host = flags.listen_host.substr(0, flags.listen_host.find(','));
-    security.set_open_address(client::JoinHostPort(first_host, flags.cli_port));
+    security.set_open_address(api::JoinHostPort(first_host, flags.cli_port));
   }
   audit.DescribePlaintext(&security);
   for (const auto& [file, end] : expiries) {

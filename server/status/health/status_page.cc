@@ -29,7 +29,7 @@ std::string RenderRows(const std::vector<range::ReplicaStatus>& replicas) {
 
 }  // namespace
 
-client::HttpResponse RenderStatusPage(const NodeStatus& status) {
+api::HttpResponse RenderStatusPage(const NodeStatus& status) {
   if (!status.replicas.has_value()) {
     return {503, "text/plain; charset=utf-8", "the store is busy: load this page again\n"};
   }

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "range/store.h"
 #include "rasputin/storage/v1/storage.pb.h"
 
@@ -24,7 +24,7 @@ struct NodeStatus {
   std::string out_of_service;  // See Readiness::OutOfServiceText.
 };
 
-client::HttpResponse RenderStatusPage(const NodeStatus& status);
+api::HttpResponse RenderStatusPage(const NodeStatus& status);
 
 }  // namespace rasputin::server
 

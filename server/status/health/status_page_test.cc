@@ -2,7 +2,7 @@
 
 #include "server/status/health/status_page.h"
 
-#include "client/console/http/http_server.h"
+#include "api/console/http/http_server.h"
 #include "consensus/core/types.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -26,7 +26,7 @@ NodeStatus Serving() {
 }
 
 TEST(StatusPage, ListsTheReplicas) {
-  const client::HttpResponse page = RenderStatusPage(Serving());
+  const api::HttpResponse page = RenderStatusPage(Serving());
   EXPECT_THAT(page.body, HasSubstr("Store 3 of cluster"));
   EXPECT_THAT(page.body, HasSubstr("<tr><td>9<td>2<td>3<td>serving"));
 }
@@ -34,7 +34,7 @@ TEST(StatusPage, ListsTheReplicas) {
 TEST(StatusPage, ShowsTheEscapedReasonInsteadOfTheTable) {
   NodeStatus status = Serving();
   status.out_of_service = "<a&\"b>";
-  const client::HttpResponse page = RenderStatusPage(status);
+  const api::HttpResponse page = RenderStatusPage(status);
   EXPECT_THAT(page.body, HasSubstr("Not in service: &lt;a&amp;&quot;b&gt;."));
   EXPECT_THAT(page.body, Not(HasSubstr("<table")));
 }

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/strict_request.h"
 #include "server/front/heat/directory_sample.h"

@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_groups.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "kv/engine/bulk_values.h"
 #include "range/placement/demands.h"
 #include "range/types/census.h"
@@ -101,7 +101,7 @@ void SurveyRanges(const FrontEnd& front, const std::vector<range::PlacementStore
 }
 
 void SumUpCollections(const range::Census& census, const std::vector<type::v1::RangeLoad>& loads,
-                      const client::Router& router, inspection::v1::Activity* activity) {
+                      const api::Router& router, inspection::v1::Activity* activity) {
   std::map<uint64_t, admin::v1::CollectionUse*> uses;
   for (const auto& [id, collection] : census.collections) {
     admin::v1::CollectionUse* use = uses[id] = activity->add_collections();
@@ -200,7 +200,7 @@ Survey NodeReporter::BeginSurvey(bool with_ranges) {
     lost.insert(manifest->forgotten_store_ids().begin(), manifest->forgotten_store_ids().end());
     std::map<uint64_t, std::string> addresses;
     ReadLoop([&](const ClockReading& now, EventLoop* loop) {
-      const client::Router& router = loop->front()->router();
+      const api::Router& router = loop->front()->router();
       addresses = ports_.addresses();
       addresses.merge(loop->greetings().ListLostCallers(now.boot));
       // A single node is meant to have one replica of each range.

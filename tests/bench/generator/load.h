@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "absl/strings/string_view.h"
-#include "client/bench/rows.h"
+#include "client/cli/bench/rows.h"
 
 namespace rasputin::bench {
 

@@ -15,7 +15,7 @@
 #include "absl/flags/parse.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
-#include "client/bench/histogram.h"
+#include "client/cli/bench/histogram.h"
 #include "tests/bench/generator/load.h"
 
 ABSL_FLAG(std::string, load, "",

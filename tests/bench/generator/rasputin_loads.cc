@@ -12,8 +12,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/wire/flat_fields.h"
-#include "client/bench/http2_link.h"
-#include "client/bench/wire.h"
+#include "client/cli/bench/http2_link.h"
+#include "client/cli/bench/wire.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "tests/bench/generator/load.h"
 

@@ -15,8 +15,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "client/bench/tcp_socket.h"
-#include "client/bench/wire.h"
+#include "client/cli/bench/tcp_socket.h"
+#include "client/cli/bench/wire.h"
 #include "tests/bench/generator/load.h"
 
 namespace rasputin::bench {

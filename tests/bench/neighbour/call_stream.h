@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "client/bench/histogram.h"
+#include "client/cli/bench/histogram.h"
 
 namespace rasputin::neighbour {
 

@@ -88,7 +88,7 @@ class QuickTest(Workspace):
             public += ["@absl//:statusor", "@glog", "@grpc//:grpc++", "@isal", "@nghttp2",
                        "@nlohmann_json//:json", "@openssl//:ssl", "@protobuf", "@re2", "@tcmalloc"]
             build.write(f"filegroup(name='analysed', srcs={public + [':hello']})")
-        self.build("--nobuild", ":analysed", "@rasputin//client/route")
+        self.build("--nobuild", ":analysed", "@rasputin//api/route")
         self.build("@rasputin//api/rasputin/v1:error", "@rasputin//api/version:commit")
         generated = self.shop / "bazel-bin/external/rasputin/api/version/commit.cc"
         self.assertIn('"unrecorded"', generated.read_text())

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "tests/sim/transactions/replica_rows.h"
@@ -79,8 +79,8 @@ void Meddler::Change(range::RangeId id) {
   if (choice < 2 && plan_.splits) {
     std::vector<std::string> inside;
     for (const std::string& key : stage_->keys) {
-      if (client::KeyInBounds(client::FullKey(stage_->collection_id, key), range.start_key(),
-                              range.end_key()))
+      if (api::KeyInBounds(api::FullKey(stage_->collection_id, key), range.start_key(),
+                           range.end_key()))
         inside.push_back(key);
     }
     if (!inside.empty()) Split(inside[random_.Below(inside.size())], Ignore);

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "tests/sim/transactions/timeline.h"
 
 namespace rasputin::sim::transactions {
@@ -29,7 +29,7 @@ void Promises::OnDescriptor(const range::RangeDescriptor& range) {
     // Nobody sees when the autopilot begins a merge.
     const RealTime asked =
         stage_->cluster.options().autopilot.enabled ? 0 : merges_asked_[range.range_id()];
-    merges_.push_back({std::string(client::UserKeyOf(known.end_key())), asked, stage_->now()});
+    merges_.push_back({std::string(api::UserKeyOf(known.end_key())), asked, stage_->now()});
   }
   known = range;
 }

@@ -14,7 +14,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/history/window.h"
 #include "kv/locks/lock_rows.h"
@@ -100,9 +100,9 @@ void JournalReplicas(int node, Stage* stage) {
     Feed feed;
     feed.what = absl::StrCat("range ", range.range_id(), " on store ", node + 1, " at ",
                              stage->now() / kMicrosecond, " us");
-    feed.span.start = std::string(client::UserKeyOf(range.start_key()));
-    if (client::CollectionOf(range.end_key()) == stage->collection_id)
-      feed.span.end = std::string(client::UserKeyOf(range.end_key()));
+    feed.span.start = std::string(api::UserKeyOf(range.start_key()));
+    if (api::CollectionOf(range.end_key()) == stage->collection_id)
+      feed.span.end = std::string(api::UserKeyOf(range.end_key()));
     feed.after = window.Horizon(applied->version_floor);
     feed.mark = applied->version_floor;
     if (window.IsOpen(feed.mark) && window.retention_ms() == 0)

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "tests/sim/transactions/timeline.h"
 
 namespace rasputin::sim::transactions {
@@ -19,7 +19,7 @@ namespace rasputin::sim::transactions {
 Stage::Stage(const ClusterOptions& cluster_options, const LoadOptions& load_options)
     : FrontStage(cluster_options, load_options.clock_offset_max),
       load(load_options),
-      collection_id(client::kDefaultCollectionId) {
+      collection_id(api::kDefaultCollectionId) {
   journal.real_time_order = load.real_time_order;
   for (int group = 0; group < load.groups; ++group) {
     for (const char* kind : {"account", "duty", "free", "leased", "list", "token"})

@@ -6,7 +6,7 @@ import re
 import unittest
 
 FILES = {path.name: path.read_text("utf-8")
-         for path in pathlib.Path("client/console/page").iterdir()}
+         for path in pathlib.Path("api/console/page").iterdir()}
 BYTES_MAX = 105_000
 
 FORBIDDEN = {

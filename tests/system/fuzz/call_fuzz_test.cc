@@ -12,7 +12,7 @@
 #include <optional>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "consensus/wire/frame.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -74,8 +74,8 @@ void AllowChangesOfRights(server::FakeCluster* cluster) {
 std::unique_ptr<server::FakeCluster> NewCluster() {
   auto cluster = std::make_unique<server::FakeCluster>(4, OptionsWithSecrets(), 3);
   EXPECT_TRUE(cluster->Call(1, Rpc::kKvSet, Canary()).ok());
-  cluster->SplitSilently(client::FullKey(2, "b"), 50);
-  cluster->SplitSilently(client::FullKey(2, "c"), 51);
+  cluster->SplitSilently(api::FullKey(2, "b"), 50);
+  cluster->SplitSilently(api::FullKey(2, "c"), 51);
   cluster->SetLeader(50, 2);
   cluster->SetLeader(51, 3);
   for (const uint64_t range : {1, 2, 50, 51}) cluster->TellObservers(range);

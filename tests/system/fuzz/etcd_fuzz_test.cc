@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/election.pb.h"
 #include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
@@ -37,7 +37,7 @@ void KeepLeases(server::FakeCluster* cluster, range::ClientLeaseKeeper* keeper) 
         cluster->Leader(request.range.value()) != store.value()) {
       return response;
     }
-    kv::RangeScope scope{request.range.value(), client::CollectionOf(request.first_key)};
+    kv::RangeScope scope{request.range.value(), api::CollectionOf(request.first_key)};
     scope.item_type = &kv::KeyspaceType();
     const auto read =
         keeper->ReadKeyspace({cluster->now.boot, consensus::Term(1), request.generation, true},

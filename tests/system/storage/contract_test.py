@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What client/storage/storage.h promises, in a folder and on a real server of S3."""
+"""What client/cli/storage/storage.h promises, in a folder and on a real server of S3."""
 
 import concurrent.futures
 import os

@@ -11,7 +11,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
-#include "client/storage/storage.h"
+#include "client/cli/storage/storage.h"
 
 namespace rasputin::tests {
 namespace {

@@ -59,7 +59,7 @@ class LayersTest(unittest.TestCase):
                     if package.split("/")[0] in ("server", "range", "kv", "consensus")}
         self.assertIn("client/internal", read_lines("packages_of_library"))
         self.assertEqual(server_packages("packages_of_library"), set())
-        self.assertNotIn("client/console", read_lines("packages_of_library"))
+        self.assertNotIn("api/console", read_lines("packages_of_library"))
         self.assertIn("client/cli", read_lines("packages_of_command_line"))
         self.assertEqual(server_packages("packages_of_command_line"), set())
 

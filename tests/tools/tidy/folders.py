@@ -32,21 +32,20 @@ ORDER = {
     "server/loop": "direct|passwords turn runtime|intake",
     "server/status": "health|inspection",
     "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair supervisor",
-    "client": "route|identity|output|storage tls internal streams . recipes|console "
-              "archive c|examples|bench|backup|kubernetes etcd cli",
-    "client/route": ". hosts",
-    "client/storage": "s3",
+    "client": "internal . recipes c|examples|cli",
+    "client/internal": "tls . streams",
     "client/c": "include src",
     "client/c/include": "rasputin",
-    "client/console": "http",
-    "client/cli": "syntax context backup|collections|etcd|keys|monitoring|security cluster",
+    "client/cli": "output|storage archive bench|backup|kubernetes etcd syntax context commands",
+    "client/cli/storage": "s3",
+    "client/cli/commands": "backup|collections|etcd|keys|monitoring|security cluster",
 }
 
 # The public headers of the C++ library that its inner folders need.
 _HEADERS_ABOVE = {
     "client/internal": "call_options cancellation client_options endpoint_text limits reader "
                        "status client_logger",
-    "client/streams": "cancellation client client_options status",
+    "client/internal/streams": "cancellation client client_options status",
 }
 
 _TABLE = "ORDER in tests/tools/tidy/folders.py"

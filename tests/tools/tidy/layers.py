@@ -18,13 +18,16 @@ _API = _BASE + ("api",)
 _CORE = _BASE + ("consensus/core", "consensus/lease")
 _CONSENSUS = _CORE + ("consensus",)
 _RANGE = _CONSENSUS + ("consensus/wire", "kv", "range", "api")
-_PURE_CLIENT = ("client/route", "client/identity")
-_FRONT = _RANGE + _PURE_CLIENT + ("server/front",)
+_SHARED = ("api/route", "api/identity")
+_FRONT = _RANGE + _SHARED + ("server/front",)
 
 # The most specific folder wins. `api` stands for messages and stubs generated from protos.
 LAYERS = (
     Layer("api/base", _BASE, ()),
     Layer("api", _API, ("protobuf", "grpc")),
+    Layer("api/route", _API + ("api/route",), ("protobuf",)),
+    Layer("api/identity", _API + ("api/identity",), ()),
+    Layer("api/console", _API + ("api/console",), ("protobuf",)),
     Layer("consensus/core", _CORE, ()),
     Layer("consensus/lease", _CORE, ()),
     Layer("consensus/wire", _CONSENSUS + ("consensus/wire", "api"), ("protobuf",)),
@@ -32,11 +35,8 @@ LAYERS = (
     Layer("kv", _API + ("kv",), ("protobuf",)),
     Layer("range", _RANGE, ("protobuf",)),
     Layer("server/front", _FRONT, ("protobuf",)),
-    Layer("server", _FRONT + ("server", "client/console"), ("protobuf", "grpc", "rocksdb")),
-    Layer("client/route", _API + ("client/route",), ("protobuf",)),
-    Layer("client/identity", _API + ("client/identity",), ()),
-    Layer("client/console", _API + ("client/console",), ("protobuf",)),
-    Layer("client", _API + _PURE_CLIENT + ("client/console", "client"), ("protobuf", "grpc")),
+    Layer("server", _FRONT + ("server", "api/console"), ("protobuf", "grpc", "rocksdb")),
+    Layer("client", _API + _SHARED + ("api/console", "client"), ("protobuf", "grpc")),
     Layer("third_party", ("api", "third_party"), ("protobuf", "grpc", "rocksdb")),
 )
 # May depend on everything, and nothing else depends on it.
@@ -67,9 +67,9 @@ GROUPS = {
     "range_users": "range",
     "server_users": "server/front",
     "threaded_server_users": "server",
-    "console_users": "client/console",
-    "client_route_users": "client/route",
-    "client_identity_users": "client/identity",
+    "console_users": "api/console",
+    "route_users": "api/route",
+    "identity_users": "api/identity",
     "client_users": "client",
 }
 

@@ -158,18 +158,18 @@ class LayersTest(unittest.TestCase):
                              ("range/a.cc", "<rocksdb/db.h>"), ("kv/turn.cc", "<rocksdb/db.h>"),
                              ("server/a.cc", '"client/client.h"'), ("server/a.cc", '"tests/sim.h"'),
                              ("client/a.cc", '"range/store.h"'),
-                             ("server/front/a.cc", '"client/console/console.h"'),
+                             ("server/front/a.cc", '"api/console/console.h"'),
                              ("server/front/a.cc", '"server/os/clock/clock.h"'),
                              ("server/front/a.cc", "<grpcpp/grpcpp.h>"),
-                             ("client/console/a.cc", '"client/client.h"'),
-                             ("client/console/a_test.cc", '"server/net/accept/listen.h"'),
+                             ("api/console/a.cc", '"client/client.h"'),
+                             ("api/console/a_test.cc", '"server/net/accept/listen.h"'),
                              ("client/cli/a.cc", '"server/os/clock/clock.h"'),
-                             ("client/console/http/a.cc", '"server/os/clock/clock.h"'),
-                             ("client/console/a.cc", '"range/store.h"'),
-                             ("client/route/a.cc", '"client/client.h"'),
-                             ("client/route/a.cc", "<grpcpp/channel.h>"),
-                             ("client/identity/a.cc", "<grpcpp/channel.h>"),
-                             ("range/a.cc", '"client/identity/token.h"'),
+                             ("api/console/http/a.cc", '"server/os/clock/clock.h"'),
+                             ("api/console/a.cc", '"range/store.h"'),
+                             ("api/route/a.cc", '"client/client.h"'),
+                             ("api/route/a.cc", "<grpcpp/channel.h>"),
+                             ("api/identity/a.cc", "<grpcpp/channel.h>"),
+                             ("range/a.cc", '"api/identity/token.h"'),
                              ("consensus/core/a.cc", "<google/protobuf/message.h>")):
             source = SourceFile(path, "\n#include %s\n" % header)
             self.assertEqual(lines_of(layers.check_includes(source)), [(2, "layer")],
@@ -183,15 +183,15 @@ class LayersTest(unittest.TestCase):
                              ("kv/a.cc", '"rasputin/kv/v1/kv.pb.h"'),
                              ("kv/rocks_engine.cc", "<rocksdb/db.h>"),
                              ("range/a.cc", '"consensus/log/shared_log.h"'),
-                             ("server/a.cc", '"client/route/cache.h"'),
-                             ("server/a.cc", '"client/identity/token.h"'),
+                             ("server/a.cc", '"api/route/cache.h"'),
+                             ("server/a.cc", '"api/identity/token.h"'),
                              ("server/a.cc", '"google/rpc/status.pb.h"'),
                              ("client/a.cc", "<grpcpp/grpcpp.h>"),
                              ("server/front/a_test.cc", '"server/net/services/catalog.h"'),
-                             ("server/a.cc", '"client/console/http/http_server.h"'),
-                             ("client/cli/a.cc", '"client/console/console.h"'),
-                             ("client/console/a.cc", '"client/console/http/http_server.h"'),
-                             ("client/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
+                             ("server/a.cc", '"api/console/http/http_server.h"'),
+                             ("client/cli/a.cc", '"api/console/console.h"'),
+                             ("api/console/a.cc", '"api/console/http/http_server.h"'),
+                             ("api/console/a.cc", '"rasputin/admin/v1/admin.pb.h"'),
                              ("tests/sim/a.cc", '"server/os/flags.h"')):
             source = SourceFile(path, "// #include \"tests/x.h\"\n#include %s\n" % header)
             self.assertEqual(layers.check_includes(source), [], (path, header))
@@ -232,7 +232,7 @@ class LayersTest(unittest.TestCase):
         self.assertEqual(messages(""), [])
         self.assertEqual(messages('        "//client/...",\n'),
                          ["package group 'kv_users' and the table disagree about '%s'" % layer
-                          for layer in ("client/route", "client/identity", "client/console",
+                          for layer in ("api/route", "api/identity", "api/console",
                                         "client")])
 
     def test_every_layer_but_api_has_a_package_group_of_its_users(self):

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "client/identity/identity.h"
-#include "client/identity/token.h"
+#include "api/identity/identity.h"
+#include "api/identity/token.h"
 #include "rasputin/storage/v1/access.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
 #include "server/front/access/principal.h"
@@ -35,13 +35,13 @@ inline type::v1::Grant Allow(type::v1::Action action, const std::string& collect
   return grant;
 }
 
-inline client::NewToken TokenOf(const std::string& user) {
-  const std::string hash = client::HashSecret(user);
-  return client::MakeToken((hash + hash).substr(0, client::kTokenRandomBytes));
+inline api::NewToken TokenOf(const std::string& user) {
+  const std::string hash = api::HashSecret(user);
+  return api::MakeToken((hash + hash).substr(0, api::kTokenRandomBytes));
 }
 
-inline client::Identity CertificateOf(const std::string& user) {
-  client::Identity identity;
+inline api::Identity CertificateOf(const std::string& user) {
+  api::Identity identity;
   identity.user = user;
   identity.key_id = user + std::string(64 - user.size(), '0');
   identity.expires_at_seconds = kExpiry;

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <cstdlib>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 
 namespace rasputin::server {
 
@@ -57,8 +57,8 @@ HeatBench::HeatBench(uint64_t stores) {
     range::RangeDescriptor range;
     range.set_range_id(id);
     range.set_collection_id(id);
-    range.set_start_key(client::KeyPrefix(id));
-    if (id == 1) range.set_end_key(client::KeyPrefix(2));
+    range.set_start_key(api::KeyPrefix(id));
+    if (id == 1) range.set_end_key(api::KeyPrefix(2));
     router_.Learn(range);
     router_.LearnLeader(id, 1);
   }
@@ -90,7 +90,7 @@ void HeatBench::Tell(const range::RangeDescriptor& descriptor, uint64_t leader) 
 }
 
 uint64_t HeatBench::Split(const std::string& key, uint64_t collection_id) {
-  const std::string full_key = client::FullKey(collection_id, key);
+  const std::string full_key = api::FullKey(collection_id, key);
   range::RangeDescriptor left = *CHECK_NOTNULL(router_.Locate(full_key));
   CHECK(left.start_key() != full_key);
   left.set_generation(left.generation() + 1);

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/heat/heat_map.h"
 #include "server/front/heat/heat_recorder.h"
 
@@ -52,7 +52,7 @@ class HeatBench {
 
   ClockReading NowAt(uint64_t store) const;
   HeatRecorder& recorder(uint64_t store);
-  client::Router& router() { return router_; }
+  api::Router& router() { return router_; }
   // The node that asks has the true time.
   uint64_t now_ms() const { return static_cast<uint64_t>(kStartMs + passed_ms_); }
   std::map<uint64_t, std::optional<heat::v1::HeatReport>> Reports(
@@ -67,7 +67,7 @@ class HeatBench {
 
   void Tell(const range::RangeDescriptor& descriptor, uint64_t leader);
 
-  client::Router router_;
+  api::Router router_;
   std::map<uint64_t, std::unique_ptr<Store>> stores_;
   std::vector<size_t> tally_index_;  // By range id.
   uint64_t next_range_ = 3;

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "server/front/admission/admission.h"
 #include "server/front/admission/front_counters.h"
 #include "server/front/ports/ports.h"
@@ -110,7 +110,7 @@ struct RoutingBench {
   const StoreId self{1};
   ClockReading now;
   range::RangeDescriptor descriptor;
-  client::Router router;
+  api::Router router;
   RecordingPeers port;
   RecordingStore store;
   RecordingHandler handler;

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -43,7 +43,7 @@ TEST(CreateCollection, GivesTheCollectionARangeOfItsOwnThatEveryNodeServes) {
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto collection = call.Body<admin::v1::CreateCollectionResponse>().collection();
   EXPECT_TRUE(collection.ready());
-  EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(collection.id()))->collection_id(), collection.id());
+  EXPECT_EQ(cluster.RangeOf(api::KeyPrefix(collection.id()))->collection_id(), collection.id());
   for (uint64_t store = 1; store <= 3; ++store) {
     EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("orders", "k")).ok());
     EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("", "k")).ok());
@@ -103,7 +103,7 @@ TEST(CreateCollection, OfSeveralAtOnceGivesEachItsRange) {
   for (uint64_t i = 0; i < 6; ++i) {
     ASSERT_TRUE(calls[i].ok()) << calls[i].result->message;
     const auto id = calls[i].Body<admin::v1::CreateCollectionResponse>().collection().id();
-    EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(id))->start_key(), client::KeyPrefix(id));
+    EXPECT_EQ(cluster.RangeOf(api::KeyPrefix(id))->start_key(), api::KeyPrefix(id));
   }
 }
 
@@ -119,7 +119,7 @@ TEST_P(CreationCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   const FakeCall call = cluster.Call(2, Rpc::kCollectionCreateCollection, Create("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto collection = call.Body<admin::v1::CreateCollectionResponse>().collection();
-  EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(collection.id()))->collection_id(), collection.id());
+  EXPECT_EQ(cluster.RangeOf(api::KeyPrefix(collection.id()))->collection_id(), collection.id());
   EXPECT_EQ(cluster.RangeCount(), 3u);
   for (uint64_t store = 1; store <= 3; ++store) {
     EXPECT_TRUE(cluster.Call(store, Rpc::kKvSet, SetIn("orders", "k")).ok());
@@ -199,11 +199,10 @@ TEST(SplitRange, MakesTheKeyBeginARangeAndTheDirectoryKnowIt) {
   const FakeCall call = cluster.Call(1, Rpc::kClusterSplitRange, SplitAt("m"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   const auto response = call.Body<admin::v1::SplitRangeResponse>();
-  EXPECT_EQ(response.left().end_key(), client::FullKey(2, "m"));
-  EXPECT_EQ(response.right().start_key(), client::FullKey(2, "m"));
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "x")).range_id(), response.right().range_id());
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "a")).generation(),
-            response.left().generation());
+  EXPECT_EQ(response.left().end_key(), api::FullKey(2, "m"));
+  EXPECT_EQ(response.right().start_key(), api::FullKey(2, "m"));
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "x")).range_id(), response.right().range_id());
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "a")).generation(), response.left().generation());
 }
 
 TEST(SplitRange, AtTheStartOfARangeSucceedsWithoutASplit) {
@@ -224,7 +223,7 @@ TEST(SplitRange, SixteenTimesGivesSixteenDistinctRangesFromOneBlockOfIds) {
   admin::v1::ListRangesRequest request;
   request.set_collection("default");
   request.set_limit(5);
-  std::string previous_end = client::KeyPrefix(2);
+  std::string previous_end = api::KeyPrefix(2);
   int ranges = 0;
   do {
     const FakeCall call = cluster.Call(1, Rpc::kDirectoryListRanges, request);
@@ -302,7 +301,7 @@ TEST(ListRanges, OfLongKeysEndsAPageBeforeClientsRefuseIt) {
   FakeCluster cluster;
   for (uint64_t i = 0; i < kSplits; ++i) {
     const std::string key = std::string(8000, 'k') + std::to_string(1000 + i);
-    cluster.SplitSilently(client::FullKey(2, key), 100 + i);
+    cluster.SplitSilently(api::FullKey(2, key), 100 + i);
     cluster.TellObservers(100 + i);
   }
   cluster.TellObservers(2);
@@ -461,28 +460,28 @@ TEST(GetStatus, CallsTheMetaRangeAvailableOnlyIfAllOfItWasRead) {
 TEST(DescriptorPublisher, WritesWhatTheLeaderKnowsOnceTheMetaRangeIsBack) {
   FakeCluster cluster;
   cluster.SetLeader(1, 0);
-  cluster.SplitSilently(client::FullKey(2, "m"), 50);
+  cluster.SplitSilently(api::FullKey(2, "m"), 50);
   cluster.TellObservers(2);
   cluster.TellObservers(50);
   for (int i = 0; i < 30; ++i) cluster.Advance(std::chrono::seconds(1));
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "x")).range_id(), 2u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "x")).range_id(), 2u);
   cluster.SetLeader(1, 3);
   for (int i = 0; i < 30; ++i) cluster.Advance(milliseconds(500));
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "x")).range_id(), 50u);
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "a")).generation(), 2u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "x")).range_id(), 50u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "a")).generation(), 2u);
 }
 
 TEST(DescriptorPublisher, IsDoneByANewLeaderForItsPredecessor) {
   FakeCluster cluster;
   cluster.SetLeader(2, 0);
-  cluster.SplitSilently(client::FullKey(2, "m"), 50);
+  cluster.SplitSilently(api::FullKey(2, "m"), 50);
   cluster.TellObservers(50);
   cluster.Settle();
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "x")).range_id(), 2u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "x")).range_id(), 2u);
   cluster.SetLeader(50, 2);
   cluster.front(2).OnLeader(RangeId(50), StoreId(2));
   cluster.Settle();
-  EXPECT_EQ(cluster.InDirectory(client::FullKey(2, "x")).range_id(), 50u);
+  EXPECT_EQ(cluster.InDirectory(api::FullKey(2, "x")).range_id(), 50u);
 }
 
 }  // namespace

@@ -37,7 +37,7 @@ Task<CallResult> ClusterLeaseCalls::TransferLease(OpenCall call,
   for (bool has_time = true; has_time;) {
     const auto range = co_await meta_->FindRangeById(request.range_id(), call.deadline);
     if (!range.ok()) co_return ToCallResult(range, *router_);
-    if (!client::HasMember(*range, target)) {
+    if (!api::HasMember(*range, target)) {
       co_return RefusePrecondition(
           absl::StrCat("store ", target, " holds no replica of range ", request.range_id()));
     }

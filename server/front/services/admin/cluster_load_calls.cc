@@ -33,7 +33,7 @@ double RequestsOf(const RangeActivity& activity) {
 // Joins the reports of the stores into one response.
 class LoadListing {
  public:
-  explicit LoadListing(const client::Router* router) : router_(router) {}
+  explicit LoadListing(const api::Router* router) : router_(router) {}
 
   void Add(const type::v1::StoreDescriptor& store, AnswerOr<type::v1::StoreLoad> load);
   // Lists at most `limit` ranges. Call it once.
@@ -42,7 +42,7 @@ class LoadListing {
  private:
   void AddRange(const type::v1::RangeLoad& load, uint64_t leader);
 
-  const client::Router* const router_;
+  const api::Router* const router_;
   admin::v1::ListLoadsResponse response_;
   std::map<uint64_t, RangeActivity> ranges_;
   std::vector<Decision> decisions_;

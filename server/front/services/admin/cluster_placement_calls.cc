@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_of_store.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/descriptor.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
@@ -41,7 +41,7 @@ size_t CountNodesFor(const range::RangeDescriptor& range,
                      const std::vector<StoreDescriptor>& stores) {
   std::set<absl::string_view> nodes;
   return std::count_if(stores.begin(), stores.end(), [&](const StoreDescriptor& store) {
-    const bool holds = !IsLeaving(store) && client::HasMember(range, store.store_id());
+    const bool holds = !IsLeaving(store) && api::HasMember(range, store.store_id());
     const std::string& node = api::NodeOf(store);
     return (IsActive(store) || holds) && (node.empty() || nodes.insert(node).second);
   });
@@ -92,7 +92,7 @@ Task<CallResult> ClusterPlacementCalls::GetPlan(OpenCall call, admin::v1::GetPla
 Task<std::optional<RangeAnswer>> ClusterPlacementCalls::AskController(Instant deadline) {
   RangeCall question;
   question.kind = ForwardKind::kPlan;
-  question.store = StoreId(router_->Leader(client::kMetaRangeId));
+  question.store = StoreId(router_->Leader(api::kMetaRangeId));
   question.repeatable = true;
   question.deadline = deadline;
   if (!question.store.IsSet()) co_return std::nullopt;
@@ -185,7 +185,7 @@ Task<std::optional<CallResult>> ClusterPlacementCalls::CheckRoomForReplicas(
     for (const auto& range : page->ranges()) {
       const size_t replicas = range::CountFutureVoters(range);
       const size_t left = CountNodesFor(range, others);
-      if (!client::HasMember(range, store) || replicas <= left) continue;
+      if (!api::HasMember(range, store) || replicas <= left) continue;
       const std::string reason = absl::StrCat(
           left, " ", noun, left == 1 ? "" : "s", " would be left, and range ", range.range_id(),
           " has ", replicas, replicas == 1 ? " replica" : " replicas", ": add a ", noun,

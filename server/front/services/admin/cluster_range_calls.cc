@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
 #include "server/front/calls/admin_message.h"
@@ -50,7 +50,7 @@ Task<admin::v1::DescribeRangeResponse> ClusterRangeCalls::FindReport(range::Rang
 }
 
 Task<> ClusterRangeCalls::AddPlacement(admin::v1::DescribeRangeResponse* report, Instant deadline) {
-  const uint64_t controller = router_->Leader(client::kMetaRangeId);
+  const uint64_t controller = router_->Leader(api::kMetaRangeId);
   if (controller == 0) co_return;
   RangeCall call;
   call.kind = ForwardKind::kPlan;
@@ -93,7 +93,7 @@ Task<CallResult> ClusterRangeCalls::SplitRange(OpenCall call,
     if (!nearest.ok()) co_return ToCallResult(nearest, *router_);
     key = nearest->key();
   }
-  const auto ranges = co_await splitter_->Split(client::FullKey(id, key), id, call.deadline);
+  const auto ranges = co_await splitter_->Split(api::FullKey(id, key), id, call.deadline);
   if (!ranges.ok()) co_return ToCallResult(ranges, *router_);
   admin::v1::SplitRangeResponse response;
   if (ranges->left.range_id() != 0) *response.mutable_left() = ranges->left;

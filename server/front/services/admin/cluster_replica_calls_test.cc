@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "range/types/formats.h"
@@ -42,10 +42,10 @@ std::string MembersOf(const range::RangeDescriptor& range) {
 class ChangeReplicasTest : public ::testing::Test {
  protected:
   std::string Members(uint64_t range) {
-    return MembersOf(*cluster_.RangeOf(client::KeyPrefix(range)));
+    return MembersOf(*cluster_.RangeOf(api::KeyPrefix(range)));
   }
   std::string InDirectory(uint64_t range) {
-    return MembersOf(cluster_.InDirectory(client::KeyPrefix(range)));
+    return MembersOf(cluster_.InDirectory(api::KeyPrefix(range)));
   }
 
   // Starts a change of range 2 whose learner on store 4 does not catch up for now.
@@ -181,7 +181,7 @@ TEST_F(ChangeReplicasTest, OfTwoRemovalsAtOnceTheSecondIsRefused) {
   EXPECT_NE(first.ok(), second.ok());
   const FakeCall& refused = first.ok() ? second : first;
   EXPECT_THAT(refused.result->message, HasSubstr("others have changed its members meanwhile"));
-  EXPECT_EQ(cluster_.RangeOf(client::KeyPrefix(2))->replicas_size(), 2);
+  EXPECT_EQ(cluster_.RangeOf(api::KeyPrefix(2))->replicas_size(), 2);
 }
 
 TEST(ChangeReplicasOfFive, TwoStoresThatReplaceTheSameOneLeaveAsManyVotersAsThereWere) {
@@ -192,12 +192,12 @@ TEST(ChangeReplicasOfFive, TwoStoresThatReplaceTheSameOneLeaveAsManyVotersAsTher
   cluster.Start(1, Rpc::kClusterChangeReplicas, Change(2, 4, 3).SerializeAsString(), &first);
   cluster.Start(2, Rpc::kClusterChangeReplicas, Change(2, 5, 3).SerializeAsString(), &second);
   for (int i = 0; i < 20; ++i) cluster.Advance(milliseconds(50));
-  ASSERT_EQ(MembersOf(*cluster.RangeOf(client::KeyPrefix(2))), "1 2 3 4(learner) 5(learner)");
+  ASSERT_EQ(MembersOf(*cluster.RangeOf(api::KeyPrefix(2))), "1 2 3 4(learner) 5(learner)");
   cluster.copies_catch_up = true;
   cluster.RunUntilDone(first);
   cluster.RunUntilDone(second);
   EXPECT_NE(first.ok(), second.ok());
-  const std::string members = MembersOf(*cluster.RangeOf(client::KeyPrefix(2)));
+  const std::string members = MembersOf(*cluster.RangeOf(api::KeyPrefix(2)));
   EXPECT_EQ(members, first.ok() ? "1 2 4" : "1 2 5");
 }
 
@@ -286,7 +286,7 @@ TEST(JoinCall, GivesAnIdAndWhereTheOthersAre) {
   ASSERT_EQ(manifest.bootstrap().stores_size(), 4);
   EXPECT_EQ(manifest.bootstrap().stores(3).peer_address(), "new:7770");
   ASSERT_EQ(manifest.bootstrap().ranges_size(), 1);
-  EXPECT_EQ(manifest.bootstrap().ranges(0).range_id(), client::kMetaRangeId);
+  EXPECT_EQ(manifest.bootstrap().ranges(0).range_id(), api::kMetaRangeId);
 }
 
 TEST(JoinCall, RepeatedAtAnotherNodeItGivesTheSameStore) {

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/types/options.h"
 #include "kv/types/table.h"
@@ -217,7 +217,7 @@ Task<CallResult> CollectionCalls::MakeReady(Collection collection, Instant deadl
   if (marked.outcome() == Outcome::kNotFound) {
     // The collection was dropped during its creation, and nobody else would empty its new range.
     co_await dispatcher_->Send(
-        EmptyRangeCall(collection.id(), client::KeyPrefix(collection.id()), deadline));
+        EmptyRangeCall(collection.id(), api::KeyPrefix(collection.id()), deadline));
   }
   co_return ToCallResult(marked, *router_);
 }

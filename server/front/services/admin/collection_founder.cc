@@ -33,7 +33,7 @@ constexpr Duration kFoundingChangeTime = std::chrono::seconds(5);
 // The descriptor lacks a member that the leader has proposed and not yet applied.
 bool HasSettledMembers(const admin::v1::DescribeRangeResponse& report) {
   return std::all_of(report.members().begin(), report.members().end(), [&](const auto& member) {
-    return client::HasMember(report.range(), member.store_id());
+    return api::HasMember(report.range(), member.store_id());
   });
 }
 

@@ -56,7 +56,7 @@ absl::Status CheckPoll(const backup::v1::ReadChangesRequest& request) {
   return absl::OkStatus();
 }
 
-backup::v1::CursorResult FailedCursor(const RangeAnswer& failure, const client::Router& router) {
+backup::v1::CursorResult FailedCursor(const RangeAnswer& failure, const api::Router& router) {
   const google::rpc::Status status = ToRpcStatus(failure, router);
   backup::v1::CursorResult result;
   const bool passes = IsNotExecuted(failure.outcome());

@@ -7,7 +7,7 @@
 #include <iterator>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 #include "range/types/descriptor.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -25,7 +25,7 @@ constexpr Duration kRevokePause = std::chrono::milliseconds(20);
 // `ranges` are in key order. Those that have split or merged while they were listed may overlap.
 const range::RangeDescriptor* HolderOf(const LeaseHolders::Ranges& ranges, const std::string& key) {
   auto it = std::ranges::upper_bound(ranges, key, {}, &range::RangeDescriptor::start_key);
-  while (it != ranges.begin() && std::prev(it)->collection_id() == client::CollectionOf(key)) {
+  while (it != ranges.begin() && std::prev(it)->collection_id() == api::CollectionOf(key)) {
     if (range::Contains(*--it, key)) return &*it;
   }
   return nullptr;
@@ -77,8 +77,8 @@ Task<AnswerOr<LeaseRanges::Rows>> LeaseHolders::ReadAttachments(std::string* sta
   const auto page = co_await dispatcher_->Ask<kv::v1::ScanResponse>(std::move(call));
   if (!page.ok()) co_return page;
   const std::string& end = page.descriptor.end_key();
-  const bool goes_on = !end.empty() && client::CollectionOf(end) == ranges_->collection_id();
-  *start = page->more() ? page->resume_key() : goes_on ? std::string(client::UserKeyOf(end)) : "";
+  const bool goes_on = !end.empty() && api::CollectionOf(end) == ranges_->collection_id();
+  *start = page->more() ? page->resume_key() : goes_on ? std::string(api::UserKeyOf(end)) : "";
   LeaseRanges::Rows rows;
   for (const kv::v1::KeyValue& row : page->rows()) {
     if (row.key().size() <= kv::kClientLeaseKeyBytes) continue;

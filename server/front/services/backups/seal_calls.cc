@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "range/types/formats.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
@@ -25,9 +25,9 @@ void DescribeLost(const LeaseHolders::Ranges& ranges,
                   google::protobuf::RepeatedPtrField<backup::v1::LostKeys>* lost) {
   for (const range::RangeDescriptor& range : ranges) {
     backup::v1::LostKeys& keys = *lost->Add();
-    keys.set_start(std::string(client::UserKeyOf(range.start_key())));
-    if (!range.end_key().empty() && client::CollectionOf(range.end_key()) == range.collection_id())
-      keys.set_end(std::string(client::UserKeyOf(range.end_key())));
+    keys.set_start(std::string(api::UserKeyOf(range.start_key())));
+    if (!range.end_key().empty() && api::CollectionOf(range.end_key()) == range.collection_id())
+      keys.set_end(std::string(api::UserKeyOf(range.end_key())));
     keys.set_version(range.lost_at());
   }
 }

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
@@ -51,8 +51,7 @@ Task<CallResult> DirectoryCalls::LookupRange(OpenCall call, admin::v1::LookupRan
   const auto collection = co_await meta_->FindCollection(request.collection(), call.deadline);
   if (!collection.ok()) co_return ToCallResult(collection, *router_);
   const std::string key = OperatorsKey(*collection, request.key());
-  const auto range =
-      co_await meta_->FindRange(client::FullKey(collection->id(), key), call.deadline);
+  const auto range = co_await meta_->FindRange(api::FullKey(collection->id(), key), call.deadline);
   if (!range.ok()) co_return ToCallResult(range, *router_);
   bool all_known = true;
   for (const auto& replica : range->replicas()) {
@@ -85,7 +84,7 @@ Task<CallResult> DirectoryCalls::ListRanges(OpenCall call, admin::v1::ListRanges
     const auto found = co_await meta_->ReadCollection(request.collection(), call.deadline);
     if (!found.ok()) co_return ToCallResult(found, *router_);
     collection = found->id();
-    query.set_ranges_from(std::max(request.from_key(), client::KeyPrefix(collection)));
+    query.set_ranges_from(std::max(request.from_key(), api::KeyPrefix(collection)));
   }
   const auto result = co_await meta_->Query(query, call.deadline);
   if (!result.ok()) co_return ToCallResult(result, *router_);

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "range/types/formats.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -161,10 +161,10 @@ TEST(FollowRanges, SendsAllRangesAndAllStores) {
   constexpr uint64_t kMore = 1200;
   FakeCluster cluster(3, Following());
   storage::v1::MetaCommand put;
-  type::v1::RangeDescriptor range = cluster.InDirectory(client::FullKey(2, "k"));
+  type::v1::RangeDescriptor range = cluster.InDirectory(api::FullKey(2, "k"));
   range.set_generation(range.generation() + 1);
   for (uint64_t i = 0; i <= kMore; ++i) {
-    range.set_end_key(i == kMore ? "" : client::FullKey(2, "k" + std::to_string(1000 + i)));
+    range.set_end_key(i == kMore ? "" : api::FullKey(2, "k" + std::to_string(1000 + i)));
     *put.mutable_put_ranges()->add_ranges() = range;
     range.set_range_id(1000 + i);
     range.set_start_key(range.end_key());
@@ -486,13 +486,13 @@ TEST(DropCollection, FollowsSplitsThatItsRoutesDoNotKnow) {
   const auto collection = cluster.Call(1, Rpc::kCollectionCreateCollection, Create("orders"))
                               .Body<admin::v1::CreateCollectionResponse>()
                               .collection();
-  cluster.SplitSilently(client::FullKey(collection.id(), "f"), 901);
-  cluster.SplitSilently(client::FullKey(collection.id(), "m"), 902);
+  cluster.SplitSilently(api::FullKey(collection.id(), "f"), 901);
+  cluster.SplitSilently(api::FullKey(collection.id(), "m"), 902);
   const FakeCall call = cluster.Call(1, Rpc::kCollectionDropCollection, Drop("orders"));
   ASSERT_TRUE(call.ok()) << call.result->message;
   EXPECT_EQ(call.Body<admin::v1::DropCollectionResponse>().ranges_emptied(), 3u);
   for (const char* key : {"a", "g", "n"}) {
-    EXPECT_TRUE(cluster.RangeOf(client::FullKey(collection.id(), key))->dropped()) << key;
+    EXPECT_TRUE(cluster.RangeOf(api::FullKey(collection.id(), key))->dropped()) << key;
   }
 }
 
@@ -507,7 +507,7 @@ void CreateOfManyRanges(FakeCluster* cluster) {
 
 void ExpectAllDropped(const FakeCluster& cluster) {
   for (char key = 'a'; key < 'u'; ++key) {
-    EXPECT_TRUE(cluster.RangeOf(client::FullKey(3, std::string(1, key)))->dropped()) << key;
+    EXPECT_TRUE(cluster.RangeOf(api::FullKey(3, std::string(1, key)))->dropped()) << key;
   }
 }
 
@@ -515,7 +515,7 @@ TEST(DropCollection, EmptiesEightRangesAtOnce) {
   FakeCluster cluster;
   CreateOfManyRanges(&cluster);
   for (char key = 'a'; key < 'u'; ++key) {
-    const RangeId range(cluster.RangeOf(client::FullKey(3, std::string(1, key)))->range_id());
+    const RangeId range(cluster.RangeOf(api::FullKey(3, std::string(1, key)))->range_id());
     cluster.SetLeader(range.value(), 2);
     cluster.front(3).OnLeader(range, StoreId(2));
   }
@@ -541,7 +541,7 @@ TEST(DropCollection, EmptiesEightRangesAtOnce) {
 TEST(DropCollection, ThatFailsHalfwaySaysSoAndIsRepeated) {
   FakeCluster cluster;
   CreateOfManyRanges(&cluster);
-  const uint64_t stuck = cluster.RangeOf(client::FullKey(3, "e"))->range_id();
+  const uint64_t stuck = cluster.RangeOf(api::FullKey(3, "e"))->range_id();
   cluster.intercept = [&](StoreId, const range::Request& request) {
     std::optional<range::Response> answer;
     if (request.operation == kv::Operation::kDropRange && request.range.value() == stuck) {
@@ -554,7 +554,7 @@ TEST(DropCollection, ThatFailsHalfwaySaysSoAndIsRepeated) {
   const FakeCall failed = cluster.Call(3, Rpc::kCollectionDropCollection, Drop("orders"));
   EXPECT_EQ(failed.result->code, absl::StatusCode::kFailedPrecondition);
   EXPECT_NE(failed.result->message.find("ranges were emptied"), std::string::npos);
-  EXPECT_FALSE(cluster.RangeOf(client::FullKey(3, "e"))->dropped());
+  EXPECT_FALSE(cluster.RangeOf(api::FullKey(3, "e"))->dropped());
   cluster.intercept = nullptr;
   EXPECT_TRUE(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).ok());
   ExpectAllDropped(cluster);
@@ -568,7 +568,7 @@ TEST(DropCollection, WhoseCallerIsGoneIsGoneOnWithWhetherPlacementIsOnOrNot) {
   drop.mutable_drop_collection()->set_collection_id(3);
   cluster.ApplyToMeta(drop);
   for (int i = 0; i < 60; ++i) cluster.Advance(seconds(1));
-  EXPECT_FALSE(cluster.RangeOf(client::KeyPrefix(3))->dropped()) << "its caller may live";
+  EXPECT_FALSE(cluster.RangeOf(api::KeyPrefix(3))->dropped()) << "its caller may live";
   for (int i = 0; i < 40; ++i) cluster.Advance(seconds(1));
   ExpectAllDropped(cluster);
   EXPECT_EQ(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
@@ -623,8 +623,8 @@ TEST(DropCollection, TheRangeOfACreationThatItOvertookIsDroppedByTheCreator) {
     ASSERT_TRUE(create.result.has_value());
     EXPECT_EQ(create.result->code, patience == seconds(1) ? absl::StatusCode::kDeadlineExceeded
                                                           : absl::StatusCode::kNotFound);
-    EXPECT_EQ(cluster.RangeOf(client::KeyPrefix(3))->collection_id(), 3u);
-    EXPECT_TRUE(cluster.RangeOf(client::KeyPrefix(3))->dropped());
+    EXPECT_EQ(cluster.RangeOf(api::KeyPrefix(3))->collection_id(), 3u);
+    EXPECT_TRUE(cluster.RangeOf(api::KeyPrefix(3))->dropped());
   }
 }
 
@@ -646,7 +646,7 @@ TEST_P(DropCrash, IsFinishedByRepeatingTheCallAtAnotherNode) {
   EXPECT_TRUE(call.ok() || call.result->code == absl::StatusCode::kNotFound)
       << call.result->message;
   for (const char* key : {"a", "z"}) {
-    EXPECT_TRUE(cluster.RangeOf(client::FullKey(collection.id(), key))->dropped());
+    EXPECT_TRUE(cluster.RangeOf(api::FullKey(collection.id(), key))->dropped());
   }
   EXPECT_EQ(cluster.Call(2, Rpc::kCollectionDropCollection, Drop("orders")).result->code,
             absl::StatusCode::kNotFound);
@@ -675,7 +675,7 @@ TEST(VacantRange, ADropDoesNotTrustARouteFromBeforeTheClaim) {
   auto scratch = Create("scratch");
   scratch.mutable_options()->set_replication_factor(1);
   ASSERT_TRUE(cluster.Call(1, Rpc::kCollectionCreateCollection, scratch).ok());
-  const range::RangeDescriptor vacant = *cluster.RangeOf(client::KeyPrefix(4));
+  const range::RangeDescriptor vacant = *cluster.RangeOf(api::KeyPrefix(4));
   ASSERT_TRUE(vacant.vacant());
   ASSERT_TRUE(cluster.Call(2, Rpc::kCollectionCreateCollection, Create("orders")).ok());
   ASSERT_FALSE(cluster.RangeOf(vacant.start_key())->dropped());

@@ -15,7 +15,7 @@
 #include <map>
 #include <numeric>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/pairs/batch_division.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/hidden_ranges.h"
@@ -63,7 +63,7 @@ void KvBatch::Divide(const Indexes& indexes) {
   std::map<uint64_t, Indexes> by_range;
   Indexes unrouted;
   for (const uint32_t index : indexes) {
-    const auto* range = router_->Locate(client::FullKey(collection_, keys_[index]));
+    const auto* range = router_->Locate(api::FullKey(collection_, keys_[index]));
     (range == nullptr ? unrouted : by_range[range->range_id()]).push_back(index);
   }
   if (!unrouted.empty()) parts_under_way_.Spawn(SendUnrouted(std::move(unrouted)));
@@ -73,7 +73,7 @@ void KvBatch::Divide(const Indexes& indexes) {
 // The first operation is looked up and sent alone. That lookup fills the cache, and the others are
 // then divided again.
 Task<> KvBatch::SendUnrouted(Indexes indexes) {
-  co_await meta_->FindRange(client::FullKey(collection_, keys_[indexes.front()]), call_.deadline);
+  co_await meta_->FindRange(api::FullKey(collection_, keys_[indexes.front()]), call_.deadline);
   parts_under_way_.Spawn(SendPart({indexes.front()}));
   Divide(Indexes(indexes.begin() + 1, indexes.end()));
 }

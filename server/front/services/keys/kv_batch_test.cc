@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -22,8 +22,8 @@ constexpr uint64_t kClientBytesMax = 20 << 20;
 class LargeValues : public ::testing::Test {
  protected:
   LargeValues() {
-    cluster_.SplitSilently(client::FullKey(2, "d"), 50);
-    cluster_.SplitSilently(client::FullKey(2, "g"), 51);
+    cluster_.SplitSilently(api::FullKey(2, "d"), 50);
+    cluster_.SplitSilently(api::FullKey(2, "g"), 51);
     cluster_.SetLeader(50, 2);
     cluster_.SetLeader(51, 3);
     for (const uint64_t range : {2, 50, 51}) cluster_.TellObservers(range);

@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/limits.h"
 #include "kv/pairs/pairs_type.h"
@@ -46,7 +46,7 @@ kv::Operation OperationOf(Rpc rpc) {
 }
 
 const type::v1::Collection* CachedCollectionOf(const kv::RequestFields& fields,
-                                               const client::Router& router) {
+                                               const api::Router& router) {
   return router.FindCollection(fields.collection.empty() ? absl::string_view("default")
                                                          : fields.collection);
 }
@@ -132,7 +132,7 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
       kv::PairsType().GrowthOf(operation, call.request) != kv::Growth::kNone) {
     return calls_->Finish(id, RefuseOverQuota(collection));
   }
-  if (fields.collection.empty() && collection.id() != client::kDefaultCollectionId &&
+  if (fields.collection.empty() && collection.id() != api::kDefaultCollectionId &&
       !kv::IsWrite(operation))
     NameDefault(&call.request);
   if (call.rpc == Rpc::kKvScan)

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/testing/fake_cluster.h"
@@ -25,8 +25,8 @@ class ThreeRanges : public ::testing::Test {
       request.set_value(std::string(1, static_cast<char>(c - 'a' + 'A')));
       EXPECT_TRUE(cluster_.Call(1, Rpc::kKvSet, request).ok());
     }
-    cluster_.SplitSilently(client::FullKey(2, "d"), 50);
-    cluster_.SplitSilently(client::FullKey(2, "h"), 51);
+    cluster_.SplitSilently(api::FullKey(2, "d"), 50);
+    cluster_.SplitSilently(api::FullKey(2, "h"), 51);
     cluster_.SetLeader(50, 2);
     cluster_.SetLeader(51, 3);
     for (const uint64_t range : {2, 50, 51}) cluster_.TellObservers(range);
@@ -137,8 +137,8 @@ TEST_F(ThreeRanges, AScanGoesOnThroughASplitBetweenItsPages) {
   request.set_page_rows_max(2);
   cluster_.Start(1, Rpc::kKvScan, request.SerializeAsString(), &call);
   cluster_.Settle();
-  cluster_.SplitSilently(client::FullKey(2, "f"), 52);
-  cluster_.SplitSilently(client::FullKey(2, "b"), 53);
+  cluster_.SplitSilently(api::FullKey(2, "f"), 52);
+  cluster_.SplitSilently(api::FullKey(2, "b"), 53);
   call.takes_pages = true;
   cluster_.front(1).Resume(call.id);
   cluster_.RunUntilDone(call);
@@ -147,7 +147,7 @@ TEST_F(ThreeRanges, AScanGoesOnThroughASplitBetweenItsPages) {
 }
 
 TEST_F(ThreeRanges, AScanEndsAtTheEndOfItsCollection) {
-  cluster_.SplitSilently(client::KeyPrefix(3), 60);
+  cluster_.SplitSilently(api::KeyPrefix(3), 60);
   const FakeCall call = cluster_.Call(3, Rpc::kKvScan, kv::v1::ScanRequest());
   EXPECT_TRUE(call.ok());
   EXPECT_EQ(Rows(call), "abcdefghij");
@@ -375,7 +375,7 @@ TEST_F(ThreeRanges, ABatchOfOneRangeIsSentWhole) {
 }
 
 TEST_F(ThreeRanges, ABatchThatASplitOvertakesIsDividedAgain) {
-  cluster_.SplitSilently(client::FullKey(2, "f"), 52);
+  cluster_.SplitSilently(api::FullKey(2, "f"), 52);
   cluster_.SetLeader(52, 3);
   const FakeCall call = cluster_.Call(1, Rpc::kKvBatch, BatchOf({"dX", "eY", "fZ", "g"}));
   ASSERT_TRUE(call.ok());

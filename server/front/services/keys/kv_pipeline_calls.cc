@@ -8,8 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "api/route/full_key.h"
 #include "api/wire/flat_fields.h"
-#include "client/route/full_key.h"
 #include "server/front/calls/call_deadline.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/services/keys/pipeline_message.h"
@@ -198,7 +198,7 @@ uint64_t KvPipelineCalls::RangeOf(absl::string_view request) const {
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr) return 0;
   const range::RangeDescriptor* range =
-      router_->Locate(client::FullKey(collection->id(), api::FindBytes(request, 2)));
+      router_->Locate(api::FullKey(collection->id(), api::FindBytes(request, 2)));
   return range == nullptr ? 0 : range->range_id();
 }
 

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
@@ -93,7 +93,7 @@ class PipelineTest : public testing::Test {
  protected:
   PipelineTest() {
     cluster_.SetVersionTime(kNowMs);
-    cluster_.SplitSilently(client::FullKey(2, "m"), kRight);
+    cluster_.SplitSilently(api::FullKey(2, "m"), kRight);
     cluster_.SetLeader(kLeft, 1);
     cluster_.SetLeader(kRight, 2);
     for (const uint64_t range : {kLeft, kRight}) cluster_.TellObservers(range);
@@ -141,7 +141,7 @@ class PipelineTest : public testing::Test {
       std::optional<range::Response> answer;
       if (request.operation != Operation::kBatch || std::exchange(lost, true)) return answer;
       EXPECT_EQ(cluster_.Execute(store, request).outcome, range::Outcome::kOk);
-      cluster_.SplitSilently(client::FullKey(2, "c"), 51);
+      cluster_.SplitSilently(api::FullKey(2, "c"), 51);
       cluster_.SetLeader(51, child_leader);
       answer.emplace().outcome = range::Outcome::kOutcomeUnknown;
       return answer;
@@ -396,7 +396,7 @@ TEST_F(CombinedSetsTest, FollowASplitThatHappensWhileTheyGather) {
   Message batch({Set("n1"), Set("n2")});
   Message held({Set("a"), Set("o"), Set("y")});
   for (Message* message : {&batch, &held}) Start(message);
-  cluster_.SplitSilently(client::FullKey(2, "p"), 51);
+  cluster_.SplitSilently(api::FullKey(2, "p"), 51);
   cluster_.SetLeader(51, 1);
   for (const uint64_t range : {kRight, uint64_t{51}}) cluster_.TellObservers(range);
   cluster_.Release(2);

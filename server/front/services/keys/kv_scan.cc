@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/match.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
@@ -48,8 +48,8 @@ std::string KeyNearEnd(const kv::v1::ScanRequest& scan, size_t key_bytes_max) {
 
 bool EndsBeforeScan(const range::RangeDescriptor& range, uint64_t collection,
                     absl::string_view end) {
-  return client::CollectionOf(range.end_key()) == collection &&
-         (end.empty() || client::UserKeyOf(range.end_key()) < end);
+  return api::CollectionOf(range.end_key()) == collection &&
+         (end.empty() || api::UserKeyOf(range.end_key()) < end);
 }
 
 // [T-29] Only the bound towards which a scan moves is the same in all of its calls.
@@ -241,10 +241,10 @@ Task<RefusalOr<KvScan::Piece>> KvScan::ReadPiece() {
   piece.last = !more || (request_.limit() != 0 && piece.rows >= request_.limit());
   if (more && request_.reverse()) {
     piece.start = request_.end();
-    piece.ends_range = client::FullKey(collection_, piece.start) == range.start_key();
+    piece.ends_range = api::FullKey(collection_, piece.start) == range.start_key();
   } else if (more) {
     piece.end = request_.start();
-    piece.ends_range = client::FullKey(collection_, piece.end) == range.end_key();
+    piece.ends_range = api::FullKey(collection_, piece.end) == range.end_key();
   }
   if (!piece.last && request_.limit() != 0) request_.set_limit(request_.limit() - piece.rows);
   co_return piece;
@@ -254,8 +254,8 @@ Task<RefusalOr<KvScan::Piece>> KvScan::ReadPiece() {
 Task<RangeAnswer> KvScan::ReadPage() {
   const bool reverse = request_.reverse();
   std::string key =
-      client::FullKey(collection_, reverse ? KeyNearEnd(request_, options_->limits.key_bytes_max)
-                                           : request_.start());
+      api::FullKey(collection_, reverse ? KeyNearEnd(request_, options_->limits.key_bytes_max)
+                                        : request_.start());
   while (true) {
     RangeAnswer answer = co_await sender_->Send(CallForPage(std::move(key)));
     holds_->Explain(now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(), &answer);
@@ -295,7 +295,7 @@ bool KvScan::Advance(const kv::ScanPageSummary& read, const range::RangeDescript
   }
   // The range is exhausted. The scan continues at its end, if that is within the scan's bounds.
   if (!EndsBeforeScan(range, collection_, request_.end())) return false;
-  const absl::string_view next = client::UserKeyOf(range.end_key());
+  const absl::string_view next = api::UserKeyOf(range.end_key());
   request_.set_start(std::string(next));
   kv::SetMore(next, page);
   return true;

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/wire.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/tasks/waits.h"
@@ -82,8 +82,8 @@ RangeCall KvRangeCall(Operation operation, absl::Cord request, const kv::Request
   call.operation = operation;
   call.body = std::move(request);
   call.id = fields.request_id;
-  call.first_key = client::FullKey(collection, fields.first_key);
-  call.last_key = client::FullKey(collection, fields.last_key);
+  call.first_key = api::FullKey(collection, fields.first_key);
+  call.last_key = api::FullKey(collection, fields.last_key);
   call.read_index = fields.read_index;
   call.mutates = fields.mutates;
   call.early = fields.may_be_early;
@@ -95,7 +95,7 @@ RangeCall KvRangeCall(Operation operation, absl::Cord request, const kv::Request
 }
 
 Task<RangeAnswer> KvSender::Send(RangeCall call) {
-  const bool ordered = order_->AppliesTo(client::CollectionOf(call.first_key));
+  const bool ordered = order_->AppliesTo(api::CollectionOf(call.first_key));
   const Promise<RangeAnswer> answer(scheduler_);
   Send(now(), std::move(call), ordered, answer);
   return answer.Get();

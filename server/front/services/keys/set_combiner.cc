@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "absl/container/flat_hash_map.h"
+#include "api/route/full_key.h"
 #include "api/wire/flat_fields.h"
-#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
@@ -214,12 +214,12 @@ void SetCombiner::Classify(std::vector<Set>* sets) const {
   uint64_t collection = 0;
   const range::RangeDescriptor* range = nullptr;
   for (Set& set : *sets) {
-    if (set.collection != collection) full_key = client::KeyPrefix(set.collection);
+    if (set.collection != collection) full_key = api::KeyPrefix(set.collection);
     collection = set.collection;
     const absl::string_view key = set.key();
-    full_key.resize(client::kKeyPrefixBytes);
+    full_key.resize(api::kKeyPrefixBytes);
     full_key.append(key.data(), key.size());
-    if (range == nullptr || !client::KeyInBounds(full_key, range->start_key(), range->end_key())) {
+    if (range == nullptr || !api::KeyInBounds(full_key, range->start_key(), range->end_key())) {
       range = router_->Locate(full_key);
     }
     set.route = range;
@@ -295,7 +295,7 @@ void SetCombiner::SendAlone(const ClockReading& now, const Set& set) {
   call.operation = kv::Operation::kSet;
   // Without this copy, the log entry could keep a whole message of a pipeline in memory.
   call.body = *set.request.TryFlat();
-  call.first_key = call.last_key = client::FullKey(set.collection, set.key());
+  call.first_key = call.last_key = api::FullKey(set.collection, set.key());
   hold_.OnBatchSent(set.lane());
   auto done = [this, id = set.call, lane = set.lane()](const ClockReading&, RangeAnswer answer) {
     hold_.OnBatchAnswered(lane);
@@ -317,8 +317,8 @@ void SetCombiner::SendBatch(const ClockReading& now, std::vector<Set> sets) {
   call.operation = kv::Operation::kBatch;
   call.waits_once = true;
   call.body = EncodeBatch(sets);
-  call.first_key = client::FullKey(sets[0].collection, first_key);
-  call.last_key = client::FullKey(sets[0].collection, last_key);
+  call.first_key = api::FullKey(sets[0].collection, first_key);
+  call.last_key = api::FullKey(sets[0].collection, last_key);
   const bool ordered = sets[0].ordered;
   const range::RangeDescriptor* const route = RouteOf(sets[0]);
   hold_.OnBatchSent(sets[0].lane());

@@ -11,7 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
@@ -45,7 +45,7 @@ uint64_t TtlMinMs(const FrontOptions& options) {
 bool Sees(const Caller* caller, const std::string& collection, const std::string& full_key) {
   if (caller == nullptr || caller->sight == nullptr) return true;
   range::RangeDescriptor one_key;
-  one_key.set_collection_id(client::CollectionOf(full_key));
+  one_key.set_collection_id(api::CollectionOf(full_key));
   one_key.set_start_key(full_key);
   one_key.set_end_key(full_key + '\0');
   return caller->sight->Cut(collection, &one_key);
@@ -55,16 +55,16 @@ bool Sees(const Caller* caller, const std::string& collection, const std::string
 // dropped collection has no name, and needs no grant.
 std::string EndOfWritable(const Caller* caller, const type::v1::Collection& collection,
                           const std::string& full_key) {
-  const uint64_t id = client::CollectionOf(full_key);
-  if (collection.name().empty()) return client::KeyPrefix(id + 1);
+  const uint64_t id = api::CollectionOf(full_key);
+  if (collection.name().empty()) return api::KeyPrefix(id + 1);
   if (caller == nullptr) return "";
   for (auto& [start, end] : caller->sight->ListWritable(collection.name())) {
     if (kv::HasItems(collection.type())) {
       start = kv::ItemBound(start);
       end = kv::ItemBound(end);
     }
-    if (client::KeyInBounds(client::UserKeyOf(full_key), start, end))
-      return end.empty() ? client::KeyPrefix(id + 1) : client::FullKey(id, end);
+    if (api::KeyInBounds(api::UserKeyOf(full_key), start, end))
+      return end.empty() ? api::KeyPrefix(id + 1) : api::FullKey(id, end);
   }
   return "";
 }
@@ -100,7 +100,7 @@ CallResult RefuseForeignLease() {
                     "the right 'operate'");
 }
 
-CallResult JudgeLease(const AnswerOr<Result>& lease, const client::Router& router) {
+CallResult JudgeLease(const AnswerOr<Result>& lease, const api::Router& router) {
   if (!lease.ok()) return ToCallResult(lease, router);
   if (lease->state() == Result::STATE_ALIVE) return {};
   if (lease->state() == Result::STATE_FOREIGN) return RefuseForeignLease();
@@ -206,8 +206,8 @@ Task<ClientLeaseCalls::Revocation> ClientLeaseCalls::TryToRevoke(ClientLeaseRead
 
 Task<CallResult> ClientLeaseCalls::Get(OpenCall call, lease::v1::GetRequest request) {
   if (const std::string& token = request.page_token();
-      !token.empty() && (token.size() < client::kKeyPrefixBytes ||
-                         !CheckKey(std::string(client::UserKeyOf(token))).ok())) {
+      !token.empty() &&
+      (token.size() < api::kKeyPrefixBytes || !CheckKey(std::string(api::UserKeyOf(token))).ok())) {
     co_return RefuseInvalid(absl::InvalidArgumentError(
         "page_token is malformed: pass the next_page_token of the page before"));
   }
@@ -239,7 +239,7 @@ Task<RangeAnswer> ClientLeaseCalls::ListKeys(OpenCall call, lease::v1::GetReques
     for (const LeaseRanges::Row& row : *keys) {
       // A key that stays locked is listed, because it may well name the lease.
       if (row.verdict == LeaseRanges::Verdict::kUnmatched) continue;
-      const uint64_t collection = client::CollectionOf(row.full_key);
+      const uint64_t collection = api::CollectionOf(row.full_key);
       if (!names.contains(collection)) {
         const auto found = co_await FindCollection(collection, call.deadline);
         if (!found.ok()) co_return found;
@@ -247,7 +247,7 @@ Task<RangeAnswer> ClientLeaseCalls::ListKeys(OpenCall call, lease::v1::GetReques
       }
       const std::string& name = names[collection];
       if (name.empty() || !Sees(calls_->CallerOf(call.id), name, row.full_key)) continue;
-      const absl::string_view key = client::UserKeyOf(row.full_key);
+      const absl::string_view key = api::UserKeyOf(row.full_key);
       bytes += key.size();
       response->set_more_keys(response->keys_size() == kListedKeysMax || bytes > kListedBytesMax);
       if (response->more_keys()) {
@@ -321,7 +321,7 @@ Task<CallResult> ClientLeaseCalls::CheckWritable(OpenCall call, uint64_t lease_i
     std::vector<LeaseRanges::Row> forbidden;
     for (LeaseRanges::Row& row : page->keys) {
       if (row.full_key < granted_to) continue;
-      const auto home = co_await FindCollection(client::CollectionOf(row.full_key), call.deadline);
+      const auto home = co_await FindCollection(api::CollectionOf(row.full_key), call.deadline);
       if (!home.ok()) co_return ToCallResult(home, *router_);
       granted_to = EndOfWritable(calls_->CallerOf(call.id), *home, row.full_key);
       if (granted_to.empty()) forbidden.push_back(std::move(row));

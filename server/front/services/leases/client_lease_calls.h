@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "rasputin/lease/v1/lease.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
@@ -23,7 +23,7 @@ namespace rasputin::server {
 // Returns the error for a caller who names the lease of another user.
 CallResult RefuseForeignLease();
 // Returns success if LeaseRanges::Ask has found a living lease of the caller, and else the error.
-CallResult JudgeLease(const AnswerOr<LeaseRanges::Result>& lease, const client::Router& router);
+CallResult JudgeLease(const AnswerOr<LeaseRanges::Result>& lease, const api::Router& router);
 
 class ClientLeaseCalls : public FrontPart {
  public:

@@ -8,7 +8,7 @@
 #include <string>
 #include <utility>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/key.h"
 #include "kv/log/log_keys.h"
 #include "range/types/formats.h"
@@ -36,7 +36,7 @@ constexpr size_t kBaselineKeyBytesMax = 1 << 20;
 template <typename Request>
 std::string KeyOf(const LogCall& call, const Request& request, LogRow row) {
   const std::string partition = kv::LogPartitionKey(request.stream(), request.partition());
-  return client::FullKey(call.collection, kv::LogGroupKey(partition, request.group(), row));
+  return api::FullKey(call.collection, kv::LogGroupKey(partition, request.group(), row));
 }
 
 TxnOperation GroupOperation(TxnOperation::Kind kind, std::string key, uint64_t lease_id = 0) {
@@ -77,7 +77,7 @@ Transaction MissingBaselines(const LogCall& call, const std::string& stream,
     const auto found = rows.partitions.find(i);
     const LogGroupRows::Partition& one = found == rows.partitions.end() ? unused : found->second;
     if (one.baseline.has_value()) continue;
-    const std::string key = client::FullKey(
+    const std::string key = api::FullKey(
         call.collection, kv::LogGroupKey(kv::LogPartitionKey(stream, i), group, LogRow::kBaseline));
     if ((bytes += key.size()) > kBaselineKeyBytesMax) break;
     storage::v1::TxnComparison* absent = transaction.add_comparisons();
@@ -222,7 +222,7 @@ Task<CallResult> LogGroups::Join(OpenCall open) {
   kv::AppendFixed64(request.lease_id(), &key);
   Transaction transaction;
   *transaction.add_operations() = GroupOperation(
-      TxnOperation::KIND_SET, client::FullKey(call->collection, key), request.lease_id());
+      TxnOperation::KIND_SET, api::FullKey(call->collection, key), request.lease_id());
   co_return co_await CommitSilently(*call, std::move(transaction));
 }
 
@@ -267,7 +267,7 @@ Task<RefusalOr<CommitResponse>> LogGroups::ChangePartitions(
     const std::map<uint32_t, std::string>& suspicions) {
   const auto key_of = [&](uint32_t partition, LogRow row) {
     const std::string prefix =
-        client::FullKey(call.collection, kv::LogPartitionKey(member.stream(), partition));
+        api::FullKey(call.collection, kv::LogPartitionKey(member.stream(), partition));
     return kv::LogGroupKey(prefix, member.group(), row);
   };
   Transaction transaction;

@@ -18,7 +18,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "rasputin/storage/v1/changes.pb.h"
@@ -369,7 +369,7 @@ class MemberPoll : FrontContext {
     std::string start = span->end - span->first == 1 ? last_head : PartitionKey(span->first);
     const range::RangeDescriptor* range = RangeOfHead(span->first);
     if (range != nullptr && range->collection_id() == call_.collection)
-      start = std::max(start, std::string(client::UserKeyOf(range->start_key())));
+      start = std::max(start, std::string(api::UserKeyOf(range->start_key())));
     storage::v1::WatchRead watch;
     watch.set_start(start);
     watch.set_end(last_head + '\0');
@@ -515,8 +515,7 @@ class MemberPoll : FrontContext {
     return kv::LogPartitionKey(request_.stream(), partition);
   }
   const range::RangeDescriptor* RangeOfHead(uint32_t partition) const {
-    return router_->Locate(
-        client::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
+    return router_->Locate(api::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
   }
   uint64_t WallMs() const { return store_->ClockVersion(now()) >> 16; }
   // A time in the future gives a huge age.

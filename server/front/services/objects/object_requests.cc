@@ -111,7 +111,7 @@ RangeCall ObjectTarget::Write(kv::Operation operation, storage::v1::ObjectComman
   return call;
 }
 
-CallResult ToTransferResult(const RangeAnswer& answer, const client::Router& router) {
+CallResult ToTransferResult(const RangeAnswer& answer, const api::Router& router) {
   if (answer.response.outcome != range::Outcome::kNotFound) return ToCallResult(answer, router);
   return RefuseCall(absl::StatusCode::kAborted, rasputin::v1::ERROR_REASON_OBJECT_GONE,
                     answer.response.message);

@@ -12,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "kv/format/command.h"
 #include "rasputin/object/v1/object.pb.h"
 #include "rasputin/storage/v1/object.pb.h"
@@ -47,7 +47,7 @@ struct ObjectTarget {
 };
 
 // Works like ToCallResult for a step of a transfer, where kNotFound means OBJECT_GONE.
-CallResult ToTransferResult(const RangeAnswer& answer, const client::Router& router);
+CallResult ToTransferResult(const RangeAnswer& answer, const api::Router& router);
 
 }  // namespace rasputin::server
 

@@ -14,8 +14,8 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/route/full_key.h"
 #include "api/timeseries/series.h"
-#include "client/route/full_key.h"
 #include "kv/format/item_key.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/series_filter.h"
@@ -222,7 +222,7 @@ class DeleteCalls::Deletion : public FrontContext {
     for (int i = first_row; i < end; ++i) command.add_series(page.rows(i).key());
     RangeCall call = ItemWrite(kv::Operation::kDeleteSeries, collection_, command.series(0),
                                absl::Cord(command.SerializeAsString()), std::nullopt, deadline_);
-    call.last_key = client::FullKey(collection_, page.rows(end - 1).key());
+    call.last_key = api::FullKey(collection_, page.rows(end - 1).key());
     return call;
   }
 

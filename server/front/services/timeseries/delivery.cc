@@ -15,7 +15,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/timeseries/receipt.h"
 #include "range/types/formats.h"
@@ -130,7 +130,7 @@ class Delivery : public FrontContext {
 
  private:
   std::string KeyAt(size_t index) const {
-    return client::FullKey(collection_, sorted_[index]->series());
+    return api::FullKey(collection_, sorted_[index]->series());
   }
 
   size_t EndOfSlice(size_t begin) const {
@@ -150,7 +150,7 @@ class Delivery : public FrontContext {
     while (begin < end) {
       const range::RangeDescriptor* const range = router_->Locate(KeyAt(begin));
       const auto is_there = [&](const RecordedCell* cell) {
-        return router_->Locate(client::FullKey(collection_, cell->series())) == range;
+        return router_->Locate(api::FullKey(collection_, cell->series())) == range;
       };
       const RecordedCell* const* const cells = sorted_.data();
       const size_t next =

@@ -14,8 +14,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/cord.h"
+#include "api/route/full_key.h"
 #include "api/timeseries/series.h"
-#include "client/route/full_key.h"
 #include "kv/format/item_key.h"
 #include "kv/timeseries/point_total.h"
 #include "kv/timeseries/series_filter.h"
@@ -171,7 +171,7 @@ class QueryCalls::Reading : public FrontContext {
     stretches_ = {whole};
     while (read_.kind() == TimeseriesRead::KIND_POINTS) {
       const range::RangeDescriptor* const range =
-          router_->Locate(client::FullKey(collection_, stretches_.back().start));
+          router_->Locate(api::FullKey(collection_, stretches_.back().start));
       const std::optional<std::string> next =
           range == nullptr ? std::nullopt : KeyAfterRange(*range, whole.end);
       if (!next.has_value()) return;

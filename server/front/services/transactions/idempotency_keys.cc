@@ -9,8 +9,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/route/full_key.h"
 #include "api/wire/flat_fields.h"
-#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/history/history_start.h"
 #include "kv/log/log_keys.h"
@@ -81,11 +81,11 @@ void ListWrittenKeys(const storage::v1::Transaction& transaction,
                   [&](const auto& place) { return place.collection() == collection.name; });
   for (const storage::v1::TxnOperation& operation : transaction.operations()) {
     if (!kv::Writes(operation) || IsAppend(operation) ||
-        client::CollectionOf(operation.key()) != collection.id) {
+        api::CollectionOf(operation.key()) != collection.id) {
       continue;
     }
     (has_records ? row->log_keys : row->keys)
-        .push_back(client::FullKey(row->collections.size(), client::UserKeyOf(operation.key())));
+        .push_back(api::FullKey(row->collections.size(), api::UserKeyOf(operation.key())));
   }
   row->collections.push_back(collection.name);
 }
@@ -101,8 +101,8 @@ void AddWrittenKeys(const IdempotencyRow& row, const txn::v1::CommitResponse& an
   };
   for (const std::vector<std::string>* list : {&row.keys, &row.log_keys}) {
     for (const std::string& listed : *list) {
-      if (absl::StartsWith(listed, client::KeyPrefix(position)))
-        add(std::string(client::UserKeyOf(listed)));
+      if (absl::StartsWith(listed, api::KeyPrefix(position)))
+        add(std::string(api::UserKeyOf(listed)));
     }
   }
   for (size_t i = 0; i < std::min(row.record_counts.size(), row.places.size()); ++i) {
@@ -161,7 +161,7 @@ Task<CallResult> IdempotencyKeys::AddSteps(const KeyedCommit* commit,
   storage::v1::Transaction& transaction = *request->transaction;
   std::set<uint64_t> written;
   for (const storage::v1::TxnOperation& operation : transaction.operations()) {
-    if (kv::Writes(operation)) written.insert(client::CollectionOf(operation.key()));
+    if (kv::Writes(operation)) written.insert(api::CollectionOf(operation.key()));
   }
   if (written.contains(rows->id())) {
     co_return RefuseInvalid(absl::InvalidArgumentError(
@@ -180,7 +180,7 @@ Task<CallResult> IdempotencyKeys::AddSteps(const KeyedCommit* commit,
   row.setting = SettingOf(rows->id(), newest);
 
   storage::v1::TxnComparison& absent = *transaction.add_comparisons();
-  absent.set_key(client::FullKey(rows->id(), commit->row_key));
+  absent.set_key(api::FullKey(rows->id(), commit->row_key));
   absent.set_exists(false);
   storage::v1::TxnOperation& set = *transaction.add_operations();
   set.set_kind(storage::v1::TxnOperation::KIND_SET);

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/services/transactions/txn_request.h"
@@ -102,7 +102,7 @@ void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse
 std::string TurnCalls::FullKeyOf(const TxnTurn& named) const {
   const type::v1::Collection* known = router_->FindCollection(named.collection());
   const bool has_keys = known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV;
-  return client::FullKey(has_keys ? known->id() : 0, named.key());
+  return api::FullKey(has_keys ? known->id() : 0, named.key());
 }
 
 StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
@@ -122,9 +122,9 @@ std::vector<TurnCalls::Wish> TurnCalls::WishesOf(const TxnTurn& turn) const {
     keys.set_shared(named.shared());
     keys.set_ran_ms(turn.ran_ms());
     keys.set_is_interval(named.is_interval());
-    const uint64_t collection = client::CollectionOf(keys.key());
+    const uint64_t collection = api::CollectionOf(keys.key());
     if (named.is_interval())
-      keys.set_end(client::FullKey(collection + (named.end().empty() ? 1 : 0), named.end()));
+      keys.set_end(api::FullKey(collection + (named.end().empty() ? 1 : 0), named.end()));
     for (int ranges = 0; collection != 0 && ranges < kReservedMax; ++ranges) {
       wishes.push_back({KeeperOf(keys.key()), keys});
       const range::RangeDescriptor* range = router_->Locate(keys.key());

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32.h"
+#include "api/route/full_key.h"
 #include "api/wire/flat_fields.h"
-#include "client/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "rasputin/log/v1/log.pb.h"
@@ -71,7 +71,7 @@ absl::StatusOr<std::vector<txn::v1::LogAppended>> PlaceAppends(uint32_t pack_byt
         step.operation = request->transaction->add_operations();
         step.operation->set_kind(storage::v1::TxnOperation::KIND_APPEND);
         step.operation->set_key(
-            client::FullKey(collection.id, kv::LogHeadKey(step.command.partition_key())));
+            api::FullKey(collection.id, kv::LogHeadKey(step.command.partition_key())));
         places.emplace_back().set_collection(collection.name);
         places.back().set_stream(append.stream);
         places.back().set_partition(partition);

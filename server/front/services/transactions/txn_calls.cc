@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "kv/format/waiter_key.h"
 #include "kv/format/wire.h"
 #include "kv/txn/answer.h"
@@ -185,7 +185,7 @@ CallResult RefuseWithoutKeptKey() {
 
 const TxnRequest::Collection* CollectionOfKey(const TxnRequest& request, const std::string& key) {
   for (const TxnRequest::Collection& collection : request.collections) {
-    if (collection.id == client::CollectionOf(key)) return &collection;
+    if (collection.id == api::CollectionOf(key)) return &collection;
   }
   return nullptr;
 }
@@ -197,7 +197,7 @@ void DescribeRun(const TxnRequest& request, const RunReads& run, absl::Cord* res
   for (const storage::v1::TxnComparison& summed : run.summary) {
     txn::v1::Comparison* named = more.add_summary();
     named->set_collection(CollectionOfKey(request, summed.key())->name);
-    named->set_key(std::string(client::UserKeyOf(summed.key())));
+    named->set_key(std::string(api::UserKeyOf(summed.key())));
     named->set_unchanged(summed.unchanged().SerializeAsString());
   }
   response->Append(more.SerializeAsString());
@@ -390,9 +390,9 @@ void TxnCalls::OfferQueue(const TxnRequest& request, const storage::v1::TxnCompa
   if (collection == nullptr || !collection->has_keys || (!writes && !request.within_run)) return;
   storage::v1::TxnTurn lost;
   lost.set_collection(collection->name);
-  lost.set_key(std::string(client::UserKeyOf(failed.key())));
+  lost.set_key(std::string(api::UserKeyOf(failed.key())));
   lost.set_is_interval(failed.has_interval());
-  if (failed.has_interval()) lost.set_end(std::string(client::UserKeyOf(failed.interval().end())));
+  if (failed.has_interval()) lost.set_end(std::string(api::UserKeyOf(failed.interval().end())));
   lost.set_shared(std::none_of(operations.begin(), operations.end(), [&](const auto& one) {
     if (!kv::Writes(one) || one.hidden()) return false;
     return one.key() == failed.key() ||

@@ -4,8 +4,8 @@
 
 #include "absl/strings/string_view.h"
 #include "api/etcd_snapshot/sha256.h"
+#include "api/route/full_key.h"
 #include "api/wire/big_endian.h"
-#include "client/route/full_key.h"
 #include "kv/format/fingerprint.h"
 
 namespace rasputin::server {
@@ -24,8 +24,8 @@ struct OperationsDigest {
 
 template <typename Hash>
 void HashKey(const TxnRequest& request, const std::string& key, Hash* hash) {
-  hash->Add(request.collections[client::CollectionOf(key)].name);
-  hash->Add(client::UserKeyOf(key));
+  hash->Add(request.collections[api::CollectionOf(key)].name);
+  hash->Add(api::UserKeyOf(key));
 }
 
 template <typename Hash>
@@ -65,7 +65,7 @@ uint32_t FingerprintOfCommit(const TxnRequest& request) {
     hash.Add(static_cast<uint64_t>(comparison.expected_case()) * 2 + (comparison.exists() ? 1 : 0));
     hash.Add(comparison.version()).Add(comparison.value());
     if (!comparison.has_interval()) continue;
-    hash.Add(client::UserKeyOf(comparison.interval().end()));
+    hash.Add(api::UserKeyOf(comparison.interval().end()));
     for (const std::string& key : comparison.interval().keys()) hash.Add(key);
     for (const uint64_t version : comparison.interval().versions()) hash.Add(version);
   }

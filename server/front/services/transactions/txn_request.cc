@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "google/protobuf/arena.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
@@ -48,7 +48,7 @@ struct Storage {
 };
 
 void SetCollection(uint64_t id, std::string* key) {
-  key->replace(0, client::kKeyPrefixBytes, client::KeyPrefix(id));
+  key->replace(0, api::kKeyPrefixBytes, api::KeyPrefix(id));
 }
 
 // Walks the fields of one message, and stops at the first error of the whole request.
@@ -172,7 +172,7 @@ class Parser {
   }
 
   void CopyKey(uint64_t collection, kv::ByteSpan span, std::string* key) {
-    *key = client::KeyPrefix(collection);
+    *key = api::KeyPrefix(collection);
     if (Limit(span.size, limits_.key_bytes_max, "a key", "bytes")) bytes_.AppendTo(span, key);
   }
 
@@ -228,14 +228,13 @@ class Parser {
       if (field == 2) ParseRow(fields->Message(), interval);
     }
     // The end may be the successor of a longest key.
-    *interval->mutable_end() =
-        client::KeyPrefix(client::CollectionOf(start) + (end.size == 0 ? 1 : 0));
+    *interval->mutable_end() = api::KeyPrefix(api::CollectionOf(start) + (end.size == 0 ? 1 : 0));
     if (!Limit(end.size, limits_.key_bytes_max + 1, "the end of an interval", "bytes")) return;
     bytes_.AppendTo(end, interval->mutable_end());
     Require(start < interval->end(), "an interval is empty: its end must lie above its first key");
     if (interval->keys().empty()) return;
-    Require(interval->keys(0) >= client::UserKeyOf(start) &&
-                (end.size == 0 || *interval->keys().rbegin() < client::UserKeyOf(interval->end())),
+    Require(interval->keys(0) >= api::UserKeyOf(start) &&
+                (end.size == 0 || *interval->keys().rbegin() < api::UserKeyOf(interval->end())),
             "a row lies outside its interval: list the rows of a scan with the same bounds");
   }
 
@@ -393,7 +392,7 @@ class Parser {
     keys_.erase(std::unique(keys_.begin(), keys_.end()), keys_.end());
     uint64_t bytes = 0;
     for (const auto& [key, end] : keys_) {
-      bytes += client::UserKeyOf(key).size() + (end.empty() ? 0 : client::UserKeyOf(end).size());
+      bytes += api::UserKeyOf(key).size() + (end.empty() ? 0 : api::UserKeyOf(end).size());
     }
     Limit(keys_.size(), kKeysMax, "the transaction", "different keys and intervals");
     Limit(bytes, kKeyBytesMax, "the transaction", "bytes of keys");
@@ -465,16 +464,16 @@ class Parser {
 
 void TxnRequest::BindCollections() {
   for (TxnComparison& comparison : *transaction->mutable_comparisons()) {
-    const uint64_t collection = collections[client::CollectionOf(comparison.key())].id;
+    const uint64_t collection = collections[api::CollectionOf(comparison.key())].id;
     SetCollection(collection, comparison.mutable_key());
     if (!comparison.has_interval()) continue;
     std::string* end = comparison.mutable_interval()->mutable_end();
-    SetCollection(collection + (client::UserKeyOf(*end).empty() ? 1 : 0), end);
+    SetCollection(collection + (api::UserKeyOf(*end).empty() ? 1 : 0), end);
   }
   for (BranchSteps* branch :
        {transaction->mutable_operations(), transaction->mutable_otherwise()}) {
     for (TxnOperation& operation : *branch) {
-      SetCollection(collections[client::CollectionOf(operation.key())].id, operation.mutable_key());
+      SetCollection(collections[api::CollectionOf(operation.key())].id, operation.mutable_key());
     }
   }
 }

@@ -7,7 +7,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "google/protobuf/text_format.h"
 #include "gtest/gtest.h"
 #include "rasputin/txn/v1/txn.pb.h"
@@ -98,11 +98,11 @@ TEST(TxnRequest, BindsEachKeyToItsCollection) {
   request.collections[0].id = 7;
   request.collections[1].id = 2;
   request.BindCollections();
-  EXPECT_EQ(request.transaction->comparisons(0).key(), client::KeyPrefix(7));
-  EXPECT_EQ(request.transaction->comparisons(0).interval().end(), client::KeyPrefix(8));
-  EXPECT_EQ(request.transaction->comparisons(1).interval().end(), client::FullKey(2, "z"));
-  EXPECT_EQ(request.transaction->otherwise(0).key(), client::FullKey(2, "a"));
-  EXPECT_EQ(request.transaction->otherwise(1).key(), client::FullKey(7, "a"));
+  EXPECT_EQ(request.transaction->comparisons(0).key(), api::KeyPrefix(7));
+  EXPECT_EQ(request.transaction->comparisons(0).interval().end(), api::KeyPrefix(8));
+  EXPECT_EQ(request.transaction->comparisons(1).interval().end(), api::FullKey(2, "z"));
+  EXPECT_EQ(request.transaction->otherwise(0).key(), api::FullKey(2, "a"));
+  EXPECT_EQ(request.transaction->otherwise(1).key(), api::FullKey(7, "a"));
 }
 
 }  // namespace

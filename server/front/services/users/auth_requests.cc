@@ -11,10 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "absl/strings/strip.h"
-#include "client/identity/identity.h"
-#include "client/identity/names.h"
-#include "client/identity/token.h"
-#include "client/route/prefix.h"
+#include "api/identity/identity.h"
+#include "api/identity/names.h"
+#include "api/identity/token.h"
+#include "api/route/prefix.h"
 #include "range/meta/access_keys.h"
 
 namespace rasputin::server {
@@ -37,7 +37,7 @@ absl::Status CheckLimit(absl::string_view what, uint64_t actual, absl::string_vi
 }
 
 absl::Status CheckUserName(const std::string& name) {
-  if (name != client::kRootUser) return client::CheckName("user", name);
+  if (name != api::kRootUser) return api::CheckName("user", name);
   return InvalidArgumentError(
       "root always has all rights, and has no record and no tokens: use its certificate, or name "
       "another user");
@@ -66,7 +66,7 @@ absl::Status ExpandGrantPrefix(type::v1::Grant* grant) {
         "`prefix` is combined with `start` or `end`; give either the prefix or the bounds");
   }
   grant->set_start(grant->prefix());
-  grant->set_end(client::EndOfPrefix(grant->prefix()));
+  grant->set_end(api::EndOfPrefix(grant->prefix()));
   grant->clear_prefix();
   return absl::OkStatus();
 }
@@ -115,9 +115,9 @@ AuthChange ChangeOf(AccessKind kind, const std::string& name) {
 
 absl::StatusOr<AccessListQuery> QueryOf(AccessKind kind, const std::string& after,
                                         const std::string& name) {
-  absl::Status status = CheckLimit("`after`", after.size(), "bytes", client::kNameBytesMax);
+  absl::Status status = CheckLimit("`after`", after.size(), "bytes", api::kNameBytesMax);
   if (!name.empty()) {
-    status.Update(client::CheckName(kind == AccessKind::kRole ? "role" : "user", name));
+    status.Update(api::CheckName(kind == AccessKind::kRole ? "role" : "user", name));
   }
   if (!status.ok()) return status;
   AccessListQuery query;
@@ -140,9 +140,9 @@ absl::StatusOr<AuthChange> RestoreToken(const auth::v1::CreateTokenRequest& requ
   }
   const auth::v1::SavedToken& saved = request.saved();
   const std::string& parent = saved.parent_id();
-  if (!client::IsTokenId(saved.token().id()) || saved.secret_hash().size() != kSecretHashBytes ||
+  if (!api::IsTokenId(saved.token().id()) || saved.secret_hash().size() != kSecretHashBytes ||
       saved.token().expires_at_seconds() == 0 ||
-      !(parent.empty() || client::IsTokenId(parent) || client::IsKeyId(parent))) {
+      !(parent.empty() || api::IsTokenId(parent) || api::IsKeyId(parent))) {
     return InvalidArgumentError("the saved token is malformed; pass it as ListTokens has shown it");
   }
   if (absl::Status status = CheckUserName(saved.token().user()); !status.ok()) return status;
@@ -157,7 +157,7 @@ absl::StatusOr<AuthChange> RestoreToken(const auth::v1::CreateTokenRequest& requ
 }  // namespace
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::PutRoleRequest& request, const AuthContext&) {
-  absl::Status status = client::CheckName("role", request.role().name());
+  absl::Status status = api::CheckName("role", request.role().name());
   status.Update(
       CheckLimit("the role", request.role().grants().size(), "grants", kGrantsPerRoleMax));
   if (!status.ok()) return status;
@@ -180,7 +180,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::PutRoleRequest& request, con
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::DeleteRoleRequest& request,
                                     const AuthContext&) {
-  if (absl::Status status = client::CheckName("role", request.name()); !status.ok()) return status;
+  if (absl::Status status = api::CheckName("role", request.name()); !status.ok()) return status;
   return ChangeOf(AccessKind::kRole, request.name());
 }
 
@@ -195,7 +195,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::PutUserRequest& request,
   record->mutable_user()->set_name(user.name());
   std::set<std::string> distinct;
   for (const std::string& role : user.roles()) {
-    if (status = client::CheckName("role", role); !status.ok()) return status;
+    if (status = api::CheckName("role", role); !status.ok()) return status;
     if (distinct.insert(role).second) record->mutable_user()->add_roles(role);
   }
   // Callers without a record have the mask 0.
@@ -245,7 +245,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::CreateTokenRequest& request,
 
 absl::StatusOr<AuthChange> ToChange(const auth::v1::DeleteTokenRequest& request,
                                     const AuthContext& context) {
-  if (!client::IsTokenId(request.id())) {
+  if (!api::IsTokenId(request.id())) {
     return InvalidArgumentError(
         "the id of a token is the 16 lower-case hexadecimal digits behind `rsp_`; see `rasputin "
         "token ls`");
@@ -258,7 +258,7 @@ absl::StatusOr<AuthChange> ToChange(const auth::v1::DeleteTokenRequest& request,
 absl::StatusOr<AuthChange> ToChange(const auth::v1::RefuseCertificateRequest& request,
                                     const AuthContext& context) {
   const type::v1::RefusedCertificate& refused = request.certificate();
-  if (!client::IsKeyId(refused.key_id())) {
+  if (!api::IsKeyId(refused.key_id())) {
     return InvalidArgumentError(
         "a key id has 64 lower-case hexadecimal digits; `rasputin certs show` prints it");
   }

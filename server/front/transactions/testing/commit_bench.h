@@ -17,7 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "gtest/gtest.h"
 #include "range/testing/test_cluster.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -92,7 +92,7 @@ class CommitBench : public ::testing::Test {
   struct Message {
     bool Is(Operation operation, const std::string& key) const {
       return request.payload.operation == operation &&
-             request.payload.first_key == client::FullKey(2, key);
+             request.payload.first_key == api::FullKey(2, key);
     }
     int asker = 0;
     int asked = 0;

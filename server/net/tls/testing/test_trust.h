@@ -1,4 +1,4 @@
-// A Trust that a test fills from folders of client::TestAuthority.
+// A Trust that a test fills from folders of api::TestAuthority.
 //
 // It also takes a user's certificate, which no node would load. A failure ends the test.
 
@@ -10,25 +10,25 @@
 #include <ctime>
 #include <string>
 
-#include "client/identity/certificate_folder.h"
+#include "api/identity/certificate_folder.h"
 #include "server/net/tls/node_credentials.h"
 #include "server/net/tls/trust.h"
 
 namespace rasputin::server {
 
-inline client::CertificateFolder FilesOf(const std::string& folder) {
-  return client::ReadCertificateFolder(folder, client::FolderUse::kClient, time(nullptr)).value();
+inline api::CertificateFolder FilesOf(const std::string& folder) {
+  return api::ReadCertificateFolder(folder, api::FolderUse::kClient, time(nullptr)).value();
 }
 
 class TestTrust : public Trust {
  public:
-  explicit TestTrust(const client::CertificateFolder& files)
+  explicit TestTrust(const api::CertificateFolder& files)
       : Trust({[this] { return uint64_t{refuses_all_}; },
                [this](const std::string&) { return refuses_all_.load(); }}) {
     Use(files);
   }
 
-  void Use(const client::CertificateFolder& files) { Set(NodeCredentials::Make(files).value()); }
+  void Use(const api::CertificateFolder& files) { Set(NodeCredentials::Make(files).value()); }
   void RefuseAllKeys() { refuses_all_ = true; }
 
  private:

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "api/nodes/node_of_store.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "server/front/ports/keyspace_report.h"
 #include "server/front/testing/fake_cluster.h"
@@ -25,7 +25,7 @@ TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
     put.set_value(std::string(bytes, 'x'));
     ASSERT_TRUE(cluster.Call(1, Rpc::kEtcdPut, put).ok());
   }
-  cluster.front(1).OnLeader(RangeId(client::kMetaRangeId), StoreId(1));
+  cluster.front(1).OnLeader(RangeId(api::kMetaRangeId), StoreId(1));
   cluster.Advance(std::chrono::seconds(2));
   const auto disarmed = [&cluster] {
     etcdserverpb::AlarmRequest request;
@@ -48,7 +48,7 @@ TEST(EtcdAlarm, APutWorksAsSoonAsTheAlarmIsDisarmed) {
 TEST(EtcdMoveLeader, OnlyTheLeaderHandsOverAndOnlyToAVoter) {
   FakeCluster cluster(4, {}, 3);
   cluster.CreateKeyspace("k8s");
-  const uint64_t range = cluster.RangeOf(client::KeyPrefix(cluster.keyspace))->range_id();
+  const uint64_t range = cluster.RangeOf(api::KeyPrefix(cluster.keyspace))->range_id();
   cluster.SetLeader(range, 1);
   const auto move = [&cluster](uint64_t at, uint64_t to) {
     etcdserverpb::MoveLeaderRequest request;
@@ -70,7 +70,7 @@ class EtcdOnFurtherStores : public testing::Test {
  protected:
   void SetUp() override {
     cluster_.CreateKeyspace("k8s");
-    range_ = cluster_.RangeOf(client::KeyPrefix(cluster_.keyspace))->range_id();
+    range_ = cluster_.RangeOf(api::KeyPrefix(cluster_.keyspace))->range_id();
     cluster_.SetLeader(range_, 1);
     for (uint64_t id = 1; id <= 6; ++id) {
       const std::string host = "node" + std::to_string(id <= 3 ? id + 3 : id);
@@ -136,12 +136,12 @@ TEST_F(EtcdOnFurtherStores, ANodeReadsAndHashesItsOwnReplicaWhileItIsCutOff) {
 TEST(EtcdLeaderChanges, ALeaderCountsOnceEachTimeThatItIsLearnt) {
   FakeCluster cluster;
   cluster.CreateKeyspace("k8s");
-  const RangeId range(cluster.RangeOf(client::KeyPrefix(cluster.keyspace))->range_id());
+  const RangeId range(cluster.RangeOf(api::KeyPrefix(cluster.keyspace))->range_id());
   ASSERT_TRUE(cluster.Call(3, Rpc::kEtcdStatus, etcdserverpb::StatusRequest()).ok());
   cluster.front(3).OnLeader(range, StoreId());
   const uint64_t before = cluster.front(3).ListKeyspaces().at(0).leader_changes;
   for (const uint64_t leader : {1, 1, 0, 1, 2}) cluster.front(3).OnLeader(range, StoreId(leader));
-  cluster.front(3).OnLeader(RangeId(client::kMetaRangeId), StoreId(2));
+  cluster.front(3).OnLeader(RangeId(api::kMetaRangeId), StoreId(2));
   EXPECT_EQ(cluster.front(3).ListKeyspaces().at(0).leader_changes, before + 3);
 }
 

@@ -14,7 +14,7 @@ namespace rasputin::server {
 namespace {
 
 etcdserverpb::Member DescribeMember(uint64_t id, const type::v1::KeyspaceOptions& options,
-                                    const client::Router& router, absl::string_view scheme) {
+                                    const api::Router& router, absl::string_view scheme) {
   etcdserverpb::Member member;
   member.set_id(id);
   // Clients take a member without a name for one that has not started.
@@ -34,7 +34,7 @@ etcdserverpb::Member DescribeMember(uint64_t id, const type::v1::KeyspaceOptions
 
 etcdserverpb::MemberListResponse ListEtcdMembers(const type::v1::RangeDescriptor& range,
                                                  const type::v1::KeyspaceOptions& options,
-                                                 const client::Router& router, uint64_t self,
+                                                 const api::Router& router, uint64_t self,
                                                  absl::string_view scheme) {
   std::map<uint64_t, etcdserverpb::Member> members;
   for (const type::v1::ReplicaDescriptor& replica : range.replicas()) {

@@ -10,7 +10,7 @@
 #include <cstdint>
 
 #include "absl/strings/string_view.h"
-#include "client/route/router.h"
+#include "api/route/router.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
 #include "rasputin/type/v1/range.pb.h"
@@ -21,7 +21,7 @@ namespace rasputin::server {
 // answering store `self` is a member too. `scheme` is "http" or "https".
 etcdserverpb::MemberListResponse ListEtcdMembers(const type::v1::RangeDescriptor& range,
                                                  const type::v1::KeyspaceOptions& options,
-                                                 const client::Router& router, uint64_t self,
+                                                 const api::Router& router, uint64_t self,
                                                  absl::string_view scheme);
 
 }  // namespace rasputin::server

@@ -33,7 +33,7 @@ class EtcdMembers : public testing::Test {
     });
   }
 
-  client::Router router_;
+  api::Router router_;
   type::v1::RangeDescriptor range_;
   type::v1::KeyspaceOptions options_;
 };

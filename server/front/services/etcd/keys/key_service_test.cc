@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "google/protobuf/text_format.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
@@ -105,7 +105,7 @@ TEST_F(EtcdKeys, CommonCallsTakeOneStep) {
 TEST(EtcdKeysWithoutAReplica, ACallThatNeedsALeaderIsRefusedJustWhileThereIsNone) {
   FakeCluster cluster(4, FrontOptions(), /*members=*/3);
   const uint64_t keyspace = cluster.CreateKeyspace("k8s").id();
-  const uint64_t range = cluster.RangeOf(client::KeyPrefix(keyspace))->range_id();
+  const uint64_t range = cluster.RangeOf(api::KeyPrefix(keyspace))->range_id();
   cluster.needs_leader = true;
   Duration took;
   const auto put = [&] {
@@ -307,7 +307,7 @@ TEST_F(EtcdKeys, CompactionRefusesAtOnceAndSweepsLater) {
   ASSERT_TRUE(Ask<etcdserverpb::CompactionRequest>(Rpc::kEtcdCompact, "revision:3").ok());
   EXPECT_EQ(AskRange("key:'a' revision:2").result->message,
             "etcdserver: mvcc: required revision has been compacted");
-  const uint64_t range = cluster_.RangeOf(client::KeyPrefix(cluster_.keyspace))->range_id();
+  const uint64_t range = cluster_.RangeOf(api::KeyPrefix(cluster_.keyspace))->range_id();
   cluster_.TellObservers(range);
   const auto pass = [this](int seconds) {
     for (int i = 0; i < seconds; ++i) cluster_.Advance(std::chrono::seconds(1));

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
+#include "api/route/full_key.h"
 #include "api/wire/big_endian.h"
-#include "client/route/full_key.h"
 #include "rasputin/storage/v1/history.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/history/range_closer.h"
@@ -117,7 +117,7 @@ Task<KeyspaceWriteReply> KeyspaceCompactor::SendCompaction(uint64_t keyspace, in
 Task<> KeyspaceCompactor::EndReleasedHolds(uint64_t keyspace) {
   storage::v1::CloseCommand close;
   close.set_end_released(true);
-  RangeCall call = CloseCall(close, client::KeyPrefix(keyspace), now().boot + kEtcdCallDuration);
+  RangeCall call = CloseCall(close, api::KeyPrefix(keyspace), now().boot + kEtcdCallDuration);
   co_await dispatcher_->Ask<storage::v1::CloseResult>(std::move(call));
 }
 

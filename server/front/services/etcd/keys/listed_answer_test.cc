@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "google/protobuf/text_format.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
@@ -60,7 +60,7 @@ class FilledKeyspace : public FakeCluster {
     TakeWaitingPage(call);
     RunUntilDone(*call);
   }
-  uint64_t range() const { return RangeOf(client::KeyPrefix(keyspace))->range_id(); }
+  uint64_t range() const { return RangeOf(api::KeyPrefix(keyspace))->range_id(); }
 
  private:
   static FrontOptions OptionsWith(uint64_t answers_bytes) {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "kv/etcd/keyspace_type.h"
 #include "range/client_leases/client_lease_keeper.h"
@@ -32,7 +32,7 @@ class EtcdLeaseCalls : public testing::Test {
       return Serve(store, request);
     };
     cluster_.CreateKeyspace("k");
-    const uint64_t range = cluster_.RangeOf(client::FullKey(cluster_.keyspace, ""))->range_id();
+    const uint64_t range = cluster_.RangeOf(api::FullKey(cluster_.keyspace, ""))->range_id();
     cluster_.SetLeader(range, 1);
     cluster_.front(1).OnLeader(RangeId(range), StoreId(1));
     cluster_.Settle();
@@ -54,7 +54,7 @@ class EtcdLeaseCalls : public testing::Test {
                                 {0, 0, 0, 0, {}, request.operation, request.body});
       return std::nullopt;
     }
-    kv::RangeScope scope{request.range.value(), client::CollectionOf(request.first_key)};
+    kv::RangeScope scope{request.range.value(), api::CollectionOf(request.first_key)};
     scope.item_type = &kv::KeyspaceType();
     response.body = keeper_
                         .ReadKeyspace({cluster_.now.boot, term, request.generation, true}, scope,

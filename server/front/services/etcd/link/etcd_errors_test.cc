@@ -16,7 +16,7 @@ CallResult Translated(range::Outcome outcome, const char* message = "") {
   RangeAnswer answer;
   answer.response.outcome = outcome;
   answer.response.message = message;
-  return ToEtcdResult(ToCallResult(answer, client::Router()));
+  return ToEtcdResult(ToCallResult(answer, api::Router()));
 }
 
 TEST(EtcdErrors, EachHasATextAndSurvivesTranslation) {

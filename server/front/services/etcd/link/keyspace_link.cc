@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/base/random/splitmix64.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
@@ -246,7 +246,7 @@ void KeyspaceLink::FillHeader(uint64_t keyspace, uint64_t revision,
 }
 
 const range::RangeDescriptor* KeyspaceLink::RangeOf(uint64_t keyspace) const {
-  const range::RangeDescriptor* range = router_->Locate(client::KeyPrefix(keyspace));
+  const range::RangeDescriptor* range = router_->Locate(api::KeyPrefix(keyspace));
   return range != nullptr && range->collection_id() == keyspace ? range : nullptr;
 }
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/identity/token.h"
+#include "api/identity/token.h"
 #include "server/front/services/etcd/link/keyspace_token.h"
 
 namespace rasputin::server {
@@ -219,7 +219,7 @@ bool VisitorJudge::IsTokenValid(const ClockReading& now, const Visit& visit,
   if (use == nullptr || use->stamp != stamp) {
     const storage::v1::KeyspaceRights& rights = found.rights;
     const std::string genuine = token.Sign(rights.secret(), rights.account().password_changed());
-    if (!client::EqualInConstantTime(text, genuine)) return false;
+    if (!api::EqualInConstantTime(text, genuine)) return false;
   }
   return tokens_.Renew(now, visit.call.keyspace, text, token, stamp, used_ms);
 }

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "api/etcd_snapshot/snapshot_reader.h"
+#include "api/route/full_key.h"
 #include "api/wire/big_endian.h"
-#include "client/route/full_key.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
 #include "server/front/ports/snapshot_files.h"
@@ -191,7 +191,7 @@ TEST_F(EtcdSnapshots, NeedAdminOnlyIfTheyHaveUsers) {
 
 TEST_F(EtcdSnapshots, ComeFromAReplicaIfNobodyLeads) {
   Put("a");
-  cluster_.SetLeader(cluster_.RangeOf(client::FullKey(cluster_.keyspace, ""))->range_id(), 0);
+  cluster_.SetLeader(cluster_.RangeOf(api::FullKey(cluster_.keyspace, ""))->range_id(), 0);
   EXPECT_EQ(Read(Save()), (Revisions{{"a", 2}}));
 }
 

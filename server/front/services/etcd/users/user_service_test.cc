@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "client/route/full_key.h"
+#include "api/route/full_key.h"
 #include "etcd/lock.pb.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -371,7 +371,7 @@ TEST_F(KeyspaceUsers, AfterAMinuteWithoutALeaderOnlyRootGetsOldKeys) {
   cluster_.visitor = &anna_;
   cluster_.Open(3, Rpc::kEtcdWatch, watch, &first_);
 
-  const uint64_t id = cluster_.RangeOf(client::KeyPrefix(cluster_.keyspace))->range_id();
+  const uint64_t id = cluster_.RangeOf(api::KeyPrefix(cluster_.keyspace))->range_id();
   const uint64_t leader = cluster_.Leader(id);
   cluster_.SetLeader(id, 0);
   Pass(seconds(30));

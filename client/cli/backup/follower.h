@@ -1,0 +1,59 @@
+// Follows all collections of a backup, and moves its last mark [T-27].
+//
+// The mark is the lowest position of all collections. The class is not thread-safe.
+
+#ifndef RASPUTIN_CLIENT_CLI_BACKUP_FOLLOWER_H_
+#define RASPUTIN_CLIENT_CLI_BACKUP_FOLLOWER_H_
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "client/cli/archive/journal_writer.h"
+#include "client/cli/backup/hold_keeper.h"
+#include "client/cli/backup/source.h"
+#include "client/cli/backup/tracks.h"
+#include "client/cli/backup/window_keeper.h"
+
+namespace rasputin::client::backup {
+
+class Follower {
+ public:
+  // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
+  static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
+                                      Manifest manifest);
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  Follower(Source* source, Archive* archive, Publisher* publisher, Manifest manifest);
+
+  // Looks at the files that an earlier command has left.
+  absl::Status Survey();
+  absl::Status Follow();
+  absl::Status CatchUp();
+  // Writes the manifest if any collection has got on.
+  absl::Status Commit();
+  // Returns whether there is a new restore point.
+  bool MoveMarks();
+  void NoteLaggards();
+
+  Source* const source_;
+  const BackupOptions& options_;
+  Archive* const archive_;
+  Manifest manifest_;
+  uint64_t durable_mark_;
+  std::vector<std::string> orphans_;
+  Clock::time_point next_laggard_note_;
+  JournalWriter journal_;
+  // It keeps the history while the storage or the marks stand still.
+  HoldKeeper holds_;
+  Tracks tracks_;
+  WindowKeeper window_;
+};
+
+}  // namespace rasputin::client::backup
+
+#endif  // RASPUTIN_CLIENT_CLI_BACKUP_FOLLOWER_H_

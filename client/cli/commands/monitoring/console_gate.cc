@@ -1,0 +1,39 @@
+// Implements console_gate.h.
+
+#include "client/cli/commands/monitoring/console_gate.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "api/console/console_secret.h"
+
+namespace rasputin::client {
+namespace {
+
+api::HttpResponse TextPage(int code, const char* sentence) {
+  return {code, "text/plain; charset=utf-8", absl::StrCat(sentence, "\n")};
+}
+
+}  // namespace
+
+api::HttpServer::LateHandler BehindSecret(std::string secret, api::HttpServer::LateHandler inner) {
+  return [secret = std::move(secret), inner = std::move(inner)](api::HttpRequest request,
+                                                                const api::HttpReply& reply) {
+    const std::string prefix = request.path.substr(0, request.path.find('/', 1));
+    request.secret = prefix.empty() ? "" : prefix.substr(1);
+    if (!api::MatchesConsoleSecret(request.secret, secret)) {
+      return api::ReplyWith(
+          reply, TextPage(404,
+                          "Open the whole address that `rasputin console` has printed. It "
+                          "changes with each start."));
+    }
+    request.path.erase(0, prefix.size());
+    if (!request.path.empty()) return inner(request, reply);
+    // The page names its files relative to its own address, so that must end with a slash.
+    api::HttpResponse moved = TextPage(302, "Add a slash to the address.");
+    moved.headers.emplace_back("Location", prefix + "/");
+    api::ReplyWith(reply, std::move(moved));
+  };
+}
+
+}  // namespace rasputin::client
