@@ -18,7 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "api/base/files/durable_file.h"
-#include "api/identity/file_rights.h"
+#include "api/identity/file_permissions.h"
 #include "api/identity/token.h"
 #include "api/text/decoding.h"
 

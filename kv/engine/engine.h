@@ -31,7 +31,7 @@ enum class DiskRoom : uint8_t {
   kFull,    // The reserve has been spent, and everything that adds data is refused.
 };
 
-// A large value may be *separated*: it lies in a bulk file (see kv/bulk). This many of its first
+// A large value may be *separated*: it lies in a bulk file (see kv/blob). This many of its first
 // bytes are known without reading that file.
 inline constexpr size_t kValueHeadBytes = 64;
 
@@ -212,7 +212,7 @@ class Engine {
   // Estimates the size of the rows in [begin, end).
   virtual uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const = 0;
 
-  // Returns null unless this engine separates values. See bulk_values.h.
+  // Returns null unless this engine separates values. See blob_values.h.
   virtual BulkValues* bulk() const { return nullptr; }
   // Has `step` run in each flush, in any thread, after its last write and before any of its writes
   // is durable. An error fails the flush. Call this before the first Write.

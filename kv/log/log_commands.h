@@ -16,7 +16,7 @@
 #include "absl/strings/string_view.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
-#include "kv/format/early_answer.h"
+#include "kv/format/leader_only_ack.h"
 #include "kv/format/outcome.h"
 #include "kv/history/row_writer.h"
 #include "kv/range_state/range_scope.h"

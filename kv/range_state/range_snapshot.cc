@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/wire/big_endian.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/one_pass.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"

@@ -12,7 +12,7 @@
 #include "kv/engine/engine.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
-#include "kv/format/early_answer.h"
+#include "kv/format/leader_only_ack.h"
 #include "kv/format/outcome.h"
 #include "kv/range_state/range_scope.h"
 

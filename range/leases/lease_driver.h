@@ -17,7 +17,7 @@
 #include "consensus/lease/store_leases.h"
 #include "consensus/log/shared_log.h"
 #include "range/health/vitals_exchange.h"
-#include "range/leases/witness.h"
+#include "range/leases/rollback_detector.h"
 #include "range/state/store_options.h"
 #include "range/types/lease_output.h"
 #include "range/types/ports.h"

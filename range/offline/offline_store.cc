@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "consensus/core/configuration_codec.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/indexed_batch.h"
 #include "kv/format/command.h"
 #include "kv/format/key.h"

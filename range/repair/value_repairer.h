@@ -18,7 +18,7 @@
 #include "absl/status/statusor.h"
 #include "consensus/core/event.h"
 #include "consensus/core/message.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/engine.h"
 #include "range/lifecycle/absorbed_ranges.h"
 #include "range/replica/damaged_values.h"

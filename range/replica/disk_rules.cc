@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/format/command.h"
 #include "kv/types/table.h"
 #include "range/replica/refusals.h"

@@ -16,7 +16,7 @@
 #include "kv/txn/dead_runs.h"
 #include "kv/types/survey.h"
 #include "kv/types/table.h"
-#include "range/async/early_ledger.h"
+#include "range/async/leader_only_ledger.h"
 #include "range/changes/change_server.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/future_versions.h"

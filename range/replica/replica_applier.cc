@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/types/table.h"
-#include "range/async/early_ledger.h"
+#include "range/async/leader_only_ledger.h"
 #include "range/changes/change_server.h"
 #include "range/replica/batch_weight.h"
 #include "range/replica/damaged_values.h"

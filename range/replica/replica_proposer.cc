@@ -14,7 +14,7 @@
 #include "kv/range_state/session_table.h"
 #include "kv/txn/txn_commands.h"
 #include "kv/types/table.h"
-#include "range/async/early_window.h"
+#include "range/async/leader_only_window.h"
 #include "range/replica/disk_rules.h"
 #include "range/replica/future_versions.h"
 #include "range/replica/member_change.h"

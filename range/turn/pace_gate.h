@@ -16,7 +16,7 @@
 #include "kv/format/operation.h"
 #include "range/state/outbox.h"
 #include "range/state/replica_table.h"
-#include "range/turn/bulk_gate.h"
+#include "range/turn/blob_gate.h"
 #include "range/turn/write_pacer.h"
 #include "range/types/request.h"
 

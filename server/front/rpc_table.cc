@@ -18,8 +18,8 @@
 #include "server/front/services/admin/cluster_upgrade_calls.h"
 #include "server/front/services/admin/cluster_verify_calls.h"
 #include "server/front/services/admin/collection_calls.h"
-#include "server/front/services/admin/hold_calls.h"
 #include "server/front/services/admin/peer_calls.h"
+#include "server/front/services/admin/protected_timestamp_calls.h"
 #include "server/front/services/backups/backup_calls.h"
 #include "server/front/services/backups/backup_list_calls.h"
 #include "server/front/services/backups/seal_calls.h"
@@ -53,7 +53,7 @@
 #include "server/front/services/timeseries/query_calls.h"
 #include "server/front/services/timeseries/record_calls.h"
 #include "server/front/services/transactions/snapshot_calls.h"
-#include "server/front/services/transactions/turn_calls.h"
+#include "server/front/services/transactions/ticket_calls.h"
 #include "server/front/services/transactions/txn_calls.h"
 #include "server/front/services/users/auth_calls.h"
 

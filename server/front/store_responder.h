@@ -23,7 +23,7 @@
 #include "server/front/routing/revision_pins.h"
 #include "server/front/routing/store_request_handler.h"
 #include "server/front/transactions/coordinator.h"
-#include "server/front/transactions/turn_queues.h"
+#include "server/front/transactions/ticket_queues.h"
 
 namespace rasputin::server {
 

@@ -21,7 +21,7 @@
 #include "api/version/commit.h"
 #include "api/version/version.h"
 #include "consensus/core/types.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "range/types/descriptor.h"

@@ -53,7 +53,7 @@ struct ClusterOptions {
   bool wrong_rows = false;             // See WrongRows.
   bool split_frames = false;           // Each message of a turn travels by itself.
   bool front_ends = false;             // Each process has one.
-  bool rights = false;                 // Rights are changed and used; see rights_load.h.
+  bool rights = false;                 // Rights are changed and used; see permissions_load.h.
   server::AutopilotOptions autopilot;  // Of the front ends.
   server::FairOptions fair;            // Of the front ends.
   bool placement = false;              // Front ends move replicas and leaderships by themselves.

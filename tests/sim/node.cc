@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "consensus/wire/frame.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/state_hash.h"
 
 namespace rasputin::sim {

@@ -23,11 +23,11 @@
 
 #include "consensus/log/shared_log.h"
 #include "consensus/log/testing/memory_directory.h"
-#include "kv/bulk/bulk_engine.h"
+#include "kv/blob/blob_engine.h"
 #include "kv/engine/testing/memory_engine.h"
 #include "range/store.h"
 #include "range/testing/seeded_ports.h"
-#include "tests/sim/bulk_disk.h"
+#include "tests/sim/blob_disk.h"
 #include "tests/sim/front_desk.h"
 #include "tests/sim/node_listener.h"
 #include "tests/sim/random.h"

@@ -23,7 +23,7 @@
 #include "client/cli/backup/base_copy.h"
 #include "client/cli/backup/follower.h"
 #include "client/cli/backup/legacy_manifest.h"
-#include "client/cli/backup/saved_rights.h"
+#include "client/cli/backup/saved_permissions.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/backup/window_keeper.h"
 

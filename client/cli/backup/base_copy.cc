@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "client/cli/archive/threads.h"
-#include "client/cli/backup/hold_keeper.h"
+#include "client/cli/backup/protection_keeper.h"
 
 namespace rasputin::client::backup {
 namespace {

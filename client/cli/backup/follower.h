@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/cli/archive/journal_writer.h"
-#include "client/cli/backup/hold_keeper.h"
+#include "client/cli/backup/protection_keeper.h"
 #include "client/cli/backup/source.h"
 #include "client/cli/backup/tracks.h"
 #include "client/cli/backup/window_keeper.h"

@@ -25,7 +25,7 @@
 #include "client/cli/archive/reader_lease.h"
 #include "client/cli/archive/record.h"
 #include "client/cli/backup/holes.h"
-#include "client/cli/backup/saved_rights.h"
+#include "client/cli/backup/saved_permissions.h"
 #include "client/cli/storage/file_error.h"
 #include "client/versions.h"
 

@@ -11,7 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/identity/token.h"
-#include "api/restores/unfinished_rights.h"
+#include "api/restores/unfinished_permissions.h"
 #include "rasputin/storage/v1/access.pb.h"
 #include "server/front/access/stale_reads.h"
 #include "server/front/ports/ports.h"

@@ -17,9 +17,9 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "api/identity/identity.h"
+#include "server/front/access/permissions.h"
+#include "server/front/access/permissions_holder.h"
 #include "server/front/access/principal.h"
-#include "server/front/access/rights.h"
-#include "server/front/access/rights_holder.h"
 
 namespace rasputin::server {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "server/front/access/grants.h"
-#include "server/front/access/rights.h"
+#include "server/front/access/permissions.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {

@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstdint>
 
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/front_part.h"
 

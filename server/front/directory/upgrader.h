@@ -9,7 +9,7 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/directory/store_poll.h"
-#include "server/front/directory/upgrade_hold.h"
+#include "server/front/directory/upgrade_pause.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {

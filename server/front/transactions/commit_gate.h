@@ -19,8 +19,8 @@
 
 #include "absl/container/inlined_vector.h"
 #include "rasputin/storage/v1/txn.pb.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/routing/front_part.h"
-#include "server/front/routing/waiting_line.h"
 #include "server/front/tasks/condition.h"
 #include "server/front/transactions/plan.h"
 #include "server/front/transactions/range_window.h"

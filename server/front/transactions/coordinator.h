@@ -2,7 +2,7 @@
 //
 // README.md has the protocol. The class is not responsible for names of collections, the limits of
 // requests or the cluster version (server/front/services/transactions/txn_calls.h), nor for the
-// attempts of other nodes (finisher.h). It is not thread-safe.
+// attempts of other nodes (lock_resolver.h). It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_COORDINATOR_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_COORDINATOR_H_

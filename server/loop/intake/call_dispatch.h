@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "server/front/access/permissions_holder.h"
 #include "server/front/access/principal.h"
-#include "server/front/access/rights_holder.h"
 #include "server/front/rpc_table.h"
 #include "server/loop/intake/call_bounds.h"
 #include "server/loop/intake/health_service.h"

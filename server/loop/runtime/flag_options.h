@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string>
 
-#include "kv/bulk/bulk_options.h"
+#include "kv/blob/blob_options.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"
 #include "server/front/routing/front_options.h"

@@ -17,7 +17,7 @@
 #include "consensus/core/types.h"
 #include "consensus/log/segment_file.h"
 #include "consensus/log/shared_log.h"
-#include "kv/bulk/bulk_options.h"
+#include "kv/blob/blob_options.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/rocks_engine.h"
 #include "range/store.h"

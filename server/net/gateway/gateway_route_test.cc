@@ -13,9 +13,9 @@
 #include "api/messages/message_text.h"
 #include "etcd/rpc.pb.h"
 #include "gtest/gtest.h"
+#include "server/net/transport/byte_queue.h"
 #include "server/net/transport/grpc_headers.h"
 #include "server/net/transport/message_reader.h"
-#include "server/net/transport/room_line.h"
 #include "server/net/transport/translated_output.h"
 
 namespace rasputin::server {

@@ -24,9 +24,9 @@
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/net/rpc/call_window.h"
 #include "server/net/rpc/etcd_refusals.h"
+#include "server/net/rpc/etcd_users.h"
 #include "server/net/rpc/port_memo.h"
 #include "server/net/rpc/stream_guard.h"
-#include "server/net/rpc/visitors.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {

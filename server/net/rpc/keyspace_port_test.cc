@@ -23,7 +23,7 @@
 #include "server/net/accept/accept_loop.h"
 #include "server/net/accept/listen.h"
 #include "server/net/rpc/client_port.h"
-#include "server/net/transport/door_budget.h"
+#include "server/net/transport/etcd_port_budget.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/testing/raw_client.h"
 #include "server/telemetry/metrics/metrics.h"

@@ -21,7 +21,7 @@
 #include "consensus/core/types.h"
 #include "server/front/ports/ports.h"
 #include "server/net/rpc/server_call.h"
-#include "server/net/transport/door_budget.h"
+#include "server/net/transport/etcd_port_budget.h"
 #include "server/net/transport/event_queue.h"
 
 namespace rasputin::server {

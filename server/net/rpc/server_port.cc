@@ -17,7 +17,7 @@
 #include "server/net/accept/listen.h"
 #include "server/net/accept/places.h"
 #include "server/net/gateway/either_version.h"
-#include "server/net/rpc/newcomer_line.h"
+#include "server/net/rpc/new_connection_queue.h"
 #include "server/net/tls/handshaker.h"
 #include "server/net/tls/keyspace_tls.h"
 #include "server/net/transport/connection_limit.h"

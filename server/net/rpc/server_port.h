@@ -22,7 +22,7 @@
 #include "server/net/accept/accept_loop.h"
 #include "server/net/rpc/client_tally.h"
 #include "server/net/rpc/port_options.h"
-#include "server/net/transport/door_budget.h"
+#include "server/net/transport/etcd_port_budget.h"
 #include "server/net/transport/event_queue.h"
 #include "server/net/transport/remote.h"
 #include "server/net/transport/server_connection.h"

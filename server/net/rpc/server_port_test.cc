@@ -14,7 +14,7 @@
 
 #include "gtest/gtest.h"
 #include "server/net/accept/limit_tally.h"
-#include "server/net/transport/conduct.h"
+#include "server/net/transport/flood_limits.h"
 #include "server/net/transport/socket.h"
 #include "server/net/transport/testing/raw_client.h"
 #include "server/os/clock/clock.h"

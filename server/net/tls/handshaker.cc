@@ -19,7 +19,7 @@
 #include "consensus/core/types.h"
 #include "server/net/tls/farewell.h"
 #include "server/net/tls/handshake.h"
-#include "server/net/tls/handshake_line.h"
+#include "server/net/tls/handshake_queue.h"
 #include "server/net/tls/session.h"
 #include "server/net/transport/event_queue.h"
 #include "server/os/clock/clock.h"

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "server/net/transport/door_budget.h"
+#include "server/net/transport/etcd_port_budget.h"
 #include "server/os/clock/clock.h"
 
 namespace rasputin::server {
@@ -239,7 +239,7 @@ struct Connection::Callbacks {
     // grpc_headers.h applies the rules of HTTP instead, as far as gRPC clients keep them.
     nghttp2_option_set_no_http_messaging(option, 1);
     // By default a connection ends after 1,000 resets, which one stall causes in a busy client.
-    // conduct.h has our own rule.
+    // flood_limits.h has our own rule.
     nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX, UINT32_MAX);
 #if NGHTTP2_VERSION_NUM >= 0x014300
     // The same holds for frames that were under way when this side reset their stream.

@@ -8,7 +8,7 @@
 #include <chrono>
 #include <utility>
 
-#include "server/net/transport/room_line.h"
+#include "server/net/transport/byte_queue.h"
 
 namespace rasputin::server {
 namespace {

@@ -13,8 +13,8 @@
 #include <functional>
 
 #include "consensus/core/types.h"
-#include "server/net/transport/door_budget.h"
-#include "server/net/transport/door_stream.h"
+#include "server/net/transport/etcd_port_budget.h"
+#include "server/net/transport/etcd_port_stream.h"
 
 namespace rasputin::server {
 

@@ -1,6 +1,6 @@
 // The server's end of a gRPC connection.
 //
-// The connection checks headers, enforces deadlines and the rules of conduct.h, and lets the
+// The connection checks headers, enforces deadlines and the rules of flood_limits.h, and lets the
 // streams that have input advance in turn. What a stream means is up to its handler. A call is
 // admitted or refused as soon as its headers are read, so nothing of a refused message is kept.
 // Until a call is admitted, the connection is a *stranger* and yields to all others.
@@ -26,12 +26,12 @@
 #include "absl/types/span.h"
 #include "consensus/core/types.h"
 #include "server/net/transport/closing_schedule.h"
-#include "server/net/transport/conduct.h"
 #include "server/net/transport/connection.h"
 #include "server/net/transport/connection_limit.h"
-#include "server/net/transport/door_account.h"
-#include "server/net/transport/door_budget.h"
+#include "server/net/transport/etcd_port_account.h"
+#include "server/net/transport/etcd_port_budget.h"
 #include "server/net/transport/event_queue.h"
+#include "server/net/transport/flood_limits.h"
 #include "server/net/transport/input_mender.h"
 #include "server/net/transport/input_pacer.h"
 #include "server/net/transport/remote.h"

@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
-#include "server/net/transport/room_line.h"
+#include "server/net/transport/byte_queue.h"
 #include "server/net/transport/translation.h"
 
 namespace rasputin::server {

@@ -26,7 +26,7 @@
 #include "server/front/ports/ports.h"
 #include "server/net/peer/peer_caller.h"
 #include "server/node/bootstrap/node_info.h"
-#include "server/node/membership/departure_marks.h"
+#include "server/node/membership/departure_markers.h"
 #include "server/node/storage/local_store.h"
 #include "server/os/background/work_scheduler.h"
 

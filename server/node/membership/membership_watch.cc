@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "rasputin/admin/v1/admin.pb.h"
-#include "server/node/membership/departure_marks.h"
+#include "server/node/membership/departure_markers.h"
 
 namespace rasputin::server {
 namespace {

@@ -7,7 +7,7 @@
 #include <chrono>
 
 #include "absl/status/status.h"
-#include "server/node/storage/security_mark.h"
+#include "server/node/storage/security_marker.h"
 
 namespace rasputin::server {
 

@@ -9,7 +9,7 @@
 #include <memory>
 
 #include "consensus/log/segment_file.h"
-#include "kv/bulk/bulk_files.h"
+#include "kv/blob/blob_files.h"
 
 namespace rasputin::server {
 

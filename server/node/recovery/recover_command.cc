@@ -39,7 +39,7 @@
 #include "server/node/recovery/lost_keys.h"
 #include "server/node/recovery/node_directories.h"
 #include "server/node/recovery/report_choice.h"
-#include "server/node/storage/owner_marks.h"
+#include "server/node/storage/owner_markers.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 #include "server/os/clock/clock.h"

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "range/types/rollback.h"
 #include "server/node/bootstrap/random_id.h"
-#include "server/node/storage/owner_marks.h"
+#include "server/node/storage/owner_markers.h"
 #include "server/node/storage/quarantine.h"
 #include "server/node/storage/storage_dir.h"
 

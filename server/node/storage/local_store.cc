@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "range/store.h"
-#include "server/node/storage/owner_marks.h"
+#include "server/node/storage/owner_markers.h"
 #include "server/node/storage/store_files.h"
 
 namespace rasputin::server {

@@ -27,7 +27,7 @@
 #include "absl/time/time.h"
 #include "api/base/files/durable_file.h"
 #include "consensus/log/frame.h"
-#include "server/node/storage/owner_marks.h"
+#include "server/node/storage/owner_markers.h"
 #include "server/node/storage/store_files.h"
 
 namespace rasputin::server {

@@ -2,9 +2,9 @@
 //
 // The directory holds LOCK, AUDIT (see server/node/recovery/audit_file.h), INITIALIZED (only on the
 // node that initialised the cluster), STORES (the addresses of the stores), SECURED (see
-// security_mark.h), ORIGIN (see node_folders.h), log/ (the shared log and the manifest) and state/
-// (the engine). The object holds the lock until it is destroyed. Each error is one sentence for the
-// user. The class is not thread-safe.
+// security_marker.h), ORIGIN (see node_folders.h), log/ (the shared log and the manifest) and
+// state/ (the engine). The object holds the lock until it is destroyed. Each error is one sentence
+// for the user. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NODE_STORAGE_STORAGE_DIR_H_
 #define RASPUTIN_SERVER_NODE_STORAGE_STORAGE_DIR_H_

@@ -15,7 +15,7 @@
 #include "api/identity/cluster_secret.h"
 #include "api/nodes/node_groups.h"
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/node/storage/security_mark.h"
+#include "server/node/storage/security_marker.h"
 #include "server/node/supervisor/store_layout.h"
 
 namespace rasputin::server {

@@ -17,7 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/base/files/durable_file.h"
 #include "server/net/accept/listen.h"
-#include "server/node/membership/departure_marks.h"
+#include "server/node/membership/departure_markers.h"
 #include "server/node/storage/storage_dir.h"
 #include "server/node/supervisor/joined_pages.h"
 #include "server/node/supervisor/store_layout.h"

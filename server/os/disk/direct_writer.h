@@ -21,8 +21,8 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/span.h"
-#include "kv/bulk/append_queue.h"
-#include "kv/bulk/bulk_files.h"
+#include "kv/blob/append_queue.h"
+#include "kv/blob/blob_files.h"
 #include "server/os/disk/descriptor.h"
 
 namespace rasputin::server {

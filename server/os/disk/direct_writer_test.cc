@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "kv/bulk/bulk_files.h"
-#include "server/os/disk/posix_bulk_files.h"
+#include "kv/blob/blob_files.h"
+#include "server/os/disk/posix_blob_files.h"
 #include "server/os/disk/testing/faulty_folder.h"
 
 namespace rasputin::server {

@@ -17,12 +17,12 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "kv/bulk/bulk_engine.h"
-#include "kv/bulk/bulk_options.h"
+#include "kv/blob/blob_engine.h"
+#include "kv/blob/blob_options.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/reread.h"
 #include "kv/engine/rocks_engine.h"
-#include "server/os/disk/posix_bulk_files.h"
+#include "server/os/disk/posix_blob_files.h"
 
 namespace rasputin::server {
 

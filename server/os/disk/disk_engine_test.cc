@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
-#include "server/os/disk/posix_bulk_files.h"
+#include "server/os/disk/posix_blob_files.h"
 
 namespace rasputin::server {
 namespace {

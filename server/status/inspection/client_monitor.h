@@ -16,7 +16,7 @@
 
 #include "consensus/core/types.h"
 #include "rasputin/inspection/v1/inspection.pb.h"
-#include "server/front/access/rights_holder.h"
+#include "server/front/access/permissions_holder.h"
 #include "server/telemetry/metrics/metrics.h"
 #include "server/telemetry/troubles/token_uses.h"
 #include "server/telemetry/troubles/trouble_tally.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/nodes/node_groups.h"
 #include "api/route/router.h"
-#include "kv/engine/bulk_values.h"
+#include "kv/engine/blob_values.h"
 #include "range/placement/demands.h"
 #include "range/types/census.h"
 #include "range/types/descriptor.h"

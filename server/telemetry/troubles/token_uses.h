@@ -13,7 +13,7 @@
 
 #include "absl/strings/string_view.h"
 #include "rasputin/type/v1/rights.pb.h"
-#include "server/front/access/rights.h"
+#include "server/front/access/permissions.h"
 
 namespace rasputin::server {
 

@@ -18,7 +18,7 @@
 #include "tests/sim/cluster_draw.h"
 #include "tests/sim/cluster_report.h"
 #include "tests/sim/collections/async_workload.h"
-#include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/blob_workload.h"
 #include "tests/sim/collections/keyspace_users_workload.h"
 #include "tests/sim/collections/keyspace_workload.h"
 #include "tests/sim/collections/log_workload.h"
@@ -269,7 +269,8 @@ void CollectionRun::Upgrade() {
 
 void CollectionRun::Disturb() {
   PlanFlips();
-  if (setup_.load.upgrade) stage_.After(stage_.random.Between(0, length_ / 2), [this] { Upgrade(); });
+  if (setup_.load.upgrade)
+    stage_.After(stage_.random.Between(0, length_ / 2), [this] { Upgrade(); });
   FaultPlan plan = setup_.plan;
   plan.wall_steps = plan.splits = plan.merges = false;  // Tick and the troupes do these.
   nemesis_.emplace(&cluster_, plan, std::vector<std::string>(), cluster_.ClientEndpoint(0),

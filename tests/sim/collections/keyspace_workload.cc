@@ -20,7 +20,7 @@
 #include "kv/etcd/keyspace_rows.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/keyspace/v1/keyspace.pb.h"
-#include "tests/sim/collections/bulk_workload.h"
+#include "tests/sim/collections/blob_workload.h"
 #include "tests/sim/collections/keyspace_judge.h"
 #include "tests/sim/collections/keyspace_leases.h"
 #include "tests/sim/collections/keyspace_requests.h"

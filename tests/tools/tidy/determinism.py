@@ -36,15 +36,15 @@ _IMPURE = (
 _MAY_USE = {
     "thread": re.compile(
         # RocksDB calls back on threads of its own, and any thread may read an engine.
-        r"^kv/(?:(?:\w+/)*\w*rocks\w*|bulk/\w+"
+        r"^kv/(?:(?:\w+/)*\w*rocks\w*|blob/\w+"
         r"|engine/(?:value_watch|no_wait|one_pass|read_ahead|table_waits))"
         r"\.(?:h|cc)$"
         # The jobs that read share this with the event loop.
         r"|^kv/range_state/read_cache\.h$"
         # The event loop and the lease thread both pass their messages or figures through these.
-        r"|^range/(?:leases/witness|health/vitals_exchange)\.(?:h|cc)$"
-        # The executors read the rights, and release the answers that they have sent.
-        r"|^server/front/(?:access/rights_holder|admission/answer_gauge)\.(?:h|cc)$"),
+        r"|^range/(?:leases/rollback_detector|health/vitals_exchange)\.(?:h|cc)$"
+        # The executors read the permissions, and release the answers that they have sent.
+        r"|^server/front/(?:access/permissions_holder|admission/answer_gauge)\.(?:h|cc)$"),
     # Their generators get their seeds as arguments.
     "randomness": re.compile(r"^server/front/transactions/attempt_numbers\.h$"
                              r"|^range/testing/test_cluster\.cc$"),

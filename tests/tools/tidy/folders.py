@@ -15,7 +15,7 @@ from source_file import Finding, SourceFile
 # files, which come last unless they are listed.
 ORDER = {
     "consensus": "core lease log|wire driver",
-    "kv": "format|engine bulk|range_state|locks history|. "
+    "kv": "format|engine blob|range_state|locks history|. "
           "pairs|changes|client_leases|log|object|timeseries|etcd txn types",
     "range": "types|client_leases placement|load|meta|changes|async replica state health "
              "review|leases lifecycle startup|snapshot repair|turn garbage|integrity . offline",
@@ -31,7 +31,7 @@ ORDER = {
     "server/net": "accept|transport tls|gateway rpc services|peer",
     "server/loop": "direct|passwords turn runtime|intake",
     "server/status": "health|inspection",
-    "server/node": "storage|rights|keyspaces bootstrap|recovery membership|repair supervisor",
+    "server/node": "storage|permissions|keyspaces bootstrap|recovery membership|repair supervisor",
     "client": "internal . recipes c|examples|cli",
     "client/internal": "tls . streams",
     "client/c": "include src",

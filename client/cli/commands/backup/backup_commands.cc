@@ -25,7 +25,7 @@
 #include "client/cli/backup/reporter.h"
 #include "client/cli/backup/series.h"
 #include "client/cli/commands/backup/backup_flags.h"
-#include "client/cli/commands/backup/backup_rights.h"
+#include "client/cli/commands/backup/backup_permissions.h"
 #include "client/cli/context/admin_right.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"

@@ -18,7 +18,7 @@
 #include "client/cli/backup/restore_point.h"
 #include "client/cli/commands/backup/backup_commands.h"
 #include "client/cli/commands/backup/backup_flags.h"
-#include "client/cli/commands/backup/backup_rights.h"
+#include "client/cli/commands/backup/backup_permissions.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/progress.h"

@@ -20,7 +20,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "api/checksum/crc32c.h"
-#include "api/identity/file_rights.h"
+#include "api/identity/file_permissions.h"
 #include "client/cli/commands/collections/object_paths.h"
 #include "client/cli/context/named_descriptor.h"
 #include "client/cli/output/output.h"

@@ -23,7 +23,7 @@
 #include "api/identity/token.h"
 #include "client/auth.h"
 #include "client/cli/commands/security/grant_text.h"
-#include "client/cli/commands/security/rights_change.h"
+#include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/admin_right.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"

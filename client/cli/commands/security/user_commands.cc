@@ -17,7 +17,7 @@
 #include "api/identity/names.h"
 #include "client/auth.h"
 #include "client/cli/commands/security/grant_text.h"
-#include "client/cli/commands/security/rights_change.h"
+#include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 #include "client/cli/syntax/command_line.h"

@@ -14,8 +14,8 @@
 #include "api/identity/token.h"
 #include "rasputin/storage/v1/access.pb.h"
 #include "rasputin/type/v1/rights.pb.h"
+#include "server/front/access/permissions.h"
 #include "server/front/access/principal.h"
-#include "server/front/access/rights.h"
 #include "server/front/ports/ports.h"
 
 namespace rasputin::server {

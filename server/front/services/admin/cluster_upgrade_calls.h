@@ -1,6 +1,6 @@
 // Serves FinishUpgrade and HoldUpgrade of ClusterService.
 //
-// The steps are in server/front/directory/upgrader.h and upgrade_hold.h. The class is not
+// The steps are in server/front/directory/upgrader.h and upgrade_pause.h. The class is not
 // thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ADMIN_CLUSTER_UPGRADE_CALLS_H_

@@ -11,7 +11,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/backup/v1/backup.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/history/retention_keeper.h"
 #include "server/front/range_changes/collection_dropper.h"

@@ -14,7 +14,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/changes/poll_reader.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/front_part.h"
 

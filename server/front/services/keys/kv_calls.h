@@ -14,7 +14,7 @@
 #include "kv/pairs/fields.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
 #include "server/front/services/keys/set_combiner.h"

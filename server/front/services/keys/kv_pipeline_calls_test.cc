@@ -13,8 +13,8 @@
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 #include "rasputin/kv/v1/kv.pb.h"
+#include "server/front/services/keys/batching_delay.h"
 #include "server/front/services/keys/pipeline_message.h"
-#include "server/front/services/keys/range_hold.h"
 #include "server/front/services/keys/result_budget.h"
 #include "server/front/testing/fake_cluster.h"
 

@@ -17,7 +17,7 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
 

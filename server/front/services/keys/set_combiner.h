@@ -2,7 +2,7 @@
 //
 // Such sets share one dispatch, one admission and one log entry, but each keeps the guarantees and
 // errors of a single call. "Combined sets" in server/README.md gives the rules with their reasons.
-// A set waits for company only behind a batch (range_hold.h). The class is not responsible for
+// A set waits for company only behind a batch (batching_delay.h). The class is not responsible for
 // retries (server/front/routing), and it is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_KEYS_SET_COMBINER_H_
@@ -16,8 +16,8 @@
 #include "absl/types/span.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/keys/batching_delay.h"
 #include "server/front/services/keys/kv_sender.h"
-#include "server/front/services/keys/range_hold.h"
 
 namespace rasputin::server {
 

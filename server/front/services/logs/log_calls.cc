@@ -14,7 +14,7 @@
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/services/logs/log_requests.h"
 
 namespace rasputin::server {

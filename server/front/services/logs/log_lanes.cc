@@ -14,7 +14,7 @@
 #include "rasputin/storage/v1/changes.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/items.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/ports/history_name.h"
 
 namespace rasputin::server {

@@ -16,7 +16,7 @@
 #include "kv/format/wire.h"
 #include "kv/log/log_keys.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
 #include "server/front/ports/history_name.h"
 #include "server/front/ports/wait_tally.h"
 #include "server/front/services/logs/log_lanes.h"

@@ -10,10 +10,10 @@
 #include "rasputin/storage/v1/object.pb.h"
 #include "server/front/calls/items.h"
 #include "server/front/calls/upkeep.h"
-#include "server/front/history/holds.h"
+#include "server/front/history/protected_timestamps.h"
+#include "server/front/services/objects/chunk_collector.h"
 #include "server/front/services/objects/object_requests.h"
 #include "server/front/services/objects/object_streams.h"
-#include "server/front/services/objects/piece_collector.h"
 #include "server/front/services/objects/uploads.h"
 
 namespace rasputin::server {

@@ -22,7 +22,7 @@
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/leases/client_lease_calls.h"
 #include "server/front/services/transactions/idempotency_keys.h"
-#include "server/front/services/transactions/turn_calls.h"
+#include "server/front/services/transactions/ticket_calls.h"
 #include "server/front/services/transactions/txn_appends.h"
 #include "server/front/services/transactions/txn_hashes.h"
 #include "server/front/transactions/log_positions.h"

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "server/front/calls/call_table.h"
-#include "server/front/directory/rights_changer.h"
+#include "server/front/directory/permissions_changer.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {

@@ -16,7 +16,7 @@
 #include "kv/engine/indexed_batch.h"
 #include "range/meta/meta_state.h"
 #include "rasputin/auth/v1/auth.pb.h"
-#include "server/front/directory/rights_copy.h"
+#include "server/front/directory/permissions_copy.h"
 #include "server/front/testing/fake_cluster.h"
 
 namespace rasputin::server {

@@ -8,9 +8,9 @@
 #include <cstdint>
 
 #include "rasputin/storage/v1/keyspace.pb.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/revision_pins.h"
-#include "server/front/routing/waiting_line.h"
 #include "server/front/services/etcd/keys/remembered_counts.h"
 #include "server/front/services/etcd/link/keyspaces.h"
 

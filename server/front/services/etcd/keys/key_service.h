@@ -12,8 +12,8 @@
 
 #include "etcd/rpc.pb.h"
 #include "server/front/calls/upkeep.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/routing/revision_pins.h"
-#include "server/front/routing/waiting_line.h"
 #include "server/front/services/etcd/keys/key_checks.h"
 #include "server/front/services/etcd/keys/key_reads.h"
 #include "server/front/services/etcd/keys/keyspace_compactor.h"

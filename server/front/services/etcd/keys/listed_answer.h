@@ -20,9 +20,9 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/revision_pins.h"
-#include "server/front/routing/waiting_line.h"
 #include "server/front/services/etcd/keys/key_reads.h"
 #include "server/front/services/etcd/keys/range_listing.h"
 

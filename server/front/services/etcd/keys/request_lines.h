@@ -11,7 +11,7 @@
 #include <map>
 #include <utility>
 
-#include "server/front/routing/waiting_line.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/tasks/scheduler.h"
 
 namespace rasputin::server {

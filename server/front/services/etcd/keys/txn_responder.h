@@ -15,7 +15,7 @@
 #include "absl/container/inlined_vector.h"
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/routing/waiting_line.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/services/etcd/keys/key_reads.h"
 #include "server/front/services/etcd/keys/range_listing.h"
 #include "server/front/services/etcd/keys/txn_changes.h"

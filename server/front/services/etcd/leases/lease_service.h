@@ -12,7 +12,7 @@
 
 #include "etcd/rpc.pb.h"
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/routing/waiting_line.h"
+#include "server/front/routing/budget_queue.h"
 #include "server/front/services/etcd/link/etcd_service.h"
 
 namespace rasputin::server {

@@ -15,9 +15,9 @@
 #include "server/front/calls/items.h"
 #include "server/front/ports/ports.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
+#include "server/front/services/etcd/link/etcd_user_judge.h"
 #include "server/front/services/etcd/link/keyspace_link.h"
 #include "server/front/services/etcd/link/leader_checks.h"
-#include "server/front/services/etcd/link/visitor_judge.h"
 
 namespace rasputin::server {
 

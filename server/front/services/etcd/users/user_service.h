@@ -1,7 +1,7 @@
 // Serves the service Auth of etcd's API: a keyspace's own users and roles, and their logins.
 //
 // It judges who may manage them, and hashes passwords. The keyspace makes the changes [E-30], and
-// link/visitor_judge.h applies them to callers. The service is deterministic and not thread-safe.
+// link/etcd_user_judge.h applies them to callers. The service is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_USERS_USER_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_USERS_USER_SERVICE_H_

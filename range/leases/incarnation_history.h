@@ -1,0 +1,31 @@
+// Compares two accounts of a store's past [S-10].
+//
+// A counter alone would not do: an old copy that runs for long enough, or starts often enough,
+// overtakes it. So a lineage also says where each incarnation began. The functions are pure.
+
+#ifndef RASPUTIN_RANGE_LEASES_INCARNATION_HISTORY_H_
+#define RASPUTIN_RANGE_LEASES_INCARNATION_HISTORY_H_
+
+#include <cstdint>
+
+#include "rasputin/storage/v1/lineage.pb.h"
+
+namespace rasputin::range {
+
+using storage::v1::Lineage;
+
+inline constexpr int kIncarnationsKept = 32;
+
+void AddIncarnation(uint64_t id, uint64_t first_sequence, Lineage* lineage);
+// Returns 0 if there is no incarnation.
+uint64_t NewestIncarnation(const Lineage& lineage);
+bool IsWellFormed(const Lineage& lineage);
+
+// Returns whether no single disk can have given both accounts. Each is well-formed or empty.
+bool AreForked(const Lineage& a, const Lineage& b);
+// Returns whether a store with the lineage `own` lacks something that `remembered` proves it had.
+bool WentBack(const Lineage& own, const Lineage& remembered);
+
+}  // namespace rasputin::range
+
+#endif  // RASPUTIN_RANGE_LEASES_INCARNATION_HISTORY_H_

@@ -1,0 +1,497 @@
+// See protected_timestamps.h.
+
+#include "server/front/history/protected_timestamps.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/algorithm/container.h"
+#include "absl/strings/str_cat.h"
+#include "api/wire/big_endian.h"
+#include "kv/history/history_start.h"
+#include "server/front/history/version_time.h"
+
+namespace rasputin::server {
+
+using range::Outcome;
+
+namespace {
+
+// A shorter hold would need too many renewals.
+constexpr Duration kLastsMin = std::chrono::milliseconds(300);
+// A renewal is tried for at least this long, which is longer than an election.
+constexpr Duration kSendDurationMin = std::chrono::seconds(10);
+// The ends of promises are rounded up to this fraction of the renewal period.
+constexpr int kEndsPerPeriod = 60;
+// Readers that finish within this time share their commands.
+constexpr Duration kReleasePause = std::chrono::seconds(1);
+// No version of a range is further ahead of a store's clock [T-2].
+constexpr Duration kHoldAheadMax = std::chrono::seconds(60);
+// A subscription or a watch may begin this far in the future.
+constexpr Duration kPositionAheadMax = std::chrono::hours(1);
+// This is the year 2200. A time in nanoseconds, which a caller may mistake for a version, is later.
+constexpr uint64_t kPlausibleVersionMax = uint64_t{7'258'118'400'000} << 16;
+
+// The seed differs for each start. The top bit keeps the number apart from MergeGuard's.
+uint64_t HolderOf(uint64_t seed, StoreId store) {
+  return (seed ^ (store.value() * 0x9e3779b97f4a7c15)) | uint64_t{1} << 63;
+}
+
+Instant RoundDown(Instant time, Duration step) { return time - time.time_since_epoch() % step; }
+
+std::string SecondsText(Duration time) {
+  return absl::StrCat(std::chrono::ceil<std::chrono::seconds>(time).count(), " s");
+}
+
+RangeAnswer HistoryGone(uint64_t horizon, std::string message) {
+  RangeAnswer answer = RefusedAnswer(Outcome::kHistoryGone, std::move(message));
+  answer.response.body = api::BigEndian(horizon, sizeof(horizon));
+  return answer;
+}
+
+// [T-40] After a rewind, a position far ahead is one that the range has given up. A subscriber that
+// waited for its time to come again would miss all changes until then.
+bool IsDisowned(uint64_t position, const RangeCloser::Result& closed) {
+  return closed.start.Disowns(position) ||
+         (closed.start.cause == kv::HistoryStart::Cause::kRewound &&
+          position > closed.floor + VersionsIn(kHoldAheadMax));
+}
+
+RangeAnswer RefuseDisowned(uint64_t position, const RangeCloser::Result& closed) {
+  const kv::Outcome gone = closed.start.Refuse(position, closed.horizon);
+  return HistoryGone(gone.version, gone.message);
+}
+
+RangeAnswer JudgePosition(uint64_t after, uint64_t present) {
+  if (after <= present + VersionsIn(kPositionAheadMax)) return {};
+  return RefusedAnswer(
+      Outcome::kInvalidArgument,
+      absl::StrCat("`after` is ", after, ", which lies in the future; the present is ", present,
+                   ": pass a version or a mark that this cluster has given"));
+}
+
+}  // namespace
+
+Holds::Hold::Hold(Holds* holds, HoldFor reader, std::vector<CollectionInterval> intervals,
+                  Duration lasts, bool late_samples)
+    : holds_(holds),
+      reader_(reader),
+      intervals_(std::move(intervals)),
+      late_samples_(late_samples),
+      period_(std::min(holds->history_.renewal_period, std::max(lasts, kLastsMin) / 3)),
+      duration_(period_ + std::max(lasts, kLastsMin)) {}
+
+void Holds::Hold::Advance(uint64_t from) {
+  if (!taken_ || from <= from_) return;
+  from_ = from;
+  // A subscriber that gets on has not needed what an operator has ended.
+  ended_ = false;
+  holds_->SetRunning(this, true);
+}
+
+void Holds::Hold::SetStalled(const ClockReading& now, bool stalled) {
+  if (stalled == stalled_since_.has_value()) return;
+  stalled_since_ = stalled ? std::optional(now.boot) : std::nullopt;
+  if (!stalled && promise_.has_value()) holds_->SetRunning(this, true);
+}
+
+void Holds::Hold::LingerFor(Duration time) {
+  CHECK(reader_ == HoldFor::kScan && intervals_.size() == 1);
+  lingers_ = time;
+}
+
+Holds::Holds(const FrontContext& context, RangeCloser* closer)
+    : FrontPart(context), holder_(HolderOf(options_->seed, self_)), closer_(closer) {
+  tasks_.Spawn(KeepRenewing());
+  tasks_.Spawn(KeepReportingReleases());
+}
+
+Duration Holds::AgeOf(const ClockReading& now, uint64_t version) const {
+  return TimeBetween(version, store_->ClockVersion(now));
+}
+
+bool Holds::IsTooOld(const ClockReading& now, uint64_t version) const {
+  return AgeOf(now, version) > history_.hold_age_max;
+}
+
+Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline) {
+  CHECK(!hold->renewal_.has_value()) << "only a hold that has failed is taken again";
+  const bool is_snapshot = from == 0;
+  hold->from_ = is_snapshot ? store_->ClockVersion(now()) : from;
+  // A version that is too old for a hold may still lie within the retention.
+  SetWished(hold, !IsTooOld(now(), hold->from_));
+  SetRunning(hold, true);
+  const Instant renew_at = now().boot + hold->period_;
+  hold->renewal_ = renewals_.emplace(renew_at, hold);
+  if (renew_at < next_round_) {
+    next_round_ = renew_at;
+    round_moved_.NotifyAll();
+  }
+
+  const RangeAnswer answer = co_await Place(hold, is_snapshot, deadline);
+  if (!answer.ok()) {
+    Release(hold);
+    co_return answer;
+  }
+  SetWished(hold, false);
+  if (!IsTooOld(now(), hold->from_)) MakePromise(hold);
+  hold->taken_ = true;
+  co_return hold->from_;
+}
+
+Task<RangeAnswer> Holds::Place(Hold* hold, bool is_snapshot, Instant deadline) {
+  RangeCloser::Request request = RequestWithHold(is_snapshot ? hold->from_ : 0);
+  request.await_locks = is_snapshot;
+  const auto closed = co_await closer_->Close(hold->intervals_, std::move(request), deadline);
+  if (!closed.ok()) co_return closed;
+  const RangeAnswer settled = Settle(hold, is_snapshot, *closed);
+  if (!settled.ok()) co_return settled;
+
+  if (!is_snapshot || !closed->floors_differ) co_return RangeAnswer();
+  // [T-18] Otherwise a write that begins after the answer could get a version below it.
+  SetWished(hold, true);
+  co_return co_await closer_->Close(hold->intervals_, RequestWithHold(closed->floor), deadline);
+}
+
+RangeAnswer Holds::Settle(Hold* hold, bool is_snapshot, const RangeCloser::Result& closed) {
+  if (LearnEnds(closed.ended_before)) tasks_.Spawn(Send(hold->intervals_));
+  SetWished(hold, false);
+  if (is_snapshot) hold->from_ = closed.floor;
+
+  RangeAnswer refusal;
+  if (!is_snapshot && IsDisowned(hold->from_, closed)) {
+    refusal = RefuseDisowned(hold->from_, closed);
+  } else if (hold->from_ < closed.horizon) {
+    refusal = HistoryGone(closed.horizon, "");
+    Explain(now(), hold, hold->from_, &refusal);
+  }
+  // This takes the hold back from the ranges. Without it, a client that asks again and again would
+  // keep all history from now on.
+  if (!refusal.ok()) tasks_.Spawn(Send(hold->intervals_));
+  return refusal;
+}
+
+Task<AnswerOr<RangeCloser::Result>> Holds::Poll(uint64_t collection, uint64_t after, uint64_t until,
+                                                Duration lasts, Instant deadline) {
+  SweepBooks();
+  Hold hold(this, HoldFor::kBackup, {{collection, "", ""}}, lasts, /*late_samples=*/true);
+  const bool begins = after == 0;
+  if (begins) until = std::max(until, store_->ClockVersion(now()));
+  hold.from_ = begins ? until : after;
+  SetWished(&hold, !IsTooOld(now(), hold.from_));
+  SetRunning(&hold, true);
+  RangeCloser::Request request = RequestWithHold(until);
+  request.await_locks = true;
+  const auto polled = co_await closer_->Close(hold.intervals_, std::move(request), deadline);
+  if (!polled.ok()) co_return polled;
+  const RangeAnswer settled = Settle(&hold, begins, *polled);
+  if (!settled.ok()) co_return settled;
+  if (!IsTooOld(now(), hold.from_)) MakePromise(&hold);
+  co_return polled;
+}
+
+void Holds::Release(Hold* hold) {
+  SetWished(hold, false);
+  const std::optional<Promise> promise = std::exchange(hold->promise_, std::nullopt);
+  if (promise.has_value()) {
+    ended_scans_.push_back(
+        {hold->intervals_[0].collection, *promise, std::min(hold->lingers_, hold->duration_)});
+  }
+  const bool is_counted =
+      hold->reader_ == HoldFor::kScan || hold->reader_ == HoldFor::kSubscription;
+  if (promise.has_value() || (hold->running_ && is_counted)) {
+    released_.insert(released_.end(), hold->intervals_.begin(), hold->intervals_.end());
+    has_released_.NotifyAll();
+  }
+  SetRunning(hold, false);
+  if (hold->renewal_.has_value()) renewals_.erase(*hold->renewal_);
+  hold->renewal_.reset();
+}
+
+void Holds::SetWished(Hold* hold, bool wished) {
+  if (std::exchange(hold->wished_, wished) == wished) return;
+  for (const CollectionInterval& interval : hold->intervals_) {
+    Book& book = books_[interval.collection];
+    if (!hold->late_samples_) book.prompt_wishes += wished ? 1 : -1;
+    if (wished) {
+      book.wished_from.insert(hold->from_);
+      book.wished_durations.insert(hold->duration_);
+    } else {
+      book.wished_from.erase(book.wished_from.find(hold->from_));
+      book.wished_durations.erase(book.wished_durations.find(hold->duration_));
+    }
+  }
+}
+
+void Holds::SetRunning(Hold* hold, bool running) {
+  if (std::exchange(hold->running_, running) == running) return;
+  std::set<uint64_t> collections;
+  for (const CollectionInterval& interval : hold->intervals_) {
+    if (!collections.insert(interval.collection).second) continue;
+    std::map<HoldFor, uint64_t>& counts = books_[interval.collection].running;
+    if (running) {
+      ++counts[hold->reader_];
+    } else if (--counts.at(hold->reader_) == 0) {
+      counts.erase(hold->reader_);
+    }
+  }
+}
+
+void Holds::MakePromise(Hold* hold) {
+  // Polls are frequent and wait for no renewal, so those of a whole period share a promise.
+  const bool polls = hold->reader_ == HoldFor::kBackup;
+  const Duration step = polls ? hold->period_ : history_.renewal_period / kEndsPerPeriod;
+  const Instant end = RoundDown(now().boot + hold->duration_ + (polls ? Duration() : step), step);
+  const Instant in_use_until = std::min(end, now().boot + UseDuration());
+  const Promise promise = {end, hold->from_};
+  for (const CollectionInterval& interval : hold->intervals_) {
+    Book& book = books_[interval.collection];
+    if (hold->reader_ == HoldFor::kSnapshot) {
+      book.snapshot_until = std::max(book.snapshot_until, in_use_until);
+    }
+    if (polls) book.backup_until = std::max(book.backup_until, in_use_until);
+    if (!hold->late_samples_) book.prompt_until = std::max(book.prompt_until, end);
+    if (hold->reader_ != HoldFor::kScan) {
+      book.Add(promise);
+      continue;
+    }
+    if (hold->promise_.has_value()) Withdraw(interval.collection, *hold->promise_);
+    hold->promise_ = promise;
+    book.scan_promises.insert(promise);
+  }
+}
+
+bool Holds::Withdraw(uint64_t collection, const Promise& promise) {
+  std::multiset<Promise>& promises = books_[collection].scan_promises;
+  const auto found = promises.find(promise);
+  if (found == promises.end()) return false;
+  promises.erase(found);
+  return true;
+}
+
+void Holds::ShortenEndedScans() {
+  const Duration step = history_.renewal_period / kEndsPerPeriod;
+  for (const EndedScan& scan : std::exchange(ended_scans_, {})) {
+    if (!Withdraw(scan.collection, scan.promise)) continue;
+    const Instant end = RoundDown(now().boot + scan.lingers + step, step);
+    books_[scan.collection].Add({std::min(end, scan.promise.first), scan.promise.second});
+  }
+}
+
+bool Holds::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
+  bool is_news = false;
+  for (const auto& [collection, before] : ended_before) {
+    const auto found = books_.find(collection);
+    if (found == books_.end() || before == found->second.ended_before) continue;
+    Book& book = found->second;
+    // After a rewind [T-60], a later end has a lower version.
+    if (before < book.ended_before && CheckNotAhead(now(), book.ended_before).ok()) continue;
+    is_news = true;
+    book.ended_before = before;
+    const auto is_ended = [&](const auto& promise) { return promise.second < book.ended_before; };
+    std::erase_if(book.promises, is_ended);
+    std::erase_if(book.scan_promises, is_ended);
+    if (book.promises.empty()) book.snapshot_until = book.backup_until = Instant::min();
+    book.prompt_until = Instant::min();
+    for (const auto& [renew_at, hold] : renewals_) {
+      // Only snapshots have several intervals, and they are not renewed.
+      if (!hold->taken_ || hold->intervals_[0].collection != collection) continue;
+      if (hold->from_ >= before) {
+        if (!hold->late_samples_)
+          book.prompt_until = std::max(book.prompt_until, now().boot + hold->duration_);
+        continue;
+      }
+      hold->ended_ = true;
+      hold->promise_.reset();
+      SetRunning(hold, false);
+    }
+  }
+  return is_news;
+}
+
+storage::v1::HoldRequest Holds::JointHold(uint64_t collection) {
+  const Instant present = now().boot;
+  Book& book = books_[collection];
+  book.Expire(present);
+  const bool wishes = !book.wished_from.empty();
+  uint64_t from = wishes ? *book.wished_from.begin() : UINT64_MAX;
+  Duration duration = wishes ? *book.wished_durations.rbegin() : Duration::zero();
+  const auto keep = [&](const Promise& promise) {
+    from = std::min(from, promise.second);
+    duration = std::max(duration, promise.first - present);
+  };
+  absl::c_for_each(book.promises, keep);
+  absl::c_for_each(book.scan_promises, keep);
+  storage::v1::HoldRequest request;
+  request.set_holder(holder_);
+  request.set_sequence(next_sequence_++);
+  request.set_from(from);
+  request.set_duration_ms(WholeMs(duration));
+  storage::v1::HoldReaders& readers = *request.mutable_readers();
+  readers.set_store_id(self_.value());
+  for (const auto& [reader, count] : book.running) {
+    if (reader == HoldFor::kScan) readers.set_scans(count);
+    if (reader == HoldFor::kSubscription) readers.set_subscriptions(count);
+  }
+  readers.set_backup(book.running.contains(HoldFor::kBackup) || book.backup_until > present);
+  request.set_late_samples(book.prompt_wishes == 0 && book.prompt_until <= present);
+  const Duration expected = std::max({book.snapshot_until, book.backup_until, present}) - present;
+  request.set_in_use_ms(WholeMs(book.running.empty() ? expected : UseDuration()));
+  return request;
+}
+
+RangeCloser::Request Holds::RequestWithHold(uint64_t at) {
+  RangeCloser::Request request;
+  request.at = at;
+  request.hold = [this](uint64_t collection) { return JointHold(collection); };
+  return request;
+}
+
+Task<> Holds::Send(std::vector<CollectionInterval> intervals) {
+  while (true) {
+    const Instant deadline = now().boot + std::max(kSendDurationMin, history_.renewal_period);
+    const auto closed = co_await closer_->Close(intervals, RequestWithHold(0), deadline);
+    if (!LearnEnds(closed->ended_before)) co_return;
+  }
+}
+
+Task<> Holds::KeepRenewing() {
+  while (true) {
+    while (now().boot < next_round_) co_await round_moved_.Wait(next_round_);
+    if (!renewals_.empty() && renewals_.begin()->first <= now().boot) RenewDue();
+    SweepBooks();
+    next_round_ = renewals_.empty() ? Instant::max() : renewals_.begin()->first;
+  }
+}
+
+void Holds::SweepBooks() {
+  if (now().boot < next_sweep_) return;
+  next_sweep_ = now().boot + history_.renewal_period;
+  for (auto& [collection, book] : books_) book.Expire(now().boot);
+  std::erase_if(books_, [](const auto& entry) {
+    const Book& book = entry.second;
+    return book.promises.empty() && book.scan_promises.empty() && book.running.empty();
+  });
+}
+
+// Holds that are nearly due come along, so that there are at most two rounds in a period.
+void Holds::RenewDue() {
+  const Instant present = now().boot;
+  const Instant soon = present + renewals_.begin()->second->period_ / 2;
+  std::vector<Hold*> due;
+  while (!renewals_.empty() && renewals_.begin()->first <= soon) {
+    due.push_back(renewals_.extract(renewals_.begin()).mapped());
+  }
+  std::vector<CollectionInterval> intervals;
+  for (Hold* hold : due) {
+    hold->renewal_ = renewals_.emplace(present + hold->period_, hold);
+    const bool stalled =
+        present - hold->stalled_since_.value_or(present) > history_.subscription_hold;
+    const bool lapses = stalled && hold->reader_ != HoldFor::kScan;
+    if (stalled && !lapses) SetRunning(hold, false);
+    hold->lapsed_ |= lapses;
+    if (lapses || hold->ended_ || IsTooOld(now(), hold->from_)) continue;
+    if (hold->taken_) MakePromise(hold);
+    intervals.insert(intervals.end(), hold->intervals_.begin(), hold->intervals_.end());
+  }
+  if (!intervals.empty()) tasks_.Spawn(Send(std::move(intervals)));
+}
+
+Task<> Holds::KeepReportingReleases() {
+  Instant next_report = Instant::min();
+  while (true) {
+    while (released_.empty()) co_await has_released_.Wait();
+    co_await SleepUntil(next_report);
+    next_report = now().boot + kReleasePause;
+    ShortenEndedScans();
+    tasks_.Spawn(Send(std::move(released_)));
+    released_.clear();
+  }
+}
+
+Task<RangeAnswer> Holds::Close(CollectionInterval interval, uint64_t at, Instant deadline) {
+  std::vector<CollectionInterval> intervals = {std::move(interval)};
+  RangeCloser::Request request;
+  request.at = at;
+  co_return co_await closer_->Close(std::move(intervals), std::move(request), deadline);
+}
+
+absl::Status Holds::CheckNotAhead(const ClockReading& now, uint64_t version) const {
+  const Duration ahead = TimeBetween(store_->ClockVersion(now), version);
+  if (ahead <= kHoldAheadMax) return absl::OkStatus();
+  const std::string text = absl::StrCat("version ", version, " lies ", SecondsText(ahead));
+  if (version > kPlausibleVersionMax) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(text, " in the future: use a version that this cluster has given"));
+  }
+  return absl::UnavailableError(
+      absl::StrCat(text, " in the future by the clock of store ", self_.value(),
+                   ": if the cluster gave this version, try again, and set the clock that is "
+                   "wrong; not executed"));
+}
+
+Task<RangeAnswer> Holds::CheckPosition(CollectionInterval interval, uint64_t after,
+                                       Instant deadline) {
+  const RangeAnswer by_clock = JudgePosition(after, store_->ClockVersion(now()));
+  if (by_clock.ok() || after > kPlausibleVersionMax) co_return by_clock;
+  // The close shows the floors and the leaders' clocks. No position that the ranges gave is higher.
+  std::vector<CollectionInterval> intervals = {std::move(interval)};
+  const RangeCloser::Request only_ask;
+  const auto closed = co_await closer_->Close(std::move(intervals), only_ask, deadline);
+  if (!closed.ok()) co_return closed;
+  if (IsDisowned(after, *closed)) co_return RefuseDisowned(after, *closed);
+  co_return JudgePosition(after, closed->floor);
+}
+
+HistoryName Holds::NameOf(uint64_t collection) const {
+  return {store_->manifest().cluster_id(), collection};
+}
+
+RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
+                                   uint64_t retention_ms) const {
+  if (!IsTooOld(now, version) || WholeMs(AgeOf(now, version) + lasts) <= retention_ms) return {};
+  return HistoryGone(
+      store_->ClockVersion(now) - VersionsIn(history_.hold_age_max),
+      absl::StrCat("the snapshot is ", SecondsText(AgeOf(now, version)),
+                   " old, and none is prolonged beyond ", SecondsText(history_.hold_age_max),
+                   " (--history-age-max-seconds), so that its history cannot fill the disk: begin "
+                   "with a new snapshot, or raise the flag or the collection's --history"));
+}
+
+void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
+                    RangeAnswer* answer) const {
+  if (answer->outcome() != Outcome::kHistoryGone) return;
+  if (kv::HistoryStart::IsRefusal(answer->response.message)) return;
+  std::string why;
+  if (hold != nullptr && hold->ended_) {
+    why = "an operator has ended its hold";
+  } else if (hold != nullptr && hold->lapsed_) {
+    why = absl::StrCat("the client took nothing for more than ",
+                       SecondsText(history_.subscription_hold), " (--subscription-hold-seconds)");
+  } else if (IsTooOld(now, version)) {
+    why = absl::StrCat("no scan, snapshot or subscription may lag by more than ",
+                       SecondsText(history_.hold_age_max), " (--history-age-max-seconds)");
+  } else if (hold != nullptr && hold->taken_) {
+    why =
+        "its hold could not be renewed in time, or ranges merged as it was taken, or an operator "
+        "or a full disk has ended it";
+  } else {
+    why = absl::StrCat("it is kept for ", SecondsText(history_.snapshot_hold),
+                       " after a snapshot or a short scan, and for ",
+                       SecondsText(history_.subscription_hold),
+                       " after a subscriber has left or a long scan broke, unless an operator or a "
+                       "lack of disk space ends that, and none is older than its collection");
+  }
+  answer->response.message =
+      absl::StrCat("the history at version ", version, ", ", SecondsText(AgeOf(now, version)),
+                   " ago, is gone: ", why,
+                   "; begin with a new snapshot, and keep more with `rasputin collection update "
+                   "NAME --history TIME`");
+}
+
+}  // namespace rasputin::server

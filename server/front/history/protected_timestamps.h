@@ -1,0 +1,193 @@
+// Takes snapshots [T-18], and keeps the history that this node's clients need [T-6].
+//
+// All clients of a collection share one hold in each of its ranges, which this class renews.
+// README.md gives the rules. The class reads no rows, and is not thread-safe.
+
+#ifndef RASPUTIN_SERVER_FRONT_HISTORY_PROTECTED_TIMESTAMPS_H_
+#define RASPUTIN_SERVER_FRONT_HISTORY_PROTECTED_TIMESTAMPS_H_
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "server/front/history/collection_interval.h"
+#include "server/front/history/range_closer.h"
+#include "server/front/ports/history_name.h"
+#include "server/front/routing/front_part.h"
+
+namespace rasputin::server {
+
+enum class HoldFor : uint8_t { kSnapshot, kScan, kSubscription, kBackup };
+
+class Holds : public FrontPart {
+ public:
+  // A version stays readable until an instant.
+  using Promise = std::pair<Instant, uint64_t>;
+
+  // One client's hold. After Take it keeps the intervals readable, until `lasts` after its
+  // destruction or after the death of this node.
+  class Hold {
+   public:
+    // With `late_samples`, the hold leaves the journal of a collection of time series open [C-52].
+    Hold(Holds* holds, HoldFor reader, std::vector<CollectionInterval> intervals, Duration lasts,
+         bool late_samples = false);
+    Hold(const Hold&) = delete;
+    Hold& operator=(const Hold&) = delete;
+    ~Hold() { holds_->Release(this); }
+
+    // Holds `from` and above, and returns that version. With `from` 0 it takes a snapshot and holds
+    // that. Among the failures is kHistoryGone. Only a hold that has failed may be taken again. The
+    // hold must outlive the task.
+    Task<AnswerOr<uint64_t>> Take(uint64_t from, Instant deadline) {
+      return holds_->Take(this, from, deadline);
+    }
+    // Moves the hold up to `from`, and sends nothing. The former position stays readable for
+    // `lasts`, because the client may never receive what was sent to it.
+    void Advance(uint64_t from);
+    // Reports whether the client takes nothing at present. While that has lasted for
+    // HistoryOptions::subscription_hold, a subscription's hold is not renewed. That of a scan is,
+    // because a few pages can keep a slow reader busy for so long, but it counts as released
+    // [T-62].
+    void SetStalled(const ClockReading& now, bool stalled);
+    // Makes the hold of a scan end at most this long after its destruction.
+    void LingerFor(Duration time);
+
+   private:
+    friend class Holds;
+
+    Holds* const holds_;
+    const HoldFor reader_;
+    const std::vector<CollectionInterval> intervals_;
+    const bool late_samples_;
+    const Duration period_;
+    const Duration duration_;  // Each renewal covers the next period, and then `lasts`.
+    uint64_t from_ = 0;
+    std::optional<std::multimap<Instant, Hold*>::iterator> renewal_;
+    std::optional<Instant> stalled_since_;
+    // A scan's promise, which its end shortens to `lingers_`.
+    std::optional<Promise> promise_;
+    Duration lingers_ = Duration::max();
+    bool wished_ = false;   // The hold is among the wishes of its books.
+    bool running_ = false;  // Its books count the reader.
+    bool taken_ = false;    // Take has succeeded.
+    bool ended_ = false;    // An operator has ended it.
+    bool lapsed_ = false;   // A renewal was left out because the client was stalled.
+  };
+
+  Holds(const FrontContext& context, RangeCloser* closer);
+
+  // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
+  Task<RangeAnswer> Close(CollectionInterval interval, uint64_t at, Instant deadline);
+
+  // [T-90] Holds a collection from `after` on for `lasts`, closes it at `until` or above, and
+  // awaits its locks, with one command for each range. With `after` 0 it holds the result's floor.
+  // Only the next poll renews the hold. It fails like Hold::Take.
+  Task<AnswerOr<RangeCloser::Result>> Poll(uint64_t collection, uint64_t after, uint64_t until,
+                                           Duration lasts, Instant deadline);
+
+  // Returns how far `version` lies behind the store's clock, or zero.
+  Duration AgeOf(const ClockReading& now, uint64_t version) const;
+  // Refuses a client's version that lies far ahead of the store's clock. That clock may be wrong,
+  // so the code is UNAVAILABLE. It is INVALID_ARGUMENT only if no clock shows such a time.
+  absl::Status CheckNotAhead(const ClockReading& now, uint64_t version) const;
+  // Answers kInvalidArgument if the position `after` lies far ahead of the store's clock and of all
+  // ranges of the interval.
+  Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
+  // Returns the name of a collection's present history [T-41].
+  HistoryName NameOf(uint64_t collection) const;
+  // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
+  RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
+                              uint64_t retention_ms) const;
+  // If the outcome is kHistoryGone, tells the user why `version` was not kept. `hold` may be null.
+  void Explain(const ClockReading& now, const Hold* hold, uint64_t version,
+               RangeAnswer* answer) const;
+
+ private:
+  // What this node needs of one collection's history.
+  struct Book {
+    void Expire(Instant now) {
+      promises.erase(promises.begin(), promises.upper_bound(now));
+      scan_promises.erase(scan_promises.begin(), scan_promises.upper_bound({now, UINT64_MAX}));
+    }
+    void Add(Promise promise) {
+      uint64_t& from = promises.insert(promise).first->second;
+      from = std::min(from, promise.second);
+    }
+
+    // Maps an instant to the lowest version that must stay readable until then.
+    std::map<Instant, uint64_t> promises;
+    // Each running scan has one promise here instead, which can be taken back.
+    std::multiset<Promise> scan_promises;
+    // The holds that are being taken. They become promises only if they succeed.
+    std::multiset<uint64_t> wished_from;
+    std::multiset<Duration> wished_durations;
+    std::map<HoldFor, uint64_t> running;      // Counts the readers, and has no zeros.
+    Instant snapshot_until = Instant::min();  // A client may be reading a snapshot until then.
+    Instant backup_until = Instant::min();    // The next poll is expected by then.
+    uint64_t ended_before = 0;
+    // These describe the wishes and promises without `late_samples`.
+    int64_t prompt_wishes = 0;
+    Instant prompt_until = Instant::min();
+  };
+
+  struct EndedScan {
+    uint64_t collection;
+    Promise promise;
+    Duration lingers;
+  };
+
+  // A hold is in use for this long after a renewal, which is time enough for the next.
+  Duration UseDuration() const { return history_.renewal_period * 3 / 2; }
+  bool IsTooOld(const ClockReading& now, uint64_t version) const;
+
+  Task<AnswerOr<uint64_t>> Take(Hold* hold, uint64_t from, Instant deadline);
+  // Brings a wished hold to its ranges. A snapshot gets its version from them.
+  Task<RangeAnswer> Place(Hold* hold, bool is_snapshot, Instant deadline);
+  // Ends the wish of a hold that has reached its ranges, and refuses it if they lack its history.
+  RangeAnswer Settle(Hold* hold, bool is_snapshot, const RangeCloser::Result& closed);
+  // Ends the wish and the renewals. The promises stay, but a scan's is shortened.
+  void Release(Hold* hold);
+  void SetWished(Hold* hold, bool wished);
+  void SetRunning(Hold* hold, bool running);
+  void MakePromise(Hold* hold);
+  // Returns whether the promise was still there.
+  bool Withdraw(uint64_t collection, const Promise& promise);
+  void ShortenEndedScans();
+  // [T-63] Takes back what an operator has ended. The key is the collection id. Returns whether any
+  // of it was news.
+  bool LearnEnds(const std::map<uint64_t, uint64_t>& ended_before);
+
+  // Returns the one hold that covers all wishes and promises for the collection.
+  storage::v1::HoldRequest JointHold(uint64_t collection);
+  RangeCloser::Request RequestWithHold(uint64_t at);
+  // Brings the joint holds to the ranges of the intervals.
+  Task<> Send(std::vector<CollectionInterval> intervals);
+  Task<> KeepRenewing();
+  void RenewDue();
+  // Removes the books that promise nothing, at most once in a period of renewal.
+  void SweepBooks();
+  // Tells the ranges of the readers that have finished [T-62].
+  Task<> KeepReportingReleases();
+
+  const HistoryOptions& history_ = options_->history;
+  const uint64_t holder_;  // Stands for this process in the windows.
+  RangeCloser* const closer_;
+  uint64_t next_sequence_ = 1;
+  std::map<uint64_t, Book> books_;          // The key is the collection id.
+  std::multimap<Instant, Hold*> renewals_;  // It has all holds that are taken or being taken.
+  Instant next_round_ = Instant::max();     // No renewal is due earlier.
+  Instant next_sweep_ = Instant::min();
+  Condition round_moved_{scheduler_};
+  std::vector<CollectionInterval> released_;  // Their ranges still count a reader that has gone.
+  std::vector<EndedScan> ended_scans_;        // Their promises are yet to be shortened.
+  Condition has_released_{scheduler_};
+};
+
+}  // namespace rasputin::server
+
+#endif  // RASPUTIN_SERVER_FRONT_HISTORY_PROTECTED_TIMESTAMPS_H_

@@ -1,0 +1,64 @@
+// Checks in which order a line serves its callers, and that no share is lost.
+
+#include "server/front/routing/budget_queue.h"
+
+#include <gtest/gtest.h>
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "server/front/tasks/task_group.h"
+
+namespace rasputin::server {
+namespace {
+
+class WaitingLines : public testing::Test {
+ protected:
+  Task<> Take(uint64_t amount, CallId call, Instant deadline = Instant::max()) {
+    WaitingLine::Share share = co_await line_.Take(amount, call, deadline);
+    shares_[call] = std::move(share);
+  }
+  void Settle() { scheduler_.Run(now_); }
+
+  ClockReading now_;
+  Scheduler scheduler_;
+  WaitingLine line_{&scheduler_, 10};
+  std::map<CallId, WaitingLine::Share> shares_;
+  TaskGroup tasks_{&scheduler_};
+};
+
+TEST_F(WaitingLines, TheOldestCallComesFirstHoweverLargeItIs) {
+  WaitingLine::Share first = line_.TryTake(10);
+  tasks_.Spawn(Take(1, 3));
+  tasks_.Spawn(Take(50, 2));
+  Settle();
+  EXPECT_TRUE(first.IsWanted());
+  EXPECT_TRUE(shares_.empty());
+  first.Resize(9);
+  EXPECT_FALSE(line_.TryTake(1));
+  Settle();
+  ASSERT_EQ(shares_.size(), 1u);
+  EXPECT_TRUE(shares_.at(2));
+  shares_.clear();
+  Settle();
+  EXPECT_TRUE(shares_.at(3));
+}
+
+TEST_F(WaitingLines, WhoeverLeavesKeepsNothing) {
+  WaitingLine::Share first = line_.TryTake(10);
+  tasks_.Spawn(Take(10, 1, now_.boot + std::chrono::seconds(1)));
+  tasks_.Spawn(Take(10, 2));
+  tasks_.Spawn(Take(10, 3));
+  Settle();
+  now_.boot += std::chrono::seconds(1);
+  Settle();
+  EXPECT_FALSE(shares_.at(1));
+  first = WaitingLine::Share();
+  tasks_.Cancel();  // One of the two has got its share, but does not know that yet.
+  EXPECT_TRUE(line_.TryTake(10));
+}
+
+}  // namespace
+}  // namespace rasputin::server

@@ -1,0 +1,98 @@
+// See ticket_queues.h.
+
+#include "server/front/transactions/ticket_queues.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+namespace rasputin::server {
+namespace {
+
+constexpr Duration kTurnDuration = std::chrono::seconds(1);
+constexpr uint64_t kTurnAgeMsMax = 3'600'000;
+// Beyond these limits, clients back off instead.
+constexpr size_t kTurnQueuesMax = 4096;
+constexpr size_t kTurnWaitersMax = 65'536;
+
+}  // namespace
+
+void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
+                        range::Completion* completion) {
+  using std::chrono::milliseconds;
+  storage::v1::TxnTurn request;
+  if (!request.ParseFromString(std::string(body))) {
+    return completion->Done(
+        range::Refuse(range::Outcome::kInvalidArgument, "the turn is malformed"));
+  }
+  if (request.number() != 0) return completion->Done(Change(now, request));
+  if (by_waiter_.size() >= kTurnWaitersMax ||
+      (queues_.size() >= kTurnQueuesMax && queues_.count(request.key()) == 0)) {
+    return completion->Done(range::Refuse(
+        range::Outcome::kOverloaded,
+        "too many transactions await their turns: run this one again without a turn"));
+  }
+  const auto [queue, is_new] = queues_.try_emplace(request.key());
+  const Place place(now.boot - milliseconds(std::min(request.waited_ms(), kTurnAgeMsMax)),
+                    ++arrivals_);
+  // A turn that reserves may first have to wait for its keys.
+  const Duration lasts = request.reserves()
+                             ? kWaitMax + KeyReservations::DurationFor(request.ran_ms())
+                             : kTurnDuration;
+  queue->second.waiters.emplace(place, Waiter{completion, lasts});
+  by_waiter_.emplace(place, queue);
+  if (is_new) return PassOn(now, queue);
+  const milliseconds wait(std::min<uint64_t>(request.wait_ms(), kWaitMax.count()));
+  tasks_.Spawn(GiveUpAt(now.boot + wait, place));
+}
+
+uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
+
+void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
+  auto& [turn, waiters] = queue->second;
+  by_turn_.erase(turn);
+  if (waiters.empty()) {
+    queues_.erase(queue);
+    return;
+  }
+  const auto oldest = waiters.extract(waiters.begin());
+  by_waiter_.erase(oldest.key());
+  turn = NewNumber();
+  by_turn_.emplace(turn, queue);
+  CHECK_EQ(by_turn_.size(), queues_.size()) << "[T-67] each queue has one turn";
+  tasks_.Spawn(EndAt(now.boot + oldest.mapped().turn_duration, turn));
+  storage::v1::TxnTurn given;
+  given.set_store(self_.value());
+  given.set_number(turn);
+  range::Response response;
+  response.body = given.SerializeAsString();
+  oldest.mapped().completion->Done(std::move(response));
+}
+
+range::Response TurnQueues::Change(const ClockReading& now, const storage::v1::TxnTurn& request) {
+  range::Response response;
+  if (request.reserves() && !request.key().empty()) {
+    response.retry_after = reservations_.Reserve(now.boot, request).value_or(Duration());
+    return response;
+  }
+  reservations_.Release(now.boot, request.number());
+  if (!request.reserves()) End(now, request.number());
+  return response;
+}
+
+void TurnQueues::End(const ClockReading& now, uint64_t turn) {
+  if (const auto found = by_turn_.find(turn); found != by_turn_.end()) PassOn(now, found->second);
+}
+
+Task<> TurnQueues::EndAt(Instant at, uint64_t turn) {
+  co_await SleepUntil(at);
+  End(now(), turn);
+}
+
+Task<> TurnQueues::GiveUpAt(Instant at, Place place) {
+  co_await SleepUntil(at);
+  const auto waiter = by_waiter_.extract(place);
+  if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped().completion->Done({});
+}
+
+}  // namespace rasputin::server
