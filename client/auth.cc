@@ -20,7 +20,7 @@ using AuthStub = auth::v1::AuthService::Stub;
 template <typename Request, typename Response>
 using Method = grpc::Status (AuthStub::*)(grpc::ClientContext*, const Request&, Response*);
 
-constexpr int kRightsAttemptsMax = 20;
+constexpr int kPermissionsAttemptsMax = 20;
 
 template <typename Row>
 absl::Status Assign(const absl::StatusOr<std::vector<Row>>& rows,
@@ -71,7 +71,7 @@ class Auth::Impl {
         std::min(options_.ends_at, std::chrono::steady_clock::now() + options_.deadline);
     if (!mutation) {
       options.attempt_time_max = options_.attempt_time_max;
-      options.request_bytes = 0;  // A question about rights has at most a name.
+      options.request_bytes = 0;  // A question about permissions has at most a name.
     }
     options.connect_time_max = options_.connect_time_max;
     options.mutation = mutation;
@@ -152,7 +152,7 @@ absl::StatusOr<std::vector<type::v1::RefusedCertificate>> Auth::ListRefusedCerti
                      &type::v1::RefusedCertificate::key_id);
 }
 
-absl::StatusOr<auth::v1::RightsState> Auth::ReadRightsState() {
+absl::StatusOr<auth::v1::RightsState> Auth::ReadPermissionsState() {
   auth::v1::ListTokensRequest request;
   request.set_for_backup(true);
   request.set_after("g");  // This lies behind all ids.
@@ -161,26 +161,26 @@ absl::StatusOr<auth::v1::RightsState> Auth::ReadRightsState() {
   return page->state();
 }
 
-absl::StatusOr<auth::v1::SavedRights> Auth::ReadRights() {
-  for (int attempt = 0; attempt < kRightsAttemptsMax; ++attempt) {
-    auth::v1::SavedRights rights;
-    const auto before = ReadRightsState();
+absl::StatusOr<auth::v1::SavedRights> Auth::ReadPermissions() {
+  for (int attempt = 0; attempt < kPermissionsAttemptsMax; ++attempt) {
+    auth::v1::SavedRights permissions;
+    const auto before = ReadPermissionsState();
     if (!before.ok()) return before.status();
-    absl::Status status = Assign(ListRoles(), rights.mutable_roles());
-    if (status.ok()) status = Assign(ListUsers(), rights.mutable_users());
-    if (status.ok()) status = Assign(ListRefusedCertificates(), rights.mutable_refused());
+    absl::Status status = Assign(ListRoles(), permissions.mutable_roles());
+    if (status.ok()) status = Assign(ListUsers(), permissions.mutable_users());
+    if (status.ok()) status = Assign(ListRefusedCertificates(), permissions.mutable_refused());
     if (!status.ok()) return status;
     auth::v1::ListTokensRequest request;
     request.set_for_backup(true);
     for (bool more = true; more;) {
       const auto page = impl_->Call(/*mutation=*/false, &AuthStub::ListTokens, request);
       if (!page.ok()) return page.status();
-      rights.mutable_tokens()->MergeFrom(page->saved());
-      *rights.mutable_state() = page->state();
+      permissions.mutable_tokens()->MergeFrom(page->saved());
+      *permissions.mutable_state() = page->state();
       more = page->more() && !page->saved().empty();
       if (more) request.set_after(page->saved().rbegin()->token().id());
     }
-    if (rights.state().SerializeAsString() == before->SerializeAsString()) return rights;
+    if (permissions.state().SerializeAsString() == before->SerializeAsString()) return permissions;
   }
   return absl::AbortedError("the rights changed whenever they were read; try again");
 }

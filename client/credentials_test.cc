@@ -240,7 +240,7 @@ TEST_P(CredentialsTest, NeverMixesTlsAndPlaintext) {
   EXPECT_THAT(RefusalAt(server_.address()), HasSubstr("takes only TLS"));
 }
 
-TEST_P(CredentialsTest, PassesOverNodesThatDoNotFitOrAdmitOrKnowTheRights) {
+TEST_P(CredentialsTest, PassesOverNodesThatDoNotFitOrAdmitOrKnowThePermissions) {
   TlsServer misnamed(authority_.NodeFolder({"node1"}));
   TlsServer behind(authority_.NodeFolder());
   behind.AdmitOnly("nobody");

@@ -33,7 +33,7 @@ struct LogGroupOptions {
   std::chrono::milliseconds lease_ttl = std::chrono::seconds(10);
   // The member looks for new members and free partitions this often.
   std::chrono::milliseconds balance_period = std::chrono::seconds(1);
-  // A delivery has at most so many records, so that it fits into one commit. 0 means no limit.
+  // A delivery has at most this many records, so that it fits into one commit. 0 means no limit.
   uint32_t limit = 500;
   // If a handler runs for longer, the member gives its partitions to the others, and fails with
   // DEADLINE_EXCEEDED once its handlers have returned [L-22]. 0 means no limit.

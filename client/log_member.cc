@@ -15,7 +15,7 @@ namespace rasputin::client {
 namespace {
 
 constexpr auto kPauseAfterFailedPoll = std::chrono::milliseconds(200);
-// A commit has room for two keys for each of so many records, and for the position.
+// A commit has room for two keys for each of this many records, and for the position.
 constexpr uint32_t kDeliveryRecordsDefault = 500;
 // Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
 constexpr auto kPollAgainAfter = std::chrono::seconds(1);

@@ -38,7 +38,7 @@ struct LogMemberOptions {
   std::chrono::milliseconds ttl = std::chrono::seconds(10);
   // The member goes on at the oldest record if its position is trimmed, instead of failing.
   bool skip_trimmed = false;
-  // A delivery has at most so many records. 0 means 500, which fit into one commit.
+  // A delivery has at most this many records. 0 means 500, which fit into one commit.
   uint32_t limit = 0;
   // If a delivery is in hand for longer, the member gives its partitions to the others [L-22]. That
   // delivery's position can no longer be committed, and Next joins again. 0 means no limit.
@@ -52,7 +52,7 @@ class LogMember {
     google::protobuf::RepeatedPtrField<log::v1::Batch> batches;
     // It names the partition, and lies behind the records. Pass it to Transaction::SetPosition.
     txn::v1::LogPosition position;
-    // So many members have ended with the first of these records in hand.
+    // This many members have ended with the first of these records in hand.
     uint32_t failures = 0;
   };
 

@@ -188,7 +188,7 @@ class Objects::Impl {
       const bool too_long = request.size() != 0 && publish.size() > request.size();
       return too_long ? CheckAnnounced(request, publish) : input->Read(size, piece);
     };
-    absl::Status status = transfer.SendPieces(upload, read, &publish);
+    absl::Status status = transfer.SendChunks(upload, read, &publish);
     if (status.ok()) status = CheckAnnounced(request, publish);
     if (!status.ok()) return AsNotExecuted(status);
     const CallPlan plan = WithTimeToCount(transfer.PatientPlan(/*mutation=*/true), publish.size());

@@ -749,7 +749,7 @@ TEST_F(Scripted, AContenderWatchesFromItsReadAndRecognisesItsOwnUnansweredClaim)
   EXPECT_EQ(node_.Requests("Watch").at(0), "key: \"k\" after: 5");
 }
 
-TEST_F(Scripted, AContenderWithRightsToTheKeyAloneDoesWithoutTheQueue) {
+TEST_F(Scripted, AContenderWithPermissionsToTheKeyAloneDoesWithoutTheQueue) {
   node_.On("Grant", {Say("lease_id: 4")});
   node_.On("Acquire", {Fail(Refusal(grpc::PERMISSION_DENIED, "PERMISSION_DENIED"))});
   node_.On("Get", {Say(""), Say("found: true version: 7 lease_id: 4")});

@@ -103,9 +103,9 @@ class CollectionType {
   virtual Growth GrowthOf(Operation operation, const absl::Cord& body) const = 0;
   // [C-16] The leader asks this before it logs a command that may be answered early. `engine` has
   // the applied state. Without a result, the answer waits for the quorum.
-  virtual std::optional<EarlyAnswer> AnswerEarly(const RangeScope& /*scope*/,
-                                                 const Command& /*command*/,
-                                                 const Engine& /*engine*/) const {
+  virtual std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& /*scope*/,
+                                                     const Command& /*command*/,
+                                                     const Engine& /*engine*/) const {
     return std::nullopt;
   }
 
@@ -136,8 +136,8 @@ class CollectionType {
   virtual bool IsReadAtFollowers() const { return false; }
   // [E-9] Returns whether answers show a revision of the whole collection, which must never fall.
   virtual bool HasRevisions() const { return false; }
-  // [C-1] Returns the size from which a value may go to a bulk file, given the store's threshold.
-  virtual uint64_t BulkValueBytesMin(uint64_t threshold_bytes) const { return threshold_bytes; }
+  // [C-1] Returns the size from which a value may go to a blob file, given the store's threshold.
+  virtual uint64_t BlobValueBytesMin(uint64_t threshold_bytes) const { return threshold_bytes; }
 
   // Lets the store fetch rows before it applies the command. Without a result, it tries it out.
   virtual std::optional<RowForecast> ForecastRows(const RangeScope& /*scope*/,

@@ -119,7 +119,7 @@ class Store::Impl {
   ReplicaContext MakeContext();
   absl::Status Recover(const Recovered& recovered);
   // Saves what ended leaderships have answered early, before a turn can overwrite their entries.
-  absl::Status RunEarlyLedger(const ClockReading& now);
+  absl::Status RunLeaderOnlyLedger(const ClockReading& now);
   // Removes, replaces and starts replicas, before the groups run.
   absl::Status RunLifecycle(const ClockReading& now);
   // Runs the groups and applies their entries, in turns.
@@ -135,7 +135,7 @@ class Store::Impl {
   const ClockReading opened_at;
   StoreManifest manifest;  // Only Recover changes it.
   const std::unique_ptr<SharedLog> log;
-  Witness witness;
+  RollbackDetector witness;
 
   // This is the whole lease side. Everything after it belongs to the event loop side.
   LeaseDriver lease_driver;
@@ -151,11 +151,11 @@ class Store::Impl {
                          outbox.answers()->push_back({to, std::move(response)});
                        },
                        ports.readers};
-  EarlyLedger early{StoreId(manifest.store_id()),
-                    {options.async_window, options.async_window_bytes},
-                    &ports,
-                    log.get(),
-                    &batch};
+  LeaderOnlyLedger early{StoreId(manifest.store_id()),
+                         {options.async_window, options.async_window_bytes},
+                         &ports,
+                         log.get(),
+                         &batch};
   kv::SessionBudget session_budget{options.session_cache_bytes};
   ReplicaTable replicas{MakeContext()};
   Outbox outbox{&witness, &replicas, manifest};
@@ -211,7 +211,7 @@ class Store::Impl {
                      &truncator,
                      &outgoing};
   RequestIntake intake{ports.observer, &versions, &applier.pacer(), &replicas, &outbox};
-  BulkGate gate{&options, &replicas, &intake};
+  BlobGate gate{&options, &replicas, &intake};
   PaceGate pace_gate{&applier.pacer(), &replicas, &outbox, &gate};
   CopyGate copy_gate{&outgoing.receivers(), &outbox, &pace_gate};
   HealthMonitor monitor{options.steps_aside, lease_driver.vitals(), &siblings, &replicas.context()};
@@ -288,7 +288,7 @@ absl::Status Store::Impl::Recover(const Recovered& recovered) {
   return absl::OkStatus();
 }
 
-absl::Status Store::Impl::RunEarlyLedger(const ClockReading& now) {
+absl::Status Store::Impl::RunLeaderOnlyLedger(const ClockReading& now) {
   if (early.counters().window_bytes > 0) {
     for (Replica* replica : replicas.awake()) replica->proposer().TendEarly(now, outbox.answers());
   }
@@ -376,7 +376,7 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   for (const std::unique_ptr<Job>& job : parts.ports.readers->TakeDone()) {
     if (absl::Status status = job->Finish(now); !status.ok()) return status;
   }
-  if (absl::Status status = parts.RunEarlyLedger(now); !status.ok()) return status;
+  if (absl::Status status = parts.RunLeaderOnlyLedger(now); !status.ok()) return status;
   if (absl::Status status = parts.RunLifecycle(now); !status.ok()) return status;
   parts.handover.AbdicateIfDue(now);
   parts.TendHealth(now);
@@ -401,9 +401,9 @@ absl::Status Store::RunTurn(const ClockReading& now) {
   parts.outbox.SendMessages();
   parts.groups.ReportEvents();
   parts.outbox.GiveAnswers();
-  if (kv::BulkValues* bulk = parts.ports.engine->bulk()) {
-    if (parts.log->OutOfSpace()) bulk->SpendReserve();
-    if (absl::Status status = bulk->Run(now.boot.time_since_epoch()); !status.ok()) return status;
+  if (kv::BlobValues* blob = parts.ports.engine->blob()) {
+    if (parts.log->OutOfSpace()) blob->SpendReserve();
+    if (absl::Status status = blob->Run(now.boot.time_since_epoch()); !status.ok()) return status;
   }
   if (now.boot >= parts.truncator.NextDeadline()) return parts.truncator.Run(now);
   return absl::OkStatus();
@@ -413,12 +413,12 @@ Instant Store::NextDeadline() const {
   const Impl& parts = *impl_;
   if (parts.replicas.HasAwake() || parts.outbox.HasAnswers()) return Instant::min();
   if (parts.inline_readers.HasDone()) return Instant::min();
-  const kv::BulkValues* bulk = parts.ports.engine->bulk();
+  const kv::BlobValues* blob = parts.ports.engine->blob();
   const Instant at = std::min(
       {parts.timers.NextDeadline(), parts.reads.NextDeadline(), parts.changes.NextDeadline(),
        parts.truncator.NextDeadline(), parts.watcher.NextDeadline(), parts.handover.NextDeadline(),
        parts.outgoing.NextDeadline(), parts.repairer.NextDeadline(), parts.gate.NextDeadline(),
-       bulk == nullptr ? Instant::max() : Instant(bulk->NextRun()), parts.early.NextDeadline(),
+       blob == nullptr ? Instant::max() : Instant(blob->NextRun()), parts.early.NextDeadline(),
        parts.healer.NextDeadline(), parts.comparer.NextDeadline(), parts.monitor.NextDeadline(),
        parts.step_aside.NextDeadline(), parts.pace_gate.NextDeadline(),
        parts.copy_gate.NextDeadline()});
@@ -438,8 +438,8 @@ StoreCounters Store::counters() const {
   counters.snapshot_bytes_staged = impl_->incoming.bytes_staged();
   counters.snapshots_installed = impl_->installer.installed_count();
   counters.replicas_removed = impl_->removals.removed_count();
-  if (const auto* bulk = impl_->ports.engine->bulk())
-    counters.damaged_values_found = bulk->damaged_total();
+  if (const auto* blob = impl_->ports.engine->blob())
+    counters.damaged_values_found = blob->damaged_total();
   const ReplicaContext& context = impl_->replicas.context();
   counters.lock_waits = context.lock_waits.begun;
   counters.locks_met_when_applied = context.locks_met_when_applied;
@@ -592,9 +592,9 @@ void Store::Reconfigure(const StoreOptions& options) {
 }
 bool Store::LacksValues() const {
   const auto& damaged = impl_->replicas.damaged().values();
-  kv::BulkValues* bulk = impl_->ports.engine->bulk();
-  if (bulk == nullptr) return false;
-  if (bulk->SeeksMissing() || bulk->ListDamaged().size() > damaged.size()) return true;
+  kv::BlobValues* blob = impl_->ports.engine->blob();
+  if (blob == nullptr) return false;
+  if (blob->SeeksMissing() || blob->ListDamaged().size() > damaged.size()) return true;
   return std::any_of(damaged.begin(), damaged.end(),
                      [](const auto& one) { return !one.second.lost; });
 }

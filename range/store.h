@@ -51,7 +51,7 @@ struct StoreCounters {
   uint64_t replicas_removed = 0;
   uint64_t damaged_values_found = 0;
   ChangeCounters changes;
-  EarlyCounters early;
+  LeaderOnlyCounters early;
   uint64_t lock_waits = 0;                // Counts requests that began to wait for a lock.
   uint64_t locks_met_when_applied = 0;    // Counts own proposals that a lock made void.
   uint64_t closes_on_demand = 0;          // Counts closes that the store proposed for its readers.

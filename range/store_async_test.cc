@@ -1,4 +1,4 @@
-// Early answers in whole stores: when they are given, and how their loss is counted.
+// Leader-only acknowledgements in whole stores: when they are given, and how their loss is counted.
 
 #include <glog/logging.h>
 #include <gtest/gtest.h>
@@ -40,7 +40,7 @@ struct Call final : Completion {
 };
 
 // Store 1 leads, and its entries do not reach the others until Connect.
-class EarlyAnswers : public testing::Test {
+class LeaderOnlyAcks : public testing::Test {
  protected:
   static TestClusterOptions Options() {
     TestClusterOptions options;
@@ -114,8 +114,8 @@ class EarlyAnswers : public testing::Test {
     cluster_.Crash(1);
     cluster_.Restart(1);
   }
-  EarlyCounters Counters() { return cluster_.store(1).counters().early; }
-  EarlyCounters Settled() {
+  LeaderOnlyCounters Counters() { return cluster_.store(1).counters().early; }
+  LeaderOnlyCounters Settled() {
     EXPECT_TRUE(cluster_.RunUntil([&] { return Counters().in_doubt == 0; }));
     return Counters();
   }
@@ -126,7 +126,7 @@ class EarlyAnswers : public testing::Test {
   uint64_t range_ = kRange;
 };
 
-TEST_F(EarlyAnswers, WaitForTheLeadersDisk) {
+TEST_F(LeaderOnlyAcks, WaitForTheLeadersDisk) {
   cluster_.StallLog(1, true);
   const Call& set = Set("new");
   EXPECT_FALSE(set.response);
@@ -135,14 +135,14 @@ TEST_F(EarlyAnswers, WaitForTheLeadersDisk) {
   EXPECT_TRUE(set.early());
 }
 
-TEST_F(EarlyAnswers, AreNotGivenToOtherWrites) {
+TEST_F(LeaderOnlyAcks, AreNotGivenToOtherWrites) {
   EXPECT_FALSE(Set("quorum", 0, false).response);
   EXPECT_FALSE(Submit(Operation::kDelete, GetBody("x")).response);
   EXPECT_FALSE(Submit(Operation::kSet, "malformed").response);
   EXPECT_TRUE(Set("new").early());
 }
 
-TEST_F(EarlyAnswers, AreReadOnlyWhenCommitted) {
+TEST_F(LeaderOnlyAcks, AreReadOnlyWhenCommitted) {
   const Call& get = Get(Set("new").set().version());
   EXPECT_EQ(steps_.Value(kRange, "x"), "safe");
   EXPECT_FALSE(get.response);
@@ -150,14 +150,14 @@ TEST_F(EarlyAnswers, AreReadOnlyWhenCommitted) {
   EXPECT_EQ(ValueOf(get.response.value_or(Response())), "new");
 }
 
-TEST_F(EarlyAnswers, AReadOfALostVersionEndsWithTheOlderValue) {
+TEST_F(LeaderOnlyAcks, AReadOfALostVersionEndsWithTheOlderValue) {
   const uint64_t version = Set("lost").set().version();
   LoseThree();
   EXPECT_EQ(ValueOf(Get(version).response.value_or(Response())), "safe");
   EXPECT_EQ(Get(version + (uint64_t{60'000} << 16)).outcome(), Outcome::kClocksDiffer);
 }
 
-TEST_F(EarlyAnswers, AreNotGivenBehindASplit) {
+TEST_F(LeaderOnlyAcks, AreNotGivenBehindASplit) {
   Submit(Operation::kSplit, SplitBody(DefaultKey("y"), 3, 2), 0, false);
   const Call& set = Set("new");
   Connect();
@@ -165,7 +165,7 @@ TEST_F(EarlyAnswers, AreNotGivenBehindASplit) {
   EXPECT_TRUE(Set("again").early());
 }
 
-TEST_F(EarlyAnswers, AreNotGivenBehindAChangeOfMembers) {
+TEST_F(LeaderOnlyAcks, AreNotGivenBehindAChangeOfMembers) {
   const ReplicaChange change{ReplicaChange::Kind::kAddLearner, StoreId(4), {}};
   ASSERT_TRUE(cluster_.store(1)
                   .ChangeReplicas(cluster_.Now(), RangeId(kRange), Generation(1), change,
@@ -178,12 +178,12 @@ TEST_F(EarlyAnswers, AreNotGivenBehindAChangeOfMembers) {
   EXPECT_EQ(second.outcome(), Outcome::kRangeMismatch);
 }
 
-TEST_F(EarlyAnswers, AreNotGivenBehindAPrepare) {
+TEST_F(LeaderOnlyAcks, AreNotGivenBehindAPrepare) {
   EXPECT_FALSE(Submit(Operation::kPrepare, "", 0, false).response);
   EXPECT_FALSE(Set("new").response);
 }
 
-TEST_F(EarlyAnswers, ARepeatWaitsAndGetsTheFirstVersion) {
+TEST_F(LeaderOnlyAcks, ARepeatWaitsAndGetsTheFirstVersion) {
   const Call& first = Set("new", 5);
   const Call& repeat = Set("new", 5);
   EXPECT_TRUE(first.early());
@@ -193,7 +193,7 @@ TEST_F(EarlyAnswers, ARepeatWaitsAndGetsTheFirstVersion) {
   EXPECT_EQ(Set("new", 5).set().version(), first.set().version());
 }
 
-TEST_F(EarlyAnswers, AreNotGivenIfTheSessionsMayRefuse) {
+TEST_F(LeaderOnlyAcks, AreNotGivenIfTheSessionsMayRefuse) {
   EXPECT_TRUE(Set("new", 1029).early());
   EXPECT_TRUE(Set("overtaken", 1028).early());
   EXPECT_FALSE(Set("forgotten", 5).response);
@@ -204,7 +204,7 @@ TEST_F(EarlyAnswers, AreNotGivenIfTheSessionsMayRefuse) {
   EXPECT_TRUE(Set("new", 22).early());
 }
 
-TEST_F(EarlyAnswers, EndAtTheSizeAndTheAgeOfTheWindow) {
+TEST_F(LeaderOnlyAcks, EndAtTheSizeAndTheAgeOfTheWindow) {
   const std::string half(kWindowBytes / 2, 'v');
   const consensus::Instant began = cluster_.Now().boot;
   EXPECT_TRUE(Set(half).early());
@@ -220,7 +220,7 @@ TEST_F(EarlyAnswers, EndAtTheSizeAndTheAgeOfTheWindow) {
 }
 
 // Kafka loses such records at planned changes of leaders (KAFKA-20554).
-TEST_F(EarlyAnswers, SurviveAHandover) {
+TEST_F(LeaderOnlyAcks, SurviveAHandover) {
   ASSERT_TRUE(Set("new").early());
   ASSERT_TRUE(cluster_.store(1).TransferLease(cluster_.Now(), RangeId(kRange), StoreId(2)).ok());
   cluster_.RunFor(100);
@@ -230,7 +230,7 @@ TEST_F(EarlyAnswers, SurviveAHandover) {
 }
 
 // Redis lost such writes when it was stopped under load (redis/redis, report 9693).
-TEST_F(EarlyAnswers, SurviveAGracefulStop) {
+TEST_F(LeaderOnlyAcks, SurviveAGracefulStop) {
   ASSERT_TRUE(Set("new").early());
   cluster_.store(1).BeginShutdown(cluster_.Now());
   cluster_.RunFor(100);
@@ -240,7 +240,7 @@ TEST_F(EarlyAnswers, SurviveAGracefulStop) {
   EXPECT_EQ(steps_.Value(kRange, "x"), "new");
 }
 
-TEST_F(EarlyAnswers, ThatSurviveTheirLeaderAreNotCounted) {
+TEST_F(LeaderOnlyAcks, ThatSurviveTheirLeaderAreNotCounted) {
   cluster_.drop = [](const consensus::Message& sent) { return sent.to_store == StoreId(1); };
   ASSERT_TRUE(Set("safe").early());
   cluster_.Isolate(1, true);
@@ -251,7 +251,7 @@ TEST_F(EarlyAnswers, ThatSurviveTheirLeaderAreNotCounted) {
   EXPECT_EQ(Settled().lost, 3U);
 }
 
-TEST_F(EarlyAnswers, AreCountedOnceWheneverTheStoreRestarts) {
+TEST_F(LeaderOnlyAcks, AreCountedOnceWheneverTheStoreRestarts) {
   LoseThree();
   cluster_.Restart(1);
   const consensus::Term term = cluster_.store(1).log()->Last(RangeId(kRange)).term;
@@ -269,7 +269,7 @@ TEST_F(EarlyAnswers, AreCountedOnceWheneverTheStoreRestarts) {
   EXPECT_EQ(Settled().lost, 6U);
 }
 
-TEST_F(EarlyAnswers, AreCountedAfterASnapshot) {
+TEST_F(LeaderOnlyAcks, AreCountedAfterASnapshot) {
   LoseThree();
   for (const char* key : {"a", "b", "c"}) steps_.Set(kRange, key, std::string(20'000, 'v'));
   cluster_.RunFor(2000);
@@ -280,7 +280,7 @@ TEST_F(EarlyAnswers, AreCountedAfterASnapshot) {
   EXPECT_EQ(Settled().lost, 3U);
 }
 
-TEST_F(EarlyAnswers, AreCountedInAChildThatIsReplayedAndAbsorbed) {
+TEST_F(LeaderOnlyAcks, AreCountedInAChildThatIsReplayedAndAbsorbed) {
   Connect();
   ASSERT_EQ(steps_.Split(kRange, "m", 3).outcome, Outcome::kOk);
   range_ = 3;
@@ -294,7 +294,7 @@ TEST_F(EarlyAnswers, AreCountedInAChildThatIsReplayedAndAbsorbed) {
   EXPECT_EQ(Settled().lost, 3U);
 }
 
-TEST_F(EarlyAnswers, AreCountedByALeaderThatWasOnlyCutOff) {
+TEST_F(LeaderOnlyAcks, AreCountedByALeaderThatWasOnlyCutOff) {
   ASSERT_TRUE(Set("lost").early());
   cluster_.StallLog(1, true);
   Set("never answered");
@@ -305,7 +305,7 @@ TEST_F(EarlyAnswers, AreCountedByALeaderThatWasOnlyCutOff) {
   EXPECT_EQ(Counters().window_bytes, 0U);
 }
 
-TEST_F(EarlyAnswers, AreUnknownToAStoreThatWasReplaced) {
+TEST_F(LeaderOnlyAcks, AreUnknownToAStoreThatWasReplaced) {
   LoseThree();
   ASSERT_TRUE(cluster_.SetVoters(kRange, {2, 3}));
   cluster_.Restart(1);
@@ -315,7 +315,7 @@ TEST_F(EarlyAnswers, AreUnknownToAStoreThatWasReplaced) {
   EXPECT_EQ(Counters().lost, 0U);
 }
 
-TEST_F(EarlyAnswers, ADamagedLedgerIsReported) {
+TEST_F(LeaderOnlyAcks, ADamagedLedgerIsReported) {
   LoseThree();
   cluster_.Restart(1);
   Settled();

@@ -1,4 +1,4 @@
-// Tests whole stores with bulk files: repairs [C-6], and snapshots that name values [C-7].
+// Tests whole stores with blob files: repairs [C-6], and snapshots that name values [C-7].
 
 #include <gtest/gtest.h>
 
@@ -41,9 +41,9 @@ std::string Large(const std::string& tag) {
 
 // Store 1 leads range 2, stores 2 and 3 follow, and store 4 is spare. The key "k" has a large
 // value.
-class StoreBulkTest : public ::testing::Test {
+class StoreBlobTest : public ::testing::Test {
  protected:
-  StoreBulkTest() {
+  StoreBlobTest() {
     EXPECT_TRUE(steps.Lead(2, 1));
     Put("k");
   }
@@ -59,10 +59,10 @@ class StoreBulkTest : public ::testing::Test {
     options.store.changes.ring_bytes = 1;
     options.store.repairs_per_day_max = 2;
     options.wrap_engine = [this](int id, kv::Engine* rows) -> std::unique_ptr<kv::Engine> {
-      kv::BulkOptions bulk;
-      bulk.value_bytes_min = kValueBytes;
-      if (files[id] == nullptr) files[id] = std::make_shared<kv::MemoryBulkFiles>();
-      auto engine = kv::BulkEngine::Open(bulk, rows, files[id]).value();
+      kv::BlobOptions blob;
+      blob.value_bytes_min = kValueBytes;
+      if (files[id] == nullptr) files[id] = std::make_shared<kv::MemoryBlobFiles>();
+      auto engine = kv::BlobEngine::Open(blob, rows, files[id]).value();
       engines[id] = engine.get();
       return engine;
     };
@@ -103,7 +103,7 @@ class StoreBulkTest : public ::testing::Test {
   }
   void Scrub(int id) {
     std::string last;
-    ASSERT_TRUE(engines[id]->bulk()->VerifyNext(&last).ok());
+    ASSERT_TRUE(engines[id]->blob()->VerifyNext(&last).ok());
     cluster.RunFor(100);
   }
   bool CanRead(int id) { return engines[id]->Get(kv::DataKey(kDefaultCollectionId, "k")).ok(); }
@@ -113,13 +113,13 @@ class StoreBulkTest : public ::testing::Test {
   }
   uint64_t Installed(int id) { return cluster.store(id).counters().snapshots_installed; }
 
-  std::map<int, std::shared_ptr<kv::MemoryBulkFiles>> files;
+  std::map<int, std::shared_ptr<kv::MemoryBlobFiles>> files;
   std::map<int, kv::Engine*> engines;
   TestCluster cluster{Options()};
   MergeSteps steps{&cluster};
 };
 
-TEST_F(StoreBulkTest, AReadGetsTheValueFromTheOnlyIntactMemberAndTheRepairIsDurable) {
+TEST_F(StoreBlobTest, AReadGetsTheValueFromTheOnlyIntactMemberAndTheRepairIsDurable) {
   cluster.RunFor(1100);
   Flip({1, 2});
   EXPECT_EQ(steps.Value(2, "k"), Large("k"));
@@ -130,7 +130,7 @@ TEST_F(StoreBulkTest, AReadGetsTheValueFromTheOnlyIntactMemberAndTheRepairIsDura
   EXPECT_TRUE(CanRead(1));
 }
 
-TEST_F(StoreBulkTest, AnotherVersionIsNoRepairAndItsMemberMayStillCatchUp) {
+TEST_F(StoreBlobTest, AnotherVersionIsNoRepairAndItsMemberMayStillCatchUp) {
   cluster.drop = [](const consensus::Message& message) {
     return message.to_store == StoreId(3) &&
            !std::holds_alternative<consensus::Repair>(message.body);
@@ -146,7 +146,7 @@ TEST_F(StoreBulkTest, AnotherVersionIsNoRepairAndItsMemberMayStillCatchUp) {
   EXPECT_EQ(Count(EventType::kValueLost), 0);
 }
 
-TEST_F(StoreBulkTest, ALostValueStopsNeitherItsRangeNorAMoveAndCanBeReplaced) {
+TEST_F(StoreBlobTest, ALostValueStopsNeitherItsRangeNorAMoveAndCanBeReplaced) {
   Flip({1, 2, 3});
   EXPECT_EQ(Get("k"), Outcome::kDataLoss);
   EXPECT_EQ(CasAndDelete().outcome, Outcome::kDataLoss);
@@ -159,7 +159,7 @@ TEST_F(StoreBulkTest, ALostValueStopsNeitherItsRangeNorAMoveAndCanBeReplaced) {
   EXPECT_TRUE(cluster.Converges(2));
 }
 
-TEST_F(StoreBulkTest, ATransactionCannotLockALostValueThatItsResolveWouldNeed) {
+TEST_F(StoreBlobTest, ATransactionCannotLockALostValueThatItsResolveWouldNeed) {
   const uint64_t now = KeepHistory();
   Flip({1, 2, 3});
   EXPECT_EQ(Get("k"), Outcome::kDataLoss);
@@ -177,7 +177,7 @@ TEST_F(StoreBulkTest, ATransactionCannotLockALostValueThatItsResolveWouldNeed) {
             Outcome::kDataLoss);
 }
 
-TEST_F(StoreBulkTest, ALeaderTakesItsCommandBackAndAppliesItOnce) {
+TEST_F(StoreBlobTest, ALeaderTakesItsCommandBackAndAppliesItOnce) {
   ASSERT_EQ(steps.Set(2, "small", "old").outcome, Outcome::kOk);
   KeepHistory();
   Flip({1});
@@ -193,14 +193,14 @@ TEST_F(StoreBulkTest, ALeaderTakesItsCommandBackAndAppliesItOnce) {
   EXPECT_EQ(Installed(1), 0u);
 }
 
-TEST_F(StoreBulkTest, AFollowerThatIsTooLateForTheValueTakesASnapshot) {
+TEST_F(StoreBlobTest, AFollowerThatIsTooLateForTheValueTakesASnapshot) {
   Flip({3});
   EXPECT_EQ(CasAndDelete().outcome, Outcome::kOk);
   EXPECT_TRUE(cluster.RunUntil([&] { return Installed(3) == 1; }));
   EXPECT_TRUE(cluster.Converges(2));
 }
 
-TEST_F(StoreBulkTest, ABlockedRangeThatWasAbsorbedComesWithItsNeighboursSnapshot) {
+TEST_F(StoreBlobTest, ABlockedRangeThatWasAbsorbedComesWithItsNeighboursSnapshot) {
   ASSERT_EQ(steps.Split(2, "c", 3).outcome, Outcome::kOk);
   cluster.drop = [](const consensus::Message& message) {
     return std::holds_alternative<consensus::Repair>(message.body);
@@ -215,7 +215,7 @@ TEST_F(StoreBulkTest, ABlockedRangeThatWasAbsorbedComesWithItsNeighboursSnapshot
   EXPECT_TRUE(steps.IsGone(3, 3));
 }
 
-TEST_F(StoreBulkTest, ARangeThatNeedsALostValueGoesOnWhenAFileIsPutBack) {
+TEST_F(StoreBlobTest, ARangeThatNeedsALostValueGoesOnWhenAFileIsPutBack) {
   Flip({1, 2, 3});
   cluster.before_turn = [&, lost = false](int) mutable {
     if (lost || Count(EventType::kValueLost) < 3) return;
@@ -227,7 +227,7 @@ TEST_F(StoreBulkTest, ARangeThatNeedsALostValueGoesOnWhenAFileIsPutBack) {
   EXPECT_TRUE(cluster.Converges(2));
 }
 
-TEST_F(StoreBulkTest, ASubscriberGetsARepairedValueOfTheHistory) {
+TEST_F(StoreBlobTest, ASubscriberGetsARepairedValueOfTheHistory) {
   storage::v1::ChangesRead read;
   read.set_from_version(KeepHistory() + 1);
   read.set_wait_us(100'000);
@@ -240,7 +240,7 @@ TEST_F(StoreBulkTest, ASubscriberGetsARepairedValueOfTheHistory) {
   EXPECT_GE(Count(EventType::kValueRepaired), 1);
 }
 
-TEST_F(StoreBulkTest, AStoreWithTooManyRepairsStopsUnlessAnotherIsDamagedToo) {
+TEST_F(StoreBlobTest, AStoreWithTooManyRepairsStopsUnlessAnotherIsDamagedToo) {
   std::vector<int> stopped;
   cluster.on_failure = [&](int id, const absl::Status& status) {
     EXPECT_TRUE(absl::IsDataLoss(status));
@@ -260,7 +260,7 @@ TEST_F(StoreBulkTest, AStoreWithTooManyRepairsStopsUnlessAnotherIsDamagedToo) {
   EXPECT_TRUE(cluster.Converges(2));
 }
 
-TEST_F(StoreBulkTest, AStoreWithTooManyRepairsGoesOnIfAnotherRangeNeedsItsVote) {
+TEST_F(StoreBlobTest, AStoreWithTooManyRepairsGoesOnIfAnotherRangeNeedsItsVote) {
   cluster.on_failure = [](int, const absl::Status& status) { ADD_FAILURE() << status; };
   ASSERT_EQ(steps.Split(2, "x", 3).outcome, Outcome::kOk);
   ReplicaChange change;
@@ -274,14 +274,14 @@ TEST_F(StoreBulkTest, AStoreWithTooManyRepairsGoesOnIfAnotherRangeNeedsItsVote) 
   EXPECT_EQ(Count(EventType::kValueRepaired), 3);
 }
 
-TEST_F(StoreBulkTest, ASnapshotWaitsForTheRepairOfItsSender) {
+TEST_F(StoreBlobTest, ASnapshotWaitsForTheRepairOfItsSender) {
   Flip({1});
   ASSERT_TRUE(cluster.AddVoter(2, 4));
   EXPECT_TRUE(CanRead(4));
   EXPECT_EQ(Count(EventType::kValueRepaired), 1);
 }
 
-TEST_F(StoreBulkTest, ASnapshotOverALossyLinkCarriesOnlyTheValuesThatTheMemberLacks) {
+TEST_F(StoreBlobTest, ASnapshotOverALossyLinkCarriesOnlyTheValuesThatTheMemberLacks) {
   constexpr uint64_t kValues = 300;  // Their names fill more than one chunk.
   for (uint64_t i = 0; i < kValues; ++i) steps.Set(2, std::to_string(i), Large("old"));
   cluster.RunFor(50);
@@ -296,7 +296,7 @@ TEST_F(StoreBulkTest, ASnapshotOverALossyLinkCarriesOnlyTheValuesThatTheMemberLa
   EXPECT_TRUE(cluster.Converges(2));
 }
 
-TEST_F(StoreBulkTest, AReceiverThatGivesNoReplyIsSentWholeValues) {
+TEST_F(StoreBlobTest, AReceiverThatGivesNoReplyIsSentWholeValues) {
   kv::RangeSnapshotReader reader(*engines[1], {2, DefaultKey(""), ""});
   reader.OnReply("");
   const std::string chunk = reader.Next().value();

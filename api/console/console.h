@@ -44,8 +44,8 @@ class Console {
   // These count the different questions that are under way or kept.
   static constexpr size_t kHeatQuestionsMax = 16;
   static constexpr size_t kRangeQuestionsMax = 64;
-  static constexpr size_t kWaitersMax = 512;  // So many requests may wait for one call.
-  static constexpr int kDataCallsMax = 8;     // So many calls for stored data may be under way.
+  static constexpr size_t kWaitersMax = 512;  // This many requests may wait for one call.
+  static constexpr int kDataCallsMax = 8;     // This many calls for stored data may be under way.
 
   struct Options {
     std::string secret;  // If it is empty, nobody sees keys, names or stored data.

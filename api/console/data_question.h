@@ -18,7 +18,7 @@ inline constexpr size_t kDataRowsMax = 25;
 // A list shows so much of each value, and the view of one item so much.
 inline constexpr size_t kDataPreviewBytesMax = 120;
 inline constexpr size_t kDataValueBytesMax = 16 << 10;
-// The answer of a streaming call is its responses, joined. Those after so many bytes are dropped.
+// The answer of a streaming call is its responses, joined. Those after this many bytes are dropped.
 inline constexpr size_t kDataStreamBytesMax = 1 << 20;
 
 inline constexpr char kDataScanPath[] = "/rasputin.kv.v1.KvService/Scan";

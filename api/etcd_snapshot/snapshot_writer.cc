@@ -17,7 +17,7 @@ namespace {
 
 constexpr uint64_t kKeyRunBytes = 16 << 20;
 constexpr uint64_t kLeaseRunBytes = 8 << 20;
-// One piece of work ends after so many items, even if they have filled no page.
+// One piece of work ends after this many items, even if they have filled no page.
 constexpr int kItemsPerPiece = 10'000;
 
 std::string RevisionKey(uint64_t revision, uint64_t place) {

@@ -18,7 +18,7 @@ namespace rasputin::api {
 
 // Copies the owner, the group, the mode and the extended attributes, such as an access list, and
 // returns whether it could. `from` may have been opened with O_PATH.
-inline bool CopyOwnerAndRights(int from, int to) {
+inline bool CopyOwnerAndPermissions(int from, int to) {
   constexpr size_t kAttributeBytesMax = 64 << 10;
   struct stat old = {};
   if (fstat(from, &old) != 0 || !S_ISREG(old.st_mode)) return false;

@@ -12,7 +12,7 @@
 
 namespace rasputin::api {
 
-// This user has all rights, and needs no record in the cluster.
+// This user has all permissions, and needs no record in the cluster.
 inline constexpr char kRootUser[] = "root";
 
 struct Identity {

@@ -204,7 +204,7 @@ absl::Status ReplaceFile(const std::string& path, absl::string_view content, uin
   // A secret takes no mode from a file that everybody could use.
   const int old = open(path.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC);
   struct stat kept = {};
-  if (CopyOwnerAndRights(old, descriptor) && fstat(descriptor, &kept) == 0 &&
+  if (CopyOwnerAndPermissions(old, descriptor) && fstat(descriptor, &kept) == 0 &&
       (kept.st_mode & S_IRWXO & ~mode) == 0)
     mode = kept.st_mode & 0777;
   if (old >= 0) close(old);

@@ -10,7 +10,7 @@
 
 namespace rasputin::api {
 
-// A keyspace skips at least so many revisions.
+// A keyspace skips at least this many revisions.
 inline constexpr uint64_t kRevisionsSkipped = 1'000'000'000;
 // No keyspace makes so many revisions in a millisecond.
 inline constexpr uint64_t kRevisionsPerMs = 100;

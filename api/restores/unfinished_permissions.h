@@ -1,4 +1,4 @@
-// The mark of a restore of the rights that has not ended.
+// The mark of a restore of the permissions that has not ended.
 //
 // Users and tokens come back one by one. Senders must not give up their backlog meanwhile.
 
@@ -8,7 +8,7 @@
 namespace rasputin::api {
 
 // This role has no grants and no users.
-inline constexpr char kUnfinishedRightsRole[] = "rasputin-restore-unfinished";
+inline constexpr char kUnfinishedPermissionsRole[] = "rasputin-restore-unfinished";
 
 }  // namespace rasputin::api
 

@@ -42,7 +42,7 @@ class TextDecoder {
   TextDecoder() = default;
 
   std::shared_ptr<void> converter_;  // An iconv_t.
-  size_t unit_bytes_ = 1;            // The smallest character has so many.
+  size_t unit_bytes_ = 1;            // The smallest character has this many.
 };
 
 }  // namespace rasputin::api

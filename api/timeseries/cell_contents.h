@@ -27,9 +27,9 @@ struct CellContents {
   BucketCounts shifted;
   std::vector<Span> spans;  // They ascend by their low ends, and then by their high ends.
   ExponentialBuckets exponential;
-  std::vector<Mark> marks;      // They ascend by stream.
-  std::vector<Sample> samples;  // They ascend by time.
-  bool packs = false;           // The samples are encoded by PackSamples, and never thinned.
+  std::vector<LastPoint> last_points;  // They ascend by stream.
+  std::vector<Sample> samples;         // They ascend by time.
+  bool packs = false;                  // The samples are encoded by PackSamples, and never thinned.
   std::string unit;
   std::string points;  // Only servers read these totals, whose growth is not in `counted`.
 };

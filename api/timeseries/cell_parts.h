@@ -24,10 +24,10 @@ inline constexpr size_t kExponentialBucketsMax = 1024;
 // A cell keeps exponential buckets at a scale in this range, and lowers a finer one.
 inline constexpr int32_t kExponentialScaleMin = -10;
 inline constexpr int32_t kExponentialScaleMax = 8;
-inline constexpr size_t kMarkStateBytesMax = 32 << 10;
-// Beyond this size, a cell forgets its oldest marks. Each takes kMarkBytes and its state.
-inline constexpr size_t kMarksBytesMax = 256 << 10;
-inline constexpr size_t kMarkBytes = 24;
+inline constexpr size_t kLastPointStateBytesMax = 32 << 10;
+// Beyond this size, a cell forgets its oldest marks. Each takes kLastPointBytes and its state.
+inline constexpr size_t kLastPointsBytesMax = 256 << 10;
+inline constexpr size_t kLastPointBytes = 24;
 // Unless a cell is packed, Histogram::Thin keeps about the first number of its samples, and it
 // thins itself beyond the second.
 inline constexpr size_t kSamplesThinned = 32;
@@ -64,7 +64,7 @@ struct CellSummary {
   bool max_is_bound = false;
 };
 
-// So many values lie from `low` to `high`. A sender's outer buckets have an infinite end.
+// This many values lie from `low` to `high`. A sender's outer buckets have an infinite end.
 struct Span {
   double low = 0;
   double high = 0;
@@ -103,7 +103,7 @@ struct Distribution {
 };
 
 // The newest point of a cumulative stream that a cell has counted.
-struct Mark {
+struct LastPoint {
   uint64_t stream = 0;
   uint64_t time_ns = 0;
   std::string state;

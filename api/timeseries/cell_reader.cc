@@ -58,7 +58,8 @@ bool ReadSummary(uint8_t parts, bool has_points, CellCursor* in, CellSummary* su
     return (parts & (kSummaryPart | kCounts | kSpansPart)) == 0;
   }
   if ((parts & kSummaryPart) == 0)
-    return (parts & kCounts) == 0 && (has_points || (parts & (kMarksPart | kSamplesPart)) != 0);
+    return (parts & kCounts) == 0 &&
+           (has_points || (parts & (kLastPointsPart | kSamplesPart)) != 0);
   summary->count = in->Varint();
   const uint8_t bounds = in->Byte();
   summary->min_is_bound = (bounds & 1) != 0;
@@ -97,7 +98,7 @@ bool SplitRelative(CellCursor in, EncodedCell* cell) {
     return !bytes->empty();
   };
   if (!take(kSpansPart, &cell->spans) || !take(kExponentialPart, &cell->exponential) ||
-      !take(kMarksPart, &cell->marks) || !take(kSamplesPart, &cell->samples))
+      !take(kLastPointsPart, &cell->last_points) || !take(kSamplesPart, &cell->samples))
     return false;
   cell->points = in.Bytes(in.left());
   return in.ok() && has_points != cell->points.empty() && cell->points.size() <= kPointsBytesMax;

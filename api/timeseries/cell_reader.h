@@ -38,7 +38,7 @@ enum CellPart : uint8_t {
   kShiftedPart = 0x08,
   kSpansPart = 0x10,
   kExponentialPart = 0x20,
-  kMarksPart = 0x40,
+  kLastPointsPart = 0x40,
   kSamplesPart = 0x80,
 };
 
@@ -120,7 +120,7 @@ struct EncodedCell {
   EncodedBuckets shifted;
   absl::string_view spans;
   absl::string_view exponential;
-  absl::string_view marks;
+  absl::string_view last_points;
   absl::string_view samples;
   absl::string_view points;
 };
@@ -220,14 +220,14 @@ bool ForEachExponential(absl::string_view part, ExponentialBuckets* front, Visit
   return in.ok() && in.AtEnd();
 }
 
-// Gives `visit` the stream, the time and the state of each mark.
+// Gives `visit` the stream, the time and the state of each last point.
 template <typename Visit>
-bool ForEachMark(absl::string_view part, Visit visit) {
+bool ForEachLastPoint(absl::string_view part, Visit visit) {
   for (CellCursor in(part); !in.AtEnd();) {
     const uint64_t stream = in.Fixed64();
     const uint64_t time_ns = in.Fixed64();
     const absl::string_view state = in.SizedBytes();
-    if (!in.ok() || state.size() > kMarkStateBytesMax) return false;
+    if (!in.ok() || state.size() > kLastPointStateBytesMax) return false;
     visit(stream, time_ns, state);
   }
   return true;

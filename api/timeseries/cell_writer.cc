@@ -116,11 +116,11 @@ void WriteExponential(const ExponentialBuckets& buckets, CellWriter* out) {
   }
 }
 
-void WriteMarks(const std::vector<Mark>& marks, CellWriter* out) {
-  for (const Mark& mark : marks) {
-    out->Fixed64(mark.stream);
-    out->Fixed64(mark.time_ns);
-    out->SizedBytes(mark.state);
+void WriteLastPoints(const std::vector<LastPoint>& last_points, CellWriter* out) {
+  for (const LastPoint& last_point : last_points) {
+    out->Fixed64(last_point.stream);
+    out->Fixed64(last_point.time_ns);
+    out->SizedBytes(last_point.state);
   }
 }
 
@@ -142,7 +142,8 @@ uint8_t PartsOf(const CellContents& cell) {
                             summary.sum == summary.last && summary.min == summary.last &&
                             summary.max == summary.last;
   return (is_one_value ? kOneValuePart : counts | part(summary.count != 0, kSummaryPart)) |
-         part(!cell.marks.empty(), kMarksPart) | part(!cell.samples.empty(), kSamplesPart);
+         part(!cell.last_points.empty(), kLastPointsPart) |
+         part(!cell.samples.empty(), kSamplesPart);
 }
 
 void WriteShiftedCell(const CellContents& cell, CellWriter* out) {
@@ -182,7 +183,7 @@ void WriteRelativeCell(const CellContents& cell, uint8_t parts, CellWriter* out)
     out->Sized([&] { WriteBuckets(cell.shifted, kShiftedNumberMax, out); });
   if ((parts & kSpansPart) != 0) out->Sized([&] { WriteSpans(cell.spans, out); });
   if ((parts & kExponentialPart) != 0) out->Sized([&] { WriteExponential(cell.exponential, out); });
-  if ((parts & kMarksPart) != 0) out->Sized([&] { WriteMarks(cell.marks, out); });
+  if ((parts & kLastPointsPart) != 0) out->Sized([&] { WriteLastPoints(cell.last_points, out); });
   if (is_packed) {
     out->SizedBytes(PackSamples(cell.samples));
   } else if ((parts & kSamplesPart) != 0) {

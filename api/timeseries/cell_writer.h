@@ -13,8 +13,8 @@
 
 namespace rasputin::api {
 
-// The cell must have a value, a mark, a sample or a point. It gets the format kShifted if that says
-// all.
+// The cell must have a value, a last point, a sample or a point. It gets the format kShifted if
+// that says all.
 std::string EncodeCell(const CellContents& cell);
 // Returns the cell that has only these samples, which PackSamples has encoded.
 std::string CellOfPacked(absl::string_view packed);

@@ -92,28 +92,29 @@ bool AddSenderBuckets(const EncodedCell& other, CellContents* sum) {
   return true;
 }
 
-void KeepNewer(Mark mark, std::vector<Mark>* marks) {
+void KeepNewer(LastPoint last_point, std::vector<LastPoint>* last_points) {
   const auto place =
-      std::lower_bound(marks->begin(), marks->end(), mark.stream,
-                       [](const Mark& kept, uint64_t stream) { return kept.stream < stream; });
-  if (place == marks->end() || place->stream != mark.stream) {
-    marks->insert(place, std::move(mark));
-  } else if (mark.time_ns > place->time_ns) {
-    *place = std::move(mark);
+      std::lower_bound(last_points->begin(), last_points->end(), last_point.stream,
+                       [](const LastPoint& kept, uint64_t stream) { return kept.stream < stream; });
+  if (place == last_points->end() || place->stream != last_point.stream) {
+    last_points->insert(place, std::move(last_point));
+  } else if (last_point.time_ns > place->time_ns) {
+    *place = std::move(last_point);
   }
 }
 
-void ForgetOldest(std::vector<Mark>* marks) {
+void ForgetOldest(std::vector<LastPoint>* last_points) {
   size_t bytes = 0;
-  for (const Mark& mark : *marks) bytes += kMarkBytes + mark.state.size();
-  if (bytes <= kMarksBytesMax) return;
-  std::sort(marks->begin(), marks->end(), [](const Mark& a, const Mark& b) {
+  for (const LastPoint& last_point : *last_points)
+    bytes += kLastPointBytes + last_point.state.size();
+  if (bytes <= kLastPointsBytesMax) return;
+  std::sort(last_points->begin(), last_points->end(), [](const LastPoint& a, const LastPoint& b) {
     return std::tie(a.time_ns, a.stream) > std::tie(b.time_ns, b.stream);
   });
-  for (; bytes > kMarksBytesMax; marks->pop_back())
-    bytes -= kMarkBytes + marks->back().state.size();
-  std::sort(marks->begin(), marks->end(),
-            [](const Mark& a, const Mark& b) { return a.stream < b.stream; });
+  for (; bytes > kLastPointsBytesMax; last_points->pop_back())
+    bytes -= kLastPointBytes + last_points->back().state.size();
+  std::sort(last_points->begin(), last_points->end(),
+            [](const LastPoint& a, const LastPoint& b) { return a.stream < b.stream; });
 }
 
 }  // namespace
@@ -126,7 +127,8 @@ std::optional<Histogram::Outline> Histogram::Inspect(absl::string_view encoded) 
   ExponentialBuckets front;
   if (ForEachBucket(cell.positive, ignore) && ForEachBucket(cell.negative, ignore) &&
       ForEachBucket(cell.shifted, ignore) && ForEachSpan(cell.spans, ignore) &&
-      ForEachExponential(cell.exponential, &front, ignore) && ForEachMark(cell.marks, ignore) &&
+      ForEachExponential(cell.exponential, &front, ignore) &&
+      ForEachLastPoint(cell.last_points, ignore) &&
       ForEachSample(cell, [&outline](Sample sample) { AddToSummary(sample, &outline); })) {
     return outline;
   }
@@ -145,8 +147,9 @@ size_t Histogram::MemoryBytes() const {
                  cell_.shifted.MemoryBytes() + cell_.spans.capacity() * sizeof(Span) +
                  (exponential.positive.capacity() + exponential.negative.capacity()) *
                      sizeof(ExponentialBuckets::Bucket) +
-                 cell_.samples.capacity() * sizeof(Sample) + cell_.marks.capacity() * sizeof(Mark);
-  for (const Mark& mark : cell_.marks) bytes += mark.state.size();
+                 cell_.samples.capacity() * sizeof(Sample) +
+                 cell_.last_points.capacity() * sizeof(LastPoint);
+  for (const LastPoint& last_point : cell_.last_points) bytes += last_point.state.size();
   return bytes + cell_.points.size();
 }
 
@@ -157,7 +160,7 @@ void Histogram::Clear() {
   for (BucketCounts* buckets : {&cell_.positive, &cell_.negative, &cell_.shifted}) buckets->Clear();
   cell_.spans.clear();
   cell_.exponential = {};
-  cell_.marks.clear();
+  cell_.last_points.clear();
   cell_.samples.clear();
   cell_.packs = format_ == CellFormat::kPacked;
   cell_.unit.clear();
@@ -218,11 +221,11 @@ bool Histogram::Add(const Distribution& distribution, uint64_t time_ms) {
   return true;
 }
 
-bool Histogram::AddMark(Mark mark) {
-  if (mark.state.size() > kMarkStateBytesMax) return false;
+bool Histogram::AddLastPoint(LastPoint last_point) {
+  if (last_point.state.size() > kLastPointStateBytesMax) return false;
   if (format_ == CellFormat::kShifted) return true;
-  KeepNewer(std::move(mark), &cell_.marks);
-  ForgetOldest(&cell_.marks);
+  KeepNewer(std::move(last_point), &cell_.last_points);
+  ForgetOldest(&cell_.last_points);
   return true;
 }
 
@@ -273,12 +276,13 @@ bool Histogram::AddCounted(const EncodedCell& other) {
 
 bool Histogram::AddEncoded(absl::string_view encoded) {
   EncodedCell other;
-  const auto add_mark = [this](uint64_t stream, uint64_t time_ns, absl::string_view state) {
-    KeepNewer({stream, time_ns, std::string(state)}, &cell_.marks);
+  const auto add_last_point = [this](uint64_t stream, uint64_t time_ns, absl::string_view state) {
+    KeepNewer({stream, time_ns, std::string(state)}, &cell_.last_points);
   };
-  if (!SplitCell(encoded, &other) || !AddCounted(other) || !ForEachMark(other.marks, add_mark))
+  if (!SplitCell(encoded, &other) || !AddCounted(other) ||
+      !ForEachLastPoint(other.last_points, add_last_point))
     return false;
-  if (!other.marks.empty()) ForgetOldest(&cell_.marks);
+  if (!other.last_points.empty()) ForgetOldest(&cell_.last_points);
   if (!other.points.empty()) {
     if (!cell_.points.empty()) return false;
     cell_.points = std::string(other.points);
@@ -302,7 +306,7 @@ bool Histogram::AddValues(absl::string_view encoded, Outline* outline) {
 }
 
 void Histogram::KeepOnlyValues() {
-  cell_.marks.clear();
+  cell_.last_points.clear();
   for (const Sample sample : cell_.samples) CountSample(sample);
   cell_.samples.clear();
 }

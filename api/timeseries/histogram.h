@@ -52,7 +52,7 @@ class Histogram {
   Summary summary() const;
   // There is no value, mark, sample or point. A cell that is not empty can still have the count 0.
   bool empty() const {
-    return cell_.counted.count == 0 && cell_.marks.empty() && cell_.samples.empty() &&
+    return cell_.counted.count == 0 && cell_.last_points.empty() && cell_.samples.empty() &&
            cell_.points.empty();
   }
   MetricKind kind() const { return cell_.kind; }
@@ -63,7 +63,7 @@ class Histogram {
   const std::vector<Span>& spans() const { return cell_.spans; }
   const ExponentialBuckets& exponential() const { return cell_.exponential; }
   // These ascend by stream and by time.
-  const std::vector<Mark>& marks() const { return cell_.marks; }
+  const std::vector<LastPoint>& last_points() const { return cell_.last_points; }
   const std::vector<Sample>& samples() const { return cell_.samples; }
   // The encoded points of cumulative streams, which kv/timeseries/point_chain.h reads. This class
   // only carries them, and their growth is in none of its numbers.
@@ -89,22 +89,22 @@ class Histogram {
   // Its greatest value counts as its last. Returns false, and adds nothing, if its numbers are
   // impossible. The scale may be from -10 to 20.
   [[nodiscard]] bool Add(const Distribution& distribution, uint64_t time_ms);
-  // Keeps the newest mark of each stream, and of two with one time the first. Returns false if the
-  // state exceeds kMarkStateBytesMax.
-  [[nodiscard]] bool AddMark(Mark mark);
+  // Keeps the newest last point of each stream, and of two with one time the first. Returns false
+  // if the state exceeds kLastPointStateBytesMax.
+  [[nodiscard]] bool AddLastPoint(LastPoint last_point);
   // Returns false, and adds nothing, if there is a sample of that time.
   bool AddSample(Sample sample);
   // Does the same for many whose times ascend, and makes the cell a packed one.
   void AddPacked(absl::Span<const Sample> samples);
   std::vector<Sample> TakeSamples();
-  // Adds a cell of the same series, with its marks, samples and points. The sum has the wider
+  // Adds a cell of the same series, with its last points, samples and points. The sum has the wider
   // buckets of the two. Returns false if the bytes are malformed, if neither width divides the
   // other, or if both have points. The contents are then unspecified, until Clear.
   [[nodiscard]] bool AddEncoded(absl::string_view encoded);
   // Does the same for a cell of any series: it leaves out marks and points, and samples become
   // plain values. It sets any `outline` to what Inspect would return.
   [[nodiscard]] bool AddValues(absl::string_view encoded, Outline* outline = nullptr);
-  // Drops the marks, and turns the samples into plain values.
+  // Drops the last points, and turns the samples into plain values.
   void KeepOnlyValues();
   // Turns samples into plain values, except for those that sample_thinning.h chooses.
   void Thin(size_t even = kSamplesThinned);

@@ -95,7 +95,7 @@ Histogram Everything() {
   EXPECT_TRUE(cell.AddEncoded(Of({0.5, 7}, CellFormat::kShifted).Encode()));
   EXPECT_TRUE(cell.Add(Explicit({0.1, 3}, {0.25, 1.0 / 3}), 1));
   EXPECT_TRUE(cell.Add(Exponential({-2, 0, 9}, 3), 1));
-  EXPECT_TRUE(cell.AddMark({7, 8, "state"}));
+  EXPECT_TRUE(cell.AddLastPoint({7, 8, "state"}));
   EXPECT_TRUE(cell.AddEncoded(Scraped({1.5, DoubleOfBits(kStaleSampleBits)}).Encode()));
   EXPECT_TRUE(cell.Join(2));
   return cell;
@@ -311,16 +311,16 @@ TEST(Histogram, RefusesImpossibleDistributionsAndStaysAsItWas) {
   }
 }
 
-TEST(Histogram, KeepsTheNewestMarkOfEachStreamInAnyOrder) {
+TEST(Histogram, KeepsTheNewestLastPointOfEachStreamInAnyOrder) {
   Histogram one;
   Histogram other;
-  ASSERT_TRUE(one.AddMark({2, 20, "new"}) && one.AddMark({1, 10, "old"}));
-  ASSERT_TRUE(other.AddMark({1, 11, "new"}) && other.AddMark({2, 19, "old"}));
+  ASSERT_TRUE(one.AddLastPoint({2, 20, "new"}) && one.AddLastPoint({1, 10, "old"}));
+  ASSERT_TRUE(other.AddLastPoint({1, 11, "new"}) && other.AddLastPoint({2, 19, "old"}));
   const std::string bytes = one.Encode();
   ASSERT_TRUE(one.AddEncoded(other.Encode()) && other.AddEncoded(bytes));
   EXPECT_EQ(one.Encode(), other.Encode());
-  ASSERT_EQ(one.marks().size(), 2U);
-  EXPECT_EQ(one.marks()[0].state + one.marks()[1].state, "newnew");
+  ASSERT_EQ(one.last_points().size(), 2U);
+  EXPECT_EQ(one.last_points()[0].state + one.last_points()[1].state, "newnew");
   Message message;
   one.ToExactMessage(&message);
   EXPECT_EQ(message.count(), 0U);
@@ -395,12 +395,13 @@ TEST(Histogram, TheLargestCellKeepsItsLimitsAndLeavesRoomInARecord) {
   }
   ASSERT_TRUE(cell.AddEncoded(shifted.Encode()) && cell.Add(sent, 1));
   for (uint64_t i = 1; i <= 2 * kSamplesMax; ++i) cell.AddSample({i << 40, ~i});
-  for (uint64_t i = 1; i <= 300; ++i) ASSERT_TRUE(cell.AddMark({i, i, std::string(1000, 'x')}));
-  EXPECT_FALSE(cell.AddMark({1, 1, std::string(kMarkStateBytesMax + 1, 'x')}));
+  for (uint64_t i = 1; i <= 300; ++i)
+    ASSERT_TRUE(cell.AddLastPoint({i, i, std::string(1000, 'x')}));
+  EXPECT_FALSE(cell.AddLastPoint({1, 1, std::string(kLastPointStateBytesMax + 1, 'x')}));
   EXPECT_LE(cell.spans().size(), kSpansMax);
   EXPECT_LE(cell.exponential().positive.size(), kExponentialBucketsMax);
   EXPECT_LE(cell.samples().size(), kSamplesMax);
-  EXPECT_EQ(cell.marks().front().stream, 45U);
+  EXPECT_EQ(cell.last_points().front().stream, 45U);
   Message message;
   cell.ToExactMessage(&message);
   EXPECT_LT(message.ByteSizeLong(), kRecordBytesMax * 2 / 5);

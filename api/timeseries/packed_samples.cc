@@ -29,7 +29,7 @@ __extension__ using BitBuffer = unsigned __int128;
 constexpr size_t kGroupNumbers = 8;
 constexpr size_t kWidthMax = 64;
 constexpr size_t kZeroGroupsMax = 255 - kWidthMax;
-// The usual step is the median of at most so many steps.
+// The usual step is the median of at most this many steps.
 constexpr size_t kProbedSteps = 7;
 constexpr double kPowersOfTen[] = {1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9};
 // In the place of the number of decimals, this says that the column has the values' bits.
@@ -151,8 +151,8 @@ std::optional<uint64_t> AsDecimal(uint64_t bits, size_t decimals) {
   return whole;
 }
 
-// Writes the values with so many decimals, and lists those that do not fit, such as a stale marker.
-// Stops at the first value that needs more decimals, and returns their number.
+// Writes the values with this many decimals, and lists those that do not fit, such as a stale
+// marker. Stops at the first value that needs more decimals, and returns their number.
 size_t ScaleValues(absl::Span<const Sample> samples, size_t decimals, Column* numbers,
                    std::vector<uint32_t>* exceptions) {
   exceptions->clear();

@@ -251,8 +251,8 @@ absl::Status ObjectTransfer::Call(const CallPlan& plan, absl::string_view method
       });
 }
 
-absl::Status ObjectTransfer::SendPieces(const object::v1::BeginUploadResponse& upload,
-                                        const ReadPiece& read,
+absl::Status ObjectTransfer::SendChunks(const object::v1::BeginUploadResponse& upload,
+                                        const ReadChunk& read,
                                         object::v1::PublishRequest* publish) const {
   PieceSenders senders(this, upload);
   PutPieceRequest piece;

@@ -24,7 +24,7 @@ namespace rasputin::client {
 class ObjectTransfer {
  public:
   // Replaces `piece` by the next `size` bytes. It gives fewer only at the end.
-  using ReadPiece = std::function<absl::Status(size_t size, std::string* piece)>;
+  using ReadChunk = std::function<absl::Status(size_t size, std::string* piece)>;
 
   ObjectTransfer(Caller caller, std::string collection, std::string name);
 
@@ -47,7 +47,7 @@ class ObjectTransfer {
 
   // Sends the pieces that an upload lacks, and adds all to the size and the checksum of `publish`.
   // If the upload has other bytes than those that are read, the error is ALREADY_EXISTS.
-  absl::Status SendPieces(const object::v1::BeginUploadResponse& upload, const ReadPiece& read,
+  absl::Status SendChunks(const object::v1::BeginUploadResponse& upload, const ReadChunk& read,
                           object::v1::PublishRequest* publish) const;
   std::unique_ptr<Reader<object::v1::GetResponse>> Download(object::v1::GetRequest request) const;
   // Tries for a short time to abort an upload, also after a cancellation.

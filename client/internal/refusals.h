@@ -1,4 +1,4 @@
-// Makes and recognises the errors that concern credentials and rights.
+// Makes and recognises the errors that concern credentials and permissions.
 //
 // None of them was executed. The functions are pure.
 
@@ -20,7 +20,7 @@ inline absl::Status CredentialsError(absl::string_view message) {
 }
 
 // Tells whether the node could not even begin to route the call, as one without a current copy of
-// the rights. Another node should be asked, even if this one leads the range.
+// the permissions. Another node should be asked, even if this one leads the range.
 inline bool IsCutOff(const CallError& error) {
   return error.detail.has_value() && error.detail->reason() == v1::ERROR_REASON_STORE_UNREACHABLE &&
          !error.detail->has_range();

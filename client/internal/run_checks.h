@@ -65,7 +65,7 @@ class RunChecks {
   const std::string turn_;
   bool turn_ended_ = false;
   Reads summary_;
-  size_t summarized_ = 0;  // Unless the summary is empty, it stands for so many reads.
+  size_t summarized_ = 0;  // Unless the summary is empty, it stands for this many reads.
   absl::Status conflict_;
   std::string queue_;
   bool too_slow_ = false;

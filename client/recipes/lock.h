@@ -33,7 +33,7 @@ struct LockOptions {
   // The lock of a dead holder is free after this time. LeaseKeeper::Grant advises on it.
   std::chrono::milliseconds ttl = std::chrono::seconds(10);
   std::string collection{};
-  // If the user's rights cover `key` but not the keys that begin so, waiters cannot be kept in
+  // If the user's permissions cover `key` but not the keys that begin so, waiters cannot be kept in
   // order. With this option, Acquire then fails with PERMISSION_DENIED.
   bool must_be_fair = false;
 };

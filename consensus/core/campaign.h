@@ -110,7 +110,7 @@ class Campaign {
   CoreState* const state_;
 
   Instant election_at_ = Instant::max();  // It is max while bound, leading, or not a voter.
-  int failed_attempts_ = 0;               // So many have failed since the last leader or vote.
+  int failed_attempts_ = 0;               // This many have failed since the last leader or vote.
   bool patient_ = false;  // The timer waits longer, because no quorum of stores is in contact.
   // [H-29] The value of `election_at_` that the owner has put off. So whatever sets the timer ends
   // the postponement, and nothing else can leave a voter without both a timer and a place in line.

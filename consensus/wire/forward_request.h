@@ -56,9 +56,10 @@ enum class ForwardKind : uint8_t {
   // Returns an admin.v1.GetPlanResponse if the store leads the meta range, else "not leader". If
   // `range` is set, the plan covers only that range, and `done` lists the latest decisions on it.
   kPlan = 7,
-  // Has the store read the rights if it lacks `body`, a storage.v1.AccessPosition. Returns at once
+  // Has the store read the permissions if it lacks `body`, a storage.v1.AccessPosition. Returns at
+  // once
   // the position that the store enforces and has saved.
-  kRights = 8,
+  kPermissions = 8,
   // Begins to write `prepared` and `in_force` of `body`, an admin.v1.StoreVersion, into the
   // manifest. Returns the store's own StoreVersion at once.
   kRecordVersion = 9,

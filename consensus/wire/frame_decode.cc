@@ -104,7 +104,7 @@ Enum ReadEnum(FrameReader& reader, Enum last) {
   return static_cast<Enum>(value);
 }
 
-Piece ReadPiece(FrameReader& reader) {
+Piece ReadChunk(FrameReader& reader) {
   Piece piece;
   reader.ReadNested([&](Field field) {
     if (field.type == kWireBytes && field.number == 3) piece.data = reader.ReadBytes();
@@ -705,7 +705,7 @@ absl::StatusOr<Frame> DecodeFrame(const absl::Cord& bytes) {
     } else if (field.number == 4) {
       frame.replies.push_back(ReadReply(reader, budget));
     } else {
-      frame.pieces.push_back(ReadPiece(reader));
+      frame.pieces.push_back(ReadChunk(reader));
     }
   });
   if (!reader.ok()) return Malformed("messages", bytes.size());

@@ -34,7 +34,7 @@ class SendQueue {
 
   struct Taken {
     absl::Cord frame;
-    size_t elements = 0;  // So many have left the queue.
+    size_t elements = 0;  // This many have left the queue.
     // The large elements and the appends that had to wait in a lane, and have advanced.
     std::vector<Transfer> advanced;
   };

@@ -30,7 +30,7 @@ AppendQueue::AppendQueue(absl::Span<char> ring, uint64_t block_bytes, Write writ
   CHECK(block_bytes > 0 && ring.size() % block_bytes == 0);
 }
 
-absl::Status AppendQueue::Push(BulkFileId file, uint64_t offset, absl::string_view header,
+absl::Status AppendQueue::Push(BlobFileId file, uint64_t offset, absl::string_view header,
                                absl::string_view payload) {
   const Extent extent = {file, offset, header.size() + payload.size()};
   CHECK(extent.size > 0 && Fits(extent.size));
@@ -110,7 +110,7 @@ bool AppendQueue::WriteRunBefore(uint64_t position, absl::Status* status) {
   return true;
 }
 
-std::optional<std::string> AppendQueue::Read(const Extent& extent, BulkFiles::Source source) const {
+std::optional<std::string> AppendQueue::Read(const Extent& extent, BlobFiles::Source source) const {
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto after = readable_.upper_bound({extent.file.number, extent.offset});
   if (after == readable_.begin()) return std::nullopt;
@@ -118,11 +118,11 @@ std::optional<std::string> AppendQueue::Read(const Extent& extent, BulkFiles::So
   if (item.extent.file.number != extent.file.number || extent.end() > item.extent.end()) {
     return std::nullopt;
   }
-  if (source == BulkFiles::Source::kDisk && IsWritten(item.position)) return std::nullopt;
+  if (source == BlobFiles::Source::kDisk && IsWritten(item.position)) return std::nullopt;
   return std::string(At(item.position) + (extent.offset - item.extent.offset), extent.size);
 }
 
-void AppendQueue::Forget(BulkFileId file) {
+void AppendQueue::Forget(BlobFileId file) {
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto end = readable_.lower_bound({file.number + 1, 0});
   for (auto at = readable_.lower_bound({file.number, 0}); at != end;) {

@@ -1,4 +1,4 @@
-// Holds appends to bulk files in a ring buffer until another thread has written them [C-41].
+// Holds appends to blob files in a ring buffer until another thread has written them [C-41].
 //
 // A written append stays readable until its room is needed, because it may have bypassed the page
 // cache. The class has no thread and knows no disk: its owner decides when to write, and must have
@@ -39,7 +39,7 @@ class AppendQueue {
   }
   bool Fits(uint64_t size) const { return Padded(size) <= ring_.size(); }
   // Copies an append, which must fit. If the ring has no room, it first writes earlier ones.
-  absl::Status Push(BulkFileId file, uint64_t offset, absl::string_view header,
+  absl::Status Push(BlobFileId file, uint64_t offset, absl::string_view header,
                     absl::string_view payload);
 
   // Writes the oldest run that waits, if there is one. The first error is final: its run stays
@@ -52,9 +52,9 @@ class AppendQueue {
 
   // Returns nullopt if the bytes must be read from the file. With Source::kDisk, that holds for all
   // that are written.
-  std::optional<std::string> Read(const Extent& extent, BulkFiles::Source source) const;
+  std::optional<std::string> Read(const Extent& extent, BlobFiles::Source source) const;
   // Has the written appends of the file read from there.
-  void Forget(BulkFileId file);
+  void Forget(BlobFileId file);
 
  private:
   struct Item {

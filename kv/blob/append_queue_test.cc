@@ -21,7 +21,7 @@ namespace {
 
 class AppendQueueTest : public testing::Test {
  protected:
-  using Source = BulkFiles::Source;
+  using Source = BlobFiles::Source;
 
   absl::Status WriteRun(absl::Span<const Extent> run, absl::string_view blocks) {
     if (!failure_.ok()) return failure_;

@@ -38,16 +38,16 @@ namespace {
 using Edit = EngineBatch::Edit;
 using Row = ValueReader::Row;
 
-// A small disk fills within one interval, so the reserve is also tended after so many bytes.
+// A small disk fills within one interval, so the reserve is also tended after this many bytes.
 constexpr uint64_t kTendingBytes = 4 << 20;
 
-class SeparatingEngine final : public BulkEngine, private BulkValues {
+class SeparatingEngine final : public BlobEngine, private BlobValues {
  public:
-  SeparatingEngine(BulkOptions options, Engine* rows, std::shared_ptr<BulkFiles> files)
+  SeparatingEngine(BlobOptions options, Engine* rows, std::shared_ptr<BlobFiles> files)
       : options_(std::move(options)), rows_(rows), files_(std::move(files)) {}
 
   absl::Status Load();
-  BulkCounts counts() const override {
+  BlobCounts counts() const override {
     return {ledger_.file_count(),    ledger_.held_bytes(),  sizes_.total(),
             ledger_.written_bytes(), ledger_.freed_bytes(), sweeper_.checked()};
   }
@@ -94,7 +94,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
     return rows_->ApproximateBytes(begin, end) + sizes_.Sum(begin, end);
   }
-  BulkValues* bulk() const override { return bulk_; }
+  BlobValues* blob() const override { return blob_; }
   // The sync comes first [C-2]. It shares the files, because `rows_` may flush when it is closed.
   void SetBeforeFlush(std::function<absl::Status()> step) override {
     rows_->SetBeforeFlush([files = files_, step = std::move(step)] {
@@ -150,7 +150,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   bool MaySeparate() const { return has_places_ || options_.may_separate; }
   bool Separates(absl::string_view key, absl::string_view value) const {
     return IsWorthSeparating(key, value.size(), options_.value_bytes_min) &&
-           BulkCollectionOf(key) != 0 && MaySeparate();
+           BlobCollectionOf(key) != 0 && MaySeparate();
   }
   void TendReserve();
   absl::Status AllowPlaces();
@@ -160,15 +160,15 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   absl::Status WritePlaces(const EngineBatch& batch, const Separated& separated);
   void OnWritten(const EngineBatch& batch, const Separated& separated);
 
-  const BulkOptions options_;
+  const BlobOptions options_;
   Engine* const rows_;
-  const std::shared_ptr<BulkFiles> files_;
-  BulkValues* const bulk_ = this;
+  const std::shared_ptr<BlobFiles> files_;
+  BlobValues* const blob_ = this;
   mutable OpenViews views_;
   mutable ValueReader reader_{&options_, rows_, files_.get()};
   SizeSample sizes_{options_.sample_bytes_max};
   Ledger ledger_{&options_, rows_, files_.get()};
-  BulkSweeper sweeper_{&options_, rows_, files_.get(), &views_, &ledger_, &sizes_};
+  BlobSweeper sweeper_{&options_, rows_, files_.get(), &views_, &ledger_, &sizes_};
   Reserve reserve_{&options_, files_.get()};
 
   std::atomic<bool> has_places_{false};  // It is set before the first place is written.
@@ -176,7 +176,7 @@ class SeparatingEngine final : public BulkEngine, private BulkValues {
   // The search for missing values has come to this key of the ledger, unless it has ended.
   std::optional<std::string> sought_to_ = "";
   uint64_t missing_total_ = 0;
-  int stalled_slices_ = 0;  // So many slices in a row have found the list of damage full.
+  int stalled_slices_ = 0;  // This many slices in a row have found the list of damage full.
   // Once the search has passed over values, each repair is a reason to begin it again.
   bool has_passed_over_ = false;
   bool seeks_again_ = false;
@@ -212,7 +212,7 @@ class SeparatingEngine::Staged final : public EngineIngest {
                        ": free space, it is sent again"));
     }
     // A snapshot does not wait while the queue is behind, so it would make the turn wait for room.
-    const absl::StatusOr<Place> place = engine_->Append(&BulkFiles::Append, key, value);
+    const absl::StatusOr<Place> place = engine_->Append(&BlobFiles::Append, key, value);
     return place.ok() ? PutPlace(key, *place) : place.status();
   }
 
@@ -231,12 +231,12 @@ class SeparatingEngine::Staged final : public EngineIngest {
   }
 
   absl::Status PutLost(absl::string_view key, const ValueHead& name) override {
-    if (BulkCollectionOf(key) == 0) return EngineIngest::PutLost(key, name);
+    if (BlobCollectionOf(key) == 0) return EngineIngest::PutLost(key, name);
     if (absl::Status status = engine_->AllowPlaces(); !status.ok()) return status;
     return PutPlace(key, engine_->ledger_.AddLost(key, name));
   }
 
-  // The ledger's rows come first. Ingest flushes them, and that syncs the bulk files [C-2].
+  // The ledger's rows come first. Ingest flushes them, and that syncs the blob files [C-2].
   absl::Status Install() {
     absl::Status status = engine_->ledger_.Write({});
     if (status.ok()) status = engine_->rows_->Ingest(rows_.get());
@@ -296,7 +296,7 @@ class SeparatingEngine::View final : public EngineView {
   uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const override {
     return engine_->ApproximateBytes(begin, end);
   }
-  BulkValues* bulk() const override { return engine_->bulk(); }
+  BlobValues* blob() const override { return engine_->blob(); }
 
  private:
   const SeparatingEngine* const engine_;
@@ -364,9 +364,9 @@ absl::Status SeparatingEngine::SeparateValues(const EngineBatch& batch, Separate
       separated->insert(std::move(earlier));
       continue;
     }
-    absl::StatusOr<Place> place = Append(&BulkFiles::Queue, edit.key, edit.value);
+    absl::StatusOr<Place> place = Append(&BlobFiles::Queue, edit.key, edit.value);
     if (absl::IsResourceExhausted(place.status()) && reserve_.Spend())
-      place = Append(&BulkFiles::Queue, edit.key, edit.value);
+      place = Append(&BlobFiles::Queue, edit.key, edit.value);
     // The value then stays in its row. Refusing the batch would hold up the deletions behind it.
     if (absl::IsResourceExhausted(place.status()) || absl::IsUnavailable(place.status())) continue;
     if (!place.ok()) return place.status();
@@ -524,12 +524,12 @@ absl::Status SeparatingEngine::Run(Time now) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<BulkEngine>> BulkEngine::Open(BulkOptions options, Engine* rows,
-                                                             std::shared_ptr<BulkFiles> files) {
+absl::StatusOr<std::unique_ptr<BlobEngine>> BlobEngine::Open(BlobOptions options, Engine* rows,
+                                                             std::shared_ptr<BlobFiles> files) {
   CHECK(options.value_bytes_min > 0 && options.file_bytes <= uint64_t{1} << 31);
   auto engine = std::make_unique<SeparatingEngine>(std::move(options), rows, std::move(files));
   if (absl::Status status = engine->Load(); !status.ok()) return status;
-  return std::unique_ptr<BulkEngine>(std::move(engine));
+  return std::unique_ptr<BlobEngine>(std::move(engine));
 }
 
 }  // namespace rasputin::kv

@@ -1,4 +1,4 @@
-// An engine that keeps large values in bulk files, and everything else in another engine [C-1].
+// An engine that keeps large values in blob files, and everything else in another engine [C-1].
 //
 // Its users see ordinary values. Their keys must lie below the key space `v`. It is deterministic
 // if the other engine and the files are. The threading rules of Engine apply, and rows are staged
@@ -17,7 +17,7 @@
 
 namespace rasputin::kv {
 
-struct BulkCounts {
+struct BlobCounts {
   uint64_t files = 0;
   uint64_t held_bytes = 0;  // Includes dead values that are not freed yet.
   uint64_t live_bytes = 0;
@@ -26,15 +26,15 @@ struct BulkCounts {
   uint64_t checked_values = 0;  // The sweeper has looked at so many.
 };
 
-class BulkEngine : public Engine {
+class BlobEngine : public Engine {
  public:
   // `rows` must outlive the result and have no unflushed writes, and nobody else may write to it.
-  // Missing or damaged bulk files are no error here.
-  static absl::StatusOr<std::unique_ptr<BulkEngine>> Open(BulkOptions options, Engine* rows,
-                                                          std::shared_ptr<BulkFiles> files);
+  // Missing or damaged blob files are no error here.
+  static absl::StatusOr<std::unique_ptr<BlobEngine>> Open(BlobOptions options, Engine* rows,
+                                                          std::shared_ptr<BlobFiles> files);
 
   // Any thread may call it.
-  virtual BulkCounts counts() const = 0;
+  virtual BlobCounts counts() const = 0;
 };
 
 }  // namespace rasputin::kv

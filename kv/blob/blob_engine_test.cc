@@ -1,4 +1,4 @@
-// Tests the bulk engine on rows and files in memory, by cases and by random histories.
+// Tests the blob engine on rows and files in memory, by cases and by random histories.
 
 #include "kv/blob/blob_engine.h"
 
@@ -60,7 +60,7 @@ struct Bench {
     engine.reset();
     rows.Crash();
     files->RenewQueue(options.queue_bytes, options.block_bytes);
-    engine = BulkEngine::Open(options, &rows, files).value();
+    engine = BlobEngine::Open(options, &rows, files).value();
   }
   absl::Status Put(const std::string& key, const std::string& value) {
     EngineBatch batch;
@@ -75,7 +75,7 @@ struct Bench {
     batch.Delete(Key(number));
     CHECK(engine->Write(batch).ok());
   }
-  void Sweep() { CHECK(engine->bulk()->Run(now += options.sweep_interval).ok()); }
+  void Sweep() { CHECK(engine->blob()->Run(now += options.sweep_interval).ok()); }
   void Settle(int intervals = 10) {
     for (int i = 0; i < intervals; ++i) {
       Sweep();
@@ -87,16 +87,16 @@ struct Bench {
     CHECK(files->FlipBit(payload.file, payload.end() - 1));
   }
 
-  BulkOptions options;
+  BlobOptions options;
   MemoryEngine rows;
-  std::shared_ptr<MemoryBulkFiles> files = std::make_shared<MemoryBulkFiles>();
-  std::unique_ptr<BulkEngine> engine;
-  BulkValues::Time now{};
+  std::shared_ptr<MemoryBlobFiles> files = std::make_shared<MemoryBlobFiles>();
+  std::unique_ptr<BlobEngine> engine;
+  BlobValues::Time now{};
 };
 
-class BulkEngineTest : public testing::Test, public Bench {};
+class BlobEngineTest : public testing::Test, public Bench {};
 
-TEST(BulkFormats, HaveTheBytesOfTheReadme) {
+TEST(BlobFormats, HaveTheBytesOfTheReadme) {
   EXPECT_EQ(absl::BytesToHexString(EncodeFileHeader(7, {11, 3})),
             "5241535042554c4b00000001b965b8600000000000000007000000000000000b0000000000000003");
   Place place = {{3, 4096, 9}, NameOf("123456789")};
@@ -112,7 +112,7 @@ TEST(BulkFormats, HaveTheBytesOfTheReadme) {
   EXPECT_FALSE(DecodePlace(row, &place).ok());
 }
 
-TEST_F(BulkEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenItMay) {
+TEST_F(BlobEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenItMay) {
   options.may_separate = false;
   Restart();
   Fill(1);
@@ -131,7 +131,7 @@ TEST_F(BulkEngineTest, SeparatesOnlyUsersLargeValuesAndOnlyWhenItMay) {
   EXPECT_EQ(*engine->Get(Key(0)), Value(0));
 }
 
-TEST_F(BulkEngineTest, SeparatesTheValuesOfKeyspacesAtAQuarterOfTheSize) {
+TEST_F(BlobEngineTest, SeparatesTheValuesOfKeyspacesAtAQuarterOfTheSize) {
   const auto value_key = [](char revision) {
     return DataKey(11, ItemKey("va", std::string(8, '\0') + revision));
   };
@@ -143,7 +143,7 @@ TEST_F(BulkEngineTest, SeparatesTheValuesOfKeyspacesAtAQuarterOfTheSize) {
   EXPECT_EQ(*engine->Get(value_key(2)), Value(2, 25));
 }
 
-TEST_F(BulkEngineTest, KnowsHeadsAndSizesWithoutReadingAFile) {
+TEST_F(BlobEngineTest, KnowsHeadsAndSizesWithoutReadingAFile) {
   ASSERT_TRUE(Put(Key(1), Value(1, 50'000)).ok());
   IndexedBatch batch(engine.get());
   batch.Put(Key(2), Value(1, 50'000));
@@ -189,7 +189,7 @@ TEST(SizeSampleTest, AbsorbsACoarserOneWithTheKeysThatItHasLeftOut) {
   EXPECT_EQ(sample.total(), 0u);
 }
 
-TEST_F(BulkEngineTest, SweepsOnlyTheKeysThatLostAValue) {
+TEST_F(BlobEngineTest, SweepsOnlyTheKeysThatLostAValue) {
   Fill(50);
   ASSERT_TRUE(Put(Key(99), "small").ok());
   Settle();
@@ -202,7 +202,7 @@ TEST_F(BulkEngineTest, SweepsOnlyTheKeysThatLostAValue) {
   EXPECT_EQ(files->reads(), 0u);
 }
 
-TEST_F(BulkEngineTest, EndsAFileBySizeByAgeAndWithTheProcess) {
+TEST_F(BlobEngineTest, EndsAFileBySizeByAgeAndWithTheProcess) {
   Fill(5);
   EXPECT_EQ(engine->counts().files, 2u);
   now += options.file_age_max;
@@ -214,7 +214,7 @@ TEST_F(BulkEngineTest, EndsAFileBySizeByAgeAndWithTheProcess) {
   EXPECT_EQ(engine->counts().files, 4u);
 }
 
-TEST_F(BulkEngineTest, WritesTheValuesOfARefusedBatchOnce) {
+TEST_F(BlobEngineTest, WritesTheValuesOfARefusedBatchOnce) {
   rows.FailWrites(absl::ResourceExhaustedError("stalled"));
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(absl::IsResourceExhausted(Put(Key(0), Value(0))));
   rows.FailWrites(absl::OkStatus());
@@ -222,24 +222,24 @@ TEST_F(BulkEngineTest, WritesTheValuesOfARefusedBatchOnce) {
   EXPECT_EQ(files->Values().size(), 1u);
 }
 
-TEST_F(BulkEngineTest, ReadsQueuedValuesAndWritesThemBeforeTheirRowsAreFlushed) {
+TEST_F(BlobEngineTest, ReadsQueuedValuesAndWritesThemBeforeTheirRowsAreFlushed) {
   options.queue_bytes = 1024;
   Restart();
   Fill(2);
-  EXPECT_FALSE(engine->bulk()->IsBehind());
+  EXPECT_FALSE(engine->blob()->IsBehind());
   ASSERT_TRUE(Put(Key(2), Value(2)).ok());
-  EXPECT_TRUE(engine->bulk()->IsBehind());
+  EXPECT_TRUE(engine->blob()->IsBehind());
   EXPECT_EQ(*engine->Get(Key(2)), Value(2));
   ASSERT_TRUE(engine->StartFlush().ok());
   rows.CompleteFlush();
-  EXPECT_FALSE(engine->bulk()->IsBehind());
+  EXPECT_FALSE(engine->blob()->IsBehind());
   ASSERT_TRUE(Put(Key(2), Value(3)).ok());
   Restart();
   EXPECT_EQ(*engine->Get(Key(2)), Value(2));
   EXPECT_EQ(files->Values().size(), 3u);
 }
 
-TEST_F(BulkEngineTest, NeverReturnsADamagedValueAndTakesOnlyTheSameOneBack) {
+TEST_F(BlobEngineTest, NeverReturnsADamagedValueAndTakesOnlyTheSameOneBack) {
   Fill(9);
   Flip(Key(1));
   Flip(Key(8));
@@ -253,43 +253,43 @@ TEST_F(BulkEngineTest, NeverReturnsADamagedValueAndTakesOnlyTheSameOneBack) {
   EXPECT_FALSE(*(*engine->NewIngest({{Key(0), Key(9)}}))->Hold(Key(1), NameOf(Value(1))));
   std::string last;
   do {
-    ASSERT_TRUE(engine->bulk()->VerifyNext(&last).ok());
+    ASSERT_TRUE(engine->blob()->VerifyNext(&last).ok());
   } while (!last.empty());
-  EXPECT_EQ(engine->bulk()->damaged_total(), 2u);
-  EXPECT_EQ(engine->bulk()->ListDamaged().size(), 2u);
-  EXPECT_FALSE(*engine->bulk()->Rewrite(Key(1), Value(1, 199) + "x"));
-  for (const int i : {1, 8}) EXPECT_TRUE(*engine->bulk()->Rewrite(Key(i), Value(i)));
-  EXPECT_TRUE(engine->bulk()->ListDamaged().empty());
+  EXPECT_EQ(engine->blob()->damaged_total(), 2u);
+  EXPECT_EQ(engine->blob()->ListDamaged().size(), 2u);
+  EXPECT_FALSE(*engine->blob()->Rewrite(Key(1), Value(1, 199) + "x"));
+  for (const int i : {1, 8}) EXPECT_TRUE(*engine->blob()->Rewrite(Key(i), Value(i)));
+  EXPECT_TRUE(engine->blob()->ListDamaged().empty());
   EXPECT_EQ(ReadAll(older.get())[Key(1)], Value(1));
 }
 
-TEST_F(BulkEngineTest, NoticesDamageAgainThatASnapshotBringsBackAfterItsRepair) {
+TEST_F(BlobEngineTest, NoticesDamageAgainThatASnapshotBringsBackAfterItsRepair) {
   Fill(2);
   const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
   ASSERT_TRUE(*staged->Hold(Key(1), NameOf(Value(1))) && staged->PutHeld(Key(1)).ok());
   Flip(Key(1));
   EXPECT_FALSE(engine->Get(Key(1)).ok());
-  ASSERT_TRUE(*engine->bulk()->Rewrite(Key(1), Value(1)));
+  ASSERT_TRUE(*engine->blob()->Rewrite(Key(1), Value(1)));
   ASSERT_TRUE(engine->Ingest(staged.get()).ok());
   EXPECT_FALSE(engine->Get(Key(1)).ok());
-  EXPECT_EQ(engine->bulk()->damaged_total(), 2u);
+  EXPECT_EQ(engine->blob()->damaged_total(), 2u);
 }
 
 // A store that counts no missing value looks whole, and may take the place of the files' owner.
-TEST_F(BulkEngineTest, CountsAMissingValueThatAReaderMeetsBeforeTheSearch) {
+TEST_F(BlobEngineTest, CountsAMissingValueThatAReaderMeetsBeforeTheSearch) {
   const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
   ASSERT_TRUE(staged->PutLost(Key(1), NameOf(Value(1))).ok());
   ASSERT_TRUE(engine->Ingest(staged.get()).ok());
   EXPECT_FALSE(engine->Get(Key(1)).ok());
   Sweep();
-  EXPECT_FALSE(engine->bulk()->SeeksMissing());
-  EXPECT_EQ(engine->bulk()->missing_total(), 1u);
+  EXPECT_FALSE(engine->blob()->SeeksMissing());
+  EXPECT_EQ(engine->blob()->missing_total(), 1u);
   ASSERT_TRUE(engine->Ingest(engine->NewIngest({{Key(3), Key(4)}})->get()).ok());
   Sweep();
-  EXPECT_EQ(engine->bulk()->missing_total(), 1u) << "another search counts it no second time";
+  EXPECT_EQ(engine->blob()->missing_total(), 1u) << "another search counts it no second time";
 }
 
-TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
+TEST_F(BlobEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
   constexpr int kListed = 512;
   ASSERT_TRUE(Put(Key(2), Value(2)).ok());  // The search stalls before this intact value.
   const std::unique_ptr<EngineIngest> staged = *engine->NewIngest({{Key(1), Key(2)}});
@@ -298,17 +298,17 @@ TEST_F(BulkEngineTest, StillListsAMissingValueAfterPassingOverAFullList) {
   }
   ASSERT_TRUE(engine->Ingest(staged.get()).ok());
   Settle(200);
-  EXPECT_FALSE(engine->bulk()->SeeksMissing());
-  const std::vector<DamagedValue> listed = engine->bulk()->ListDamaged();
+  EXPECT_FALSE(engine->blob()->SeeksMissing());
+  const std::vector<DamagedValue> listed = engine->blob()->ListDamaged();
   ASSERT_EQ(listed.size(), 1u);
   for (const DamagedValue& value : listed) ASSERT_TRUE(Put(value.key, "replaced").ok());
-  EXPECT_TRUE(engine->bulk()->ListDamaged().empty());
-  EXPECT_TRUE(engine->bulk()->SeeksMissing());
+  EXPECT_TRUE(engine->blob()->ListDamaged().empty());
+  EXPECT_TRUE(engine->blob()->SeeksMissing());
   Settle(200);
-  EXPECT_EQ(engine->bulk()->ListDamaged().size(), kListed - listed.size());
+  EXPECT_EQ(engine->blob()->ListDamaged().size(), kListed - listed.size());
 }
 
-TEST_F(BulkEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
+TEST_F(BlobEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
   constexpr int kListed = 1024;
   Fill(kListed + 1);
   const auto meet_damage = [&](int i) {
@@ -316,63 +316,63 @@ TEST_F(BulkEngineTest, NoticesNewDamageAfterAFullListOfItWasRepaired) {
     EXPECT_FALSE(engine->Get(Key(i)).ok());
   };
   for (int i = 0; i < kListed; ++i) meet_damage(i);
-  for (int i = 0; i < kListed; ++i) ASSERT_TRUE(*engine->bulk()->Rewrite(Key(i), Value(i)));
+  for (int i = 0; i < kListed; ++i) ASSERT_TRUE(*engine->blob()->Rewrite(Key(i), Value(i)));
   Sweep();
   meet_damage(kListed);
-  EXPECT_EQ(engine->bulk()->damaged_total(), kListed + 1u);
+  EXPECT_EQ(engine->blob()->damaged_total(), kListed + 1u);
 }
 
-TEST_F(BulkEngineTest, TakesCommittedValuesOnAFullDiskAndRecoversByDeletions) {
+TEST_F(BlobEngineTest, TakesCommittedValuesOnAFullDiskAndRecoversByDeletions) {
   Fill(20);
   Settle();
   ASSERT_EQ(files->ReserveBytes(), 4000u);
   files->SetFreeBytes(100);
-  EXPECT_EQ(engine->bulk()->Room(/*for_piece=*/true), DiskRoom::kScarce);
-  EXPECT_EQ(engine->bulk()->Room(/*for_piece=*/false), DiskRoom::kAmple);
+  EXPECT_EQ(engine->blob()->Room(/*for_piece=*/true), DiskRoom::kScarce);
+  EXPECT_EQ(engine->blob()->Room(/*for_piece=*/false), DiskRoom::kAmple);
   ASSERT_TRUE(Put(Key(20), Value(20)).ok() && Put(Key(21), Value(21, 9000)).ok());
   EXPECT_EQ(*engine->Get(Key(21)), Value(21, 9000));
   Settle();
-  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kFull);
+  EXPECT_EQ(engine->blob()->Room(false), DiskRoom::kFull);
   EXPECT_GT(files->Space().free_bytes, 3000u);
   for (int i = 0; i < 5; ++i) Delete(i);
   Settle(4);
-  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kAmple);
+  EXPECT_EQ(engine->blob()->Room(false), DiskRoom::kAmple);
   EXPECT_EQ(files->ReserveBytes(), 4000u);
 }
 
-TEST_F(BulkEngineTest, ARestartDoesNotGiveTheSpentReserveToNewData) {
+TEST_F(BlobEngineTest, ARestartDoesNotGiveTheSpentReserveToNewData) {
   Fill(20);
   ASSERT_TRUE(engine->StartFlush().ok());
   Settle();
   files->SetFreeBytes(0);
-  engine->bulk()->SpendReserve();
+  engine->blob()->SpendReserve();
   Restart();
   Settle();
-  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kFull);
-  EXPECT_FALSE(engine->bulk()->ReserveIsLow());
+  EXPECT_EQ(engine->blob()->Room(false), DiskRoom::kFull);
+  EXPECT_FALSE(engine->blob()->ReserveIsLow());
   files->SetFreeBytes(1999);
-  EXPECT_TRUE(engine->bulk()->ReserveIsLow());
+  EXPECT_TRUE(engine->blob()->ReserveIsLow());
   files->SetFreeBytes(4500);
   Settle();
-  EXPECT_EQ(engine->bulk()->Room(false), DiskRoom::kAmple);
+  EXPECT_EQ(engine->blob()->Room(false), DiskRoom::kAmple);
   EXPECT_EQ(files->ReserveBytes(), 4000u);
 }
 
-TEST_F(BulkEngineTest, TombstonesLeaveAThirdOfTheSpentReserve) {
+TEST_F(BlobEngineTest, TombstonesLeaveAThirdOfTheSpentReserve) {
   Fill(20);
   Settle();
-  engine->bulk()->SpendReserve();
+  engine->blob()->SpendReserve();
   files->SetFreeBytes(1300);
-  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+  EXPECT_TRUE(engine->blob()->HasRoomForTombstones());
   EngineBatch batch;
   for (int i = 0; i < 1100; ++i) batch.Delete(Key(i) + std::string(1000, 'k'));
   ASSERT_TRUE(engine->Write(batch).ok() && engine->StartFlush().ok());
   rows.CompleteFlush();
-  EXPECT_FALSE(engine->bulk()->HasRoomForTombstones());
+  EXPECT_FALSE(engine->blob()->HasRoomForTombstones());
   files->SetFreeBytes(2000);
-  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+  EXPECT_TRUE(engine->blob()->HasRoomForTombstones());
   files->SetFreeBytes(0);  // A compaction makes an attempt.
-  EXPECT_TRUE(engine->bulk()->HasRoomForTombstones());
+  EXPECT_TRUE(engine->blob()->HasRoomForTombstones());
 }
 
 // Mixes writes, stalls, flushes, views, snapshots, repairs, sweeps, kills and power losses.
@@ -420,7 +420,7 @@ class History : private Bench {
     Settle(60);
     EXPECT_TRUE(files->List()->empty());
     EXPECT_EQ(rows.ApproximateBytes(LedgerBound(""), ""), 0u);
-    EXPECT_EQ(engine->bulk()->NextRun(), BulkValues::Time::max());
+    EXPECT_EQ(engine->blob()->NextRun(), BlobValues::Time::max());
   }
 
  private:
@@ -494,7 +494,7 @@ class History : private Bench {
   }
 
   void Repair() {
-    for (const auto& [key, value] : model_) ASSERT_TRUE(engine->bulk()->Rewrite(key, value).ok());
+    for (const auto& [key, value] : model_) ASSERT_TRUE(engine->blob()->Rewrite(key, value).ok());
   }
 
   void Crash() {
@@ -516,7 +516,7 @@ class History : private Bench {
   Rows arriving_;
 };
 
-TEST(BulkHistories, LeaveNoRowWithoutItsValueAndNoValueWithoutItsRow) {
+TEST(BlobHistories, LeaveNoRowWithoutItsValueAndNoValueWithoutItsRow) {
   for (uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     History history(seed);

@@ -1,4 +1,4 @@
-// The port through which the bulk engine reaches its files.
+// The port through which the blob engine reaches its files.
 //
 // server/os/disk/posix_blob_files.h implements it on a real disk, and memory_blob_files.h for the
 // simulator. Only the engine's writing thread changes files. Any thread may read and sync.
@@ -17,17 +17,17 @@
 
 namespace rasputin::kv {
 
-struct BulkFileId {
+struct BlobFileId {
   uint64_t collection_id = 0;
   uint64_t number = 0;  // No two files of a store have the same one.
 
-  friend bool operator<(const BulkFileId& a, const BulkFileId& b) {
+  friend bool operator<(const BlobFileId& a, const BlobFileId& b) {
     return std::tie(a.collection_id, a.number) < std::tie(b.collection_id, b.number);
   }
 };
 
 struct Extent {
-  BulkFileId file;
+  BlobFileId file;
   uint64_t offset = 0;
   uint64_t size = 0;
 
@@ -39,7 +39,7 @@ struct DiskSpace {
   uint64_t total_bytes = 0;
 };
 
-class BulkFiles {
+class BlobFiles {
  public:
   enum class Source : uint8_t {
     kAny,
@@ -47,18 +47,18 @@ class BulkFiles {
     kDisk,    // The page cache is bypassed where that is possible.
   };
 
-  virtual ~BulkFiles() = default;
+  virtual ~BlobFiles() = default;
 
   // Returns all files with their lengths.
-  virtual absl::StatusOr<std::map<BulkFileId, uint64_t>> List() = 0;
+  virtual absl::StatusOr<std::map<BlobFileId, uint64_t>> List() = 0;
   // Writes `header` and then `payload`. At offset 0 it creates the file. RESOURCE_EXHAUSTED means
   // a full disk, and UNAVAILABLE that the file cannot be opened now. After these two, the file ends
   // by `offset`, or is removed if that is 0. Any other error stops the store.
-  virtual absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
+  virtual absl::Status Append(BlobFileId file, uint64_t offset, absl::string_view header,
                               absl::string_view payload) = 0;
   // Works like Append, but may only take the space and leave the writing to another thread [C-41].
   // Reads find the bytes at once, but the end of the process may lose them until Sync.
-  virtual absl::Status Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+  virtual absl::Status Queue(BlobFileId file, uint64_t offset, absl::string_view header,
                              absl::string_view payload) {
     return Append(file, offset, header, payload);
   }
@@ -68,7 +68,7 @@ class BulkFiles {
   // attempt may succeed.
   virtual absl::StatusOr<std::string> Read(const Extent& extent, Source source) = 0;
   // Has the next read look the file up anew, because an operator may replace a damaged one.
-  virtual void Reopen(BulkFileId /*file*/) {}
+  virtual void Reopen(BlobFileId /*file*/) {}
   virtual bool IsLoading() const = 0;
 
   // Makes all earlier appends durable. After a failure it never succeeds again. The port also
@@ -79,7 +79,7 @@ class BulkFiles {
   // These two may finish in the background, and ignore a missing file. A file system without holes
   // ignores Punch altogether.
   virtual void Punch(const Extent& extent) = 0;
-  virtual void Remove(BulkFileId file) = 0;
+  virtual void Remove(BlobFileId file) = 0;
   // Returns false once all holes are durable.
   virtual bool IsFreeing() const = 0;
 

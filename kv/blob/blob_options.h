@@ -1,4 +1,4 @@
-// The settings of an engine with bulk files.
+// The settings of an engine with blob files.
 //
 // They are plain values. The simulator makes them tiny.
 
@@ -13,9 +13,9 @@
 
 namespace rasputin::kv {
 
-struct BulkOptions {
+struct BlobOptions {
   uint64_t store_id = 0;  // It is written to the header of each file.
-  // An offline tool sets this to false, so that it begins no bulk files in a store without any.
+  // An offline tool sets this to false, so that it begins no blob files in a store without any.
   bool may_separate = true;
   // Is told once, in any thread, where a damaged value lies. It may be null.
   std::function<void(const std::string& where)> on_damage;
@@ -27,14 +27,14 @@ struct BulkOptions {
   // A file ends when it has reached this size or age [C-3].
   uint64_t file_bytes = 64 << 20;
   std::chrono::nanoseconds file_age_max = std::chrono::hours(1);
-  uint64_t unsynced_bytes_max = 64 << 20;  // See BulkValues::IsBehind.
+  uint64_t unsynced_bytes_max = 64 << 20;  // See BlobValues::IsBehind.
   uint64_t sample_bytes_max = 32 << 20;    // The memory of the SizeSample.
   // The memory of the AppendQueue, which the files need to know too. 0 means no queue.
   uint64_t queue_bytes = 16 << 20;
 
   std::chrono::nanoseconds sweep_interval = std::chrono::seconds(1);
   uint64_t sweep_values = 256;  // One slice of sweeping looks at so many values.
-  // So many dead bytes are worth a flush at once. Fewer wait for five intervals.
+  // This many dead bytes are worth a flush at once. Fewer wait for five intervals.
   uint64_t sweep_flush_bytes = 64 << 20;
   uint64_t sweep_memory_bytes = 4 << 20;  // Limits each of the sweeper's lists.
 

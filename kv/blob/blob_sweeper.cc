@@ -21,7 +21,7 @@ namespace {
 
 constexpr absl::string_view kMarkKey(kLedgerBegin, sizeof(kLedgerBegin) - 1);
 constexpr int kIntervalsUntilFlush = 5;
-// An interval has so many slices of a search, or so many looks at a running flush.
+// An interval has this many slices of a search, or so many looks at a running flush.
 constexpr int kSlicesPerInterval = 100;
 constexpr int kPollsPerInterval = 5;
 // Stepping over this many deleted rows costs about as much as checking one value.
@@ -39,7 +39,7 @@ absl::StatusOr<uint64_t> DecodeMark(const absl::StatusOr<std::optional<std::stri
 
 }  // namespace
 
-void BulkSweeper::AddSuspects(std::string begin, const std::string& end) {
+void BlobSweeper::AddSuspects(std::string begin, const std::string& end) {
   const auto [span, is_new] = suspects_.try_emplace(std::move(begin));
   if (span->second < end) span->second = end;
   if (is_new) suspects_memory_bytes_ += MemoryOf(span->first);
@@ -55,18 +55,18 @@ void BulkSweeper::AddSuspects(std::string begin, const std::string& end) {
 
 // A second look before freeing would not do: a value may die, come back with a snapshot, and die
 // again by a write that is not flushed.
-void BulkSweeper::OnReplaced(const KeySpan& span) {
+void BlobSweeper::OnReplaced(const KeySpan& span) {
   const auto end = dead_.lower_bound(LedgerBound(span.end));
   for (auto at = dead_.lower_bound(LedgerBound(span.begin)); at != end;) at = Forget(at);
   Suspect(span);
 }
 
-BulkSweeper::DeadValues::iterator BulkSweeper::Forget(DeadValues::iterator dead) {
+BlobSweeper::DeadValues::iterator BlobSweeper::Forget(DeadValues::iterator dead) {
   dead_memory_bytes_ -= MemoryOf(dead->first);
   return dead_.erase(dead);
 }
 
-absl::StatusOr<BulkSweeper::Time> BulkSweeper::Run(Time now, bool urgent) {
+absl::StatusOr<BlobSweeper::Time> BlobSweeper::Run(Time now, bool urgent) {
   const Time interval = options_->sweep_interval;
   if (IsIdle()) return interval;
   const absl::StatusOr<uint64_t> flushed = DecodeMark(rows_->GetPersisted(kMarkKey));
@@ -100,7 +100,7 @@ absl::StatusOr<BulkSweeper::Time> BulkSweeper::Run(Time now, bool urgent) {
   return flushes || !freed_.empty() ? interval / kPollsPerInterval : interval;
 }
 
-absl::Status BulkSweeper::Search() {
+absl::Status BlobSweeper::Search() {
   if (searched_.empty()) {
     searched_.swap(suspects_);
     suspects_memory_bytes_ = 0;
@@ -130,7 +130,7 @@ absl::Status BulkSweeper::Search() {
   return absl::OkStatus();
 }
 
-absl::Status BulkSweeper::Check(const EngineIterator& at) {
+absl::Status BlobSweeper::Check(const EngineIterator& at) {
   ++checked_;
   std::string ledger_key(at.key());
   if (dead_.count(ledger_key) > 0 || freed_.count(ledger_key) > 0) return absl::OkStatus();
@@ -153,7 +153,7 @@ absl::Status BulkSweeper::Check(const EngineIterator& at) {
 }
 
 // A value leaves the ledger only when its hole is durable, or a crash would leak the space.
-absl::Status BulkSweeper::WriteRows() {
+absl::Status BlobSweeper::WriteRows() {
   EngineBatch batch;
   const bool deletes = !freed_.empty() && !files_->IsFreeing();
   if (deletes) {
@@ -170,7 +170,7 @@ absl::Status BulkSweeper::WriteRows() {
   return absl::OkStatus();
 }
 
-void BulkSweeper::Free(uint64_t flushed_mark) {
+void BlobSweeper::Free(uint64_t flushed_mark) {
   std::vector<LedgerRow> values;
   for (auto at = dead_.begin(); at != dead_.end();) {
     Dead& dead = at->second;

@@ -1,6 +1,6 @@
 // Finds the values that no row names any more, and frees them when that is safe [C-4].
 //
-// It looks only at *suspect* keys, and compares their rows with the ledger. It reads no bulk file,
+// It looks only at *suspect* keys, and compares their rows with the ledger. It reads no blob file,
 // and without suspects it does nothing. The class is not thread-safe.
 
 #ifndef RASPUTIN_KV_BLOB_BLOB_SWEEPER_H_
@@ -25,12 +25,12 @@
 
 namespace rasputin::kv {
 
-class BulkSweeper {
+class BlobSweeper {
  public:
   using Time = std::chrono::nanoseconds;
 
   // The arguments must outlive the object.
-  BulkSweeper(const BulkOptions* options, Engine* rows, const BulkFiles* files,
+  BlobSweeper(const BlobOptions* options, Engine* rows, const BlobFiles* files,
               const OpenViews* views, Ledger* ledger, SizeSample* sizes)
       : options_(options),
         rows_(rows),
@@ -71,9 +71,9 @@ class BulkSweeper {
   void Free(uint64_t flushed_mark);
   DeadValues::iterator Forget(DeadValues::iterator dead);
 
-  const BulkOptions* const options_;
+  const BlobOptions* const options_;
   Engine* const rows_;
-  const BulkFiles* const files_;
+  const BlobFiles* const files_;
   const OpenViews* const views_;
   Ledger* const ledger_;
   SizeSample* const sizes_;

@@ -19,10 +19,10 @@
 namespace rasputin::kv {
 
 absl::StatusOr<uint64_t> Ledger::Load(SizeSample* sizes) {
-  const absl::StatusOr<std::map<BulkFileId, uint64_t>> lengths = files_->List();
+  const absl::StatusOr<std::map<BlobFileId, uint64_t>> lengths = files_->List();
   if (!lengths.ok()) return lengths.status();
   uint64_t count = 0;
-  std::map<BulkFileId, uint64_t> ends;
+  std::map<BlobFileId, uint64_t> ends;
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(kLedgerBegin, kLedgerEnd);
   for (at->Seek(LedgerBound("")); at->Valid(); at->Next(), ++count) {
     const absl::StatusOr<LedgerRow> row = DecodeLedgerRow(*at);
@@ -30,7 +30,7 @@ absl::StatusOr<uint64_t> Ledger::Load(SizeSample* sizes) {
     sizes->Set(row->key, row->location.size);
     if (row->location.file == 0) {
       last_lost_ = std::max(last_lost_, row->location.offset);
-      short_files_.insert({BulkCollectionOf(row->key), 0});
+      short_files_.insert({BlobCollectionOf(row->key), 0});
       continue;
     }
     const Extent blocks = BlocksOf(row->key, row->location, options_->block_bytes);
@@ -62,7 +62,7 @@ void Ledger::Count(const Extent& blocks) {
 
 absl::StatusOr<Ledger::OpenFile*> Ledger::OpenFileOf(uint64_t collection_id) {
   if (const auto open = open_.find(collection_id); open != open_.end()) return &open->second;
-  const BulkFileId file = {collection_id, ++last_number_};
+  const BlobFileId file = {collection_id, ++last_number_};
   const std::string header = EncodeFileHeader(options_->store_id, file);
   if (absl::Status status = files_->Append(file, 0, header, ""); !status.ok()) return status;
   const uint64_t blocks = (header.size() + options_->block_bytes - 1) / options_->block_bytes;
@@ -71,7 +71,7 @@ absl::StatusOr<Ledger::OpenFile*> Ledger::OpenFileOf(uint64_t collection_id) {
 
 absl::StatusOr<Place> Ledger::Append(AppendMethod append, absl::string_view key,
                                      absl::string_view value) {
-  const uint64_t collection_id = BulkCollectionOf(key);
+  const uint64_t collection_id = BlobCollectionOf(key);
   const absl::StatusOr<OpenFile*> open = OpenFileOf(collection_id);
   if (!open.ok()) return open.status();
   const Location location = {(*open)->number, static_cast<uint32_t>((*open)->end),
@@ -93,7 +93,7 @@ absl::StatusOr<Place> Ledger::Append(AppendMethod append, absl::string_view key,
 }
 
 Place Ledger::AddLost(absl::string_view key, const ValueHead& name) {
-  short_files_.insert({BulkCollectionOf(key), 0});
+  short_files_.insert({BlobCollectionOf(key), 0});
   const Location nowhere = {0, ++last_lost_, static_cast<uint32_t>(name.size)};
   unlisted_.push_back({std::string(key), nowhere});
   return {nowhere, name};
@@ -131,7 +131,7 @@ void Ledger::Free(const std::vector<LedgerRow>& values) {
   }
 }
 
-void Ledger::RemoveFile(BulkFileId file) {
+void Ledger::RemoveFile(BlobFileId file) {
   const auto open = open_.find(file.collection_id);
   if (open != open_.end() && open->second.number == file.number) open_.erase(open);
   value_counts_.erase(file);

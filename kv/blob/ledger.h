@@ -1,4 +1,4 @@
-// Gives out space in bulk files and takes it back, with a row for each value that takes space.
+// Gives out space in blob files and takes it back, with a row for each value that takes space.
 //
 // These rows reach the engine in the order of the appends, and no later than the places. So all
 // that a crash leaves unlisted lies at the ends of files. The class does not know which values are
@@ -28,7 +28,7 @@ namespace rasputin::kv {
 class Ledger {
  public:
   // The arguments must outlive the object.
-  Ledger(const BulkOptions* options, Engine* rows, BulkFiles* files)
+  Ledger(const BlobOptions* options, Engine* rows, BlobFiles* files)
       : options_(options), rows_(rows), files_(files) {}
 
   // Reads all rows, enters them in `sizes`, and frees what they do not list. Returns their number.
@@ -36,10 +36,10 @@ class Ledger {
 
   // Returns the files that Load has found missing or too short, and file 0 for values that came
   // without bytes. Their values may also have been freed just before a crash.
-  const std::set<BulkFileId>& short_files() const { return short_files_; }
-  // Names either BulkFiles::Append or BulkFiles::Queue.
-  using AppendMethod = decltype(&BulkFiles::Append);
-  // Appends the value to the open file of its collection. Errors are those of BulkFiles::Append.
+  const std::set<BlobFileId>& short_files() const { return short_files_; }
+  // Names either BlobFiles::Append or BlobFiles::Queue.
+  using AppendMethod = decltype(&BlobFiles::Append);
+  // Appends the value to the open file of its collection. Errors are those of BlobFiles::Append.
   absl::StatusOr<Place> Append(AppendMethod append, absl::string_view key, absl::string_view value);
   // Lists a value that has no bytes here.
   Place AddLost(absl::string_view key, const ValueHead& name);
@@ -68,14 +68,14 @@ class Ledger {
 
   absl::StatusOr<OpenFile*> OpenFileOf(uint64_t collection_id);
   void Count(const Extent& blocks);
-  void RemoveFile(BulkFileId file);
+  void RemoveFile(BlobFileId file);
 
-  const BulkOptions* const options_;
+  const BlobOptions* const options_;
   Engine* const rows_;
-  BulkFiles* const files_;
-  std::map<BulkFileId, uint64_t> value_counts_;  // No count is 0.
+  BlobFiles* const files_;
+  std::map<BlobFileId, uint64_t> value_counts_;  // No count is 0.
   std::map<uint64_t, OpenFile> open_;            // The key is the collection.
-  std::set<BulkFileId> short_files_;
+  std::set<BlobFileId> short_files_;
   std::vector<LedgerRow> unlisted_;
   uint64_t last_number_ = 0;
   uint32_t last_lost_ = 0;  // Lost values get offsets that differ, so that no row is used twice.

@@ -68,7 +68,7 @@ absl::StatusOr<std::optional<Place>> ReadPlace(const Engine& rows, absl::string_
 }
 
 Extent PayloadOf(absl::string_view key, const Location& location) {
-  return {{BulkCollectionOf(key), location.file},
+  return {{BlobCollectionOf(key), location.file},
           location.offset + kValueHeaderBytes + key.size(),
           location.size};
 }
@@ -79,7 +79,7 @@ Extent BlocksOf(absl::string_view key, const Location& location, uint64_t block_
   return {payload.file, location.offset, blocks * block_bytes};
 }
 
-std::string EncodeFileHeader(uint64_t store_id, BulkFileId file) {
+std::string EncodeFileHeader(uint64_t store_id, BlobFileId file) {
   std::string header = "RASPBULK";
   AppendFixed32(kPlaceFormat, &header);
   std::string ids;

@@ -1,4 +1,4 @@
-// Encodes places, the rows of the ledger, and the headers in bulk files.
+// Encodes places, the rows of the ledger, and the headers in blob files.
 //
 // "Formats" in kv/blob/README.md gives the bytes. All functions are pure.
 
@@ -41,7 +41,7 @@ struct Place {
 
 // Returns the collection of a key whose value may be separated, and otherwise 0. Locks, sessions
 // and the meta collection never are, because a store must read them before it can ask for repairs.
-inline uint64_t BulkCollectionOf(absl::string_view key) {
+inline uint64_t BlobCollectionOf(absl::string_view key) {
   constexpr uint64_t kMetaCollectionId = 1;
   if (key.size() < 9 || (key[0] != kDataSpace && key[0] != kHistorySpace)) return 0;
   const uint64_t id = ReadFixed64(key.substr(1));
@@ -51,7 +51,7 @@ inline uint64_t BulkCollectionOf(absl::string_view key) {
 // All other rows under such keys begin with their format, so none is taken for a place.
 inline constexpr char kPlaceMark = '\xfe';
 inline bool IsPlace(absl::string_view key, absl::string_view row) {
-  return !row.empty() && row[0] == kPlaceMark && BulkCollectionOf(key) != 0;
+  return !row.empty() && row[0] == kPlaceMark && BlobCollectionOf(key) != 0;
 }
 std::string EncodePlace(const Place& place);
 // Returns DATA_LOSS if the row is malformed or has a newer format.
@@ -64,7 +64,7 @@ Extent PayloadOf(absl::string_view key, const Location& location);
 // Returns the whole blocks that the value and its header take.
 Extent BlocksOf(absl::string_view key, const Location& location, uint64_t block_bytes);
 
-std::string EncodeFileHeader(uint64_t store_id, BulkFileId file);
+std::string EncodeFileHeader(uint64_t store_id, BlobFileId file);
 std::string EncodeValueHeader(absl::string_view key, const Place& place);
 
 struct LedgerRow {

@@ -20,7 +20,7 @@ namespace rasputin::kv {
 class Reserve {
  public:
   // The arguments must outlive the object.
-  Reserve(const BulkOptions* options, BulkFiles* files) : options_(options), files_(files) {}
+  Reserve(const BlobOptions* options, BlobFiles* files) : options_(options), files_(files) {}
 
   DiskRoom Room(bool for_piece) const {
     if (spent_bytes_ > 0 || lacking_bytes_ > 0) return DiskRoom::kFull;
@@ -31,7 +31,7 @@ class Reserve {
                                                                        : DiskRoom::kAmple;
   }
 
-  // See BulkValues::ReserveIsLow.
+  // See BlobValues::ReserveIsLow.
   bool IsLow(const Engine& rows) const { return Given() > 0 && Left(rows) < Given() / 2; }
   bool IsAmple(const Engine& rows) const { return Given() > 0 && Left(rows) > Given() / 4 * 3; }
 
@@ -46,7 +46,7 @@ class Reserve {
     }
   }
 
-  // See BulkValues::HasRoomForTombstones. Room that was seen once is granted for good, because the
+  // See BlobValues::HasRoomForTombstones. Room that was seen once is granted for good, because the
   // attempts of compactions fill the disk again and again for a moment.
   bool HasRoomForTombstones(const Engine& rows) {
     if (Given() == 0 || tombstone_bytes_ < allowed_bytes_) return true;
@@ -117,8 +117,8 @@ class Reserve {
     return free - std::min(free, rows.UnflushedBytes());
   }
 
-  const BulkOptions* const options_;
-  BulkFiles* const files_;
+  const BlobOptions* const options_;
+  BlobFiles* const files_;
   // The disk counts as full until these are taken back.
   std::atomic<uint64_t> spent_bytes_{options_->reserve_spent_bytes};
   // The same holds for a reserve that did not fit at the start, until it does.

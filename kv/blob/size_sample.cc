@@ -37,7 +37,7 @@ bool SizeSample::Draw(absl::string_view key, uint64_t size) {
 
 bool SizeSample::Set(absl::string_view key, uint64_t size) {
   const bool replaced = Remove(key);
-  collections_.insert(BulkCollectionOf(key));
+  collections_.insert(BlobCollectionOf(key));
   if (!Draw(key, size)) return replaced;
   const std::lock_guard<std::mutex> lock(mutex_);
   sizes_.emplace(std::string(key), size);
@@ -90,7 +90,7 @@ SizeSample::Sizes::iterator SizeSample::Erase(Sizes::iterator at) {
 }
 
 bool SizeSample::Remove(absl::string_view key) {
-  if (!collections_.contains(BulkCollectionOf(key))) return false;
+  if (!collections_.contains(BlobCollectionOf(key))) return false;
   const auto at = sizes_.find(key);
   if (at == sizes_.end()) return !left_out_.empty() && left_out_[HashOf(key) % left_out_.size()];
   Erase(at);

@@ -125,10 +125,10 @@ absl::StatusOr<std::string> ValueReader::Read(absl::string_view key, const Place
   const ValueWatch::Files files = ValueWatch::files();
   if (files == ValueWatch::Files::kNever) return absl::UnavailableError("it is in a bulk file");
   const bool waits = files == ValueWatch::Files::kAlways;
-  return ReadFrom(waits ? BulkFiles::Source::kAny : BulkFiles::Source::kMemory, key, place);
+  return ReadFrom(waits ? BlobFiles::Source::kAny : BlobFiles::Source::kMemory, key, place);
 }
 
-absl::StatusOr<std::string> ValueReader::ReadFrom(BulkFiles::Source source, absl::string_view key,
+absl::StatusOr<std::string> ValueReader::ReadFrom(BlobFiles::Source source, absl::string_view key,
                                                   const Place& place) {
   const Extent payload = PayloadOf(key, place.location);
   absl::StatusOr<std::string> value =
@@ -142,7 +142,7 @@ absl::StatusOr<std::string> ValueReader::ReadFrom(BulkFiles::Source source, absl
   const std::string file =
       absl::StrCat("bulk/", payload.file.collection_id, "/", payload.file.number);
   if (!IsDamaged(std::string(key), place.location)) {
-    absl::StatusOr<std::string> again = files_->Read(payload, BulkFiles::Source::kDisk);  // [C-31]
+    absl::StatusOr<std::string> again = files_->Read(payload, BlobFiles::Source::kDisk);  // [C-31]
     if (again.ok() && api::Crc32c(*again) == place.name.checksum) {
       ReportGlitch(file);
       return again;
@@ -202,12 +202,12 @@ absl::StatusOr<uint64_t> ValueReader::Verify(const LedgerRow& row) {
   const absl::StatusOr<std::optional<Place>> place = ReadPlace(*rows_, row.key);
   if (!place.ok()) return place.status();
   if (!place->has_value() || !((*place)->location == row.location)) return 0;
-  absl::Status read = ReadFrom(BulkFiles::Source::kDisk, row.key, **place).status();
+  absl::Status read = ReadFrom(BlobFiles::Source::kDisk, row.key, **place).status();
   if (absl::IsUnavailable(read)) return read;
   return row.location.size;
 }
 
-absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BulkFileId>& files, std::string* last,
+absl::StatusOr<bool> ValueReader::SeekMissing(const std::set<BlobFileId>& files, std::string* last,
                                               uint64_t* missing) {
   if (ListDamaged().size() >= kDamagedMax / 2) return true;
   const std::unique_ptr<EngineIterator> at = rows_->NewIterator(LedgerBound(""), kLedgerEnd);

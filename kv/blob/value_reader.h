@@ -1,7 +1,7 @@
 // Reads rows, and puts the separated values in the stead of their places.
 //
 // It checks every value that it reads, returns no damaged one, and lists those for repair. The
-// methods work as those of Engine and BulkValues. The class is thread-safe.
+// methods work as those of Engine and BlobValues. The class is thread-safe.
 
 #ifndef RASPUTIN_KV_BLOB_VALUE_READER_H_
 #define RASPUTIN_KV_BLOB_VALUE_READER_H_
@@ -33,7 +33,7 @@ class ValueReader {
   using Row = absl::StatusOr<std::optional<std::string>>;
 
   // The arguments must outlive the object.
-  ValueReader(const BulkOptions* options, const Engine* rows, BulkFiles* files)
+  ValueReader(const BlobOptions* options, const Engine* rows, BlobFiles* files)
       : options_(options), rows_(rows), files_(files) {}
 
   // Returns the value for the place `row`, which `get` has returned for the key.
@@ -46,7 +46,7 @@ class ValueReader {
   // Checks the next values of `files` after the ledger's key `*last`, as far as the list of damage
   // has room. Adds the damaged ones to `*missing`, whoever met them first. Returns false at the
   // end.
-  absl::StatusOr<bool> SeekMissing(const std::set<BulkFileId>& files, std::string* last,
+  absl::StatusOr<bool> SeekMissing(const std::set<BlobFileId>& files, std::string* last,
                                    uint64_t* missing);
   bool IsDamaged(const std::string& key, const Location& location) const;
   std::vector<DamagedValue> ListDamaged();
@@ -62,15 +62,15 @@ class ValueReader {
 
   // Reads the value as the thread's ValueWatch allows.
   absl::StatusOr<std::string> Read(absl::string_view key, const Place& place);
-  absl::StatusOr<std::string> ReadFrom(BulkFiles::Source source, absl::string_view key,
+  absl::StatusOr<std::string> ReadFrom(BlobFiles::Source source, absl::string_view key,
                                        const Place& place);
   // Reads the value of a ledger's row from the disk, and returns its size, or 0 if it is dead.
   absl::StatusOr<uint64_t> Verify(const LedgerRow& row);
   void NoteDamage(absl::string_view key, Damage damage);
 
-  const BulkOptions* const options_;
+  const BlobOptions* const options_;
   const Engine* const rows_;
-  BulkFiles* const files_;
+  BlobFiles* const files_;
   std::atomic<bool> has_damage_{false};
   std::atomic<uint64_t> damaged_total_{0};
   mutable std::mutex mutex_;  // It guards `damaged_`.

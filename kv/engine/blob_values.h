@@ -1,4 +1,4 @@
-// What an engine offers for the large values that it keeps in bulk files: upkeep, room and repair.
+// What an engine offers for the large values that it keeps in blob files: upkeep, room and repair.
 //
 // Engine::bulk() returns it, and kv/blob implements it. State machines do not need it. Unless a
 // method says otherwise, only the engine's writing thread may call it.
@@ -24,12 +24,12 @@ struct DamagedValue {
   std::string where;  // Names file, offset and cause, but not the key. It may be logged.
 };
 
-class BulkValues {
+class BlobValues {
  public:
   // An instant of any steady clock.
   using Time = std::chrono::nanoseconds;
 
-  virtual ~BulkValues() = default;
+  virtual ~BlobValues() = default;
 
   // Does a short slice of the work that frees dead values [C-4]. An error stops the store.
   virtual absl::Status Run(Time now) = 0;

@@ -22,7 +22,7 @@
 
 namespace rasputin::kv {
 
-class BulkValues;
+class BlobValues;
 
 // Says how much the disk can still take [C-8].
 enum class DiskRoom : uint8_t {
@@ -213,7 +213,7 @@ class Engine {
   virtual uint64_t ApproximateBytes(absl::string_view begin, absl::string_view end) const = 0;
 
   // Returns null unless this engine separates values. See blob_values.h.
-  virtual BulkValues* bulk() const { return nullptr; }
+  virtual BlobValues* blob() const { return nullptr; }
   // Has `step` run in each flush, in any thread, after its last write and before any of its writes
   // is durable. An error fails the flush. Call this before the first Write.
   virtual void SetBeforeFlush(std::function<absl::Status()> step) = 0;

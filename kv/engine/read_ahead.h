@@ -17,7 +17,7 @@ class ReadAhead {
   ReadAhead(const ReadAhead&) = delete;
   ReadAhead& operator=(const ReadAhead&) = delete;
 
-  // So many rows were in no cache of the engine.
+  // This many rows were in no cache of the engine.
   size_t misses() const { return misses_; }
 
   // The engine calls these.

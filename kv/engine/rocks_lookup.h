@@ -36,7 +36,7 @@ class RocksLookup {
 
   rocksdb::DB* const db_;
   const RocksCaches* const caches_;
-  // So many further lookups fill the block cache, because a row was too large for the row cache.
+  // This many further lookups fill the block cache, because a row was too large for the row cache.
   // Threads may lose each other's changes of it.
   mutable std::atomic<int> fills_left_{0};
   // Counts the lookups under NoWait since the last one that succeeded, and is just as inexact.

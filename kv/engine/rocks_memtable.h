@@ -58,7 +58,7 @@ class Memtable {
   struct Counts {
     uint64_t edits = 0;
     uint64_t deletions = 0;            // Counts deletions of single keys.
-    uint64_t transient_deletions = 0;  // So many of those are in kTransientSpace.
+    uint64_t transient_deletions = 0;  // This many of those are in kTransientSpace.
     uint64_t range_deletions = 0;
     uint64_t written_bytes = 0;  // The keys and values of all edits.
     uint64_t held_bytes = 0;     // The same without those that were overwritten.

@@ -20,7 +20,7 @@ namespace rasputin::kv {
 namespace {
 
 constexpr uint64_t kSamplesPerTable = 256;
-// A table is purged if one of so many bytes is dead.
+// A table is purged if one of this many bytes is dead.
 constexpr uint64_t kBytesPerDeadByte = 16;
 constexpr int kPauseStepsMax = 32;
 

@@ -78,7 +78,7 @@ class RocksReclaim {
   std::condition_variable ended_;
   bool has_ended_ = false;
   bool is_short_ = false;
-  int purge_rounds_left_ = 0;  // Purging goes on for so many rounds without work.
+  int purge_rounds_left_ = 0;  // Purging goes on for this many rounds without work.
   Spans spans_;                // The deleted spans, which are disjoint.
   // The lowest and highest deleted key for each key prefix, that is, for each collection.
   std::map<std::string, std::pair<std::string, std::string>> deleted_;

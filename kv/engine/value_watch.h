@@ -20,7 +20,7 @@ namespace rasputin::kv {
 
 class ValueWatch {
  public:
-  // Says when the thread may read bulk files.
+  // Says when the thread may read blob files.
   enum class Files : uint8_t {
     kAlways,
     kIfInMemory,  // Otherwise the read fails, and the value is loaded in the background.

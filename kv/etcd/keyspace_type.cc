@@ -172,7 +172,7 @@ class EtcdKeyspace final : public CollectionType {
   // Followers serve watches and serializable reads.
   bool IsReadAtFollowers() const override { return true; }
   bool HasRevisions() const override { return true; }
-  uint64_t BulkValueBytesMin(uint64_t threshold_bytes) const override {
+  uint64_t BlobValueBytesMin(uint64_t threshold_bytes) const override {
     return KeyspaceValueBytesMin(threshold_bytes);
   }
 

@@ -325,7 +325,7 @@ std::optional<KeyspaceRefusal> LoadKeyspaceUsers(const storage::v1::KeyspaceUser
 }
 
 KeyspaceRefusal CheckKeyspaceRoot(KeyspaceRows* rows) {
-  const storage::v1::KeyspaceRights root = KeyspaceUserRows(rows).RightsOf(kKeyspaceRoot);
+  const storage::v1::KeyspaceRights root = KeyspaceUserRows(rows).PermissionsOf(kKeyspaceRoot);
   if (!root.has_account()) return storage::v1::KEYSPACE_REFUSAL_NO_ROOT_USER;
   return root.is_root() ? kUsersAccepted : storage::v1::KEYSPACE_REFUSAL_NO_ROOT_ROLE;
 }

@@ -33,8 +33,8 @@ KeyspaceJudge::Refusal KeyspaceJudge::CheckCaller() {
     return kCallerIsOutdated;
   }
   uint64_t changed = 0;
-  rights_ = users_.RightsOf(caller_.visitor().name(), &changed);
-  return rights_->has_account() && changed <= judged ? kCallerPasses : kCallerIsOutdated;
+  permissions_ = users_.PermissionsOf(caller_.visitor().name(), &changed);
+  return permissions_->has_account() && changed <= judged ? kCallerPasses : kCallerIsOutdated;
 }
 
 KeyspaceJudge::Refusal KeyspaceJudge::CheckTransaction(const etcdserverpb::TxnRequest& request) {
@@ -67,24 +67,25 @@ KeyspaceJudge::Refusal KeyspaceJudge::CheckLease(
 
 KeyspaceJudge::Refusal KeyspaceJudge::CheckListed(
     const google::protobuf::RepeatedPtrField<storage::v1::KeyspaceLease>& leases) {
-  if (state_.authenticates == 0 || Rights().is_root()) return kCallerPasses;
+  if (state_.authenticates == 0 || Permissions().is_root()) return kCallerPasses;
   const bool may = std::all_of(leases.begin(), leases.end(), [this](const auto& lease) {
-    return AreAttachedWithin(lease.id(), Rights().readable());
+    return AreAttachedWithin(lease.id(), Permissions().readable());
   });
   return may ? kCallerPasses : kCallerLacksLease;
 }
 
-const storage::v1::KeyspaceRights& KeyspaceJudge::Rights() {
-  if (rights_.has_value()) return *rights_;
-  if (caller_.has_visitor()) return rights_.emplace(users_.RightsOf(caller_.visitor().name()));
-  *rights_.emplace().mutable_writable() = caller_.writable();
-  JoinKeyspaceIntervals(rights_->mutable_writable());
-  return *rights_;
+const storage::v1::KeyspaceRights& KeyspaceJudge::Permissions() {
+  if (permissions_.has_value()) return *permissions_;
+  if (caller_.has_visitor())
+    return permissions_.emplace(users_.PermissionsOf(caller_.visitor().name()));
+  *permissions_.emplace().mutable_writable() = caller_.writable();
+  JoinKeyspaceIntervals(permissions_->mutable_writable());
+  return *permissions_;
 }
 
 bool KeyspaceJudge::MayWriteKeysOf(int64_t lease) {
   const auto [judged, is_new] = judged_leases_.try_emplace(lease, false);
-  if (is_new) judged->second = AreAttachedWithin(lease, Rights().writable());
+  if (is_new) judged->second = AreAttachedWithin(lease, Permissions().writable());
   return judged->second;
 }
 
@@ -113,11 +114,11 @@ absl::StatusOr<std::vector<storage::v1::KeyspaceRefusal>> JudgeKeyspaceLeaseRead
   const KeyspaceStateRow state = read.caller().has_visitor() ? rows.State() : KeyspaceStateRow();
   KeyspaceJudge judge(&rows, state, read.caller());
   const KeyspaceJudge::Refusal of_caller = judge.CheckCaller();
-  const bool needs_rights = of_caller == kCallerPasses && !read.caller().any_user() &&
-                            read.kind() == storage::v1::KeyspaceLeaseRead::KIND_KEEP_ALIVE;
+  const bool needs_permissions = of_caller == kCallerPasses && !read.caller().any_user() &&
+                                 read.kind() == storage::v1::KeyspaceLeaseRead::KIND_KEEP_ALIVE;
   std::vector<storage::v1::KeyspaceRefusal> refusals;
   for (const int64_t id : read.ids()) {
-    const auto lease = needs_rights ? rows.Lease(static_cast<uint64_t>(id)) : std::nullopt;
+    const auto lease = needs_permissions ? rows.Lease(static_cast<uint64_t>(id)) : std::nullopt;
     refusals.push_back(lease.has_value() ? judge.CheckLease(lease) : of_caller);
   }
   if (!rows.ok()) return rows.status();

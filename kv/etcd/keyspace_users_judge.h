@@ -1,5 +1,5 @@
-// Judges, inside the keyspace, what a node cannot know about its caller: whether his rights still
-// stand [E-31], and whether he may use a lease [E-15].
+// Judges, inside the keyspace, what a node cannot know about its caller: whether his permissions
+// still stand [E-31], and whether he may use a lease [E-15].
 //
 // It only reads, and errors stay in the rows. The class is deterministic and not thread-safe.
 
@@ -42,7 +42,7 @@ class KeyspaceJudge {
   Refusal CheckListed(const google::protobuf::RepeatedPtrField<storage::v1::KeyspaceLease>& leases);
 
  private:
-  const storage::v1::KeyspaceRights& Rights();
+  const storage::v1::KeyspaceRights& Permissions();
   bool MayUseLeasesOf(const etcdserverpb::TxnRequest& request);
   bool MayWriteKeysOf(int64_t lease);
   bool AreAttachedWithin(int64_t lease, const KeyspaceIntervals& intervals);
@@ -51,7 +51,7 @@ class KeyspaceJudge {
   KeyspaceUserRows users_;
   const KeyspaceStateRow& state_;
   const storage::v1::KeyspaceCaller& caller_;
-  std::optional<storage::v1::KeyspaceRights> rights_;
+  std::optional<storage::v1::KeyspaceRights> permissions_;
   std::map<int64_t, bool> judged_leases_;
 };
 

@@ -28,14 +28,14 @@ void AddPermittedKeys(const authpb::Permission& permission, KeyspaceIntervals* i
   }
 }
 
-void AddPermissions(const authpb::Role& role, storage::v1::KeyspaceRights* rights) {
+void AddPermissions(const authpb::Role& role, storage::v1::KeyspaceRights* permissions) {
   for (const authpb::Permission& permission : role.keypermission()) {
     const bool both = permission.permtype() == authpb::Permission::READWRITE;
     if (both || permission.permtype() == authpb::Permission::READ) {
-      AddPermittedKeys(permission, rights->mutable_readable());
+      AddPermittedKeys(permission, permissions->mutable_readable());
     }
     if (both || permission.permtype() == authpb::Permission::WRITE) {
-      AddPermittedKeys(permission, rights->mutable_writable());
+      AddPermittedKeys(permission, permissions->mutable_writable());
     }
   }
 }
@@ -121,25 +121,27 @@ void KeyspaceUserRows::ForEach(
                       });
 }
 
-storage::v1::KeyspaceRights KeyspaceUserRows::RightsOf(absl::string_view user, uint64_t* changed) {
-  storage::v1::KeyspaceRights rights;
+storage::v1::KeyspaceRights KeyspaceUserRows::PermissionsOf(absl::string_view user,
+                                                            uint64_t* changed) {
+  storage::v1::KeyspaceRights permissions;
   std::optional<Account> account = Find(AccountKind::kUser, user);
-  if (!account.has_value()) return rights;
+  if (!account.has_value()) return permissions;
   const auto record = Decode<authpb::User>(account->record());
   uint64_t newest = account->changed();
-  *rights.mutable_account() = *std::move(account);
-  rights.set_is_root(std::count(record.roles().begin(), record.roles().end(), kKeyspaceRoot) != 0);
+  *permissions.mutable_account() = *std::move(account);
+  permissions.set_is_root(std::count(record.roles().begin(), record.roles().end(), kKeyspaceRoot) !=
+                          0);
   for (const std::string& name : record.roles()) {
     const std::optional<Account> role =
-        rights.is_root() ? std::nullopt : Find(AccountKind::kRole, name);
+        permissions.is_root() ? std::nullopt : Find(AccountKind::kRole, name);
     if (!role.has_value()) continue;
     newest = std::max(newest, role->changed());
-    AddPermissions(Decode<authpb::Role>(role->record()), &rights);
+    AddPermissions(Decode<authpb::Role>(role->record()), &permissions);
   }
-  JoinKeyspaceIntervals(rights.mutable_readable());
-  JoinKeyspaceIntervals(rights.mutable_writable());
+  JoinKeyspaceIntervals(permissions.mutable_readable());
+  JoinKeyspaceIntervals(permissions.mutable_writable());
   if (changed != nullptr) *changed = newest;
-  return rights;
+  return permissions;
 }
 
 uint64_t KeyspaceUserRows::VersionOf(absl::string_view row) {
@@ -154,11 +156,11 @@ bool ReadKeyspaceUsers(const KeyspaceUsersRead& read, const KeyspaceStateRow& st
   switch (read.kind()) {
     case KeyspaceUsersRead::KIND_RIGHTS: {
       if (state.authenticates == 0) return true;
-      storage::v1::KeyspaceRights* const rights = answer->mutable_rights();
-      *rights = users.RightsOf(read.name());
-      rights->set_secret(users.Settings().secret());
+      storage::v1::KeyspaceRights* const permissions = answer->mutable_rights();
+      *permissions = users.PermissionsOf(read.name());
+      permissions->set_secret(users.Settings().secret());
       const auto use = read.token() == 0 ? std::nullopt : rows->Get(users.TokenKey(read.token()));
-      if (use.has_value()) rights->set_token_used(users.VersionOf(*use));
+      if (use.has_value()) permissions->set_token_used(users.VersionOf(*use));
       return true;
     }
     case KeyspaceUsersRead::KIND_USER:

@@ -49,7 +49,7 @@ class KeyspaceUserRows {
   void ForEach(AccountKind kind, absl::string_view start,
                absl::FunctionRef<bool(const std::string& name, Account account)> visit);
   // Leaves out the secret and the token. Also gives the newest change of the user or his roles.
-  storage::v1::KeyspaceRights RightsOf(absl::string_view user, uint64_t* changed = nullptr);
+  storage::v1::KeyspaceRights PermissionsOf(absl::string_view user, uint64_t* changed = nullptr);
   // Returns the version of the command that wrote a row.
   uint64_t VersionOf(absl::string_view row);
 

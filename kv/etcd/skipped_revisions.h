@@ -9,7 +9,7 @@
 
 namespace rasputin::kv {
 
-// A recovery, a restore and an import each skip at least so many revisions [E-16].
+// A recovery, a restore and an import each skip at least this many revisions [E-16].
 inline constexpr uint64_t kSkippedRevisions = 1'000'000'000;
 
 }  // namespace rasputin::kv

@@ -15,7 +15,7 @@ namespace rasputin::kv {
 
 // A type gives one only for a command that it is certain to execute in full, whichever of its own
 // commands are applied first [C-16]. The range rules out other generations, locks and repeats.
-struct EarlyAnswer {
+struct LeaderOnlyAck {
   // The encoded response. It has the command's version, and says that it is early.
   std::string response;
   // A loss of the command counts as so many lost writes: sets, records or cells.

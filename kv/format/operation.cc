@@ -65,7 +65,7 @@ constexpr OperationRow kRows[] = {
     {Operation::kObjectDelete, Family::kObject, {kWrite, kOfClients, kOfItems}},
     {Operation::kObjectBegin, Family::kObject, {kWrite, kOfClients, kOfItems}},
     {Operation::kObjectProlong, Family::kObject, {kWrite, kOfClients, kOfItems}},
-    {Operation::kObjectPiece, Family::kObject, {kWrite, kOfClients, kOfItems}},
+    {Operation::kObjectChunk, Family::kObject, {kWrite, kOfClients, kOfItems}},
     {Operation::kObjectAbandon, Family::kObject, {kWrite, kOfClients, kOfItems}},
     {Operation::kObjectCollect, Family::kObject, {kWrite, kOfClients, kOfItems}},
     {Operation::kObjectForget, Family::kObject, {kWrite, kOfClients, kOfItems}},

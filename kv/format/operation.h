@@ -49,7 +49,7 @@ enum class Operation : uint8_t {
   kObjectDelete = 57,
   kObjectBegin = 58,
   kObjectProlong = 59,
-  kObjectPiece = 60,
+  kObjectChunk = 60,
   kObjectAbandon = 61,
   kObjectCollect = 62,
   kObjectForget = 63,

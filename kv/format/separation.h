@@ -1,4 +1,4 @@
-// Decides which rows are large enough for a bulk file [C-1].
+// Decides which rows are large enough for a blob file [C-1].
 
 #ifndef RASPUTIN_KV_FORMAT_SEPARATION_H_
 #define RASPUTIN_KV_FORMAT_SEPARATION_H_

@@ -16,7 +16,7 @@
 
 namespace rasputin::kv {
 
-// These follow the key of the lock. The check of rights relies on their first byte.
+// These follow the key of the lock. The check of permissions relies on their first byte.
 inline constexpr absl::string_view kQueueBegin("\0queue/", 7);
 inline constexpr absl::string_view kQueueEnd("\0queue0", 7);
 inline constexpr absl::string_view kTicketBegin("\0lease/", 7);

@@ -24,14 +24,15 @@ using storage::v1::Hold;
 
 // A subscriber has this long to come back, and a client to subscribe after its scan.
 constexpr uint64_t kReleasedGraceMs = 10'000;
-// An end of holds is remembered for at least this long, which outlasts any snapshot's promise.
+// An end of protected timestamps is remembered for at least this long, which outlasts any
+// snapshot's promise.
 constexpr uint64_t kEndRememberedMs = 12 * 60'000;
 
 bool MayYield(const Hold& hold, uint64_t version) {
   return hold.has_readers() && VersionAfter(hold.in_use_until(), kReleasedGraceMs) <= version;
 }
 
-// The holds run out at `version`, and so go with the others that have run out.
+// The protected timestamps run out at `version`, and so go with the others that have run out.
 void EndHolds(const storage::v1::CloseCommand& close, uint64_t version, storage::v1::Window* row) {
   if (close.end_before() > row->ended_before()) {
     row->set_ended_before(close.end_before());
@@ -52,7 +53,8 @@ void EndHolds(const storage::v1::CloseCommand& close, uint64_t version, storage:
   row->clear_ended_until();
 }
 
-// A hold of no duration runs out at `version`, and so goes with the others that have run out.
+// A protected timestamp of no duration runs out at `version`, and so goes with the others that have
+// run out.
 void ReplaceHold(const storage::v1::HoldRequest& request, uint64_t floor, uint64_t version,
                  storage::v1::Window* row) {
   auto& holds = *row->mutable_holds();

@@ -266,7 +266,7 @@ class DescendingScanner {
   std::deque<std::string> starts_;  // The parts that are left begin here, in ascending order.
   std::string end_;                 // All keys from here on are done.
   uint64_t steps_ = 0;
-  uint64_t useful_steps_ = 0;  // So many of `steps_` have given rows.
+  uint64_t useful_steps_ = 0;  // This many of `steps_` have given rows.
 };
 
 }  // namespace

@@ -39,7 +39,7 @@ using PayloadRewinder =
 // have no locks.
 void RewindRows(const RangeScope& scope, const Rewind& rewind, RowFilter stays,
                 PayloadRewinder rewind_payload, SlicedWork* work);
-// Follows that work, and deletes the history and the holds.
+// Follows that work, and deletes the history and the protected timestamps.
 void RewindWindow(const RangeScope& scope, uint64_t to, uint64_t expiring_until,
                   IndexedBatch* batch);
 

@@ -45,11 +45,11 @@ absl::StatusOr<std::optional<OwnedRow>> ReadRow(const RangeScope& scope, absl::s
 // Does the same for the keys in [start, end). An empty `end` is the end of the collection.
 absl::Status ForEachRow(const RangeScope& scope, absl::string_view start, absl::string_view end,
                         uint64_t version, const IndexedBatch& batch, RowVisitor visit);
-// Also visits the expired rows, and cuts all payloads short, so that it reads no bulk file.
+// Also visits the expired rows, and cuts all payloads short, so that it reads no blob file.
 absl::Status ForEachRowHead(const RangeScope& scope, absl::string_view start, absl::string_view end,
                             const IndexedBatch& batch, RowVisitor visit);
 
-// Up to so many bytes of rows, a second lookup for each would cost more than it saves.
+// Up to this many bytes of rows, a second lookup for each would cost more than it saves.
 inline constexpr uint64_t kUnsparedBytes = 8 << 20;
 
 // Reads the rows of one command. Once they have been large, it skips the values that the command
@@ -100,7 +100,7 @@ struct RowScan {
   uint64_t passes_max = 0;
   // If this is not null, the deleted span before the first row is recorded there and later skipped.
   EmptySpans* empty = nullptr;
-  bool heads_only = false;  // Payloads are cut short, so that no bulk file is read [T-115].
+  bool heads_only = false;  // Payloads are cut short, so that no blob file is read [T-115].
 };
 struct RowScanEnd {
   std::optional<Outcome> refusal;  // If this is set, the rows that were visited do not count.

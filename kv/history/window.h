@@ -1,9 +1,9 @@
 // A range's window: the span of versions for which it keeps replaced and deleted values [T-6].
 //
 // The object mirrors the range's window row, and every method that changes it also writes the row.
-// It is empty while the range has no hold, retention, history or expiring row. It also keeps the
-// start of the history [T-40], which has a row of its own. Only the versions of commands move it,
-// so all replicas agree. Not thread-safe.
+// It is empty while the range has no protected timestamp, retention, history or expiring row. It
+// also keeps the start of the history [T-40], which has a row of its own. Only the versions of
+// commands move it, so all replicas agree. Not thread-safe.
 
 #ifndef RASPUTIN_KV_HISTORY_WINDOW_H_
 #define RASPUTIN_KV_HISTORY_WINDOW_H_

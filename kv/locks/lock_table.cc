@@ -11,8 +11,8 @@ const Lock* LockTable::BlocksRead(absl::string_view key) const {
   return it != writes_.end() && it->second->key == key ? it->second : nullptr;
 }
 
-const Lock* LockTable::HomeOfRequest(absl::string_view key, uint64_t client_id,
-                                     uint64_t sequence) const {
+const Lock* LockTable::PrimaryOfRequest(absl::string_view key, uint64_t client_id,
+                                        uint64_t sequence) const {
   for (auto it = writes_.lower_bound({key, {}}); it != writes_.end(); ++it) {
     const Lock* lock = it->second;
     if (lock->key != key) break;

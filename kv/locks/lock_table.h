@@ -36,7 +36,7 @@ enum class LockKind : uint8_t {
   kWrite = 1,
   kRead = 2,
   kInterval = 3,  // A read lock on [key, end).
-  kOutcome = 4,   // The home of a committed attempt. It holds nothing up.
+  kOutcome = 4,   // The primary of a committed attempt. It holds nothing up.
 };
 
 struct Lock {
@@ -48,7 +48,7 @@ struct Lock {
   std::string key;
   std::string end;
   std::string row_key;  // The key of the row in the engine.
-  // A home names the client's request, if that has an id.
+  // A primary names the client's request, if that has an id.
   uint64_t request_client_id = 0;
   uint64_t request_sequence = 0;
 };
@@ -69,8 +69,8 @@ class LockTable {
 
   // Returns a write lock of the key, or null. It holds up reads [T-14]. Only a group has several.
   const Lock* BlocksRead(absl::string_view key) const;
-  // Returns the write lock of the key that is the home of this request, or null [T-17].
-  const Lock* HomeOfRequest(absl::string_view key, uint64_t client_id, uint64_t sequence) const;
+  // Returns the write lock of the key that is the primary of this request, or null [T-17].
+  const Lock* PrimaryOfRequest(absl::string_view key, uint64_t client_id, uint64_t sequence) const;
   // Returns a lock of any kind that covers the key, or null. Those of `except` do not count.
   const Lock* BlocksWrite(absl::string_view key, const AttemptId& except = {}) const;
   // Returns the write lock with the lowest version in [start, end), or null [T-4].

@@ -38,7 +38,7 @@ using storage::v1::LogPoint;
 using storage::v1::LogResult;
 using storage::v1::LogTrimCommand;
 
-// A row is small below this part of `pack_bytes`. By default that is where bulk files begin.
+// A row is small below this part of `pack_bytes`. By default that is where blob files begin.
 constexpr uint64_t kSmallRowDivisor = 8;
 // A range deletion slows all reads a little, so a pack of few rows deletes them singly.
 constexpr size_t kSingleDeletionsMax = 64;
@@ -318,7 +318,8 @@ absl::StatusOr<Outcome> ApplyLogAppend(const RangeScope& scope, const Command& c
   return outcome;
 }
 
-std::optional<EarlyAnswer> AnswerLogAppendEarly(const RangeScope& scope, const Command& command) {
+std::optional<LeaderOnlyAck> AckLogAppendLeaderOnly(const RangeScope& scope,
+                                                    const Command& command) {
   Appends appends;
   if (command.operation != Operation::kLogAppend || !ParseAppends(command.body, &appends) ||
       !HasLogOffset(scope, appends.partition_key, kLogTailOffset) || appends.list.size() != 1 ||
@@ -329,7 +330,7 @@ std::optional<EarlyAnswer> AnswerLogAppendEarly(const RangeScope& scope, const C
   response.set_success(true);
   response.set_version(command.version);
   response.set_early(true);
-  return EarlyAnswer{response.SerializeAsString(), appends.list[0].count};
+  return LeaderOnlyAck{response.SerializeAsString(), appends.list[0].count};
 }
 
 absl::StatusOr<Outcome> ApplyLogTrim(const RangeScope& scope, const Command& command,

@@ -26,7 +26,8 @@ namespace rasputin::kv {
 absl::StatusOr<Outcome> ApplyLogAppend(const RangeScope& scope, const Command& command,
                                        IndexedBatch* edits);
 // [C-16] Only a single append without a condition is sure to succeed.
-std::optional<EarlyAnswer> AnswerLogAppendEarly(const RangeScope& scope, const Command& command);
+std::optional<LeaderOnlyAck> AckLogAppendLeaderOnly(const RangeScope& scope,
+                                                    const Command& command);
 // Applies kLogTrim or kLogRemove. Both are idempotent.
 absl::StatusOr<Outcome> ApplyLogTrim(const RangeScope& scope, const Command& command,
                                      IndexedBatch* edits);

@@ -32,10 +32,11 @@ using storage::v1::LogResult;
 constexpr uint64_t kLogPassesMax = 4096;
 // This exceeds what a row adds to a description, besides the name of its group.
 constexpr uint64_t kDescribedBytes = 48;
-// A search for lags looks at so many rows of groups in a partition, and pauses after so many lags.
+// A search for lags looks at so many rows of groups in a partition, and pauses after this many
+// lags.
 constexpr int kGroupRowsMax = 1024;
 constexpr int kLaggingGroupsMax = 256;
-// It also pauses after so many standings of groups.
+// It also pauses after this many standings of groups.
 constexpr int kStandingsMax = 2048;
 
 absl::Status DecodeSuspicion(const RowView& row, storage::v1::LogSuspicion* suspicion) {

@@ -26,7 +26,7 @@
 
 namespace rasputin::kv {
 
-// Begins the payload of a row. The engine keeps these bytes outside of its bulk files.
+// Begins the payload of a row. The engine keeps these bytes outside of its blob files.
 struct LogRowSummary {
   static constexpr size_t kBytes = 5 * sizeof(uint64_t);
 

@@ -81,9 +81,9 @@ class Log final : public CollectionType {
     return body.size() >= kPieceBytesMin ? Growth::kBulk : Growth::kRows;
   }
 
-  std::optional<EarlyAnswer> AnswerEarly(const RangeScope& scope, const Command& command,
-                                         const Engine&) const override {
-    return AnswerLogAppendEarly(scope, command);
+  std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& scope, const Command& command,
+                                             const Engine&) const override {
+    return AckLogAppendLeaderOnly(scope, command);
   }
 
   ReadPlan PlanRead(Operation, const absl::Cord& body) const override {

@@ -54,7 +54,7 @@ Outcome Ended() {
       "--history"};
 }
 
-// Stepping over a row costs in proportion to its size, unless its value lies in a bulk file.
+// Stepping over a row costs in proportion to its size, unless its value lies in a blob file.
 uint64_t StepsOver(const EngineIterator& rows) {
   return 1 + (rows.value_checksum().has_value() ? 0 : rows.value_size() >> 10);
 }
@@ -145,14 +145,14 @@ class Reading {
     if (upload.piece_bytes() == 0) return Gone();
     const uint64_t begin = query_.offset() - query_.offset() % upload.piece_bytes();
     absl::StatusOr<std::optional<std::string>> row = engine_.Get(
-        DataKey(scope_.collection_id, ObjectPieceKey(query_.name(), upload.id(), begin)));
+        DataKey(scope_.collection_id, ObjectChunkKey(query_.name(), upload.id(), begin)));
     if (!row.ok()) return row.status();
     if (!row->has_value()) return Gone();
-    const absl::StatusOr<PieceHeader> header = DecodePiece(**row);
+    const absl::StatusOr<ChunkHeader> header = DecodeChunk(**row);
     if (!header.ok()) return header.status();
     if (header->version > upload.newest_piece()) return Gone();
     absl::Cord bytes(**std::move(row));
-    bytes.RemovePrefix(kPieceHeaderBytes);
+    bytes.RemovePrefix(kChunkHeaderBytes);
     return ReadAnswer(Cut("", bytes, begin, header->crc32c));
   }
 
@@ -194,7 +194,7 @@ class Reading {
 
   absl::StatusOr<Outcome> Tally() const {
     const uint64_t id = query_.upload().id();
-    const std::optional<KeySpan> keys = PiecesInRange(scope_, query_.name(), id);
+    const std::optional<KeySpan> keys = ChunksInRange(scope_, query_.name(), id);
     if (!keys.has_value()) return Outcome();
     storage::v1::ObjectTally tally;
     const auto rows = engine_.NewIterator(keys->begin, keys->end);
@@ -207,12 +207,12 @@ class Reading {
         break;
       }
       steps += StepsOver(*rows);
-      const absl::StatusOr<PieceHeader> piece = DecodePiece(rows->value_head());
-      if (!piece.ok()) return piece.status();
-      const uint64_t size = rows->value_size() - kPieceHeaderBytes;
+      const absl::StatusOr<ChunkHeader> chunk = DecodeChunk(rows->value_head());
+      if (!chunk.ok()) return chunk.status();
+      const uint64_t size = rows->value_size() - kChunkHeaderBytes;
       tally.set_size(tally.size() + size);
-      tally.set_crc32c(api::JoinCrc32c(tally.crc32c(), piece->crc32c, size));
-      tally.set_newest_piece(std::max(tally.newest_piece(), piece->version));
+      tally.set_crc32c(api::JoinCrc32c(tally.crc32c(), chunk->crc32c, size));
+      tally.set_newest_piece(std::max(tally.newest_piece(), chunk->version));
     }
     if (!rows->status().ok()) return rows->status();
     return ReadAnswer(absl::Cord(tally.SerializeAsString()));
@@ -252,7 +252,7 @@ class Reading {
       steps += StepsOver(*rows);
       const std::optional<ItemKeyParts> key = ParseItemKey(UserKeyOf(rows->key()));
       if (!key.has_value() || key->position.empty()) return DamagedObjectRow();
-      if (ObjectRowAt(key->position) == ObjectRow::kPiece) {
+      if (ObjectRowAt(key->position) == ObjectRow::kChunk) {
         rows->Seek(std::min(end, DataKey(scope_.collection_id, ItemEnd(key->name))));
         continue;
       }

@@ -13,7 +13,7 @@
 
 namespace rasputin::kv {
 
-// kNotFound says that the replica lacks the named version or piece. Heads may also be refused as in
+// kNotFound says that the replica lacks the named version or chunk. Heads may also be refused as in
 // ReadRowAt.
 absl::StatusOr<Outcome> ReadObjects(const RangeScope& scope, const storage::v1::ObjectQuery& query,
                                     const Engine& engine);

@@ -45,8 +45,8 @@ std::string ObjectNoteKey(absl::string_view name, uint64_t id) {
   return KeyOf(name, ObjectRow::kNote, {id});
 }
 
-std::string ObjectPieceKey(absl::string_view name, uint64_t upload_id, uint64_t offset) {
-  return KeyOf(name, ObjectRow::kPiece, {upload_id, offset});
+std::string ObjectChunkKey(absl::string_view name, uint64_t upload_id, uint64_t offset) {
+  return KeyOf(name, ObjectRow::kChunk, {upload_id, offset});
 }
 
 uint64_t DownloadNoteId(uint64_t version, absl::string_view reader) {
@@ -54,13 +54,13 @@ uint64_t DownloadNoteId(uint64_t version, absl::string_view reader) {
   return (uint64_t{1} << 63) | (version ^ Fingerprint().Add(reader).value());
 }
 
-KeySpan ObjectPieceKeys(absl::string_view name, uint64_t upload_id) {
-  return {ObjectPieceKey(name, upload_id, 0), ObjectPieceKey(name, upload_id, ~uint64_t{0})};
+KeySpan ObjectChunkKeys(absl::string_view name, uint64_t upload_id) {
+  return {ObjectChunkKey(name, upload_id, 0), ObjectChunkKey(name, upload_id, ~uint64_t{0})};
 }
 
-std::optional<KeySpan> PiecesInRange(const RangeScope& scope, absl::string_view name,
+std::optional<KeySpan> ChunksInRange(const RangeScope& scope, absl::string_view name,
                                      uint64_t upload_id) {
-  const KeySpan all = ObjectPieceKeys(name, upload_id);
+  const KeySpan all = ObjectChunkKeys(name, upload_id);
   const absl::string_view begin = std::max<absl::string_view>(all.begin, scope.start);
   absl::string_view end = all.end;
   if (!scope.end.empty()) end = std::min(end, scope.end);
@@ -68,17 +68,17 @@ std::optional<KeySpan> PiecesInRange(const RangeScope& scope, absl::string_view 
   return KeySpan{DataKey(scope.collection_id, begin), DataKey(scope.collection_id, end)};
 }
 
-std::string EncodePiece(PieceHeader header, const absl::Cord& bytes) {
+std::string EncodeChunk(ChunkHeader header, const absl::Cord& bytes) {
   std::string row = EncodeRowHeader({header.version}, sizeof(header.crc32c) + bytes.size());
   api::AppendBigEndian(header.crc32c, sizeof(header.crc32c), &row);
   for (const absl::string_view chunk : bytes.Chunks()) row.append(chunk.data(), chunk.size());
   return row;
 }
 
-absl::StatusOr<PieceHeader> DecodePiece(absl::string_view row) {
+absl::StatusOr<ChunkHeader> DecodeChunk(absl::string_view row) {
   RowView view;
   if (absl::Status status = DecodeRow(row, &view); !status.ok()) return status;
-  PieceHeader header{view.version};
+  ChunkHeader header{view.version};
   if (view.payload.size() < sizeof(header.crc32c)) return DamagedObjectRow();
   header.crc32c = api::ReadBigEndian(view.payload.substr(0, sizeof(header.crc32c)));
   return header;

@@ -22,32 +22,32 @@
 namespace rasputin::kv {
 
 // The first byte of a position.
-enum class ObjectRow : char { kHead = 0, kBody = 1, kNote = 2, kPiece = 3 };
+enum class ObjectRow : char { kHead = 0, kBody = 1, kNote = 2, kChunk = 3 };
 inline ObjectRow ObjectRowAt(absl::string_view position) { return ObjectRow{position[0]}; }
-inline constexpr size_t kPiecePositionBytes = 17;
+inline constexpr size_t kChunkPositionBytes = 17;
 
 std::string ObjectHeadKey(absl::string_view name);
 std::string ObjectBodyKey(absl::string_view name);
 std::string ObjectNoteKey(absl::string_view name, uint64_t id);
-std::string ObjectPieceKey(absl::string_view name, uint64_t upload_id, uint64_t offset);
+std::string ObjectChunkKey(absl::string_view name, uint64_t upload_id, uint64_t offset);
 // Returns the id of the note of a reader's download. It lies above the ids of all other notes.
 uint64_t DownloadNoteId(uint64_t version, absl::string_view reader);
-// Returns the keys of all pieces of an upload.
-KeySpan ObjectPieceKeys(absl::string_view name, uint64_t upload_id);
+// Returns the keys of all chunks of an upload.
+KeySpan ObjectChunkKeys(absl::string_view name, uint64_t upload_id);
 // Returns the engine keys of those that lie in the range, or nullopt if none can.
-std::optional<KeySpan> PiecesInRange(const RangeScope& scope, absl::string_view name,
+std::optional<KeySpan> ChunksInRange(const RangeScope& scope, absl::string_view name,
                                      uint64_t upload_id);
 
-// The bytes of a piece follow the header of its row and their checksum.
-inline constexpr size_t kPieceHeaderBytes = kRowHeaderBytes + 4;
-struct PieceHeader {
+// The bytes of a chunk follow the header of its row and their checksum.
+inline constexpr size_t kChunkHeaderBytes = kRowHeaderBytes + 4;
+struct ChunkHeader {
   uint64_t version = 0;
   uint32_t crc32c = 0;
 };
-std::string EncodePiece(PieceHeader header, const absl::Cord& bytes);
+std::string EncodeChunk(ChunkHeader header, const absl::Cord& bytes);
 
-// These fail with DATA_LOSS. The beginning of a row is enough for a piece.
-absl::StatusOr<PieceHeader> DecodePiece(absl::string_view row);
+// These fail with DATA_LOSS. The beginning of a row is enough for a chunk.
+absl::StatusOr<ChunkHeader> DecodeChunk(absl::string_view row);
 absl::StatusOr<storage::v1::ObjectHead> DecodeObjectHead(absl::string_view payload);
 absl::StatusOr<storage::v1::ObjectNote> DecodeObjectNote(absl::string_view row);
 absl::Status DamagedObjectRow();

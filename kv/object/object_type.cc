@@ -31,7 +31,7 @@ using storage::v1::ObjectNote;
 using storage::v1::ObjectQuery;
 using storage::v1::ObjectUpload;
 
-// On a nearly full disk, a body of this size is refused like a piece.
+// On a nearly full disk, a body of this size is refused like a chunk.
 constexpr size_t kBulkBodyBytes = 32 << 10;
 
 Outcome CommandAnswer(const google::protobuf::MessageLite& response) {
@@ -84,7 +84,7 @@ class Execution {
             scope_, command_, batch_, [this] { return Delete(); }, FingerprintOfRequest());
       case Operation::kObjectBegin:
         return body_.reader().empty() ? Begin() : NoteDownload();
-      case Operation::kObjectPiece:
+      case Operation::kObjectChunk:
         return Piece();
       case Operation::kObjectCollect:
         return Collect();
@@ -145,7 +145,7 @@ class Execution {
   }
 
   // [H-26] A repeat may have another upload, and a flawed one has the checksum of what is left of
-  // its pieces. So neither is included.
+  // its chunks. So neither is included.
   uint32_t FingerprintOfRequest() const {
     if (!command_.fingerprinted) return 0;
     return Fingerprint()
@@ -186,7 +186,7 @@ class Execution {
       }
       const absl::StatusOr<ObjectNote> note = ReadObjectNote(scope_, name(), upload.id(), *batch_);
       if (!note.ok()) return note.status();
-      // Only an open note proves that the pieces which were counted are still there.
+      // Only an open note proves that the chunks which were counted are still there.
       if (note->state() != ObjectNote::STATE_OPEN) return UploadEnded();
       if (!body_.flaw().empty()) return Outcome{OutcomeCode::kFailedPrecondition, {}, body_.flaw()};
       upload.MergeFrom(note->head().upload());
@@ -269,16 +269,16 @@ class Execution {
   absl::StatusOr<Outcome> Piece() {
     if (version_ > body_.upload().until()) return UploadEnded();
     std::string key =
-        DataKey(scope_.collection_id, ObjectPieceKey(name(), body_.upload().id(), body_.offset()));
+        DataKey(scope_.collection_id, ObjectChunkKey(name(), body_.upload().id(), body_.offset()));
     const absl::StatusOr<std::optional<ValueHead>> there = batch_->GetHead(key);
     if (!there.ok()) return there.status();
     if (!there->has_value()) {
-      batch_->Put(std::move(key), EncodePiece({version_, body_.crc32c()}, data_));
+      batch_->Put(std::move(key), EncodeChunk({version_, body_.crc32c()}, data_));
       return Outcome();
     }
-    const absl::StatusOr<PieceHeader> first = DecodePiece((*there)->bytes);
+    const absl::StatusOr<ChunkHeader> first = DecodeChunk((*there)->bytes);
     if (!first.ok()) return first.status();
-    if (first->crc32c == body_.crc32c() && (*there)->size == kPieceHeaderBytes + data_.size()) {
+    if (first->crc32c == body_.crc32c() && (*there)->size == kChunkHeaderBytes + data_.size()) {
       return Outcome();
     }
     return Outcome{OutcomeCode::kAlreadyExists,
@@ -287,7 +287,7 @@ class Execution {
                                 ", and a piece cannot change: begin another upload")};
   }
 
-  // Answers with the note as it was, if its pieces may now be removed.
+  // Answers with the note as it was, if its chunks may now be removed.
   Outcome Abandon(ObjectNote note) {
     const bool due = body_.aborts()
                          ? note.state() == ObjectNote::STATE_OPEN
@@ -305,11 +305,11 @@ class Execution {
 
   // Answers with its version as 8 bytes.
   Outcome Collect() {
-    // A reader tells a published piece from a late one in the same place by its version.
+    // A reader tells a published chunk from a late one in the same place by its version.
     if (version_ < body_.upload().newest_piece()) {
       return {OutcomeCode::kFailedPrecondition, {}, "the clock of the range is behind; try again"};
     }
-    if (auto keys = PiecesInRange(scope_, name(), body_.upload().id()); keys.has_value()) {
+    if (auto keys = ChunksInRange(scope_, name(), body_.upload().id()); keys.has_value()) {
       batch_->DeleteRange(std::move(keys->begin), std::move(keys->end));
     }
     std::string version;
@@ -346,7 +346,7 @@ class Objects final : public CollectionType {
   }
 
   Growth GrowthOf(Operation operation, const absl::Cord& body) const override {
-    if (operation == Operation::kObjectPiece) return Growth::kBulk;
+    if (operation == Operation::kObjectChunk) return Growth::kBulk;
     if (operation == Operation::kObjectBegin) return Growth::kRows;
     if (operation != Operation::kObjectPut) return Growth::kNone;
     if (body.size() >= kBulkBodyBytes) return Growth::kBulk;
@@ -376,7 +376,7 @@ class Objects final : public CollectionType {
                                             absl::string_view position,
                                             const IndexedBatch&) const override {
     std::string allowed(position);
-    allowed.resize(ObjectRowAt(position) == ObjectRow::kPiece ? kPiecePositionBytes : 0);
+    allowed.resize(ObjectRowAt(position) == ObjectRow::kChunk ? kChunkPositionBytes : 0);
     return allowed;
   }
 

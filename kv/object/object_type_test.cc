@@ -24,7 +24,7 @@ using storage::v1::ObjectNote;
 
 constexpr uint64_t kMinute = uint64_t{60'000} << 16;
 
-// Upload 1 of the object "o" lasts until version 65537, and has the piece "ab" of version 2.
+// Upload 1 of the object "o" lasts until version 65537, and has the chunk "ab" of version 2.
 class ObjectTypeTest : public ::testing::Test {
  protected:
   ObjectTypeTest() {
@@ -49,12 +49,12 @@ class ObjectTypeTest : public ::testing::Test {
     return code;
   }
   OutcomeCode Piece(const std::string& text) {
-    return Apply(Operation::kObjectPiece, "upload { id: 1 until: 65537 } " + text);
+    return Apply(Operation::kObjectChunk, "upload { id: 1 until: 65537 } " + text);
   }
   OutcomeCode Publish(std::optional<RequestId> id = std::nullopt) {
     return Apply(Operation::kObjectPut, "head { size: 2 upload { id: 1 newest_piece: 2 } }", id);
   }
-  OutcomeCode ReadPiece() {
+  OutcomeCode ReadChunk() {
     const absl::Cord query = Encode<storage::v1::ObjectQuery>(
         "kind: KIND_PIECE upload { id: 1 piece_bytes: 2 newest_piece: 2 }");
     return ObjectType().Read(scope_, Operation::kObjectRead, query, engine_).value().code;
@@ -84,13 +84,13 @@ TEST(Crc32c, HasTheStandardCheckValueHoweverTheBytesAreDivided) {
             api::Crc32c("123" + rest));
 }
 
-TEST_F(ObjectTypeTest, APieceHasTheDocumentedBytes) {
+TEST_F(ObjectTypeTest, AChunkHasTheDocumentedBytes) {
   const std::string key = api::BytesOfHex("6f00010300000000000000010000000000000000").value();
   EXPECT_EQ(absl::BytesToHexString(engine_.Get(DataKey(11, key))->value()),
             "01000000000000000002000000076162");
 }
 
-TEST_F(ObjectTypeTest, TheNoteOutlivesTheLastVersionAtWhichAPieceCanBeWritten) {
+TEST_F(ObjectTypeTest, TheNoteOutlivesTheLastVersionAtWhichAChunkCanBeWritten) {
   Apply(Operation::kObjectAbandon, "note_id: 1 aborts: true");
   Apply(Operation::kObjectForget, "note_id: 1 collected_at: 65536");
   EXPECT_EQ(StateOf(1), ObjectNote::STATE_EMPTIED);
@@ -107,13 +107,13 @@ TEST_F(ObjectTypeTest, TheNoteOutlivesTheLastVersionAtWhichAPieceCanBeWritten) {
 TEST_F(ObjectTypeTest, AReaderNeverGetsBytesThatTookThePlaceOfRemovedOnes) {
   EXPECT_EQ(Apply(Operation::kObjectCollect, "upload { id: 1 newest_piece: 9 }"),
             OutcomeCode::kFailedPrecondition);
-  EXPECT_EQ(ReadPiece(), OutcomeCode::kOk);
+  EXPECT_EQ(ReadChunk(), OutcomeCode::kOk);
   Apply(Operation::kObjectCollect, "upload { id: 1 newest_piece: 2 }");
   EXPECT_EQ(Piece("data: 'xy'"), OutcomeCode::kOk);
-  EXPECT_EQ(ReadPiece(), OutcomeCode::kNotFound);
+  EXPECT_EQ(ReadChunk(), OutcomeCode::kNotFound);
 }
 
-TEST_F(ObjectTypeTest, AnAbortCannotReachThePiecesOfAnObject) {
+TEST_F(ObjectTypeTest, AnAbortCannotReachTheChunksOfAnObject) {
   Apply(Operation::kObjectPut, "head { size: 2 upload { id: 1 } } expires_after_ms: 1000");
   Apply(Operation::kObjectAbandon, "note_id: 1 aborts: true");
   Apply(Operation::kObjectAbandon, "note_id: 3 aborts: true");

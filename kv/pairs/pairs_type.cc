@@ -52,8 +52,8 @@ class Pairs final : public CollectionType {
   }
 
   // Only a set has an answer that does not depend on the rows.
-  std::optional<EarlyAnswer> AnswerEarly(const RangeScope& scope, const Command& command,
-                                         const Engine& engine) const override {
+  std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& scope, const Command& command,
+                                             const Engine& engine) const override {
     ParsedRequest parsed;
     if (!ParseRequest(command.operation, command.body, &parsed).ok()) return std::nullopt;
     if (KeepsTooMuch(scope, command, parsed, engine)) return std::nullopt;
@@ -65,7 +65,7 @@ class Pairs final : public CollectionType {
       one.clear();
       AppendBytesField(1, result, &one);  // BatchResponse.results.
     }
-    EarlyAnswer answer{"", parsed.operations.size(), {}, ListOwnIds(parsed)};
+    LeaderOnlyAck answer{"", parsed.operations.size(), {}, ListOwnIds(parsed)};
     for (const ParsedOperation& operation : parsed.operations) {
       if (operation.kind != Operation::kSet || operation.lease_id != 0) return std::nullopt;
       answer.response += one;

@@ -54,7 +54,7 @@ struct RangeScope {
   // writes are dated.
   uint64_t unconfirmed_ms = 0;
   uint64_t lead_ms = 0;
-  // [H-23] A command that can be sliced changes at most about so many keys at once. Replicas may
+  // [H-23] A command that can be sliced changes at most about this many keys at once. Replicas may
   // differ in this.
   uint64_t unsliced_keys_max = 2048;
   // A command runs only to load its rows, and its edits are dropped.

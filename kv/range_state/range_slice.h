@@ -21,7 +21,7 @@ struct RangeSlice {
   std::string next;  // The next slice begins here. It is empty after the last one.
 };
 
-// Adds the rows to `*hash`. Equal rows give equal results, whether or not their values lie in bulk
+// Adds the rows to `*hash`. Equal rows give equal results, whether or not their values lie in blob
 // files. Those files are not read, because the scrubber compares them with their rows [C-6].
 absl::StatusOr<RangeSlice> HashSlice(const Engine& view, const RangeBounds& bounds,
                                      const std::string& from, uint64_t size_bytes, uint64_t* hash);

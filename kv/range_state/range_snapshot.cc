@@ -113,7 +113,7 @@ RangeSnapshotReader::RangeSnapshotReader(const Engine& engine, const RangeBounds
   for (const KeySpan& span : SpansOf(bounds)) {
     rows_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
     begins_.push_back(span.begin);
-    if (engine.bulk() == nullptr) continue;
+    if (engine.blob() == nullptr) continue;
     scouts_.push_back(engine.NewPausingIterator(span.begin, span.end, kPassesMax));
   }
 }
@@ -296,9 +296,9 @@ absl::Status RangeSnapshotWriter::Add(absl::string_view chunk) {
 }
 
 bool RangeSnapshotWriter::NeedsWritingThread(absl::string_view chunk) const {
-  const BulkValues* bulk = engine_->bulk();
-  if (bulk == nullptr || chunk.empty() || chunk[0] != kChunkFormat) return false;
-  const uint64_t separated_bytes = bulk->value_bytes_min();
+  const BlobValues* blob = engine_->blob();
+  if (blob == nullptr || chunk.empty() || chunk[0] != kChunkFormat) return false;
+  const uint64_t separated_bytes = blob->value_bytes_min();
   chunk.remove_prefix(1);
   uint32_t key_bytes = 0;
   uint32_t value_bytes = 0;

@@ -42,8 +42,9 @@ bool CellReplacer::Replace(CellPlace place, absl::string_view histogram, bool jo
   if (!rows_->Expect(scratch_.Join(rows_->levels().BucketsJoined(place.level)) &&
                      scratch_.AddEncoded(histogram)))
     return true;
-  std::vector<api::Mark> marks = rows_->ListMarks(scratch_);
-  std::erase_if(marks, [](const api::Mark& mark) { return mark.stream == 0; });
+  std::vector<api::LastPoint> last_points = rows_->ListLastPoints(scratch_);
+  std::erase_if(last_points,
+                [](const api::LastPoint& last_point) { return last_point.stream == 0; });
   if (chains.load() > 0) {
     chains.Add(scratch_.points());
     scratch_.set_points(chains.Encode());
@@ -56,21 +57,21 @@ bool CellReplacer::Replace(CellPlace place, absl::string_view histogram, bool jo
     head.packed_until_ms = std::max(head.packed_until_ms, scratch_.samples().back().time_ms);
   }
   rows_->Write(key, place, scratch_.Encode());
-  head.is_by_identity |= !marks.empty();
-  for (const api::Mark& mark : marks) {
-    const StreamMark* const found = rows_->FindMark(mark.stream);
-    if (found == nullptr || found->time_ns < mark.time_ns)
-      rows_->SetMark(found, mark.stream, mark.time_ns, mark.state);
+  head.is_by_identity |= !last_points.empty();
+  for (const api::LastPoint& last_point : last_points) {
+    const StreamLastPoint* const found = rows_->FindLastPoint(last_point.stream);
+    if (found == nullptr || found->time_ns < last_point.time_ns)
+      rows_->SetLastPoint(found, last_point.stream, last_point.time_ns, last_point.state);
   }
   bool is_joined = true;
-  for (const api::Mark& mark : marks) is_joined &= !joins || Link(mark);
+  for (const api::LastPoint& last_point : last_points) is_joined &= !joins || Link(last_point);
   rows_->FlushPoints();
   return is_joined;
 }
 
-bool CellReplacer::Link(const api::Mark& saved) {
+bool CellReplacer::Link(const api::LastPoint& saved) {
   rows_->FlushPointsIfMany();
-  const StreamMark* const newest = rows_->FindMark(saved.stream);
+  const StreamLastPoint* const newest = rows_->FindLastPoint(saved.stream);
   TotalPoint point{saved.time_ns, PointRole::kCopy, false, {}};
   if (newest == nullptr || newest->time_ns <= saved.time_ns || saved.time_ns == 0 ||
       !DecodeTotal(saved.state, &point.total) || point.total.is_superseded())
@@ -88,10 +89,11 @@ bool CellReplacer::MayOverlapLiveStream(absl::string_view histogram) {
       !rows_->Expect(scratch_.AddEncoded(histogram)))
     return false;
   storage::v1::RunningTotal total;
-  return std::ranges::any_of(rows_->ListMarks(scratch_), [&](const api::Mark& mark) {
-    return DecodeTotal(mark.state, &total) && total.lineage() != 0 &&
-           mark.time_ns > FindLiveBeginning();
-  });
+  return std::ranges::any_of(
+      rows_->ListLastPoints(scratch_), [&](const api::LastPoint& last_point) {
+        return DecodeTotal(last_point.state, &total) && total.lineage() != 0 &&
+               last_point.time_ns > FindLiveBeginning();
+      });
 }
 
 uint64_t CellReplacer::FindLiveBeginning() {

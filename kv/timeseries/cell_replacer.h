@@ -1,4 +1,5 @@
-// Writes saved cells back into the selected series, and rebuilds the marks of their streams [C-21].
+// Writes saved cells back into the selected series, and rebuilds the last points of their streams
+// [C-21].
 //
 // It serves commands with `by_identity`. Cells may come in any order, and in several states. The
 // class is deterministic, and not thread-safe.
@@ -30,7 +31,7 @@ class CellReplacer {
 
  private:
   // Gives a copy of a saved point to the next one of its chain. Returns false if there is no room.
-  bool Link(const api::Mark& saved);
+  bool Link(const api::LastPoint& saved);
   // Returns a time before which no live stream without a lineage has counted anything.
   uint64_t FindLiveBeginning();
 

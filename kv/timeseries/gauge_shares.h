@@ -18,8 +18,8 @@
 
 namespace rasputin::kv {
 
-// The shares of a series are the state of this stream's mark. No cell has a copy, because the next
-// reports bring them back after a restore.
+// The shares of a series are the state of this stream's last point. No cell has a copy, because the
+// next reports bring them back after a restore.
 inline constexpr uint64_t kSharesStream = ~uint64_t{0};
 
 class GaugeShares {

@@ -36,8 +36,9 @@ inline absl::StatusOr<storage::v1::DeleteSeriesCommand> ReadFence(const RangeSco
   if (!row.ok()) return row.status();
   storage::v1::DeleteSeriesCommand fence;
   if (!row->has_value()) return fence;
-  const std::optional<StreamMark> mark = StreamMark::Decode((*row)->payload());
-  if (!mark.has_value() || !fence.ParseFromString(mark->total)) return DamagedSeriesRow();
+  const std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode((*row)->payload());
+  if (!last_point.has_value() || !fence.ParseFromString(last_point->total))
+    return DamagedSeriesRow();
   return fence;
 }
 
@@ -63,7 +64,7 @@ inline absl::Status PutFence(const RangeScope& scope, absl::string_view series,
   }
   if (is_early) fence->set_is_early(true);
   std::string payload;
-  StreamMark{0, (version >> 16) * 1'000'000, fence->SerializeAsString()}.AppendTo(&payload);
+  StreamLastPoint{0, (version >> 16) * 1'000'000, fence->SerializeAsString()}.AppendTo(&payload);
   PutHiddenRow(scope, FenceKey(series), version, payload, batch);
   return absl::OkStatus();
 }

@@ -40,7 +40,7 @@ namespace {
 using storage::v1::JournalPage;
 using storage::v1::JournalRead;
 
-// One read adds about so many bytes of batches to views, which takes a few milliseconds.
+// One read adds about this many bytes of batches to views, which takes a few milliseconds.
 constexpr int64_t kCatchUpBytes = 384 << 10;
 constexpr int64_t kCaughtRowBytes = 64;
 constexpr int64_t kSamplesPerStep = 64;

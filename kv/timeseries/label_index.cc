@@ -32,10 +32,10 @@ constexpr char kChangedSeries = 'c';
 constexpr char kIndexPage = 'p';
 
 constexpr size_t kIndexedKeyBytesMax = 512 << 10;
-// A page is out of date once one in so many of its series has changed.
+// A page is out of date once one in this many of its series has changed.
 constexpr size_t kChangedShare = 8;
 constexpr size_t kChangedReadMax = 512;
-// So many further rows of a series are passed before a seek.
+// This many further rows of a series are passed before a seek.
 constexpr int kPassedRowsMax = 8;
 constexpr uint64_t kIndexPageSteps = 32;
 

@@ -340,18 +340,18 @@ bool HasSoundPoints(absl::string_view cell) {
          });
 }
 
-bool ListNewestPoints(absl::string_view points, std::vector<api::Mark>* marks) {
-  return ForEachChain(points, [marks](const EncodedChain& chain) {
+bool ListNewestPoints(absl::string_view points, std::vector<api::LastPoint>* last_points) {
+  return ForEachChain(points, [last_points](const EncodedChain& chain) {
     ChainReader reader(chain);
     while (reader.Next()) continue;
-    marks->push_back(
+    last_points->push_back(
         {chain.stream, reader.point().time_ns, reader.point().total.SerializeAsString()});
     return reader.ok();
   });
 }
 
-bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks) {
-  return ForEachChain(points, [marks](const EncodedChain& chain) {
+bool ListGuests(absl::string_view points, std::vector<api::LastPoint>* last_points) {
+  return ForEachChain(points, [last_points](const EncodedChain& chain) {
     if (!IsSharedChain(chain.stream)) return true;
     std::map<uint64_t, uint64_t> newest_ns;
     ChainReader reader(chain);
@@ -359,7 +359,7 @@ bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks) {
       if (point.counts() && point.total.guest() != 0)
         newest_ns[point.total.guest()] = point.time_ns;
     }
-    for (const auto& [stream, time_ns] : newest_ns) marks->push_back({stream, time_ns, {}});
+    for (const auto& [stream, time_ns] : newest_ns) last_points->push_back({stream, time_ns, {}});
     return reader.ok();
   });
 }

@@ -131,10 +131,10 @@ bool ForEachGrowth(absl::string_view points, GrowthGrain grain,
 // Takes an encoded cell.
 bool HasSoundPoints(absl::string_view cell);
 // Adds the newest point of each chain.
-bool ListNewestPoints(absl::string_view points, std::vector<api::Mark>* marks);
+bool ListNewestPoints(absl::string_view points, std::vector<api::LastPoint>* last_points);
 // Adds each stream that has points in the shared chains of a cell, with its newest time and without
 // a state. Returns false if the points are malformed.
-bool ListGuests(absl::string_view points, std::vector<api::Mark>* marks);
+bool ListGuests(absl::string_view points, std::vector<api::LastPoint>* last_points);
 
 }  // namespace rasputin::kv
 

@@ -32,7 +32,7 @@ constexpr uint64_t kPointBytesPerStep = 1024;
 constexpr uint64_t kPointSteps = 2;
 constexpr uint64_t kPointSamplesPerStep = 16;
 constexpr uint64_t kGrowthsPerStep = 4;
-// The growth of a pause goes to at most so many steps.
+// The growth of a pause goes to at most this many steps.
 constexpr uint64_t kSpreadStepsMax = 16'384;
 // Only steps below a second reach this number within a value's window.
 constexpr int kStepsOfValueMax = 512;

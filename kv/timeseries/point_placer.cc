@@ -35,7 +35,7 @@ TotalPoint CopyOf(const TotalPoint& point) {
 }
 
 // A restored mark may have any bytes.
-std::optional<TotalPoint> PointOfMark(uint64_t time_ns, absl::string_view state) {
+std::optional<TotalPoint> PointOfLastPoint(uint64_t time_ns, absl::string_view state) {
   std::optional<TotalPoint> point(std::in_place);
   point->time_ns = time_ns;
   point->role = PointRole::kUncounted;
@@ -53,10 +53,11 @@ bool HasCountedAll(const api::Histogram& cell, const storage::v1::RunningTotal& 
 // A malformed cell is said to have it, so that it is read and found out.
 bool HasStream(absl::string_view payload, uint64_t stream) {
   api::EncodedCell cell;
-  bool has_mark = false;
+  bool has_last_point = false;
   return !api::SplitCell(payload, &cell) ||
-         !api::ForEachMark(cell.marks, [&](uint64_t one, auto...) { has_mark |= one == stream; }) ||
-         has_mark || !ForEachChain(cell.points, [stream](const EncodedChain& chain) {
+         !api::ForEachLastPoint(cell.last_points,
+                                [&](uint64_t one, auto...) { has_last_point |= one == stream; }) ||
+         has_last_point || !ForEachChain(cell.points, [stream](const EncodedChain& chain) {
            return chain.stream != stream;
          });
 }
@@ -81,8 +82,8 @@ bool FindInChain(const PointChain* chain, CellPlace place, uint64_t time_ns,
 }  // namespace
 
 std::optional<TotalPoint> CountedPointOf(const api::Histogram& cell, uint64_t stream) {
-  for (const api::Mark& mark : cell.marks()) {
-    if (mark.stream == stream) return PointOfMark(mark.time_ns, mark.state);
+  for (const api::LastPoint& last_point : cell.last_points()) {
+    if (last_point.stream == stream) return PointOfLastPoint(last_point.time_ns, last_point.state);
   }
   return std::nullopt;
 }
@@ -94,7 +95,7 @@ bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around) {
 }
 
 bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
-                    const StreamMark* newest, uint64_t now_ms) {
+                    const StreamLastPoint* newest, uint64_t now_ms) {
   return newest != nullptr && point.time_ns <= newest->time_ns && !around.before.has_value() &&
          !around.after.has_value() && !around.is_before_counted &&
          point.time_ms() + kSeriesLiveMs > now_ms;
@@ -164,11 +165,11 @@ void PointPlacer::ForEachCell(uint64_t stream, uint64_t from_ms, const uint64_t*
 }
 
 PointPlacer::Neighbours PointPlacer::Locate(uint64_t stream, uint64_t time_ns,
-                                            const StreamMark* newest) {
+                                            const StreamLastPoint* newest) {
   Neighbours around;
   if (newest == nullptr) return around;
   if (time_ns > newest->time_ns) {
-    around.before = PointOfMark(newest->time_ns, newest->total);
+    around.before = PointOfLastPoint(newest->time_ns, newest->total);
     return around;
   }
   around = FindNext(stream, time_ns);

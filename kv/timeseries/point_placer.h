@@ -29,8 +29,8 @@
 
 namespace rasputin::kv {
 
-// A sender with a coarse clock gives one time to points that follow each other closely. So many of
-// them may grow, and each gets the next nanosecond.
+// A sender with a coarse clock gives one time to points that follow each other closely. This many
+// of them may grow, and each gets the next nanosecond.
 inline constexpr uint64_t kEqualTimesMax = 1000;
 
 class PointPlacer {
@@ -70,8 +70,8 @@ class PointPlacer {
   bool is_full();
   // Returns the load of the cells that it has read.
   size_t load() const { return load_; }
-  // `newest` is the stream's mark, or null. Nothing has to be read for a point behind it.
-  Neighbours Locate(uint64_t stream, uint64_t time_ns, const StreamMark* newest);
+  // `newest` is the stream's last point, or null. Nothing has to be read for a point behind it.
+  Neighbours Locate(uint64_t stream, uint64_t time_ns, const StreamLastPoint* newest);
   // Works like Locate for a point that counts nothing, and so needs no neighbours.
   Neighbours FindSame(uint64_t stream, uint64_t time_ns);
   // Works like Locate, but finds a point before the time only together with one after it.
@@ -121,10 +121,10 @@ class PointPlacer {
 std::optional<TotalPoint> CountedPointOf(const api::Histogram& cell, uint64_t stream);
 // Returns whether the point would make a total fall more often than it does without it.
 bool AddsReset(const TotalPoint& point, const PointPlacer::Neighbours& around);
-// [C-23] Returns whether only the mark is left of the points around it, which have counted what
-// this one has. An old point is no delayed copy but a backfill.
+// [C-23] Returns whether only the last point is left of the points around it, which have counted
+// what this one has. An old point is no delayed copy but a backfill.
 bool IsAmongDeleted(const TotalPoint& point, const PointPlacer::Neighbours& around,
-                    const StreamMark* newest, uint64_t now_ms);
+                    const StreamLastPoint* newest, uint64_t now_ms);
 
 }  // namespace rasputin::kv
 

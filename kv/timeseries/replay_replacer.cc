@@ -54,7 +54,7 @@ bool ReplayReplacer::Replace(CellPlace place, absl::string_view histogram,
   if (!rows_->Expect(scratch_.Join(rows_->levels().BucketsJoined(place.level)) &&
                      scratch_.AddEncoded(histogram)))
     return true;
-  const std::vector<api::Mark> marks = rows_->ListMarks(scratch_);
+  const std::vector<api::LastPoint> last_points = rows_->ListLastPoints(scratch_);
   std::vector<SavedPoint> saved;
   if (rows_->keeps_points() && keeps_samples) saved = ListSaved();
   if (chains.load() > 0) {
@@ -72,8 +72,9 @@ bool ReplayReplacer::Replace(CellPlace place, absl::string_view histogram,
   }
   rows_->Write(key, place, scratch_.Encode(), *origin);
   if (rows_->head().newest_ms == kNeverMs) return true;
-  for (const api::Mark& mark : marks) {
-    if (mark.stream != 0) RestoreMark({mark.stream, mark.time_ns, mark.state});
+  for (const api::LastPoint& last_point : last_points) {
+    if (last_point.stream != 0)
+      RestoreLastPoint({last_point.stream, last_point.time_ns, last_point.state});
   }
   if (rows_->keeps_points()) RestoreGuests(scratch_.points());
   bool is_joined = true;
@@ -102,10 +103,12 @@ std::optional<CellOrigin> ReplayReplacer::OriginAfterFill(absl::string_view key,
 
 std::vector<ReplayReplacer::SavedPoint> ReplayReplacer::ListSaved() {
   std::map<uint64_t, SavedPoint> chains;
-  for (const api::Mark& mark : scratch_.marks()) {
-    SavedPoint one{mark.stream, {mark.time_ns, PointRole::kOwn, false, {}}, mark.time_ns};
-    if (mark.stream != 0 && mark.time_ns != 0 && DecodeTotal(mark.state, &one.point.total))
-      chains.emplace(mark.stream, std::move(one));
+  for (const api::LastPoint& last_point : scratch_.last_points()) {
+    SavedPoint one{
+        last_point.stream, {last_point.time_ns, PointRole::kOwn, false, {}}, last_point.time_ns};
+    if (last_point.stream != 0 && last_point.time_ns != 0 &&
+        DecodeTotal(last_point.state, &one.point.total))
+      chains.emplace(last_point.stream, std::move(one));
   }
   rows_->Expect(ForEachChain(scratch_.points(), [&chains](const EncodedChain& chain) {
     SavedPoint& one = chains[chain.stream];
@@ -159,26 +162,26 @@ const ReplayReplacer::FirstPoints& ReplayReplacer::ListFirstPoints(uint64_t from
 uint64_t ReplayReplacer::FindSharedChain(const SavedPoint& saved) {
   const uint32_t lineage = saved.point.total.lineage();
   if (lineage != 0) return ChainOfLineage(lineage);
-  const StreamMark* const own = rows_->FindMark(saved.chain);
+  const StreamLastPoint* const own = rows_->FindLastPoint(saved.chain);
   if (own != nullptr && own->time_ns > saved.point.time_ns && !totals_->IsClosed(*own)) return 0;
   const auto& chains = ListFirstPoints(saved.point.time_ns).chains;
   const auto found = chains.find(saved.chain);
   return found == chains.end() ? 0 : found->second;
 }
 
-// Below cluster version 11, a mark had no lineage, so nothing relates it to a renamed stream.
+// Below cluster version 11, a last point had no lineage, so nothing relates it to a renamed stream.
 bool ReplayReplacer::MayBeCountedAgain(const SavedPoint& saved,
                                        const std::vector<SavedPoint>& all) {
   const TotalPoint& point = saved.point;
-  const StreamMark* const own = rows_->FindMark(saved.chain);
+  const StreamLastPoint* const own = rows_->FindLastPoint(saved.chain);
   if ((own != nullptr && own->time_ns > point.time_ns) || saved.counted_ns == 0 ||
       !HasGrown(point.total, storage::v1::RunningTotal::default_instance()))
     return false;
   return std::ranges::any_of(ListFirstPoints(point.time_ns).from_zero, [&](const TotalPoint& live) {
     const uint64_t stream = live.total.guest();
     const auto is_saved = [&] {
-      const StreamMark* const mark = rows_->FindMark(stream);
-      return mark != nullptr && !totals_->IsClosed(*mark);
+      const StreamLastPoint* const last_point = rows_->FindLastPoint(stream);
+      return last_point != nullptr && !totals_->IsClosed(*last_point);
     };
     return live.time_ns > point.time_ns &&
            (live.time_ns <= point.time_ns + kYoungStreamNs || live.total.counts_first_total()) &&
@@ -192,8 +195,8 @@ bool ReplayReplacer::PartSavedSenders(absl::string_view histogram) {
   api::EncodedCell cell;
   return histogram.empty() || !rows_->Expect(api::SplitCell(histogram, &cell)) ||
          ForEachChain(cell.points, [this](const EncodedChain& chain) {
-           const StreamMark* const live =
-               IsSharedChain(chain.stream) ? rows_->FindMark(chain.stream) : nullptr;
+           const StreamLastPoint* const live =
+               IsSharedChain(chain.stream) ? rows_->FindLastPoint(chain.stream) : nullptr;
            if (live == nullptr || totals_->IsClosed(*live)) return true;
            ChainReader reader(chain);
            const TotalPoint& point = reader.point();
@@ -216,9 +219,10 @@ bool ReplayReplacer::PlanFill(CellPlace place, std::vector<SavedPoint>* all) {
 
 // An earlier state of the cell has had the long search, which is too slow for many short streams.
 bool ReplayReplacer::WasSeen(uint64_t chain, uint64_t first_ns, uint64_t last_ns) {
-  const StreamMark* const mark = rows_->FindMark(chain);
-  return mark != nullptr && mark->time_ns >= first_ns &&
-         (mark->time_ns <= last_ns || rows_->Placer().FindSame(chain, first_ns).same.has_value());
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(chain);
+  return last_point != nullptr && last_point->time_ns >= first_ns &&
+         (last_point->time_ns <= last_ns ||
+          rows_->Placer().FindSame(chain, first_ns).same.has_value());
 }
 
 // A sender's queue may have held points that are older than the saved ones.
@@ -227,11 +231,11 @@ bool ReplayReplacer::PlanBesideLate(CellPlace place, SavedPoint* saved) {
     uint64_t from_ns = FinalBefore(saved->counted_ns);
     if (!WasSeen(saved->chain, saved->counted_ns, saved->counted_ns)) {
       const auto own = rows_->Placer().Locate(saved->chain, saved->counted_ns - 1,
-                                              rows_->FindMark(saved->chain));
+                                              rows_->FindLastPoint(saved->chain));
       from_ns = own.before.has_value() ? own.before->time_ns - 1 : 0;
     }
     for (const uint64_t chain : {saved->chain, saved->shared}) {
-      if (chain == 0 || rows_->FindMark(chain) == nullptr) continue;
+      if (chain == 0 || rows_->FindLastPoint(chain) == nullptr) continue;
       const auto live = FindLive(chain, from_ns, saved->counted_ns, std::nullopt);
       if (live.has_value() &&
           (live->counts() || live->is_void() || live->time_ns < saved->counted_ns))
@@ -242,13 +246,13 @@ bool ReplayReplacer::PlanBesideLate(CellPlace place, SavedPoint* saved) {
   if (saved->counts_from_ns == 0 &&
       WasSeen(saved->chain, saved->first->time_ns, saved->point.time_ns))
     saved->counts_from_ns = FinalBefore(saved->first->time_ns);
-  if (saved->shared != 0 && !saved->is_shared() && rows_->FindMark(saved->shared) != nullptr &&
+  if (saved->shared != 0 && !saved->is_shared() && rows_->FindLastPoint(saved->shared) != nullptr &&
       FindLive(saved->shared, saved->counts_from_ns, saved->point.time_ns, std::nullopt))
     return false;
-  if (rows_->FindMark(saved->chain) == nullptr) return true;
+  if (rows_->FindLastPoint(saved->chain) == nullptr) return true;
   // Those that have moved to another chain no longer show how they lie among the saved ones.
   if (saved->is_shared() && !saved->point.is_void() &&
-      totals_->IsClosed(*rows_->FindMark(saved->chain))) {
+      totals_->IsClosed(*rows_->FindLastPoint(saved->chain))) {
     return !FindLive(saved->chain, saved->counts_from_ns, saved->point.time_ns, std::nullopt);
   }
   saved->late = FindLive(saved->chain, saved->counts_from_ns, saved->point.time_ns, place);
@@ -259,9 +263,9 @@ bool ReplayReplacer::PlanBesideLate(CellPlace place, SavedPoint* saved) {
 bool ReplayReplacer::PlanLink(CellPlace place, const std::vector<SavedPoint>& all,
                               SavedPoint* saved) {
   const TotalPoint& point = saved->point;
-  const StreamMark* const found = rows_->FindMark(saved->shared);
+  const StreamLastPoint* const found = rows_->FindLastPoint(saved->shared);
   if (found == nullptr || found->time_ns <= point.time_ns || point.is_void()) return true;
-  const StreamMark newest = *found;
+  const StreamLastPoint newest = *found;
   const PointPlacer::Neighbours around = rows_->Placer().FindNext(saved->shared, point.time_ns + 1);
   if (!around.after.has_value()) return true;
   const TotalPoint& next = *around.after;
@@ -298,43 +302,43 @@ bool ReplayReplacer::PlanLink(CellPlace place, const std::vector<SavedPoint>& al
          ReplaySharedChain(&rows_->Placer(), newest, point.time_ns).Reaches(next.time_ns);
 }
 
-// A mark of the series may be that of an earlier cell, whose stream was superseded in this cell or
-// in one that is left out.
+// A last point of the series may be that of an earlier cell, whose stream was superseded in this
+// cell or in one that is left out.
 bool ReplayReplacer::HasLivingRelative(const SavedPoint& saved,
                                        const std::vector<SavedPoint>& all) {
-  const auto is_living = [&](const StreamMark& mark) {
-    return !IsSharedChain(mark.stream) && mark.time_ns < saved.point.time_ns &&
-           DecodeTotal(mark.total, &totals_->total_before()) &&
+  const auto is_living = [&](const StreamLastPoint& last_point) {
+    return !IsSharedChain(last_point.stream) && last_point.time_ns < saved.point.time_ns &&
+           DecodeTotal(last_point.total, &totals_->total_before()) &&
            !totals_->total_before().is_superseded() &&
            totals_->total_before().lineage() == saved.point.total.lineage() &&
            !CanFollow(saved.point.total, totals_->total_before()) &&
-           std::ranges::find(scratch_.marks(), mark.stream, &api::Mark::stream) ==
-               scratch_.marks().end() &&
-           std::ranges::find(all, mark.stream, &SavedPoint::chain) == all.end();
+           std::ranges::find(scratch_.last_points(), last_point.stream, &api::LastPoint::stream) ==
+               scratch_.last_points().end() &&
+           std::ranges::find(all, last_point.stream, &SavedPoint::chain) == all.end();
   };
   return saved.point.total.lineage() != 0 &&
          (saved.has_relative ||
-          rows_->SearchMarks(is_living, ReplayTotals::kRelativeRowsMax).has_value());
+          rows_->SearchLastPoints(is_living, ReplayTotals::kRelativeRowsMax).has_value());
 }
 
-// Below cluster version 14, a live relative has gone on under a mark of its own.
+// Below cluster version 14, a live relative has gone on under a last point of its own.
 void ReplayReplacer::SupersedeIfContinued(const SavedPoint& saved) {
-  const auto continues = [&](const StreamMark& mark) {
-    return mark.time_ns > saved.point.time_ns &&
-           DecodeTotal(mark.total, &totals_->total_before()) &&
+  const auto continues = [&](const StreamLastPoint& last_point) {
+    return last_point.time_ns > saved.point.time_ns &&
+           DecodeTotal(last_point.total, &totals_->total_before()) &&
            !totals_->total_before().is_superseded() &&
            totals_->total_before().lineage() == saved.point.total.lineage() &&
            CanFollow(totals_->total_before(), saved.point.total);
   };
   if (saved.is_shared() || saved.has_relative || saved.point.total.lineage() == 0 ||
-      !rows_->SearchMarks(continues, ReplayTotals::kRelativeRowsMax).has_value())
+      !rows_->SearchLastPoints(continues, ReplayTotals::kRelativeRowsMax).has_value())
     return;
   totals_->NoteLeaving(saved.point.time_ns, saved.point.total);
 }
 
 bool ReplayReplacer::LinkRestored(uint64_t chain, TotalPoint point) {
   rows_->FlushPointsIfMany();
-  const StreamMark* const newest = rows_->FindMark(chain);
+  const StreamLastPoint* const newest = rows_->FindLastPoint(chain);
   if (newest == nullptr || newest->time_ns <= point.time_ns) return true;
   const auto around = rows_->Placer().FindNext(chain, point.time_ns + 1);
   // A roll-up has dropped that point, and the restored cell is about to be deleted.
@@ -345,20 +349,21 @@ bool ReplayReplacer::LinkRestored(uint64_t chain, TotalPoint point) {
 }
 
 // A void point has the time of the one that it replaces, and no saved point opens its chain again.
-void ReplayReplacer::RestoreMark(const StreamMark& mark) {
-  const StreamMark* const found = rows_->FindMark(mark.stream);
-  const bool may_close = found != nullptr && rows_->keeps_points() && IsSharedChain(mark.stream);
-  if (may_close && fills_ && totals_->IsClosed(*found) && !totals_->IsClosed(mark)) return;
-  if (found == nullptr || found->time_ns < mark.time_ns ||
-      (found->time_ns == mark.time_ns && may_close && totals_->IsClosed(mark)))
-    rows_->SetMark(found, mark.stream, mark.time_ns, mark.total);
+void ReplayReplacer::RestoreLastPoint(const StreamLastPoint& last_point) {
+  const StreamLastPoint* const found = rows_->FindLastPoint(last_point.stream);
+  const bool may_close =
+      found != nullptr && rows_->keeps_points() && IsSharedChain(last_point.stream);
+  if (may_close && fills_ && totals_->IsClosed(*found) && !totals_->IsClosed(last_point)) return;
+  if (found == nullptr || found->time_ns < last_point.time_ns ||
+      (found->time_ns == last_point.time_ns && may_close && totals_->IsClosed(last_point)))
+    rows_->SetLastPoint(found, last_point.stream, last_point.time_ns, last_point.total);
 }
 
 void ReplayReplacer::RestoreGuests(absl::string_view points) {
   rows_->Expect(ForEachChain(points, [this](const EncodedChain& chain) {
-    const StreamMark* const mark =
-        IsSharedChain(chain.stream) ? rows_->FindMark(chain.stream) : nullptr;
-    if (mark == nullptr || totals_->IsClosed(*mark)) return true;
+    const StreamLastPoint* const last_point =
+        IsSharedChain(chain.stream) ? rows_->FindLastPoint(chain.stream) : nullptr;
+    if (last_point == nullptr || totals_->IsClosed(*last_point)) return true;
     std::map<uint64_t, TotalPoint> left;
     ChainReader reader(chain);
     for (TotalPoint before; reader.Next(); before = reader.point()) {
@@ -380,13 +385,13 @@ bool ReplayReplacer::JoinLiveStreams(const SavedPoint& saved) {
   if (!is_void && !(saved.is_shared() && fills_) && !LinkRestored(saved.chain, point)) return false;
   if (saved.link.has_value() && !LinkRestored(saved.shared, *saved.link)) return false;
   if (saved.shared == 0) return true;
-  const StreamMark* const found = rows_->FindMark(saved.shared);
+  const StreamLastPoint* const found = rows_->FindLastPoint(saved.shared);
   if (found == nullptr) {
     SupersedeIfContinued(saved);
     return true;
   }
-  const StreamMark newest = *found;
-  const auto dissolve = [this](const StreamMark& last, uint64_t from_ns) {
+  const StreamLastPoint newest = *found;
+  const auto dissolve = [this](const StreamLastPoint& last, uint64_t from_ns) {
     return totals_->Dissolve(last, from_ns, last.time_ns).has_value();
   };
   if (saved.dissolves && !totals_->IsClosed(newest))
@@ -397,8 +402,8 @@ bool ReplayReplacer::JoinLiveStreams(const SavedPoint& saved) {
       totals_->NoteLeaving(point.time_ns, point.total);
     // The live points are all delayed ones, so the next must count from the saved one.
     if (!saved.is_shared() && newest.time_ns < point.time_ns && CanFollow(point.total, last))
-      rows_->SetMark(rows_->FindMark(saved.shared), saved.shared, point.time_ns,
-                     point.total.SerializeAsString());
+      rows_->SetLastPoint(rows_->FindLastPoint(saved.shared), saved.shared, point.time_ns,
+                          point.total.SerializeAsString());
     return true;
   }
   if (!saved.is_shared() || is_void) return true;
@@ -409,7 +414,7 @@ bool ReplayReplacer::JoinLiveStreams(const SavedPoint& saved) {
   if (stream == 0) return true;
   TotalPoint own = point;
   own.total.clear_guest();
-  RestoreMark({stream, own.time_ns, own.total.SerializeAsString()});
+  RestoreLastPoint({stream, own.time_ns, own.total.SerializeAsString()});
   return LinkRestored(stream, std::move(own));
 }
 

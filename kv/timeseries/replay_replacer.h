@@ -84,8 +84,8 @@ class ReplayReplacer {
   bool JoinLiveStreams(const SavedPoint& saved);
   // Gives a copy of the point to the next one of the chain. Returns false if there is no room.
   bool LinkRestored(uint64_t chain, TotalPoint point);
-  void RestoreMark(const StreamMark& mark);
-  // Gives a mark to each stream that another follows in the shared chains of a restored cell.
+  void RestoreLastPoint(const StreamLastPoint& last_point);
+  // Gives a last point to each stream that another follows in the shared chains of a restored cell.
   void RestoreGuests(absl::string_view points);
 
   SelectedSeries* const rows_;

@@ -35,7 +35,7 @@ bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around)
                                       (is_other(around.after) && Falls(point, *around.after)));
 }
 
-ReplaySharedChain::ReplaySharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns)
+ReplaySharedChain::ReplaySharedChain(PointPlacer* placer, StreamLastPoint last, uint64_t from_ns)
     : placer_(placer), last_(std::move(last)) {
   uint64_t time_ns = last_.time_ns;
   std::optional<Found> found = Find(last_.stream, time_ns);
@@ -104,44 +104,46 @@ size_t ReplaySharedChain::FindFirstJoin() const {
   return index;
 }
 
-std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::Dissolve(FindMark find_mark) const {
+std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::Dissolve(
+    FindLastPoint find_last_point) const {
   Dissolved result;
   // The point of which the chain has only a copy may be deleted, and its stream goes on from it.
   if (is_whole_ && !points_.empty() && points_.front().before.has_value())
-    OfferOwnMark(*points_.front().before, find_mark, &result);
+    OfferOwnLastPoint(*points_.front().before, find_last_point, &result);
   const size_t first = is_whole_ ? 0 : FindFirstJoin();
   for (size_t index = first; index < points_.size(); ++index) {
-    if (!Move(points_[index], is_whole_ ? nullptr : &points_[first], find_mark, &result))
+    if (!Move(points_[index], is_whole_ ? nullptr : &points_[first], find_last_point, &result))
       return std::nullopt;
   }
-  Close(find_mark, &result);
+  Close(find_last_point, &result);
   return result;
 }
 
-std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::DissolveMarks(
-    FindMark find_mark) const {
+std::optional<ReplaySharedChain::Dissolved> ReplaySharedChain::DissolveLastPoints(
+    FindLastPoint find_last_point) const {
   const auto is_join = [](const Found& one) {
     return one.before.has_value() && one.before->total.guest() != one.point.total.guest();
   };
   if (std::ranges::any_of(points_, is_join)) return std::nullopt;
   Dissolved result;
-  Close(find_mark, &result);
+  Close(find_last_point, &result);
   return result;
 }
 
-bool ReplaySharedChain::Move(const Found& found, const Found* boundary, FindMark find_mark,
-                             Dissolved* result) const {
+bool ReplaySharedChain::Move(const Found& found, const Found* boundary,
+                             FindLastPoint find_last_point, Dissolved* result) const {
   const uint64_t stream = found.point.total.guest();
   if (stream == 0 || !Void(last_.stream, found)) return false;
   TotalPoint point = found.point;
   point.total.clear_guest();
-  const auto noted = result->marks.find(stream);
-  const StreamMark* mark = noted == result->marks.end() ? find_mark(stream) : &noted->second;
+  const auto noted = result->last_points.find(stream);
+  const StreamLastPoint* last_point =
+      noted == result->last_points.end() ? find_last_point(stream) : &noted->second;
   storage::v1::RunningTotal left;
-  if (mark != nullptr && mark->time_ns >= point.time_ns && DecodeTotal(mark->total, &left) &&
-      left.is_superseded())
-    mark = nullptr;
-  PointPlacer::Neighbours around = placer_->Locate(stream, point.time_ns, mark);
+  if (last_point != nullptr && last_point->time_ns >= point.time_ns &&
+      DecodeTotal(last_point->total, &left) && left.is_superseded())
+    last_point = nullptr;
+  PointPlacer::Neighbours around = placer_->Locate(stream, point.time_ns, last_point);
   // A fill repeats a roll-up in any order, so another cell with this point may be about to go.
   if (around.same.has_value()) {
     const std::optional<Found> same = Find(stream, point.time_ns);
@@ -160,35 +162,35 @@ bool ReplaySharedChain::Move(const Found& found, const Found* boundary, FindMark
   result->has_baseline |= found.before.has_value() && !around.before.has_value() &&
                           point.role == PointRole::kOwn &&
                           HasGrown(point.total, storage::v1::RunningTotal::default_instance());
-  OfferOwnMark(found.point, find_mark, result);
+  OfferOwnLastPoint(found.point, find_last_point, result);
   return placer_->Insert(stream, std::move(point), around, found.place.level,
                          placer_->Open(found.place).rest.unit());
 }
 
-// The mark with which a stream has left this chain names a point that is about to move.
-void ReplaySharedChain::OfferOwnMark(TotalPoint point, FindMark find_mark,
-                                     Dissolved* result) const {
+// The last point with which a stream has left this chain names a point that is about to move.
+void ReplaySharedChain::OfferOwnLastPoint(TotalPoint point, FindLastPoint find_last_point,
+                                          Dissolved* result) const {
   const uint64_t stream = point.total.guest();
   if (stream == 0 || point.total.is_superseded()) return;
-  const StreamMark* const stored = find_mark(stream);
+  const StreamLastPoint* const stored = find_last_point(stream);
   storage::v1::RunningTotal total;
   if (stored != nullptr && stored->time_ns > point.time_ns &&
       (stored->time_ns > last_.time_ns || !DecodeTotal(stored->total, &total) ||
        !total.is_superseded()))
     return;
   point.total.clear_guest();
-  result->marks[stream] = {stream, point.time_ns, point.total.SerializeAsString()};
+  result->last_points[stream] = {stream, point.time_ns, point.total.SerializeAsString()};
 }
 
-void ReplaySharedChain::Close(FindMark find_mark, Dissolved* result) const {
+void ReplaySharedChain::Close(FindLastPoint find_last_point, Dissolved* result) const {
   storage::v1::RunningTotal total;
   if (!DecodeTotal(last_.total, &total)) total.set_sum(0);
-  OfferOwnMark({last_.time_ns, PointRole::kOwn, false, total}, find_mark, result);
-  const StreamMark* const stored = find_mark(last_.stream);
+  OfferOwnLastPoint({last_.time_ns, PointRole::kOwn, false, total}, find_last_point, result);
+  const StreamLastPoint* const stored = find_last_point(last_.stream);
   if (stored != nullptr && stored->time_ns > last_.time_ns) return;
   total.clear_guest();
   total.set_is_superseded(true);
-  result->marks[last_.stream] = {last_.stream, last_.time_ns, total.SerializeAsString()};
+  result->last_points[last_.stream] = {last_.stream, last_.time_ns, total.SerializeAsString()};
 }
 
 }  // namespace rasputin::kv

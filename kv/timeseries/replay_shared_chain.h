@@ -1,6 +1,6 @@
 // Reads the end of the chain that the streams of one lineage share, and dissolves it [C-58].
 //
-// It changes cells only through the placer, and leaves the marks to its caller. Only commands
+// It changes cells only through the placer, and leaves the last points to its caller. Only commands
 // without `by_identity` and fills need it, so what it writes must never change. The class is
 // deterministic, and not thread-safe.
 
@@ -31,17 +31,17 @@ bool Contradicts(const TotalPoint& point, const PointPlacer::Neighbours& around)
 
 class ReplaySharedChain {
  public:
-  // Returns the mark of a chain, or null. It is valid until the next call.
-  using FindMark = absl::FunctionRef<const StreamMark*(uint64_t chain)>;
+  // Returns the last point of a chain, or null. It is valid until the next call.
+  using FindLastPoint = absl::FunctionRef<const StreamLastPoint*(uint64_t chain)>;
 
   struct Dissolved {
-    std::map<uint64_t, StreamMark> marks;  // These are to be set, by their chains.
-    bool has_baseline = false;             // A total with values has lost its predecessor.
+    std::map<uint64_t, StreamLastPoint> last_points;  // These are to be set, by their chains.
+    bool has_baseline = false;  // A total with values has lost its predecessor.
   };
 
   // Reads from the point that `last` names back to the first one before `from_ns`, as far as time
   // and memory allow. The placer must outlive the object.
-  ReplaySharedChain(PointPlacer* placer, StreamMark last, uint64_t from_ns);
+  ReplaySharedChain(PointPlacer* placer, StreamLastPoint last, uint64_t from_ns);
 
   // Returns whether all points from this time on were read.
   bool Reaches(uint64_t time_ns) const;
@@ -50,9 +50,9 @@ class ReplaySharedChain {
 
   // Moves the points to the chains of their streams. Returns nothing if a cell lacks the room. The
   // placer's changes must then be discarded.
-  std::optional<Dissolved> Dissolve(FindMark find_mark) const;
+  std::optional<Dissolved> Dissolve(FindLastPoint find_last_point) const;
   // Works like Dissolve, but changes only marks. Returns nothing if any step would stay wrong.
-  std::optional<Dissolved> DissolveMarks(FindMark find_mark) const;
+  std::optional<Dissolved> DissolveLastPoints(FindLastPoint find_last_point) const;
 
  private:
   // A point that counts.
@@ -70,12 +70,13 @@ class ReplaySharedChain {
   // Returns the index of the first point that another stream's follows, or else of the last point.
   size_t FindFirstJoin() const;
   // `boundary` is the first point that moves, if earlier ones stay, and else null.
-  bool Move(const Found& found, const Found* boundary, FindMark find_mark, Dissolved* result) const;
-  void OfferOwnMark(TotalPoint point, FindMark find_mark, Dissolved* result) const;
-  void Close(FindMark find_mark, Dissolved* result) const;
+  bool Move(const Found& found, const Found* boundary, FindLastPoint find_last_point,
+            Dissolved* result) const;
+  void OfferOwnLastPoint(TotalPoint point, FindLastPoint find_last_point, Dissolved* result) const;
+  void Close(FindLastPoint find_last_point, Dissolved* result) const;
 
   PointPlacer* const placer_;
-  const StreamMark last_;
+  const StreamLastPoint last_;
   std::vector<Found> points_;  // They ascend.
   size_t work_ = 0;
   bool is_whole_ = false;  // No earlier point counts in the chain.

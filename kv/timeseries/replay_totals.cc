@@ -37,11 +37,11 @@ bool ReplayTotals::Record(CellPlace place, const storage::v1::RecordedCell& cell
 
 bool ReplayTotals::HasSharedChain(const storage::v1::RecordedCell& cell) {
   return DecodeTotal(cell.total(), &total_) && total_.lineage() != 0 &&
-         rows_->FindMark(ChainOfLineage(total_.lineage())) != nullptr;
+         rows_->FindLastPoint(ChainOfLineage(total_.lineage())) != nullptr;
 }
 
-bool ReplayTotals::IsClosed(const StreamMark& mark) {
-  return DecodeTotal(mark.total, &total_before_) && total_before_.is_superseded();
+bool ReplayTotals::IsClosed(const StreamLastPoint& last_point) {
+  return DecodeTotal(last_point.total, &total_before_) && total_before_.is_superseded();
 }
 
 std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
@@ -50,19 +50,19 @@ std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
   const uint64_t shared = ChainOfLineage(point.total.lineage());
   if (shared == 0) return stream;
   const bool is_one_of_many = !cell.is_of_sdk() && IsOneOfMany(point);
-  const StreamMark* const newest = rows_->FindMark(shared);
+  const StreamLastPoint* const newest = rows_->FindLastPoint(shared);
   if (newest == nullptr) return ChooseFirstChain(point);
   const bool is_late = point.time_ns <= newest->time_ns;
   if (IsClosed(*newest)) return GoApart(point, newest->time_ns, cell.place());
   const bool is_last_guest = total_before_.guest() == stream;
   if (!is_late && is_last_guest && !is_one_of_many) return shared;
-  const StreamMark last = *newest;
+  const StreamLastPoint last = *newest;
   const PointPlacer::Neighbours around = rows_->Placer().Locate(shared, point.time_ns, &last);
   if (is_late && !around.same.has_value() && !around.after.has_value()) {
-    // Below cluster version 14, each stream had a mark of its own.
-    const StreamMark* const own = rows_->FindMark(stream);
+    // Below cluster version 14, each stream had a last point of its own.
+    const StreamLastPoint* const own = rows_->FindLastPoint(stream);
     if (own != nullptr && own->time_ns >= point.time_ns && !IsClosed(*own)) return stream;
-    const std::optional<StreamMark> earlier =
+    const std::optional<StreamLastPoint> earlier =
         FindRelative(shared, point.total.lineage(), &total_before_);
     if (earlier.has_value() && earlier->time_ns >= point.time_ns) return std::nullopt;
   }
@@ -71,7 +71,7 @@ std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
     const bool is_too_high =
         !around.before.has_value() || CanFollow(point.total, around.before->total);
     if (is_too_high && Doubt(point, last)) return std::nullopt;
-    const StreamMark* const own = rows_->FindMark(stream);
+    const StreamLastPoint* const own = rows_->FindLastPoint(stream);
     const bool is_reset = own != nullptr && own->time_ns < point.time_ns &&
                           DecodeTotal(own->total, &total_) && !CanFollow(point.total, total_);
     if (is_reset) return shared;
@@ -85,11 +85,11 @@ std::optional<uint64_t> ReplayTotals::ChooseChain(const TotalPoint& point,
 std::optional<uint64_t> ReplayTotals::ChooseFirstChain(const TotalPoint& point) {
   const uint64_t stream = point.total.guest();
   const uint32_t lineage = point.total.lineage();
-  const StreamMark* const own = rows_->FindMark(stream);
+  const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   const bool is_known = own != nullptr;
   if (is_known && !IsClosed(*own)) return stream;
   storage::v1::RunningTotal other;
-  const std::optional<StreamMark> relative = FindRelative(stream, lineage, &other);
+  const std::optional<StreamLastPoint> relative = FindRelative(stream, lineage, &other);
   if (!relative.has_value()) return is_known ? stream : ChainOfLineage(lineage);
   if (point.time_ns <= relative->time_ns) {
     const bool may_be_counted = point.time_ns < relative->time_ns && CanFollow(other, point.total);
@@ -97,7 +97,8 @@ std::optional<uint64_t> ReplayTotals::ChooseFirstChain(const TotalPoint& point) 
   }
   if (!CanFollow(point.total, other)) return stream;
   other.set_guest(relative->stream);
-  rows_->SetMark(nullptr, ChainOfLineage(lineage), relative->time_ns, other.SerializeAsString());
+  rows_->SetLastPoint(nullptr, ChainOfLineage(lineage), relative->time_ns,
+                      other.SerializeAsString());
   return ChainOfLineage(lineage);
 }
 
@@ -116,15 +117,15 @@ std::optional<uint64_t> ReplayTotals::ChooseBesideClosed(const TotalPoint& point
 }
 
 // A clock that was set back puts high totals before lower ones, but only until it has caught up.
-bool ReplayTotals::Doubt(const TotalPoint& point, const StreamMark& newest) {
+bool ReplayTotals::Doubt(const TotalPoint& point, const StreamLastPoint& newest) {
   const uint64_t stream = point.total.guest();
   if (DecodeTotal(newest.total, &total_) && total_.guest() == stream) return true;
-  const StreamMark* const own = rows_->FindMark(stream);
+  const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   if (own == nullptr || !DecodeTotal(own->total, &total_)) return false;
   if (total_.doubted_until_ms() != 0 || own->time_ns >= point.time_ns)
     return point.time_ms() <= std::max(total_.doubted_until_ms(), own->time_ns / kPointNsPerMs);
   total_.set_doubted_until_ms(newest.time_ns / kPointNsPerMs);
-  rows_->SetMark(own, stream, own->time_ns, total_.SerializeAsString());
+  rows_->SetLastPoint(own, stream, own->time_ns, total_.SerializeAsString());
   return true;
 }
 
@@ -133,7 +134,7 @@ std::optional<uint64_t> ReplayTotals::GoApart(const TotalPoint& point, uint64_t 
                                               uint32_t place) {
   const uint64_t stream = point.total.guest();
   const uint64_t shared = ChainOfLineage(point.total.lineage());
-  const StreamMark* const own = rows_->FindMark(stream);
+  const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   if (own != nullptr && own->time_ns < point.time_ns && IsClosed(*own)) {
     const std::optional<TotalPoint> next = rows_->Placer().FindNext(shared, own->time_ns + 1).after;
     if (next.has_value() && next->total.guest() != stream && next->time_ns < point.time_ns &&
@@ -144,7 +145,8 @@ std::optional<uint64_t> ReplayTotals::GoApart(const TotalPoint& point, uint64_t 
   return point.time_ns <= closed_ns ? ChooseBesideClosed(point) : stream;
 }
 
-bool ReplayTotals::Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place) {
+bool ReplayTotals::Part(StreamLastPoint last, uint64_t from_ns, uint64_t needed_ns,
+                        uint32_t place) {
   if (dissolving_work_ > kDissolvingWorkMax) return false;
   const std::optional<ReplaySharedChain::Dissolved> dissolved =
       Dissolve(std::move(last), from_ns, needed_ns);
@@ -153,7 +155,7 @@ bool ReplayTotals::Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, u
 }
 
 void ReplayTotals::NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total) {
-  const StreamMark* const newest = rows_->FindMark(chain);
+  const StreamLastPoint* const newest = rows_->FindLastPoint(chain);
   storage::v1::RunningTotal last;
   storage::v1::RunningTotal added;
   if (newest == nullptr || !DecodeTotal(newest->total, &last) || !DecodeTotal(total, &added) ||
@@ -163,37 +165,37 @@ void ReplayTotals::NoteGuests(uint64_t chain, uint64_t time_ns, const std::strin
   NoteLeaving(is_late ? time_ns : newest->time_ns, std::move(is_late ? added : last));
 }
 
-// Such marks stay out of the head, which the shared chain needs for each point.
+// Such last points stay out of the head, which the shared chain needs for each point.
 void ReplayTotals::NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total) {
   const uint64_t stream = total.guest();
-  const StreamMark* const own = rows_->FindMark(stream);
+  const StreamLastPoint* const own = rows_->FindLastPoint(stream);
   if (stream == 0 || (own != nullptr && own->time_ns > time_ns)) return;
   const bool has_left =
       own != nullptr && DecodeTotal(own->total, &total_) && total_.first_left_ms() != 0;
   total.set_first_left_ms(has_left ? total_.first_left_ms() : time_ns / kPointNsPerMs);
   total.clear_guest();
   total.set_is_superseded(true);
-  if (own == nullptr) return rows_->SetMarkInRow(stream, time_ns, total.SerializeAsString());
-  rows_->SetMark(own, stream, time_ns, total.SerializeAsString());
+  if (own == nullptr) return rows_->SetLastPointInRow(stream, time_ns, total.SerializeAsString());
+  rows_->SetLastPoint(own, stream, time_ns, total.SerializeAsString());
 }
 
-std::optional<ReplaySharedChain::Dissolved> ReplayTotals::Dissolve(StreamMark last,
+std::optional<ReplaySharedChain::Dissolved> ReplayTotals::Dissolve(StreamLastPoint last,
                                                                    uint64_t from_ns,
                                                                    uint64_t needed_ns) {
   rows_->FlushPoints();
   const ReplaySharedChain chain(&rows_->Placer(), std::move(last), from_ns);
   dissolving_work_ += chain.work();
-  const auto find_mark = [this](uint64_t stream) { return rows_->FindMark(stream); };
+  const auto find_last_point = [this](uint64_t stream) { return rows_->FindLastPoint(stream); };
   std::optional<ReplaySharedChain::Dissolved> dissolved;
-  if (chain.Reaches(needed_ns)) dissolved = chain.Dissolve(find_mark);
+  if (chain.Reaches(needed_ns)) dissolved = chain.Dissolve(find_last_point);
   if (!dissolved.has_value()) {
-    if (chain.Reaches(needed_ns)) dissolved = chain.DissolveMarks(find_mark);
+    if (chain.Reaches(needed_ns)) dissolved = chain.DissolveLastPoints(find_last_point);
     rows_->DiscardPoints();
   }
   rows_->FlushPoints();
   if (!dissolved.has_value()) return dissolved;
-  for (const auto& [stream, mark] : dissolved->marks)
-    rows_->SetMark(rows_->FindMark(stream), stream, mark.time_ns, mark.total);
+  for (const auto& [stream, last_point] : dissolved->last_points)
+    rows_->SetLastPoint(rows_->FindLastPoint(stream), stream, last_point.time_ns, last_point.total);
   return dissolved;
 }
 
@@ -222,7 +224,7 @@ bool ReplayTotals::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   if (*chain == cell.stream()) point.total.clear_guest();
   const bool is_native = !point.total.native().empty();
   const auto locate = [&] {
-    const StreamMark* const newest = rows_->FindMark(*chain);
+    const StreamLastPoint* const newest = rows_->FindLastPoint(*chain);
     return cell.is_gauge() && newest != nullptr && point.time_ns <= newest->time_ns
                ? rows_->Placer().FindSame(*chain, point.time_ns)
                : rows_->Placer().Locate(*chain, point.time_ns, newest);
@@ -239,7 +241,7 @@ bool ReplayTotals::KeepPoint(CellPlace place, const storage::v1::RecordedCell& c
   }
   // If a late total were taken for a reset, the sender's whole past would count again.
   if (!is_native && ((around.after.has_value() && AddsReset(point, around)) ||
-                     IsAmongDeleted(point, around, rows_->FindMark(*chain), rows_->now_ms())))
+                     IsAmongDeleted(point, around, rows_->FindLastPoint(*chain), rows_->now_ms())))
     return false;
   // A first total that was counted in full has included all earlier ones.
   if (around.is_counted || (around.is_before_counted && point.role == PointRole::kFromZero)) {
@@ -273,11 +275,11 @@ bool ReplayTotals::PutPoint(CellPlace place, const storage::v1::RecordedCell& ce
       rows_->Placer().Insert(chain, std::move(point), around, place.level, cell.unit());
   if (is_kept && is_guest && (is_join || around.after.has_value()))
     NoteGuests(chain, time_ns, total);
-  const StreamMark* const mark = rows_->FindMark(chain);
-  if ((mark == nullptr || precedes_first) && is_kept && may_lose_values)
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(chain);
+  if ((last_point == nullptr || precedes_first) && is_kept && may_lose_values)
     baselines_->push_back(cell.place());
-  if (mark != nullptr && mark->time_ns >= time_ns) return is_kept;
-  if (is_kept) rows_->SetMark(mark, chain, time_ns, total);
+  if (last_point != nullptr && last_point->time_ns >= time_ns) return is_kept;
+  if (is_kept) rows_->SetLastPoint(last_point, chain, time_ns, total);
   // A step that is only counted could not be taken back.
   if (is_kept || is_native || is_join) return is_kept;
   rows_->FlushPoints();
@@ -291,34 +293,35 @@ bool ReplayTotals::PutPoint(CellPlace place, const storage::v1::RecordedCell& ce
 bool ReplayTotals::CountPoint(CellPlace place, const storage::v1::RecordedCell& point,
                               bool may_continue) {
   if (!DecodeTotal(point.total(), &total_)) return true;
-  const StreamMark* const mark = rows_->FindMark(point.stream());
-  const bool goes_on = mark != nullptr && DecodeTotal(mark->total, &total_before_);
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(point.stream());
+  const bool goes_on = last_point != nullptr && DecodeTotal(last_point->total, &total_before_);
   uint64_t time_ns = point.time_ms() * kPointNsPerMs + point.nanoseconds();
-  if (mark != nullptr && time_ns <= mark->time_ns) {
-    if (mark->time_ns - time_ns >= kEqualTimesMax) return false;
+  if (last_point != nullptr && time_ns <= last_point->time_ns) {
+    if (last_point->time_ns - time_ns >= kEqualTimesMax) return false;
     if (!goes_on || !HasGrown(total_, total_before_)) return true;
-    time_ns = mark->time_ns + 1;
+    time_ns = last_point->time_ns + 1;
   }
-  const bool begins = mark == nullptr || (goes_on && total_before_.is_superseded());
+  const bool begins = last_point == nullptr || (goes_on && total_before_.is_superseded());
   if (may_continue && begins && total_.lineage() != 0 && ContinueRelative(place, point, time_ns))
     return true;
   const std::string key = rows_->KeyOf(place);
   rows_->Load(key, place, &scratch_);
   scratch_.Describe(KindOf(total_), point.unit());
-  if (mark == nullptr && LosesValuesIfFirst(point, total_)) baselines_->push_back(point.place());
-  if (goes_on || (mark == nullptr && !point.may_be_counted()))
+  if (last_point == nullptr && LosesValuesIfFirst(point, total_))
+    baselines_->push_back(point.place());
+  if (goes_on || (last_point == nullptr && !point.may_be_counted()))
     AddGrowth(total_, goes_on ? &total_before_ : nullptr, point.time_ms(), &scratch_);
-  rows_->Expect(scratch_.AddMark({point.stream(), time_ns, point.total()}));
+  rows_->Expect(scratch_.AddLastPoint({point.stream(), time_ns, point.total()}));
   rows_->Write(key, place, scratch_.Encode());
-  rows_->SetMark(mark, point.stream(), time_ns, point.total());
+  rows_->SetLastPoint(last_point, point.stream(), time_ns, point.total());
   return true;
 }
 
-std::optional<StreamMark> ReplayTotals::FindRelative(uint64_t stream, uint32_t lineage,
-                                                     storage::v1::RunningTotal* total) {
-  return rows_->SearchMarks(
-      [&](const StreamMark& mark) {
-        return mark.stream != stream && DecodeTotal(mark.total, total) &&
+std::optional<StreamLastPoint> ReplayTotals::FindRelative(uint64_t stream, uint32_t lineage,
+                                                          storage::v1::RunningTotal* total) {
+  return rows_->SearchLastPoints(
+      [&](const StreamLastPoint& last_point) {
+        return last_point.stream != stream && DecodeTotal(last_point.total, total) &&
                total->lineage() == lineage && !total->is_superseded();
       },
       kRelativeRowsMax);
@@ -329,7 +332,8 @@ std::optional<StreamMark> ReplayTotals::FindRelative(uint64_t stream, uint32_t l
 bool ReplayTotals::ContinueRelative(CellPlace place, const storage::v1::RecordedCell& point,
                                     uint64_t time_ns) {
   storage::v1::RunningTotal other;
-  const std::optional<StreamMark> relative = FindRelative(point.stream(), total_.lineage(), &other);
+  const std::optional<StreamLastPoint> relative =
+      FindRelative(point.stream(), total_.lineage(), &other);
   if (!relative.has_value() || relative->time_ns == time_ns) return false;
   const bool is_later = time_ns > relative->time_ns;
   storage::v1::RunningTotal& earlier = is_later ? other : total_;
@@ -337,10 +341,11 @@ bool ReplayTotals::ContinueRelative(CellPlace place, const storage::v1::Recorded
   const std::string key = rows_->KeyOf(place);
   rows_->Load(key, place, &scratch_);
   scratch_.Describe(KindOf(total_), point.unit());
-  const auto set_mark = [this](uint64_t stream, uint64_t mark_ns, const std::string& total) {
+  const auto set_last_point = [this](uint64_t stream, uint64_t last_point_ns,
+                                     const std::string& total) {
     // The flag can make the largest total too large for a cell. The copy outside is enough then.
-    static_cast<void>(scratch_.AddMark({stream, mark_ns, total}));
-    rows_->SetMark(rows_->FindMark(stream), stream, mark_ns, total);
+    static_cast<void>(scratch_.AddLastPoint({stream, last_point_ns, total}));
+    rows_->SetLastPoint(rows_->FindLastPoint(stream), stream, last_point_ns, total);
   };
   earlier.set_is_superseded(true);
   if (is_later) {

@@ -37,13 +37,13 @@ class ReplayTotals {
   // Returns false if the point is left out.
   bool Record(CellPlace place, const storage::v1::RecordedCell& cell);
 
-  // The rest serves fills [C-57]. This one decodes the mark into `total_before`.
-  bool IsClosed(const StreamMark& mark);
+  // The rest serves fills [C-57]. This one decodes the last point into `total_before`.
+  bool IsClosed(const StreamLastPoint& last_point);
   storage::v1::RunningTotal& total_before() { return total_before_; }
   void NoteLeaving(uint64_t time_ns, storage::v1::RunningTotal total);
   // Dissolves a shared chain from `from_ns` up to its point `last`. Returns nothing, and does
   // nothing, if cells lack the room, or it cannot go back even to `needed_ns`.
-  std::optional<ReplaySharedChain::Dissolved> Dissolve(StreamMark last, uint64_t from_ns,
+  std::optional<ReplaySharedChain::Dissolved> Dissolve(StreamLastPoint last, uint64_t from_ns,
                                                        uint64_t needed_ns);
 
  private:
@@ -64,19 +64,19 @@ class ReplayTotals {
   std::optional<uint64_t> GoApart(const TotalPoint& point, uint64_t closed_ns, uint32_t place);
   std::optional<uint64_t> ChooseBesideClosed(const TotalPoint& point);
   // Works like Dissolve for the point at `place` of the command, unless that has worked too long.
-  bool Part(StreamMark last, uint64_t from_ns, uint64_t needed_ns, uint32_t place);
+  bool Part(StreamLastPoint last, uint64_t from_ns, uint64_t needed_ns, uint32_t place);
   // Takes a late point that is too high for the shared chain. Returns whether to refuse it.
-  bool Doubt(const TotalPoint& point, const StreamMark& newest);
-  // Takes a new point of a shared chain. Each stream but that of the newest point has a mark.
+  bool Doubt(const TotalPoint& point, const StreamLastPoint& newest);
+  // Takes a new point of a shared chain. Each stream but that of the newest point has a last point.
   void NoteGuests(uint64_t chain, uint64_t time_ns, const std::string& total);
   // Returns whether the command has had a point of another stream of this lineage and moment.
   bool IsOneOfMany(const TotalPoint& point);
 
   // [C-21] Counts the point without keeping it. Returns false if its stream has a newer one.
   bool CountPoint(CellPlace place, const storage::v1::RecordedCell& point, bool may_continue);
-  // Returns the mark of another stream with this lineage, and sets `total` to its own.
-  std::optional<StreamMark> FindRelative(uint64_t stream, uint32_t lineage,
-                                         storage::v1::RunningTotal* total);
+  // Returns the last point of another stream with this lineage, and sets `total` to its own.
+  std::optional<StreamLastPoint> FindRelative(uint64_t stream, uint32_t lineage,
+                                              storage::v1::RunningTotal* total);
   // Takes a point, decoded in `total_`, whose stream is new or superseded. Returns false, and does
   // nothing, unless it continues another stream or is continued by one.
   bool ContinueRelative(CellPlace place, const storage::v1::RecordedCell& point, uint64_t time_ns);

@@ -367,7 +367,7 @@ TEST_F(SharedChainTest, AResetInTheBackupDoesNotPartGateways) {
   EXPECT_EQ(Sum(), 5020 + 70);
 }
 
-TEST_F(SharedChainTest, AFillLeavesOneLivingMarkOfASenderThatResumedBeforeTheUpgrade) {
+TEST_F(SharedChainTest, AFillLeavesOneLivingLastPointOfASenderThatResumedBeforeTheUpgrade) {
   keeps_points_ = false;
   Send({{1, 1, 1000}, {2, 61, 1010}});
   const Cells saved = Save();
@@ -487,19 +487,19 @@ TEST_F(SharedChainTest, ASenderThatReturnsAfterHoursKeepsItsGrowth) {
   }
 }
 
-TEST_F(SharedChainTest, TheMarksOfStreamsThatHaveLeftExpireWithTheirCells) {
+TEST_F(SharedChainTest, TheLastPointsOfStreamsThatHaveLeftExpireWithTheirCells) {
   command_.mutable_levels(1)->set_keep_ms(600'000);
   Send({{1, 1, 10}, {2, 2, 20}, {3, 3, 30}, {3, 900, 40}});
-  const auto count_marks = [this] {
+  const auto count_last_points = [this] {
     int count = 0;
     const auto add = [&count](absl::string_view, const RowView&) { return ++count > 0; };
     EXPECT_TRUE(
         ForEachRow(scope_, CellsEnd(series_), SeriesEnd(series_), now_ms_ << 16, batch_, add).ok());
     return count;
   };
-  EXPECT_EQ(count_marks(), 2);
+  EXPECT_EQ(count_last_points(), 2);
   RollUp();
-  EXPECT_EQ(count_marks(), 0);
+  EXPECT_EQ(count_last_points(), 0);
 }
 
 TEST_F(SharedChainTest, ScrapedThingsInStepCountApartButNotTheCopiesOfAnExport) {

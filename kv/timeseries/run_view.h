@@ -45,7 +45,7 @@ class RunView {
     // For each sample, a varint tells the change of the gap in time, and whether a number follows.
     std::string samples_;
     uint64_t last_ms_ : 56 = 0;
-    // The last number has so many bytes, and ends with those of `number_`.
+    // The last number has this many bytes, and ends with those of `number_`.
     uint64_t number_bytes_ : 8 = 0;
     uint64_t number_ = 0;
     int64_t gap_ms_ = 0;

@@ -200,7 +200,7 @@ bool HasPossibleSummary(const RunningTotal& total) {
 }
 
 bool DecodeTotal(absl::string_view bytes, RunningTotal* total) {
-  return bytes.size() <= api::kMarkStateBytesMax &&
+  return bytes.size() <= api::kLastPointStateBytesMax &&
          total->ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) && IsPossible(*total);
 }
 

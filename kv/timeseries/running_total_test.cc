@@ -291,7 +291,7 @@ TEST_P(CumulativeTest, ProcessesWithTheSameLabelsCountApart) {
   EXPECT_EQ(StreamRows(), 2u);
 }
 
-TEST_P(CumulativeTest, APointThatMayBeCountedOnlySetsAMissingMark) {
+TEST_P(CumulativeTest, APointThatMayBeCountedOnlySetsAMissingLastPoint) {
   Send(7, 1, 100, /*may_be_counted=*/true);
   Send(7, 2, 103, /*may_be_counted=*/true);
   EXPECT_EQ(Sum(), 3);
@@ -330,7 +330,7 @@ TEST_P(CumulativeTest, ARelativeWithALowerTotalOrTheSameTimeIsAnotherProcess) {
   EXPECT_EQ(Sum(), 308);
 }
 
-TEST_P(CumulativeTest, AMarkOutlastsRollUpsAndGoesWithItsLastCell) {
+TEST_P(CumulativeTest, ALastPointOutlastsRollUpsAndGoesWithItsLastCell) {
   Send(1, 1, 10);
   Send(2, 1, 20);
   Send(3, 1, 30);
@@ -357,7 +357,7 @@ TEST_P(CumulativeTest, OnlyAFirstTotalWhoseValuesAreNotCountedIsReported) {
   EXPECT_EQ(Sum(), 10);
 }
 
-TEST_P(CumulativeTest, RestoredCellsBringTheirMarksInAnyOrder) {
+TEST_P(CumulativeTest, RestoredCellsBringTheirLastPointsInAnyOrder) {
   Send(1, 1, 10);
   Send(2, 2, 20);
   Send(1, 3, 11);
@@ -767,11 +767,12 @@ TEST(SeriesHead, KeepsItsFirstFormatUntilItKnowsItsNewestCell) {
   head.oldest_ms[1] = 5;
   EXPECT_EQ(head.Encode().size(), 16u);
   head.newest_ms = 9;
-  head.mark = {1, 2, "total"};
+  head.last_point = {1, 2, "total"};
   const std::string bytes = head.Encode();
   const SeriesHead copy = SeriesHead::Decode(bytes).value();
   EXPECT_EQ(copy.oldest_ms, head.oldest_ms);
-  EXPECT_EQ(absl::StrCat(copy.newest_ms, copy.mark.stream, copy.mark.time_ns, copy.mark.total),
+  EXPECT_EQ(absl::StrCat(copy.newest_ms, copy.last_point.stream, copy.last_point.time_ns,
+                         copy.last_point.total),
             "912total");
   EXPECT_FALSE(SeriesHead::Decode(bytes.substr(0, 20)).ok());
 }

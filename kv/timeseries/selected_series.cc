@@ -109,50 +109,52 @@ void SelectedSeries::NoteNewest(uint64_t start_ms) {
   });
 }
 
-const StreamMark* SelectedSeries::FindMark(uint64_t stream) {
-  if (head_.mark.stream == stream) return &head_.mark;
+const StreamLastPoint* SelectedSeries::FindLastPoint(uint64_t stream) {
+  if (head_.last_point.stream == stream) return &head_.last_point;
   const std::optional<OwnedRow> row = Read(StreamKey(series_, stream));
   if (!row.has_value()) return nullptr;
-  std::optional<StreamMark> mark = StreamMark::Decode(row->payload());
-  if (!Expect(mark.has_value())) return nullptr;
-  row_mark_ = *std::move(mark);
-  return &row_mark_;
+  std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode(row->payload());
+  if (!Expect(last_point.has_value())) return nullptr;
+  row_last_point_ = *std::move(last_point);
+  return &row_last_point_;
 }
 
 // A new stream takes the place in the head, because it usually follows one that has ended.
-void SelectedSeries::SetMark(const StreamMark* found, uint64_t stream, uint64_t time_ns,
-                             absl::string_view total) {
-  if (found == nullptr && head_.mark.stream != 0) PutMarkRow(head_.mark);
-  StreamMark& mark = found == &row_mark_ ? row_mark_ : head_.mark;
-  mark.stream = stream;
-  mark.time_ns = time_ns;
-  mark.total.assign(total.data(), total.size());
-  mark.fall.reset();
-  if (found == &row_mark_) PutMarkRow(mark);
+void SelectedSeries::SetLastPoint(const StreamLastPoint* found, uint64_t stream, uint64_t time_ns,
+                                  absl::string_view total) {
+  if (found == nullptr && head_.last_point.stream != 0) PutLastPointRow(head_.last_point);
+  StreamLastPoint& last_point = found == &row_last_point_ ? row_last_point_ : head_.last_point;
+  last_point.stream = stream;
+  last_point.time_ns = time_ns;
+  last_point.total.assign(total.data(), total.size());
+  last_point.fall.reset();
+  if (found == &row_last_point_) PutLastPointRow(last_point);
 }
 
-void SelectedSeries::SetFall(const StreamMark& found, StreamFall fall) {
-  StreamMark& mark = &found == &row_mark_ ? row_mark_ : head_.mark;
-  mark.fall = std::move(fall);
-  if (&found == &row_mark_) PutMarkRow(mark);
+void SelectedSeries::SetFall(const StreamLastPoint& found, StreamFall fall) {
+  StreamLastPoint& last_point = &found == &row_last_point_ ? row_last_point_ : head_.last_point;
+  last_point.fall = std::move(fall);
+  if (&found == &row_last_point_) PutLastPointRow(last_point);
 }
 
-void SelectedSeries::PutMarkRow(const StreamMark& mark) {
+void SelectedSeries::PutLastPointRow(const StreamLastPoint& last_point) {
   std::string payload;
-  mark.AppendTo(&payload);
-  PutHiddenRow(scope_, StreamKey(series_, mark.stream), version_, payload, batch_);
+  last_point.AppendTo(&payload);
+  PutHiddenRow(scope_, StreamKey(series_, last_point.stream), version_, payload, batch_);
 }
 
-std::optional<StreamMark> SelectedSeries::SearchMarks(
-    absl::FunctionRef<bool(const StreamMark&)> is_wanted, size_t rows_max) {
-  const auto accepts = [&](const StreamMark& mark) { return mark.stream != 0 && is_wanted(mark); };
+std::optional<StreamLastPoint> SelectedSeries::SearchLastPoints(
+    absl::FunctionRef<bool(const StreamLastPoint&)> is_wanted, size_t rows_max) {
+  const auto accepts = [&](const StreamLastPoint& last_point) {
+    return last_point.stream != 0 && is_wanted(last_point);
+  };
   if (!exists_ && !placer_.has_value()) return std::nullopt;
-  if (accepts(head_.mark)) return head_.mark;
-  std::optional<StreamMark> wanted;
+  if (accepts(head_.last_point)) return head_.last_point;
+  std::optional<StreamLastPoint> wanted;
   const auto visit = [&](absl::string_view, const RowView& row) {
-    std::optional<StreamMark> mark = StreamMark::Decode(row.payload);
-    if (!Expect(mark.has_value())) return false;
-    if (accepts(*mark)) wanted = std::move(mark);
+    std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode(row.payload);
+    if (!Expect(last_point.has_value())) return false;
+    if (accepts(*last_point)) wanted = std::move(last_point);
     return !wanted.has_value() && --rows_max > 0;
   };
   status_.Update(
@@ -160,38 +162,38 @@ std::optional<StreamMark> SelectedSeries::SearchMarks(
   return wanted;
 }
 
-std::vector<api::Mark> SelectedSeries::ListMarks(const api::Histogram& cell) {
-  std::vector<api::Mark> marks = cell.marks();
-  Expect(ListNewestPoints(cell.points(), &marks));
-  return marks;
+std::vector<api::LastPoint> SelectedSeries::ListLastPoints(const api::Histogram& cell) {
+  std::vector<api::LastPoint> last_points = cell.last_points();
+  Expect(ListNewestPoints(cell.points(), &last_points));
+  return last_points;
 }
 
-void SelectedSeries::DropMarks(absl::string_view histogram) {
+void SelectedSeries::DropLastPoints(absl::string_view histogram) {
   if (head_.newest_ms == kNeverMs) return;
   api::Histogram cell;
   if (!Expect(cell.AddEncoded(histogram))) return;
-  std::vector<api::Mark> marks = ListMarks(cell);
-  Expect(ListGuests(cell.points(), &marks));
-  for (const api::Mark& mark : marks) {
-    const StreamMark* const found = FindMark(mark.stream);
-    if (found == nullptr || found->time_ns > mark.time_ns) continue;
-    if (found == &head_.mark) {
-      head_.mark = StreamMark();
+  std::vector<api::LastPoint> last_points = ListLastPoints(cell);
+  Expect(ListGuests(cell.points(), &last_points));
+  for (const api::LastPoint& last_point : last_points) {
+    const StreamLastPoint* const found = FindLastPoint(last_point.stream);
+    if (found == nullptr || found->time_ns > last_point.time_ns) continue;
+    if (found == &head_.last_point) {
+      head_.last_point = StreamLastPoint();
     } else {
-      batch_->Delete(DataKey(scope_.collection_id, StreamKey(series_, mark.stream)));
+      batch_->Delete(DataKey(scope_.collection_id, StreamKey(series_, last_point.stream)));
     }
   }
   // A full cell has forgotten marks. Their rows are searched from a place that differs each time.
-  if (histogram.size() + api::kMarkStateBytesMax > api::kMarksBytesMax)
+  if (histogram.size() + api::kLastPointStateBytesMax > api::kLastPointsBytesMax)
     DropStreams(version_ * 0x9e3779b97f4a7c15, kSweptStreamsMax, /*only_expired=*/true);
 }
 
 void SelectedSeries::DropStreams(uint64_t first_stream, size_t rows_max, bool only_expired) {
   std::vector<std::string> keys;
   const auto visit = [&](absl::string_view key, const RowView& row) {
-    const std::optional<StreamMark> mark = StreamMark::Decode(row.payload);
-    if (!Expect(mark.has_value())) return false;
-    if (!only_expired || IsDue(levels_.last(), mark->time_ns / kPointNsPerMs))
+    const std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode(row.payload);
+    if (!Expect(last_point.has_value())) return false;
+    if (!only_expired || IsDue(levels_.last(), last_point->time_ns / kPointNsPerMs))
       keys.push_back(DataKey(scope_.collection_id, key));
     return --rows_max > 0;
   };
@@ -219,7 +221,8 @@ void SelectedSeries::Load(absl::string_view key, CellPlace place, api::Histogram
          (!before.has_value() || cell->AddEncoded(before->payload())));
 }
 
-// It leaves the marks, because a restore repeats a roll-up as writes and deletions in any order.
+// It leaves the last points, because a restore repeats a roll-up as writes and deletions in any
+// order.
 void SelectedSeries::Delete(absl::string_view key) {
   status_.Update(writer_.Delete(key, version_).status());
   has_deleted_ = exists_;

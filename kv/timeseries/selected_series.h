@@ -1,8 +1,8 @@
 // Holds one series after the other for a command, and reads and writes its rows.
 //
-// It keeps the head, the marks of streams [C-21] and the count of series in step with the cells.
-// Its users decide what the cells contain. After the first error it reads nothing, and Finish
-// returns that error. The class is deterministic, and not thread-safe.
+// It keeps the head, the last points of streams [C-21] and the count of series in step with the
+// cells. Its users decide what the cells contain. After the first error it reads nothing, and
+// Finish returns that error. The class is deterministic, and not thread-safe.
 
 #ifndef RASPUTIN_KV_TIMESERIES_SELECTED_SERIES_H_
 #define RASPUTIN_KV_TIMESERIES_SELECTED_SERIES_H_
@@ -94,22 +94,23 @@ class SelectedSeries {
   // [C-50] The times ascend.
   void AddSamples(int level, std::vector<api::Sample> samples);
 
-  // Returns the newest mark of a stream, or null. It is valid until the next call.
-  const StreamMark* FindMark(uint64_t stream);
-  // `found` is the result of FindMark. The mark forgets its fall.
-  void SetMark(const StreamMark* found, uint64_t stream, uint64_t time_ns, absl::string_view total);
-  // Takes a stream whose mark is not in the head, and keeps it out of there.
-  void SetMarkInRow(uint64_t stream, uint64_t time_ns, absl::string_view total) {
-    SetMark(&row_mark_, stream, time_ns, total);
+  // Returns the newest last point of a stream, or null. It is valid until the next call.
+  const StreamLastPoint* FindLastPoint(uint64_t stream);
+  // `found` is the result of FindLastPoint. The last point forgets its fall.
+  void SetLastPoint(const StreamLastPoint* found, uint64_t stream, uint64_t time_ns,
+                    absl::string_view total);
+  // Takes a stream whose last point is not in the head, and keeps it out of there.
+  void SetLastPointInRow(uint64_t stream, uint64_t time_ns, absl::string_view total) {
+    SetLastPoint(&row_last_point_, stream, time_ns, total);
   }
-  void SetFall(const StreamMark& found, StreamFall fall);
-  // Returns a mark that `is_wanted` accepts, from the head or the first rows of streams.
-  std::optional<StreamMark> SearchMarks(absl::FunctionRef<bool(const StreamMark&)> is_wanted,
-                                        size_t rows_max);
-  // Returns the marks of a cell, and the newest point of each of its chains.
-  std::vector<api::Mark> ListMarks(const api::Histogram& cell);
-  // Forgets the streams whose newest marks are in a cell that has expired.
-  void DropMarks(absl::string_view histogram);
+  void SetFall(const StreamLastPoint& found, StreamFall fall);
+  // Returns a last point that `is_wanted` accepts, from the head or the first rows of streams.
+  std::optional<StreamLastPoint> SearchLastPoints(
+      absl::FunctionRef<bool(const StreamLastPoint&)> is_wanted, size_t rows_max);
+  // Returns the last points of a cell, and the newest point of each of its chains.
+  std::vector<api::LastPoint> ListLastPoints(const api::Histogram& cell);
+  // Forgets the streams whose newest last points are in a cell that has expired.
+  void DropLastPoints(absl::string_view histogram);
 
   // The result is valid until the points are flushed or discarded.
   PointPlacer& Placer();
@@ -125,8 +126,9 @@ class SelectedSeries {
  private:
   void SaveHead();
   void NoteNewest(uint64_t start_ms);
-  void PutMarkRow(const StreamMark& mark);
-  // Deletes the rows of streams whose marks have expired, or else of all, among `rows_max` rows.
+  void PutLastPointRow(const StreamLastPoint& last_point);
+  // Deletes the rows of streams whose last points have expired, or else of all, among `rows_max`
+  // rows.
   void DropStreams(uint64_t first_stream, size_t rows_max, bool only_expired);
 
   const RangeScope& scope_;
@@ -139,7 +141,7 @@ class SelectedSeries {
   absl::Status status_;
   bool fills_ = false;
   uint32_t removed_ = 0;
-  StreamMark row_mark_;
+  StreamLastPoint row_last_point_;
   // These describe the selected series.
   absl::string_view series_;
   bool exists_ = false;

@@ -40,9 +40,9 @@ class CensusVisitor final : public SeriesWalk::Visitor {
   }
 
   Move OnDeleted(absl::string_view payload) override {
-    const std::optional<StreamMark> mark = StreamMark::Decode(payload);
-    if (!mark.has_value()) return walk_->Damaged();
-    if (IsDue(KeptUntilMs(*mark))) walk_->page().add_deleted_series(walk_->series());
+    const std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode(payload);
+    if (!last_point.has_value()) return walk_->Damaged();
+    if (IsDue(KeptUntilMs(*last_point))) walk_->page().add_deleted_series(walk_->series());
     return Move::kNextSeries;
   }
 

@@ -153,8 +153,8 @@ absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& comm
   return Outcome{OutcomeCode::kOk, absl::Cord(result.SerializeAsString()), {}};
 }
 
-std::optional<EarlyAnswer> AnswerRecordEarly(const RangeScope& scope, const Command& command,
-                                             const Engine& engine) {
+std::optional<LeaderOnlyAck> AckRecordLeaderOnly(const RangeScope& scope, const Command& command,
+                                                 const Engine& engine) {
   RecordCommand record;
   if (!record.ParseFromString(std::string(command.body)) || record.replace() ||
       !IsValid(scope, record))
@@ -171,7 +171,7 @@ std::optional<EarlyAnswer> AnswerRecordEarly(const RangeScope& scope, const Comm
   storage::v1::RecordResult result;
   result.set_version(command.version);
   result.set_early(true);
-  return EarlyAnswer{result.SerializeAsString(), cells};
+  return LeaderOnlyAck{result.SerializeAsString(), cells};
 }
 
 absl::StatusOr<Outcome> ApplyRollUp(const RangeScope& scope, const Command& command,

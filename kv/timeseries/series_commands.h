@@ -21,8 +21,8 @@ namespace rasputin::kv {
 absl::StatusOr<Outcome> ApplyRecord(const RangeScope& scope, const Command& command,
                                     IndexedBatch* batch);
 // Gives no answer if a cell could be refused for its time or as a new series [C-16].
-std::optional<EarlyAnswer> AnswerRecordEarly(const RangeScope& scope, const Command& command,
-                                             const Engine& engine);
+std::optional<LeaderOnlyAck> AckRecordLeaderOnly(const RangeScope& scope, const Command& command,
+                                                 const Engine& engine);
 absl::StatusOr<Outcome> ApplyRollUp(const RangeScope& scope, const Command& command,
                                     IndexedBatch* batch);
 absl::StatusOr<Outcome> ApplyDeleteSeries(const RangeScope& scope, const Command& command,

@@ -24,9 +24,9 @@
 
 namespace rasputin::kv {
 
-// A series is live for so long after its last value. The marks of a deleted one stay as long.
+// A series is live for so long after its last value. The last points of a deleted one stay as long.
 inline constexpr uint64_t kSeriesLiveMs = uint64_t{24} * 3600 * 1000;
-// A range counts the series of so many metrics. A further one replaces the smallest.
+// A range counts the series of this many metrics. A further one replaces the smallest.
 inline constexpr size_t kCountedMetricsMax = 64;
 
 // Returns the escaped name with which a key begins, or no bytes if it has none.
@@ -42,7 +42,7 @@ class MetricTable {
     }
 
     uint64_t series = 0;
-    uint64_t elsewhere = 0;  // So many lie in other ranges.
+    uint64_t elsewhere = 0;  // This many lie in other ranges.
   };
   using List = google::protobuf::RepeatedPtrField<storage::v1::MetricCount>;
   using Map = std::map<std::string, Count, std::less<>>;

@@ -242,7 +242,7 @@ TEST_F(SeriesCountsTest, TheDeletedPastOfALiveSenderDoesNotCountAgain) {
   EXPECT_EQ(Sum(), 7);
 }
 
-TEST_F(SeriesCountsTest, TheMarksOfADeletedSeriesGoAfterADay) {
+TEST_F(SeriesCountsTest, TheLastPointsOfADeletedSeriesGoAfterADay) {
   Send(/*stream=*/7, 1000);
   Delete({Key("hits", 1)});
   Delete({Key("hits", 1)}, 1000, /*tidies=*/true);

@@ -43,7 +43,7 @@ class SeriesEraser {
     status_ = row.status();
     if (!row.ok()) return false;
     if (!row->has_value()) {
-      DropOldMarks(series);
+      DropOldLastPoints(series);
     } else if (!tidies) {
       absl::StatusOr<SeriesHead> head = SeriesHead::Decode((*row)->payload());
       status_ = head.status();
@@ -104,11 +104,11 @@ class SeriesEraser {
 
   void End(absl::string_view series, const SeriesHead& head) {
     batch_->Delete(DataKey(scope_.collection_id, series));
-    if (head.newest_ms != kNeverMs) DropOldMarks(series);
-    if (head.mark.stream != 0 && KeptUntilMs(head.mark) > version_ >> 16) {
+    if (head.newest_ms != kNeverMs) DropOldLastPoints(series);
+    if (head.last_point.stream != 0 && KeptUntilMs(head.last_point) > version_ >> 16) {
       std::string payload;
-      head.mark.AppendTo(&payload);
-      PutHiddenRow(scope_, StreamKey(series, head.mark.stream), version_, payload, batch_);
+      head.last_point.AppendTo(&payload);
+      PutHiddenRow(scope_, StreamKey(series, head.last_point.stream), version_, payload, batch_);
     }
     counts_.Remove(series);
     counts_.ForgetElsewhere(series);
@@ -116,14 +116,15 @@ class SeriesEraser {
   }
 
   // The upkeep finds those for which the budget is too small.
-  void DropOldMarks(absl::string_view series) {
+  void DropOldLastPoints(absl::string_view series) {
     std::vector<std::string> keys;
     bool damaged = false;
     const auto visit = [&](absl::string_view key, const RowView& row) {
-      const std::optional<StreamMark> mark = StreamMark::Decode(row.payload);
-      damaged = !mark.has_value();
+      const std::optional<StreamLastPoint> last_point = StreamLastPoint::Decode(row.payload);
+      damaged = !last_point.has_value();
       if (damaged) return false;
-      if (KeptUntilMs(*mark) <= version_ >> 16) keys.push_back(DataKey(scope_.collection_id, key));
+      if (KeptUntilMs(*last_point) <= version_ >> 16)
+        keys.push_back(DataKey(scope_.collection_id, key));
       Charge(row);
       return rows_left_ > 0;
     };
@@ -145,7 +146,9 @@ class SeriesEraser {
 
 }  // namespace
 
-uint64_t KeptUntilMs(const StreamMark& mark) { return mark.time_ns / 1'000'000 + kSeriesLiveMs; }
+uint64_t KeptUntilMs(const StreamLastPoint& last_point) {
+  return last_point.time_ns / 1'000'000 + kSeriesLiveMs;
+}
 
 absl::StatusOr<storage::v1::DeleteSeriesResult> DeleteSeries(
     const RangeScope& scope, uint64_t version, const storage::v1::DeleteSeriesCommand& command,

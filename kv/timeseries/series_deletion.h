@@ -16,8 +16,8 @@
 
 namespace rasputin::kv {
 
-// A deleted series keeps this mark until then, because its sender may go on.
-uint64_t KeptUntilMs(const StreamMark& mark);
+// A deleted series keeps this last point until then, because its sender may go on.
+uint64_t KeptUntilMs(const StreamLastPoint& last_point);
 
 // The series of the command must lie in the range.
 absl::StatusOr<storage::v1::DeleteSeriesResult> DeleteSeries(

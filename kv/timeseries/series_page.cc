@@ -35,7 +35,7 @@ using WalkMove = SeriesWalk::Move;
 
 // As public messages, the cells of such a page still fit into one Record.
 constexpr uint64_t kCellPageBytesMax = 384 << 10;
-// The search for a recent cell of a metric ends after so many series.
+// The search for a recent cell of a metric ends after this many series.
 constexpr int kSeriesOfMetricMax = 32;
 
 // Makes the rows of KIND_CELLS.
@@ -161,7 +161,7 @@ class MetricList final : public SeriesWalk::Visitor {
   SeriesWalk* const walk_;
   storage::v1::TimeseriesRow* row_ = nullptr;  // That of the last metric.
   uint64_t cell_ms_ = 0;                       // The beginning of its cell.
-  int series_ = 0;                             // So many of its series were tried.
+  int series_ = 0;                             // This many of its series were tried.
   uint64_t wanted_ms_ = 0;
 };
 

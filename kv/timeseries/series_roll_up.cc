@@ -94,7 +94,7 @@ void SeriesRollUp::Move(int from, const std::vector<DueCell>& due, RollUpResult*
     const int level = rows_->levels().LevelFor(cell->start_ms, rows_->now_ms(), from + 1);
     if (level == rows_->levels().size()) {
       result->set_cells_expired(result->cells_expired() + 1);
-      rows_->DropMarks((cell++)->histogram);
+      rows_->DropLastPoints((cell++)->histogram);
       continue;
     }
     const uint64_t start_ms = rows_->levels().StartOf(level, cell->start_ms);

@@ -111,7 +111,7 @@ bool KeepsHistory(const RangeScope& scope, uint64_t version) {
   return scope.window != nullptr && scope.window->IsOpen(version);
 }
 
-std::optional<StreamMark> StreamMark::Decode(absl::string_view bytes) {
+std::optional<StreamLastPoint> StreamLastPoint::Decode(absl::string_view bytes) {
   std::optional<StreamFall> fall;
   if (absl::ConsumePrefix(&bytes, kFallPrefix)) {
     if (bytes.size() < 32) return std::nullopt;
@@ -122,11 +122,11 @@ std::optional<StreamMark> StreamMark::Decode(absl::string_view bytes) {
     bytes.remove_prefix(32 + size);
   }
   if (bytes.size() < 16) return std::nullopt;
-  return StreamMark{ReadFixed64(bytes), ReadFixed64(bytes.substr(8)), std::string(bytes.substr(16)),
-                    std::move(fall)};
+  return StreamLastPoint{ReadFixed64(bytes), ReadFixed64(bytes.substr(8)),
+                         std::string(bytes.substr(16)), std::move(fall)};
 }
 
-void StreamMark::AppendTo(std::string* out) const {
+void StreamLastPoint::AppendTo(std::string* out) const {
   if (fall.has_value()) {
     absl::StrAppend(out, kFallPrefix);
     for (const uint64_t number : {fall->time_ns, fall->until_ns, fall->lasted_ns})
@@ -151,14 +151,14 @@ absl::StatusOr<SeriesHead> SeriesHead::Decode(absl::string_view payload) {
   }
   if (payload.size() >= 10 && payload[0] == kSecondHeadFormat) {
     head.newest_ms = ReadFixed64(payload.substr(1));
-    const size_t mark_offset = 10 + size_t{8} * static_cast<uint8_t>(payload[9]);
-    if (mark_offset != payload.size()) {
-      std::optional<StreamMark> mark =
-          StreamMark::Decode(absl::ClippedSubstr(payload, mark_offset));
-      if (!mark.has_value()) return DamagedSeriesRow();
-      head.mark = *std::move(mark);
+    const size_t last_point_offset = 10 + size_t{8} * static_cast<uint8_t>(payload[9]);
+    if (last_point_offset != payload.size()) {
+      std::optional<StreamLastPoint> last_point =
+          StreamLastPoint::Decode(absl::ClippedSubstr(payload, last_point_offset));
+      if (!last_point.has_value()) return DamagedSeriesRow();
+      head.last_point = *std::move(last_point);
     }
-    payload = payload.substr(10, mark_offset - 10);
+    payload = payload.substr(10, last_point_offset - 10);
   }
   if (payload.size() % 8 != 0 || payload.size() / 8 > head.oldest_ms.size())
     return DamagedSeriesRow();
@@ -172,7 +172,7 @@ std::string SeriesHead::Encode() const {
   while (used > 0 && oldest_ms[used - 1] == kNeverMs) --used;
   std::string payload;
   if (used == 0) return payload;
-  payload.reserve(36 + 8 * used + mark.total.size() + 10 * runs.size());
+  payload.reserve(36 + 8 * used + last_point.total.size() + 10 * runs.size());
   if (is_by_identity) payload.push_back(kByIdentityFormat);
   for (const auto& [lane, run] : runs) {
     payload.push_back(kHeadRunFormat);
@@ -189,7 +189,7 @@ std::string SeriesHead::Encode() const {
     payload.push_back(static_cast<char>(used));
   }
   for (size_t i = 0; i < used; ++i) AppendFixed64(oldest_ms[i], &payload);
-  if (mark.stream != 0) mark.AppendTo(&payload);
+  if (last_point.stream != 0) last_point.AppendTo(&payload);
   return payload;
 }
 

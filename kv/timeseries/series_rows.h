@@ -58,7 +58,7 @@ void PutHiddenRow(const RangeScope& scope, absl::string_view key, uint64_t versi
 // Returns whether a command of this version keeps what it replaces, and so may have subscribers.
 bool KeepsHistory(const RangeScope& scope, uint64_t version);
 
-// [C-21] The first of the totals that were refused since a mark, because they are lower.
+// [C-21] The first of the totals that were refused since a last point, because they are lower.
 struct StreamFall {
   uint64_t time_ns = 0;
   uint64_t until_ns = 0;   // The time of the newest such total.
@@ -67,12 +67,12 @@ struct StreamFall {
 };
 
 // The newest point of a cumulative stream [C-21].
-struct StreamMark {
+struct StreamLastPoint {
   // The encoding is the payload of a stream's row, and the end of a head's.
-  static std::optional<StreamMark> Decode(absl::string_view bytes);
+  static std::optional<StreamLastPoint> Decode(absl::string_view bytes);
   void AppendTo(std::string* out) const;
 
-  uint64_t stream = 0;  // 0 means that there is no mark.
+  uint64_t stream = 0;  // 0 means that there is no last point.
   uint64_t time_ns = 0;
   std::string total;  // An encoded storage.v1.RunningTotal.
   std::optional<StreamFall> fall = std::nullopt;
@@ -89,14 +89,15 @@ struct SeriesHead {
 
   // No cell of a level begins before its time here. kNeverMs means that the level has none.
   std::array<uint64_t, kCellLevelsMax> oldest_ms;
-  // No cell begins after this time. A head of the first format has kNeverMs, and no mark.
+  // No cell begins after this time. A head of the first format has kNeverMs, and no last point.
   uint64_t newest_ms = kNeverMs;
   // No packed cell has a later sample. If this is not 0, the head has the third format.
   uint64_t packed_until_ms = 0;
   // [C-58] A command with `by_identity` has brought totals that a shared chain could count again.
   bool is_by_identity = false;
-  // The mark of one stream, which then has no row. Most series have only one stream at a time.
-  StreamMark mark;
+  // The last point of one stream, which then has no row. Most series have only one stream at a
+  // time.
+  StreamLastPoint last_point;
   // [C-55] These are the lanes that have handed over samples, each with its newest such run.
   absl::InlinedVector<std::pair<uint32_t, uint64_t>, 1> runs;
 };

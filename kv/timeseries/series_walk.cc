@@ -27,14 +27,14 @@ namespace {
 
 constexpr uint64_t kBytesPerStep = 256;
 constexpr uint64_t kSeriesSeekSteps = 16;
-// A move of the iterator pauses after so many deleted rows.
+// A move of the iterator pauses after this many deleted rows.
 constexpr uint64_t kPassesMax = 512;
-// A jump first passes up to so many rows. If that was not enough, only some later jumps try it.
+// A jump first passes up to this many rows. If that was not enough, only some later jumps try it.
 constexpr uint32_t kProbeRows = 6;
 constexpr uint32_t kProbeEvery = 16;
 // A skip scan finds one series by all its labels with fewer refusals, and without the index.
 constexpr uint32_t kRefusalsBeforeIndex = 3;
-// A full page of metrics has so many further steps to find a recent cell of its last one.
+// A full page of metrics has this many further steps to find a recent cell of its last one.
 constexpr uint64_t kMetricSteps = 4096;
 
 // The time of a cell begins with 00, unlike the rest of a stream's key.

@@ -94,10 +94,10 @@ class Type final : public CollectionType {
     return Growth::kNone;
   }
 
-  std::optional<EarlyAnswer> AnswerEarly(const RangeScope& scope, const Command& command,
-                                         const Engine& engine) const override {
+  std::optional<LeaderOnlyAck> AckLeaderOnly(const RangeScope& scope, const Command& command,
+                                             const Engine& engine) const override {
     if (command.operation != Operation::kRecord) return std::nullopt;
-    return AnswerRecordEarly(scope, command, engine);
+    return AckRecordLeaderOnly(scope, command, engine);
   }
 
   ReadPlan PlanRead(Operation operation, const absl::Cord& body) const override {

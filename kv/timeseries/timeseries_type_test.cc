@@ -248,10 +248,10 @@ TEST_F(TimeseriesTest, PagesCountEachValueOnceWhileRollUpsOvertakeThem) {
 
 TEST_F(TimeseriesTest, NothingRefusesWhatWasAnsweredEarly) {
   Command early = RecordOf("d", 0);
-  EXPECT_TRUE(TimeseriesType().AnswerEarly(scope_, early, engine_).has_value());
-  EXPECT_FALSE(TimeseriesType().AnswerEarly(scope_, RecordOf("d", 1), engine_).has_value());
+  EXPECT_TRUE(TimeseriesType().AckLeaderOnly(scope_, early, engine_).has_value());
+  EXPECT_FALSE(TimeseriesType().AckLeaderOnly(scope_, RecordOf("d", 1), engine_).has_value());
   Record("abc");
-  EXPECT_FALSE(TimeseriesType().AnswerEarly(scope_, early, engine_).has_value());
+  EXPECT_FALSE(TimeseriesType().AckLeaderOnly(scope_, early, engine_).has_value());
   early.early = true;
   Apply(early);
   EXPECT_EQ(Cells(), "a0=1 b0=1 c0=1 d0=1");

@@ -41,7 +41,7 @@ CellFate TotalRecorder::Record(CellPlace place, const RecordedCell& cell) {
     around = Locate(cell, ++point.time_ns);
   }
   if (!is_native && !around.before.has_value() &&
-      IsAmongDeleted(point, around, rows_->FindMark(cell.stream()), rows_->now_ms()))
+      IsAmongDeleted(point, around, rows_->FindLastPoint(cell.stream()), rows_->now_ms()))
     return CellFate::kLeftOut;
   if (has_start) {
     if (const std::optional<CellFate> refusal = Admit(cell, &point, &around)) return *refusal;
@@ -61,7 +61,7 @@ CellFate TotalRecorder::Record(CellPlace place, const RecordedCell& cell) {
 }
 
 TotalRecorder::Neighbours TotalRecorder::Locate(const RecordedCell& cell, uint64_t time_ns) {
-  const StreamMark* const newest = rows_->FindMark(cell.stream());
+  const StreamLastPoint* const newest = rows_->FindLastPoint(cell.stream());
   return cell.is_gauge() && newest != nullptr && time_ns <= newest->time_ns
              ? rows_->Placer().FindSame(cell.stream(), time_ns)
              : rows_->Placer().Locate(cell.stream(), time_ns, newest);
@@ -94,18 +94,18 @@ std::optional<CellFate> TotalRecorder::Admit(const RecordedCell& cell, TotalPoin
   return std::nullopt;
 }
 
-// Of two marks with one time, that of the stream itself knows more.
+// Of two last points with one time, that of the stream itself knows more.
 std::optional<TotalRecorder::Past> TotalRecorder::FindPast(
     const RecordedCell& cell, const std::optional<TotalPoint>& before) {
   std::optional<Past> past;
   if (before.has_value()) past = {cell.stream(), *before, !before->total.is_superseded()};
   const uint64_t former = cell.former_stream() == 0 ? cell.stream() : cell.former_stream();
   for (const uint64_t chain : {former, ChainOfLineage(cell.lineage())}) {
-    const StreamMark* const mark = rows_->FindMark(chain);
-    if (mark == nullptr) continue;
-    Past one{chain, {mark->time_ns, PointRole::kCopy, false, {}}};
+    const StreamLastPoint* const last_point = rows_->FindLastPoint(chain);
+    if (last_point == nullptr) continue;
+    Past one{chain, {last_point->time_ns, PointRole::kCopy, false, {}}};
     RunningTotal& total = one.last.total;
-    one.is_own = DecodeTotal(mark->total, &total) && !total.is_superseded() &&
+    one.is_own = DecodeTotal(last_point->total, &total) && !total.is_superseded() &&
                  (chain == former || total.guest() == former);
     if (chain == cell.stream() && one.is_own) continue;  // Its points have been searched.
     total.clear_guest();
@@ -118,16 +118,18 @@ std::optional<TotalRecorder::Past> TotalRecorder::FindPast(
 }
 
 bool TotalRecorder::NoteFall(uint64_t chain, const RecordedCell& cell, uint64_t time_ns) {
-  const StreamMark* const newest = rows_->FindMark(cell.stream());
+  const StreamLastPoint* const newest = rows_->FindLastPoint(cell.stream());
   if (newest != nullptr && newest->time_ns >= time_ns) return false;
-  const StreamMark* const mark = rows_->FindMark(chain);
-  if (mark == nullptr || (mark->fall.has_value() && mark->fall->until_ns >= time_ns)) return false;
-  StreamFall fall = mark->fall.value_or(StreamFall{time_ns, time_ns, 0, cell.total()});
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(chain);
+  if (last_point == nullptr ||
+      (last_point->fall.has_value() && last_point->fall->until_ns >= time_ns))
+    return false;
+  StreamFall fall = last_point->fall.value_or(StreamFall{time_ns, time_ns, 0, cell.total()});
   // The rest of a pause is silence. If none of it counted, a slow sender would be refused for ever.
   fall.lasted_ns += std::min(time_ns - fall.until_ns, kStreamPauseMs * kPointNsPerMs);
   fall.until_ns = time_ns;
   if (fall.lasted_ns < kLastingFallMs * kPointNsPerMs) {
-    rows_->SetFall(*mark, std::move(fall));
+    rows_->SetFall(*last_point, std::move(fall));
     return false;
   }
   TotalPoint baseline{fall.time_ns, PointRole::kUncounted, false, {}};
@@ -136,7 +138,7 @@ bool TotalRecorder::NoteFall(uint64_t chain, const RecordedCell& cell, uint64_t 
   const int level = rows_->levels().LevelFor(baseline.time_ms(), rows_->now_ms());
   if (level < rows_->levels().size())
     rows_->Placer().Insert(cell.stream(), std::move(baseline), {}, level, cell.unit());
-  rows_->SetMark(rows_->FindMark(cell.stream()), cell.stream(), fall.time_ns, fall.total);
+  rows_->SetLastPoint(rows_->FindLastPoint(cell.stream()), cell.stream(), fall.time_ns, fall.total);
   return true;
 }
 
@@ -159,11 +161,11 @@ bool TotalRecorder::Put(CellPlace place, const RecordedCell& cell, TotalPoint po
       is_baseline && !is_native && HasGrown(point.total, RunningTotal::default_instance());
   const bool is_kept =
       rows_->Placer().Insert(cell.stream(), std::move(point), around, place.level, cell.unit());
-  const StreamMark* const mark = rows_->FindMark(cell.stream());
-  const bool is_newest = mark == nullptr || mark->time_ns < time_ns;
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(cell.stream());
+  const bool is_newest = last_point == nullptr || last_point->time_ns < time_ns;
   if (!is_kept && (is_native || !is_newest)) return false;
   if (loses_values && (is_newest || precedes_first)) baselines_->push_back(cell.place());
-  if (is_newest) rows_->SetMark(mark, cell.stream(), time_ns, cell.total());
+  if (is_newest) rows_->SetLastPoint(last_point, cell.stream(), time_ns, cell.total());
   if (!is_kept) CountInCell(place, cell, time_ns, role, around);
   return true;
 }
@@ -180,7 +182,7 @@ void TotalRecorder::CountInCell(CellPlace place, const RecordedCell& cell, uint6
   const RunningTotal* const before = around.before.has_value() ? &around.before->total : nullptr;
   if (role == PointRole::kFromZero || (role == PointRole::kOwn && before != nullptr))
     AddGrowth(total, before, cell.time_ms(), &values);
-  rows_->Expect(values.AddMark({cell.stream(), time_ns, cell.total()}));
+  rows_->Expect(values.AddLastPoint({cell.stream(), time_ns, cell.total()}));
   rows_->Write(key, place, values.Encode());
 }
 

@@ -35,7 +35,7 @@ class TotalRecorder {
 
   // [C-58] How far a stream may have been counted.
   struct Past {
-    uint64_t chain = 0;  // This chain's mark or point says so.
+    uint64_t chain = 0;  // This chain's last point or point says so.
     TotalPoint last;
     bool is_own = false;  // `last` has a total of this stream, from which it can go on.
   };
@@ -44,11 +44,12 @@ class TotalRecorder {
   // Takes a point that is new to its stream, which has a start time. Returns nothing if it fits in.
   std::optional<CellFate> Admit(const storage::v1::RecordedCell& cell, TotalPoint* point,
                                 Neighbours* around);
-  // Returns the newest of `before` and the marks that older commands have left for the stream.
+  // Returns the newest of `before` and the last points that older commands have left for the
+  // stream.
   std::optional<Past> FindPast(const storage::v1::RecordedCell& cell,
                                const std::optional<TotalPoint>& before);
-  // Takes a point that is later and lower than the mark of `chain`. If the fall has lasted, it
-  // makes the fall's first point the stream's newest, and returns true.
+  // Takes a point that is later and lower than the last point of `chain`. If the fall has lasted,
+  // it makes the fall's first point the stream's newest, and returns true.
   bool NoteFall(uint64_t chain, const storage::v1::RecordedCell& cell, uint64_t time_ns);
   // Returns false if there is no room.
   bool Put(CellPlace place, const storage::v1::RecordedCell& cell, TotalPoint point,

@@ -337,7 +337,7 @@ TEST_P(DeclaredTest, AFallIsKeptInARowAndBesideTheLargestTotal) {
   EXPECT_EQ(send(1, 1000), CellFate::kRecorded);
   for (uint64_t second = 60; second < 360; second += 60) {
     EXPECT_EQ(send(second, second), CellFate::kFallen);
-    Send({{second, 0, /*resource=*/second}});  // Its mark takes the place in the head.
+    Send({{second, 0, /*resource=*/second}});  // Its last point takes the place in the head.
     RollUp();
   }
   EXPECT_EQ(send(360, 360), CellFate::kRecorded);
@@ -518,7 +518,7 @@ TEST_P(DeclaredTest, ANewStreamOfASharedChainsLineageBeginsWithABaseline) {
   });
 }
 
-TEST_P(DeclaredTest, TheStreamsOfADissolvedChainGoOnFromTheirOwnMarks) {
+TEST_P(DeclaredTest, TheStreamsOfADissolvedChainGoOnFromTheirOwnLastPoints) {
   ForEachUpgrade(Release::k050, [this](auto upgrade) {
     has_instance_id_ = false;
     Send({{1, 10, 1}, {2, 9000, 2}, {3, 11, 1}});
@@ -528,7 +528,7 @@ TEST_P(DeclaredTest, TheStreamsOfADissolvedChainGoOnFromTheirOwnMarks) {
   });
 }
 
-TEST_P(DeclaredTest, AFallBelowTheMarkOfAnEarlierReleaseBecomesABaselineToo) {
+TEST_P(DeclaredTest, AFallBelowTheLastPointOfAnEarlierReleaseBecomesABaselineToo) {
   for (const Release from : {Release::k040, Release::k050}) {
     ForEachUpgrade(from, [this](auto upgrade) {
       Send({{1, 1000}});
@@ -596,18 +596,18 @@ TEST_P(DeclaredTest, AFillLeavesOutOldTotalsThatALiveStreamMayHaveCounted) {
   }
 }
 
-TEST(StreamMarks, AFallComesBackAndNoShortenedOneIsRead) {
+TEST(StreamLastPoints, AFallComesBackAndNoShortenedOneIsRead) {
   SeriesHead head;
   head.oldest_ms[0] = head.newest_ms = 1000;
   head.is_by_identity = true;
-  head.mark = {1, 2, "total", StreamFall{3, 4, 5, "lower"}};
+  head.last_point = {1, 2, "total", StreamFall{3, 4, 5, "lower"}};
   const SeriesHead copy = SeriesHead::Decode(head.Encode()).value();
-  EXPECT_TRUE(copy.is_by_identity && copy.mark.total == "total");
+  EXPECT_TRUE(copy.is_by_identity && copy.last_point.total == "total");
   EXPECT_EQ(copy.Encode(), head.Encode());
   std::string bytes;
-  head.mark.AppendTo(&bytes);
-  for (size_t size = 0; size < bytes.size() - head.mark.total.size(); ++size)
-    EXPECT_FALSE(StreamMark::Decode(bytes.substr(0, size)).has_value()) << size;
+  head.last_point.AppendTo(&bytes);
+  for (size_t size = 0; size < bytes.size() - head.last_point.total.size(); ++size)
+    EXPECT_FALSE(StreamLastPoint::Decode(bytes.substr(0, size)).has_value()) << size;
 }
 
 }  // namespace

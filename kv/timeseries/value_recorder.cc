@@ -90,8 +90,9 @@ bool ValueRecorder::AddShare(const storage::v1::RecordedCell& point) {
   storage::v1::RunningTotal total;
   if (DecodeTotal(point.total(), &total) && api::IsRecordable(total.sum()))
     report.value = total.sum();
-  const StreamMark* const mark = rows_->FindMark(kSharesStream);
-  GaugeShares shares(mark == nullptr ? absl::string_view() : absl::string_view(mark->total));
+  const StreamLastPoint* const last_point = rows_->FindLastPoint(kSharesStream);
+  GaugeShares shares(last_point == nullptr ? absl::string_view()
+                                           : absl::string_view(last_point->total));
   if (rows_->keeps_points()) shares.ForgetAfterOutage(report);
   const std::optional<GaugeShares::Sum> sum = shares.Take(report);
   if (!sum.has_value()) return true;
@@ -107,7 +108,7 @@ bool ValueRecorder::AddShare(const storage::v1::RecordedCell& point) {
     NoteEnd(sum->time_ms, &scratch_);
   }
   rows_->Write(key, place, scratch_.Encode());
-  rows_->SetMark(mark, kSharesStream, shares.NewestMs() * 1'000'000, shares.Encode());
+  rows_->SetLastPoint(last_point, kSharesStream, shares.NewestMs() * 1'000'000, shares.Encode());
   return true;
 }
 

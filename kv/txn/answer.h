@@ -1,7 +1,7 @@
 // Joins votes, decides by them, and builds the answer of a transaction.
 //
-// Ranges, coordinators and finishers all use these functions, so that they agree. The functions are
-// pure.
+// Ranges, coordinators and lock resolvers all use these functions, so that they agree. The
+// functions are pure.
 
 #ifndef RASPUTIN_KV_TXN_ANSWER_H_
 #define RASPUTIN_KV_TXN_ANSWER_H_

@@ -48,7 +48,7 @@ TxnVotes GroupJudge::Inspect(const TxnPart& part) {
   written_.reserve(part.participants_size());
   TxnVotes objection;
   for (const Participant& participant : part.participants()) {
-    // A member's home comes first, so an earlier answer outranks its other objections.
+    // A member's primary comes first, so an earlier answer outranks its other objections.
     if (!votes.objections().empty() &&
         votes.objections().rbegin()->member() == participant.member())
       continue;
@@ -77,11 +77,11 @@ TxnVotes GroupJudge::Inspect(const TxnPart& part) {
   return votes;
 }
 
-bool GroupJudge::IsNewRequest(const Participant& home, TxnVotes* objection) {
-  if (!home.has_request_id()) return true;
-  const RequestId id = RequestIdOf(home.request_id());
+bool GroupJudge::IsNewRequest(const Participant& primary, TxnVotes* objection) {
+  if (!primary.has_request_id()) return true;
+  const RequestId id = RequestIdOf(primary.request_id());
   const absl::StatusOr<std::optional<Outcome>> earlier =
-      FindAnswer(id, home.fingerprint(), &requests_);
+      FindAnswer(id, primary.fingerprint(), &requests_);
   status_.Update(earlier.status());
   if (!earlier.ok()) return RefusePlace(objection);
   if (!earlier->has_value())

@@ -49,7 +49,7 @@ class GroupJudge {
   };
 
   // These three return false after they have filled in the objection.
-  bool IsNewRequest(const Participant& home, storage::v1::TxnVotes* objection);
+  bool IsNewRequest(const Participant& primary, storage::v1::TxnVotes* objection);
   bool JudgeByRow(const storage::v1::TxnPart& part, const Participant& participant,
                   storage::v1::TxnRow* seen, storage::v1::TxnVotes* objection);
   bool JudgeByWrite(const Earlier& earlier, const Participant& participant,

@@ -58,7 +58,7 @@ Outcome RefuseMalformed() {
 using KeyVisitor =
     absl::FunctionRef<void(LockKind kind, absl::string_view key, absl::string_view end)>;
 
-// Both branches count. So a repeat always waits for the home of an undecided attempt [T-17].
+// Both branches count. So a repeat always waits for the primary of an undecided attempt [T-17].
 void ForEachKey(const Transaction& transaction, KeyVisitor visit) {
   if (transaction.has_remember()) visit(LockKind::kRead, transaction.remember().home(), {});
   for (const auto& comparison : transaction.comparisons()) {
@@ -290,7 +290,7 @@ bool AddsData(Operation operation, const absl::Cord& body) {
 const Lock* Claims::BlockerIn(const LockTable& locks, uint64_t version) const {
   for (const Claim& claim : claims) {
     const Lock* lock = only.has_value()
-                           ? locks.HomeOfRequest(claim.key, only->client_id, only->sequence)
+                           ? locks.PrimaryOfRequest(claim.key, only->client_id, only->sequence)
                            : BlockerOf(locks, claim.kind, claim.key, claim.end, version, except);
     if (lock != nullptr && !(lock->attempt == except)) return lock;
   }

@@ -50,7 +50,7 @@ struct Claim {
 struct Claims {
   std::vector<Claim> claims;
   AttemptId except;  // The locks of this attempt are not in the way.
-  // If this is set, only the home's lock of this request is in the way, and nothing is written.
+  // If this is set, only the primary's lock of this request is in the way, and nothing is written.
   std::optional<RequestId> only;
 
   // Returns a lock for which the request would be answered kLocked at `version`, or null.

@@ -28,7 +28,7 @@ using storage::v1::TxnParticipant;
 using storage::v1::TxnRow;
 using storage::v1::TxnVotes;
 
-constexpr uint32_t kHome = 0;
+constexpr uint32_t kPrimary = 0;
 
 // Holds a lock whose parts lie on the stack. It frees none of them singly, so it may borrow some.
 class ScratchLock {
@@ -198,7 +198,7 @@ TxnVotes Voter::PrepareGroup(const TxnPart& part, absl::Span<const uint32_t> blo
   return votes;
 }
 
-// Only the locks have the rows. Once they are gone, the home knows the outcome, or nobody does.
+// Only the locks have the rows. Once they are gone, the primary knows the outcome, or nobody does.
 TxnVotes Voter::RepeatGroupVotes(const TxnPart& part) {
   TxnVotes all = Fence(part.participants(0).number());
   if (all.verdict() != TxnVotes::VERDICT_YES) return all;
@@ -276,7 +276,7 @@ void Voter::TakeLock(const TxnPart& part, const TxnParticipant& participant, con
   lock.set_home(part.home());
   if (!participant.comparisons().empty()) lock.set_end(participant.comparisons(0).interval().end());
   if (write != nullptr) lock.unsafe_arena_set_allocated_write(LendToLock(*write));
-  if (participant.number() == kHome)
+  if (participant.number() == kPrimary)
     lock.unsafe_arena_set_allocated_outline(LendToLock(part.outline()));
   lock.set_member(participant.member());
   if (participant.has_request_id())
@@ -285,8 +285,8 @@ void Voter::TakeLock(const TxnPart& part, const TxnParticipant& participant, con
   WriteLock(LockRowKey(participant.key(), id_, participant.number()), lock, scope_.locks, edits_);
 }
 
-// A remembered yes without a lock counts as no. Its lock was resolved, so the home is decided or
-// can never commit, and the finisher's own result does not matter.
+// A remembered yes without a lock counts as no. Its lock was resolved, so the primary is decided or
+// can never commit, and the lock resolver's own result does not matter.
 Outcome Voter::Check(const storage::v1::TxnCheck& check) {
   storage::v1::TxnCheckResult result;
   result.mutable_votes()->set_verdict(TxnVotes::VERDICT_YES);
@@ -299,7 +299,7 @@ Outcome Voter::Check(const storage::v1::TxnCheck& check) {
       continue;
     }
     JoinVotes(lock.vote(), result.mutable_votes());
-    if (participant.number() != kHome) continue;
+    if (participant.number() != kPrimary) continue;
     *result.mutable_outline() = lock.outline();
     result.set_committed_at(lock.committed_at());
   }
@@ -308,43 +308,43 @@ Outcome Voter::Check(const storage::v1::TxnCheck& check) {
 
 Outcome Voter::Resolve(const storage::v1::TxnResolve& resolve) {
   std::optional<TxnOutcome> stands =
-      resolve.home().empty() ? resolve.outcome() : DecideAtHome(resolve);
+      resolve.home().empty() ? resolve.outcome() : DecideAtPrimary(resolve);
   if (!stands.has_value()) return RefuseUnfenced();
   ReleaseLocks(*stands);
   if (resolve.home().empty()) stands->clear_answers();
   return AnswerWith(*stands);
 }
 
-std::optional<TxnOutcome> Voter::DecideAtHome(const storage::v1::TxnResolve& resolve) {
+std::optional<TxnOutcome> Voter::DecideAtPrimary(const storage::v1::TxnResolve& resolve) {
   ScratchLock scratch;
-  TxnLock& home = scratch.get();
-  if (!FindLock(resolve.home(), kHome, &home)) {
+  TxnLock& primary = scratch.get();
+  if (!FindLock(resolve.home(), kPrimary, &primary)) {
     // Either the attempt was not committed, or all its locks were resolved before it was ended.
-    const TxnVotes vote = Fence(kHome);
+    const TxnVotes vote = Fence(kPrimary);
     if (vote.verdict() == TxnVotes::VERDICT_CLOCKS_DIFFER) return std::nullopt;
     TxnOutcome stands = vote.outcome();
     stands.set_unknown(!vote.has_outcome() && vote.verdict() != TxnVotes::VERDICT_NO);
     return stands;
   }
-  if (home.committed_at() != 0) {
-    TxnOutcome stands = Recall(kHome).outcome();
-    stands.set_committed_at(home.committed_at());
-    *stands.mutable_answers() = home.answers();
+  if (primary.committed_at() != 0) {
+    TxnOutcome stands = Recall(kPrimary).outcome();
+    stands.set_committed_at(primary.committed_at());
+    *stands.mutable_answers() = primary.answers();
     return stands;
   }
   const TxnOutcome& wanted = resolve.outcome();
   const bool commits = wanted.committed_at() != 0;
-  // A coordinator that has missed a vote or this answer learns the outcome from the home's vote.
+  // A coordinator that has missed a vote or this answer learns the outcome from the primary's vote.
   if (!commits || resolve.by_finisher()) {
-    if (TxnVotes vote = Recall(kHome); vote.verdict() == TxnVotes::VERDICT_YES) {
+    if (TxnVotes vote = Recall(kPrimary); vote.verdict() == TxnVotes::VERDICT_YES) {
       *vote.mutable_outcome() = wanted;
-      Remember(kHome, commits ? vote : VoteOf(TxnVotes::VERDICT_NO));
+      Remember(kPrimary, commits ? vote : VoteOf(TxnVotes::VERDICT_NO));
     }
   }
-  if (commits && home.outline().has_request_id()) {
+  if (commits && primary.outline().has_request_id()) {
     SessionTable requests(scope_, version_, edits_);
     requests.DeferSaving();
-    RememberAnswer(home.outline().request_id(), home.outline().fingerprint(), wanted.answer(),
+    RememberAnswer(primary.outline().request_id(), primary.outline().fingerprint(), wanted.answer(),
                    &requests);
     requests.Save();
   }

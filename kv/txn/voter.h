@@ -64,8 +64,8 @@ class Voter {
   // [H-21] The client may have acknowledged the answer by now. The attempt commits all the same.
   void RememberAnswer(const type::v1::RequestId& id, uint32_t fingerprint, absl::string_view answer,
                       SessionTable* requests);
-  // Returns the outcome that stands at the home, or nullopt if the home cannot be fenced.
-  std::optional<storage::v1::TxnOutcome> DecideAtHome(const storage::v1::TxnResolve& resolve);
+  // Returns the outcome that stands at the primary, or nullopt if the primary cannot be fenced.
+  std::optional<storage::v1::TxnOutcome> DecideAtPrimary(const storage::v1::TxnResolve& resolve);
   void ReleaseLocks(const storage::v1::TxnOutcome& outcome);
 
   const RangeScope& scope_;

@@ -12,7 +12,7 @@
 
 namespace rasputin::kv {
 
-// A cluster has at most so many keyspaces of etcd, because each takes a port at every node.
+// A cluster has at most this many keyspaces of etcd, because each takes a port at every node.
 inline constexpr uint32_t kKeyspaceSlotsMax = 1024;
 // These are the highest values of a keyspace's options. A request must fit into one frame between
 // stores, beside other messages.

@@ -76,14 +76,14 @@ absl::StatusOr<Term> ReadAppliedTerm(RangeId range, const kv::IndexedBatch& rows
 
 }  // namespace
 
-void RecordEarlyWrites(RangeId range, Term term, const kv::Command& command,
-                       kv::IndexedBatch* batch) {
+void RecordLeaderOnlyWrites(RangeId range, Term term, const kv::Command& command,
+                            kv::IndexedBatch* batch) {
   std::string row(1, kFormat);
   AppendNumbers({term.value(), command.early_writes, command.version}, &row);
   batch->Put(SurvivorKey(range, StoreId(command.origin)), std::move(row));
 }
 
-absl::Status EarlyLedger::Recover(const consensus::log::Recovered& recovered) {
+absl::Status LeaderOnlyLedger::Recover(const consensus::log::Recovered& recovered) {
   if (absl::Status status = Load(); !status.ok()) return status;
   for (const auto& [range, known] : recovered.ranges) {
     if (absl::Status status = RecoverRange(range); !status.ok()) return status;
@@ -92,7 +92,7 @@ absl::Status EarlyLedger::Recover(const consensus::log::Recovered& recovered) {
 }
 
 // Only the last term matters, because a doubt is saved before an entry of a later term is logged.
-absl::Status EarlyLedger::RecoverRange(RangeId range) {
+absl::Status LeaderOnlyLedger::RecoverRange(RangeId range) {
   const consensus::LogPosition last = log_->Last(range);
   const consensus::Index start = log_->Start(range).index;
   for (consensus::Index index = last.index;
@@ -112,17 +112,17 @@ absl::Status EarlyLedger::RecoverRange(RangeId range) {
 }
 
 // A doubt from the file stays. It counts the answers, while the log only knows what was marked.
-void EarlyLedger::AddDoubt(RangeId range, const EarlyDoubt& doubt) {
+void LeaderOnlyLedger::AddDoubt(RangeId range, const LeaderOnlyDoubt& doubt) {
   if (doubt.promised <= doubt.safe || !doubts_.emplace(range, doubt).second) return;
   counters_.in_doubt += doubt.promised - doubt.safe;
   saved_ = false;
   due_ = Instant::min();
 }
 
-absl::Status EarlyLedger::Settle(RangeId range) {
+absl::Status LeaderOnlyLedger::Settle(RangeId range) {
   const auto found = doubts_.find(range);
   if (found == doubts_.end()) return absl::OkStatus();
-  const EarlyDoubt doubt = found->second;
+  const LeaderOnlyDoubt doubt = found->second;
   const absl::StatusOr<Survivor> survivor = ReadSurvivor(range, store_, *rows_);
   if (!survivor.ok()) return survivor.status();
   const uint64_t safe = std::max(doubt.safe, survivor->term == doubt.term ? survivor->writes : 0);
@@ -135,7 +135,7 @@ absl::Status EarlyLedger::Settle(RangeId range) {
     if (!certain && !has_left) return absl::OkStatus();
     const uint64_t writes = doubt.promised - safe;
     (certain ? counters_.lost : counters_.unknown) += writes;
-    ports_->observer->OnEarlyLoss(
+    ports_->observer->OnLeaderOnlyLoss(
         {range, doubt.term, writes, survivor->version, doubt.last_version, certain});
   }
   counters_.in_doubt -= doubt.promised - doubt.safe;
@@ -144,7 +144,7 @@ absl::Status EarlyLedger::Settle(RangeId range) {
   return absl::OkStatus();
 }
 
-absl::Status EarlyLedger::Run(Instant now) {
+absl::Status LeaderOnlyLedger::Run(Instant now) {
   if (now < due_) return absl::OkStatus();
   for (auto next = doubts_.begin(); next != doubts_.end();) {
     if (absl::Status status = Settle((next++)->first); !status.ok()) return status;
@@ -159,12 +159,12 @@ absl::Status EarlyLedger::Run(Instant now) {
 }
 
 // A new early command would replace the row that a doubt in memory or in the file still needs.
-bool EarlyLedger::Admits(RangeId range, uint64_t bytes) const {
+bool LeaderOnlyLedger::Admits(RangeId range, uint64_t bytes) const {
   return !stopping_ && saved_ && doubts_.count(range) == 0 &&
          counters_.window_bytes + bytes <= limits_.bytes;
 }
 
-absl::Status EarlyLedger::Load() {
+absl::Status LeaderOnlyLedger::Load() {
   const absl::StatusOr<std::string> file = ports_->directory->ReadFile(kFile);
   if (!file.ok()) return absl::IsNotFound(file.status()) ? absl::OkStatus() : file.status();
   absl::string_view in = absl::ClippedSubstr(*file, kFileChecksumBytes);
@@ -183,7 +183,7 @@ absl::Status EarlyLedger::Load() {
   return absl::OkStatus();
 }
 
-absl::Status EarlyLedger::Save() {
+absl::Status LeaderOnlyLedger::Save() {
   std::string bytes(1, kFormat);
   AppendNumbers({counters_.lost, counters_.unknown}, &bytes);
   for (const auto& [range, doubt] : doubts_) {

@@ -1,4 +1,4 @@
-// Counts the early writes of a store, and finds out which of them were lost (see README.md).
+// Counts the leader-only writes of a store, and finds out which of them were lost (see README.md).
 //
 // The ledger keeps the doubts and the totals in a file, which it writes only when they change. It
 // does not decide which writes are early (leader_only_window.h). It is not thread-safe.
@@ -18,19 +18,19 @@
 
 namespace rasputin::range {
 
-// The early writes of a leadership that ended before all of them were applied.
-struct EarlyDoubt {
+// The leader-only writes of a leadership that ended before all of them were applied.
+struct LeaderOnlyDoubt {
   consensus::Term term;
-  uint64_t promised = 0;      // So many writes of the term may have been answered early.
+  uint64_t promised = 0;      // This many writes of the term may have been answered early.
   uint64_t safe = 0;          // The first so many are known to be committed.
   uint64_t last_version = 0;  // None has a higher version.
 };
 
 // Notes in the range's rows that an early command of this term is applied. Every replica calls it.
-void RecordEarlyWrites(RangeId range, consensus::Term term, const kv::Command& command,
-                       kv::IndexedBatch* batch);
+void RecordLeaderOnlyWrites(RangeId range, consensus::Term term, const kv::Command& command,
+                            kv::IndexedBatch* batch);
 
-class EarlyLedger {
+class LeaderOnlyLedger {
  public:
   // See StoreOptions::async_window.
   struct Limits {
@@ -39,15 +39,15 @@ class EarlyLedger {
   };
 
   // All pointers must outlive the ledger. `rows` is the batch to which the store applies commands.
-  EarlyLedger(StoreId store, Limits limits, const Ports* ports,
-              const consensus::log::SharedLog* log, const kv::IndexedBatch* rows)
+  LeaderOnlyLedger(StoreId store, Limits limits, const Ports* ports,
+                   const consensus::log::SharedLog* log, const kv::IndexedBatch* rows)
       : store_(store), limits_(limits), ports_(ports), log_(log), rows_(rows) {}
 
   // Reads the file, and takes the doubts of the last process from the logs of these ranges. Call it
   // when the logs agree with the engine. DATA_LOSS means that the file is damaged.
   absl::Status Recover(const consensus::log::Recovered& recovered);
   // The next Run makes the doubt durable, and must come before the range's log is overwritten.
-  void AddDoubt(RangeId range, const EarlyDoubt& doubt);
+  void AddDoubt(RangeId range, const LeaderOnlyDoubt& doubt);
   // Ends the range's doubt, if it has one and its rows decide it.
   absl::Status Settle(RangeId range);
   // Settles doubts and writes the file, if that is due. An error stops the store.
@@ -60,7 +60,7 @@ class EarlyLedger {
   bool Admits(RangeId range, uint64_t bytes) const;
   const Limits& limits() const { return limits_; }
   // The windows keep `answered`, `waited` and `window_bytes`. Nobody keeps `window_since`.
-  EarlyCounters& counters() { return counters_; }
+  LeaderOnlyCounters& counters() { return counters_; }
 
  private:
   absl::Status Load();
@@ -72,8 +72,8 @@ class EarlyLedger {
   const Ports* const ports_;
   const consensus::log::SharedLog* const log_;
   const kv::IndexedBatch* const rows_;
-  std::map<RangeId, EarlyDoubt> doubts_;
-  EarlyCounters counters_;
+  std::map<RangeId, LeaderOnlyDoubt> doubts_;
+  LeaderOnlyCounters counters_;
   consensus::Instant due_ = consensus::Instant::max();
   bool saved_ = true;  // The file has the doubts and the totals.
   bool stopping_ = false;

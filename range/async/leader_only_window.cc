@@ -28,22 +28,22 @@ bool MayRefuseLaterCommands(Operation operation) {
 
 }  // namespace
 
-std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::EarlyAnswer& answer) {
+std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::LeaderOnlyAck& answer) {
   if (!answer.own_ids.empty() || !command.session.has_value()) return answer.own_ids;
   std::vector<kv::RequestId> ids(answer.positions.size(), *command.session);
   for (size_t i = 0; i < ids.size(); ++i) ids[i].sequence += answer.positions[i];
   return ids;
 }
 
-bool EarlyWindow::Admits(Instant now, Index last, const kv::Command& command,
-                         const kv::EarlyAnswer& answer) const {
+bool LeaderOnlyWindow::Admits(Instant now, Index last, const kv::Command& command,
+                              const kv::LeaderOnlyAck& answer) const {
   // An entry that the window has not seen is a change of members, or is older than the window.
   if (applied_ < (last == last_ ? barrier_ : last)) return false;
   if (IsTooOld(now) || !ledger_->Admits(range_, command.body.size())) return false;
   return SlotsAreFree(IdsUsedBy(command, answer));
 }
 
-bool EarlyWindow::SlotsAreFree(const std::vector<kv::RequestId>& ids) const {
+bool LeaderOnlyWindow::SlotsAreFree(const std::vector<kv::RequestId>& ids) const {
   std::bitset<kSessionSlots> own;
   std::optional<uint64_t> client;
   uint64_t bound = 0;
@@ -66,14 +66,14 @@ bool EarlyWindow::SlotsAreFree(const std::vector<kv::RequestId>& ids) const {
   return true;
 }
 
-void EarlyWindow::Mark(uint64_t writes, kv::Command* command) const {
+void LeaderOnlyWindow::Mark(uint64_t writes, kv::Command* command) const {
   command->early = writes > 0;
   command->early_writes_open = marked_ + writes - safe_;
   if (command->early_writes_open > 0) command->early_writes = marked_ + writes;
 }
 
-void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& command,
-                             std::optional<kv::EarlyAnswer> answer) {
+void LeaderOnlyWindow::OnProposed(Instant now, Index index, const kv::Command& command,
+                                  std::optional<kv::LeaderOnlyAck> answer) {
   if (index != last_.Next()) barrier_ = index.Previous();
   if (MayRefuseLaterCommands(command.operation)) barrier_ = index;
   // A node that does not know yet that the collection is async combines appends. Their ids are in
@@ -97,8 +97,8 @@ void EarlyWindow::OnProposed(Instant now, Index index, const kv::Command& comman
                    std::move(answer->response)});
 }
 
-void EarlyWindow::UseSlotsOf(const kv::Command& command,
-                             const std::optional<kv::EarlyAnswer>& answer, Index index) {
+void LeaderOnlyWindow::UseSlotsOf(const kv::Command& command,
+                                  const std::optional<kv::LeaderOnlyAck>& answer, Index index) {
   if (!command.session.has_value()) return;
   std::vector<kv::RequestId> ids;
   if (answer.has_value()) {
@@ -121,14 +121,14 @@ void EarlyWindow::UseSlotsOf(const kv::Command& command,
   }
 }
 
-void EarlyWindow::UseSlot(Slot slot, uint64_t sequence, Index index) {
+void LeaderOnlyWindow::UseSlot(Slot slot, uint64_t sequence, Index index) {
   SlotUse& use = slots_[slot];
   use = {std::max(use.sequence, sequence), index};
   slots_in_order_.emplace_back(index, slot);
 }
 
-void EarlyWindow::Answer(Instant now, Index committed, Index durable,
-                         absl::FunctionRef<void(Index, std::string)> give) {
+void LeaderOnlyWindow::Answer(Instant now, Index committed, Index durable,
+                              absl::FunctionRef<void(Index, std::string)> give) {
   if (IsTooOld(now)) return;
   for (; passed_ < open_.size() && open_[passed_].index <= durable; ++passed_) {
     Open& open = open_[passed_];
@@ -141,7 +141,7 @@ void EarlyWindow::Answer(Instant now, Index committed, Index durable,
   }
 }
 
-void EarlyWindow::OnApplied(Index applied) {
+void LeaderOnlyWindow::OnApplied(Index applied) {
   applied_ = applied;
   for (; !open_.empty() && open_.front().index <= applied; open_.pop_front()) {
     safe_ = open_.front().writes_in_term;
@@ -157,7 +157,7 @@ void EarlyWindow::OnApplied(Index applied) {
   if (slots_.empty()) slots_.rehash(0);  // An idle range keeps no table.
 }
 
-void EarlyWindow::End() {
+void LeaderOnlyWindow::End() {
   for (const Open& open : open_) ledger_->counters().window_bytes -= open.bytes;
   ledger_->AddDoubt(range_, {term_, answered_, safe_, answered_version_});
 }

@@ -25,15 +25,15 @@
 namespace rasputin::range {
 
 // Returns an id for each sequence that the command uses.
-std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::EarlyAnswer& answer);
+std::vector<kv::RequestId> IdsUsedBy(const kv::Command& command, const kv::LeaderOnlyAck& answer);
 
-class EarlyWindow {
+class LeaderOnlyWindow {
  public:
   using Index = consensus::Index;
   using Instant = consensus::Instant;
 
   // The ledger must outlive the window.
-  EarlyWindow(RangeId range, consensus::Term term, Index applied, EarlyLedger* ledger)
+  LeaderOnlyWindow(RangeId range, consensus::Term term, Index applied, LeaderOnlyLedger* ledger)
       : range_(range), term_(term), ledger_(ledger), applied_(applied) {}
 
   consensus::Term term() const { return term_; }
@@ -42,12 +42,12 @@ class EarlyWindow {
 
   // Returns whether a command that follows the entry `last` may be early.
   bool Admits(Instant now, Index last, const kv::Command& command,
-              const kv::EarlyAnswer& answer) const;
+              const kv::LeaderOnlyAck& answer) const;
   // Writes the counts into a command. It becomes an early one with `writes`, unless that is 0.
   void Mark(uint64_t writes, kv::Command* command) const;
   // `answer` is that of the command's type, if it gave one. An early command has one.
   void OnProposed(Instant now, Index index, const kv::Command& command,
-                  std::optional<kv::EarlyAnswer> answer);
+                  std::optional<kv::LeaderOnlyAck> answer);
   // Gives out the responses of the early commands in (committed, durable], once and in order.
   void Answer(Instant now, Index committed, Index durable,
               absl::FunctionRef<void(Index, std::string response)> give);
@@ -73,19 +73,19 @@ class EarlyWindow {
 
   bool IsTooOld(Instant now) const { return since() <= now - ledger_->limits().age; }
   bool SlotsAreFree(const std::vector<kv::RequestId>& ids) const;
-  void UseSlotsOf(const kv::Command& command, const std::optional<kv::EarlyAnswer>& answer,
+  void UseSlotsOf(const kv::Command& command, const std::optional<kv::LeaderOnlyAck>& answer,
                   Index index);
   void UseSlot(Slot slot, uint64_t sequence, Index index);
 
   const RangeId range_;
   const consensus::Term term_;
-  EarlyLedger* const ledger_;
+  LeaderOnlyLedger* const ledger_;
   Index applied_;
   Index last_;     // The last command that the window has seen.
   Index barrier_;  // Nothing is early until this entry is applied.
   std::deque<Open> open_;
-  size_t passed_ = 0;  // So many of `open_` need no early answer any more.
-  // These count the early writes of the term up to the last marked, answered and applied one.
+  size_t passed_ = 0;  // This many of `open_` need no leader-only acknowledgement any more.
+  // These count the leader-only writes of the term up to the last marked, answered and applied one.
   uint64_t marked_ = 0;
   uint64_t answered_ = 0;
   uint64_t safe_ = 0;

@@ -19,12 +19,12 @@ constexpr consensus::Duration kKeptFinishedFor = std::chrono::seconds(1);
 
 std::optional<CatchUps::Loan> CatchUps::Lend(const kv::RangeScope& scope, const std::string& start,
                                              const std::string& end, const kv::ChangePosition& from,
-                                             uint64_t mark) {
+                                             uint64_t checkpoint) {
   Key key(scope.range_id, start, end);
   if (!lent_.emplace(key, true).second) return std::nullopt;
   auto [at, last] = entries_.equal_range(key);
   while (at != last && !at->second.catch_up.Covers(from)) ++at;
-  if (at == last) return Loan{std::move(key), {scope, start, end, from, mark}, 0};
+  if (at == last) return Loan{std::move(key), {scope, start, end, from, checkpoint}, 0};
   const uint64_t bytes = at->second.catch_up.bytes();
   Loan loan{std::move(key), std::move(at->second.catch_up), bytes};
   entries_.erase(at);

@@ -35,7 +35,8 @@ class CatchUps {
   // Lends a catch-up that covers `from`, for the user keys [start, end) of the range. Returns
   // nullopt while one for these keys is lent, because the reader may be able to follow that one.
   std::optional<Loan> Lend(const kv::RangeScope& scope, const std::string& start,
-                           const std::string& end, const kv::ChangePosition& from, uint64_t mark);
+                           const std::string& end, const kv::ChangePosition& from,
+                           uint64_t checkpoint);
   // `next` is the result of kv::CatchUp::Read. After an error the catch-up is dropped.
   void TakeBack(consensus::Instant now, Loan loan, const absl::StatusOr<kv::ChangePosition>& next);
   void ForgetRange(uint64_t range_id);

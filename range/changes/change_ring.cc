@@ -79,21 +79,21 @@ void ChangeRing::Inherit(const ChangeRing& parent, absl::string_view start) {
 }
 
 ChangePosition ChangeRing::Read(absl::string_view start, absl::string_view end,
-                                const ChangePosition& from, uint64_t mark, kv::ChangePage* page,
-                                int64_t* steps) const {
+                                const ChangePosition& from, uint64_t checkpoint,
+                                kv::ChangePage* page, int64_t* steps) const {
   CHECK_EQ(settled_, changes_.size());
   auto change = std::partition_point(changes_.begin(), changes_.end(),
                                      [&](const KeyChange& one) { return one.position < from; });
   for (int passed = 1; change != changes_.end(); ++change, ++passed) {
     const ChangePosition& position = change->position;
-    if (position.version > mark) break;
+    if (position.version > checkpoint) break;
     if (passed % kChangesPerStep == 0 && --*steps <= 0 && !page->EndsWith(position.version)) {
       return position;
     }
     const bool wanted = position.key >= start && IsBeforeEnd(position.key, end);
     if (wanted && !page->Add(*change)) return position;
   }
-  return ChangePosition::After(mark);
+  return ChangePosition::After(checkpoint);
 }
 
 }  // namespace rasputin::range

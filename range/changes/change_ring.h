@@ -43,7 +43,7 @@ class ChangeRing {
   // Adds the changes of the user keys [start, end) from a position up to `mark` to the page, and
   // returns the position after them. It takes its work from `*steps`, but always gets on.
   kv::ChangePosition Read(absl::string_view start, absl::string_view end,
-                          const kv::ChangePosition& from, uint64_t mark, kv::ChangePage* page,
+                          const kv::ChangePosition& from, uint64_t checkpoint, kv::ChangePage* page,
                           int64_t* steps) const;
 
  private:

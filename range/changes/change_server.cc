@@ -68,7 +68,7 @@ Response HistoryGone(const kv::Outcome& refusal) {
 Response HistoryGone(uint64_t horizon) { return HistoryGone(kv::RefuseHistoryGone(horizon)); }
 
 // [T-4] Returns the version up to which the interval will not change any more.
-uint64_t MarkOf(const kv::RangeScope& scope, absl::string_view start, absl::string_view end) {
+uint64_t CheckpointOf(const kv::RangeScope& scope, absl::string_view start, absl::string_view end) {
   const kv::Lock* lock =
       scope.locks == nullptr ? nullptr : scope.locks->LowestWriteLock(start, end);
   return lock == nullptr ? scope.floor : std::min(scope.floor, lock->version - 1);
@@ -118,7 +118,7 @@ class ChangeServer::Impl {
     std::optional<ChangeRing> ring;  // It exists while the window is open.
     IntervalMap<Interest> interests;
     Waiters waiters;
-    Waiters awaiting_marks;  // Every batch wakes these.
+    Waiters awaiting_checkpoints;  // Every batch wakes these.
   };
 
   struct Waiter {
@@ -170,7 +170,7 @@ class ChangeServer::Impl {
   absl::Status ServeChanges(Waiter* waiter, Turn* turn);
   absl::Status ServeWatch(Waiter* waiter, Turn* turn);
   // Starts a job for the waiter, and returns true unless that must wait for other jobs.
-  bool CatchUp(Waiter* waiter, uint64_t mark, const kv::ChangePage& page, Turn* turn);
+  bool CatchUp(Waiter* waiter, uint64_t checkpoint, const kv::ChangePage& page, Turn* turn);
   // Returns false if the update needs the disk. The waiter then waits for a job.
   absl::StatusOr<bool> UpdateWatch(Waiter* waiter, std::optional<kv::WatchedInterval>* watched,
                                    Turn* turn);
@@ -255,7 +255,7 @@ void ChangeServer::Impl::OnApplied(ChangeSource* source) {
   if (!open && scope.changes == nullptr) return;
   RangeState* range = StateOf(source);
   if (scope.end != range->end) OnNewEnd(range, scope);
-  for (const auto& [id, waiter] : std::exchange(range->awaiting_marks, {})) Wake(waiter);
+  for (const auto& [id, waiter] : std::exchange(range->awaiting_checkpoints, {})) Wake(waiter);
   if (open) {
     if (!range->ring.has_value()) range->ring.emplace(scope.range_id, scope.floor, &ring_memory_);
     range->ring->Settle();
@@ -405,7 +405,7 @@ void ChangeServer::Impl::Wake(Waiter* waiter) {
 }
 
 void ChangeServer::Impl::Unpark(Waiter* waiter) {
-  waiter->range->awaiting_marks.erase(waiter->id);
+  waiter->range->awaiting_checkpoints.erase(waiter->id);
   waiter->first_news.reset();
   if (Interest* interest = std::exchange(waiter->interest, nullptr); interest != nullptr) {
     (waiter->is_watch() ? interest->watchers : interest->readers).erase(waiter->id);
@@ -473,16 +473,17 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
   const std::optional<ChangeRing>& ring = waiter->range->ring;
   const storage::v1::ChangesRead& read = waiter->read;
   // [T-40] A pending start refuses nobody, because this may be a follower that lags. It has no
-  // change of the new history either. `waiter->from` would not do, since it moves with the mark.
+  // change of the new history either. `waiter->from` would not do, since it moves with the
+  // checkpoint.
   if (const kv::HistoryStart start = kv::StartOf(scope);
       !start.pending() && start.Disowns(read.from_version() - 1)) {
     Finish(waiter, HistoryGone(start.Refuse(read.from_version() - 1, kv::HorizonOf(scope))));
     return absl::OkStatus();
   }
-  const uint64_t mark = MarkOf(scope, waiter->start, waiter->end);
+  const uint64_t checkpoint = CheckpointOf(scope, waiter->start, waiter->end);
   ChangePosition& from = waiter->from;
   if (waiter->first_news.has_value()) {
-    from = std::max(from, ChangePosition{std::min(*waiter->first_news, mark + 1), {}});
+    from = std::max(from, ChangePosition{std::min(*waiter->first_news, checkpoint + 1), {}});
   }
   Unpark(waiter);
   if (const uint64_t horizon = kv::HorizonOf(scope); from.mark() < horizon) {
@@ -498,18 +499,18 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     if (!caught_up->next.ok()) return caught_up->next.status();
     from = *caught_up->next;
     counters_.history_reads += !page.bytes().empty();
-  } else if (from.version <= mark && ring.has_value() && ring->Covers(from)) {
-    from = ring->Read(waiter->start, waiter->end, from, mark, &page, &turn->steps);
+  } else if (from.version <= checkpoint && ring.has_value() && ring->Covers(from)) {
+    from = ring->Read(waiter->start, waiter->end, from, checkpoint, &page, &turn->steps);
     turn->steps -= kv::StepsOfBytes(page.bytes().size());
     counters_.ring_reads += !page.bytes().empty();
-  } else if (from.version <= mark && turn->searches) {
-    if (!CatchUp(waiter, mark, page, turn)) QueueBehindJobs(waiter);
+  } else if (from.version <= checkpoint && turn->searches) {
+    if (!CatchUp(waiter, checkpoint, page, turn)) QueueBehindJobs(waiter);
     if (waiter->has_job || turn->now.boot < waiter->until) return absl::OkStatus();
   }
-  const bool more = from.version <= mark;
-  const bool new_mark =
+  const bool more = from.version <= checkpoint;
+  const bool new_checkpoint =
       from.version > read.from_version() && (read.wants_marks() || !read.from_key().empty());
-  if (!page.bytes().empty() || (new_mark && !more) || turn->now.boot >= waiter->until) {
+  if (!page.bytes().empty() || (new_checkpoint && !more) || turn->now.boot >= waiter->until) {
     storage::v1::ChangesResult result;
     result.set_changes(std::move(page.bytes()));
     result.set_next_version(from.version);
@@ -524,7 +525,7 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
     search_queue_.push_back(waiter->id);
   } else if (read.wants_marks() || from.version <= scope.floor) {
     // Changes may be waiting behind a lock, and an aborted transaction frees them without a write.
-    waiter->range->awaiting_marks[waiter->id] = waiter;
+    waiter->range->awaiting_checkpoints[waiter->id] = waiter;
   } else {
     waiter->first_news = kNoNews;
     waiter->interest = InterestOf(*turn, *waiter);
@@ -533,11 +534,11 @@ absl::Status ChangeServer::Impl::ServeChanges(Waiter* waiter, Turn* turn) {
   return absl::OkStatus();
 }
 
-bool ChangeServer::Impl::CatchUp(Waiter* waiter, uint64_t mark, const kv::ChangePage& page,
+bool ChangeServer::Impl::CatchUp(Waiter* waiter, uint64_t checkpoint, const kv::ChangePage& page,
                                  Turn* turn) {
   if (jobs_ >= kChangeJobsMax) return false;
   std::optional<CatchUps::Loan> lent = catch_ups_.Lend(
-      waiter->range->source->scope(), waiter->start, waiter->end, waiter->from, mark);
+      waiter->range->source->scope(), waiter->start, waiter->end, waiter->from, checkpoint);
   if (!lent.has_value()) return false;
   const auto done = [this, id = waiter->id](Instant now, CatchUps::Loan loan, CaughtUp result) {
     catch_ups_.TakeBack(now, std::move(loan), result.next);
@@ -622,7 +623,7 @@ absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
 
   storage::v1::WatchResult result;
   if (waiter->watch.from_now()) {
-    result.set_version(MarkOf(scope, waiter->start, waiter->end));
+    result.set_version(CheckpointOf(scope, waiter->start, waiter->end));
   } else if (watched.changed_at() > waiter->watch.after()) {
     result.set_changed(true);
     result.set_version(scope.floor);
@@ -638,7 +639,7 @@ absl::Status ChangeServer::Impl::ServeWatch(Waiter* waiter, Turn* turn) {
     result.set_version(turn->clock_version);
     result.set_needs_close(true);
   } else if (turn->now.boot >= waiter->until) {
-    if (!watched.searching()) result.set_version(MarkOf(scope, waiter->start, waiter->end));
+    if (!watched.searching()) result.set_version(CheckpointOf(scope, waiter->start, waiter->end));
   } else if (watched.searching()) {
     search_queue_.push_back(waiter->id);
     return absl::OkStatus();

@@ -41,7 +41,7 @@ class ClientLeaseKeeper {
     double clock_rate_error_max = 0;
   };
 
-  // A kKeyspaceLeaseRead names at most so many leases.
+  // A kKeyspaceLeaseRead names at most this many leases.
   static constexpr int kKeyspaceIdsMax = 4096;
 
   ClientLeaseKeeper();

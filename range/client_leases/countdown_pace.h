@@ -64,9 +64,9 @@ class CountdownPace {
  private:
   // No leadership lasts so long, and a much longer time would overflow an Instant.
   static constexpr uint64_t kCenturyMs = uint64_t{100} * 365 * 24 * 3600 * 1000;
-  // So many periods of punctual listings make up for any lateness.
+  // This many periods of punctual listings make up for any lateness.
   static constexpr int kCalmPeriodsMax = 3;
-  // A leader that stays busy still ends the leases that have been due for so many periods.
+  // A leader that stays busy still ends the leases that have been due for this many periods.
   static constexpr int kGracePeriodsMax = 30;
 
   const double stretch_;

@@ -20,7 +20,8 @@ using storage::v1::ClientLeaseResult;
 
 constexpr int kListedMax = CountdownPace::kListedMax;
 constexpr uint64_t kAttachesUntilPruningMin = 16;
-// A lease whose keys cannot be deleted is listed ever less often, down to once in so many periods.
+// A lease whose keys cannot be deleted is listed ever less often, down to once in this many
+// periods.
 constexpr uint8_t kRetryPeriodsMax = 4;
 
 }  // namespace

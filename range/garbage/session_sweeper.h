@@ -33,7 +33,7 @@ class SessionSweeper {
   consensus::Instant NextDeadline() const;
 
  private:
-  // So many commands are under way at once.
+  // This many commands are under way at once.
   static constexpr size_t kSweepsMax = 4;
 
   struct Sweep final : Completion {

@@ -1,7 +1,8 @@
 // Compares two accounts of a store's past [S-10].
 //
 // A counter alone would not do: an old copy that runs for long enough, or starts often enough,
-// overtakes it. So a lineage also says where each incarnation began. The functions are pure.
+// overtakes it. So an incarnation history also says where each incarnation began. The functions are
+// pure.
 
 #ifndef RASPUTIN_RANGE_LEASES_INCARNATION_HISTORY_H_
 #define RASPUTIN_RANGE_LEASES_INCARNATION_HISTORY_H_
@@ -23,7 +24,8 @@ bool IsWellFormed(const Lineage& lineage);
 
 // Returns whether no single disk can have given both accounts. Each is well-formed or empty.
 bool AreForked(const Lineage& a, const Lineage& b);
-// Returns whether a store with the lineage `own` lacks something that `remembered` proves it had.
+// Returns whether a store with the incarnation history `own` lacks something that `remembered`
+// proves it had.
 bool WentBack(const Lineage& own, const Lineage& remembered);
 
 }  // namespace rasputin::range

@@ -23,7 +23,8 @@ consensus::lease::LeaseOptions ToLeaseOptions(const StoreOptions& options, Store
   return lease;
 }
 
-// Such a request is still answered, with a refusal, and that carries the lineages [S-10].
+// Such a request is still answered, with a refusal, and that carries the incarnation histories
+// [S-10].
 consensus::lease::LeaseMessage WithoutSupport(consensus::lease::LeaseMessage message) {
   if (auto* request = std::get_if<consensus::lease::SupportRequest>(&message.body)) {
     request->echo = consensus::Nonce();
@@ -39,10 +40,10 @@ consensus::lease::LeaseMessage WithoutSupport(consensus::lease::LeaseMessage mes
 
 LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manifest,
                          const Recovered& recovered, consensus::log::SharedLog* log,
-                         Witness* witness, const ClockReading& now)
+                         RollbackDetector* witness, const ClockReading& now)
     : self_(manifest.store_id()),
       log_(log),
-      witness_(witness),
+      rollback_detector_(witness),
       forgotten_(manifest.forgotten_store_ids().begin(), manifest.forgotten_store_ids().end()),
       vitals_(self_, options.lease_duration) {
   const consensus::lease::LeaseOptions lease =
@@ -59,12 +60,12 @@ LeaseDriver::LeaseDriver(const StoreOptions& options, const StoreManifest& manif
 
 void LeaseDriver::SetPeers(const std::vector<StoreId>& peers) {
   peers_ = peers;
-  witness_->SetPeers(peers);
+  rollback_detector_->SetPeers(peers);
   store_leases_->SetPeers(peers);
 }
 
 void LeaseDriver::Tick(const ClockReading& now) {
-  witness_->Tick(now.boot);
+  rollback_detector_->Tick(now.boot);
   vitals_.OnTick(now.boot, tick_due_);
   store_leases_->Tick(now);
   CollectEffects(now.boot);
@@ -74,18 +75,18 @@ void LeaseDriver::Tick(const ClockReading& now) {
 void LeaseDriver::Step(const ClockReading& now, const consensus::lease::LeaseMessage& message) {
   if (forgotten_.count(message.from.value()) != 0) return;
   vitals_.Hear(now.boot, message);
-  store_leases_->Step(now, witness_->Admit(message) ? message : WithoutSupport(message));
+  store_leases_->Step(now, rollback_detector_->Admit(message) ? message : WithoutSupport(message));
   CollectEffects(now.boot);
 }
 
 void LeaseDriver::HearStranger(const ClockReading& now,
                                const consensus::lease::LeaseMessage& message) {
-  witness_->HearStranger(message);
+  rollback_detector_->HearStranger(message);
   CollectEffects(now.boot);
 }
 
 void LeaseDriver::SetConnected(const ClockReading& now, StoreId peer, bool is_connected) {
-  if (!is_connected) witness_->OnDisconnected(peer);
+  if (!is_connected) rollback_detector_->OnDisconnected(peer);
   store_leases_->SetConnected(now, peer, is_connected);
   CollectEffects(now.boot);
 }
@@ -118,7 +119,7 @@ LeaseOutput LeaseDriver::TakeOutput() { return std::exchange(output_, {}); }
 
 Instant LeaseDriver::NextDeadline() const {
   return std::min(
-      {store_leases_->NextDeadline(), witness_->NextDeadline(), vitals_.NextDeadline()});
+      {store_leases_->NextDeadline(), rollback_detector_->NextDeadline(), vitals_.NextDeadline()});
 }
 
 void LeaseDriver::CollectEffects(Instant now) {
@@ -127,13 +128,13 @@ void LeaseDriver::CollectEffects(Instant now) {
     const consensus::log::Lsn lsn = log_->AppendLeases(effects.persist, effects.persist_counter);
     undurable_.emplace_back(lsn, effects.persist_sequence);
   } else if (effects.write_disk_probe) {
-    witness_->Save();
+    rollback_detector_->Save();
     log_->AppendDiskProbe();
   }
   ApplyStanding(&effects);
   vitals_.Tell(now, &effects.send);
   for (auto& message : effects.send) {
-    witness_->AddStamp(&message);
+    rollback_detector_->AddStamp(&message);
     output_.send.push_back(std::move(message));
   }
   for (const auto& update : effects.updates) output_.updates.push_back(update);
@@ -141,7 +142,7 @@ void LeaseDriver::CollectEffects(Instant now) {
 }
 
 void LeaseDriver::ApplyStanding(consensus::lease::LeaseEffects* effects) {
-  const Witness::Standing standing = witness_->standing();
+  const RollbackDetector::Standing standing = rollback_detector_->standing();
   if (std::exchange(last_standing_, standing) != standing) {
     // An update causes a turn, which acts on a verdict.
     if (effects->updates.empty() && last_update_) effects->updates.push_back(*last_update_);
@@ -153,7 +154,7 @@ void LeaseDriver::ApplyStanding(consensus::lease::LeaseEffects* effects) {
   for (consensus::lease::LeaseUpdate& update : effects->updates) {
     last_update_ = update;
     // [S-11] Silence alone would not stop a range with one replica.
-    if (standing != Witness::Standing::kSound) {
+    if (standing != RollbackDetector::Standing::kSound) {
       update.may_vote_from = {Instant::max(), Instant::max()};
     }
   }

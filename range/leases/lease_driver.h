@@ -1,7 +1,8 @@
 // The lease side of a store: it runs StoreLeases and writes what must be durable to the shared log.
 //
-// It shares only the log, the witness and the vitals with the rest of the store, so it may run in a
-// thread of its own. It is not thread-safe itself. store.h describes the calls, under "Lease side".
+// It shares only the log, the rollback detector and the vitals with the rest of the store, so it
+// may run in a thread of its own. It is not thread-safe itself. store.h describes the calls, under
+// "Lease side".
 
 #ifndef RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
 #define RASPUTIN_RANGE_LEASES_LEASE_DRIVER_H_
@@ -32,7 +33,7 @@ class LeaseDriver {
   // the first Step.
   LeaseDriver(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
               const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
-              Witness* witness, const ClockReading& now);
+              RollbackDetector* witness, const ClockReading& now);
 
   // Returns P, the length of the promises that this process gives.
   consensus::Duration promise_duration() const { return promise_duration_; }
@@ -56,7 +57,7 @@ class LeaseDriver {
 
   const StoreId self_;
   consensus::log::SharedLog* const log_;
-  Witness* const witness_;
+  RollbackDetector* const rollback_detector_;
   const std::set<uint64_t> forgotten_;  // Messages from these stores are dropped.
   VitalsExchange vitals_;
   consensus::Instant tick_due_ = consensus::Instant::max();  // As of the last tick.
@@ -66,7 +67,7 @@ class LeaseDriver {
   LeaseOutput output_;
   // This is the last update as StoreLeases made it, and the standing with which it was passed on.
   std::optional<consensus::lease::LeaseUpdate> last_update_;
-  Witness::Standing last_standing_ = Witness::Standing::kSound;
+  RollbackDetector::Standing last_standing_ = RollbackDetector::Standing::kSound;
   // Holds the appends that are not durable yet, in order, each with its persist sequence.
   std::deque<std::pair<consensus::log::Lsn, uint64_t>> undurable_;
 };

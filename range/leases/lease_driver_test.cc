@@ -22,7 +22,7 @@ class LeaseDriverTest : public ReplicaBench {
     return driver.TakeOutput().send;
   }
 
-  Witness witness{options, manifest, recovered, log.get(), ports.transport, now};
+  RollbackDetector witness{options, manifest, recovered, log.get(), ports.transport, now};
   LeaseDriver driver{options, manifest, recovered, log.get(), &witness, now};
 };
 

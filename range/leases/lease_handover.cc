@@ -82,7 +82,7 @@ void LeaseHandover::BeginShutdown(const ClockReading& now) {
       handed = target.replica != replica->self() && core.TransferLeadership(now, target.replica);
     }
     ++rotation;
-    // Early writes get the time until AbdicateIfDue to reach a quorum.
+    // Leader-only writes get the time until AbdicateIfDue to reach a quorum.
     if (!handed && replica->proposer().EarlySince() == Instant::max()) core.Abdicate(now);
     replicas_->Wake(replica.get());
   }

@@ -17,11 +17,11 @@ namespace {
 using consensus::Instant;
 using consensus::Stamp;
 
-// A peer that had our view a moment ago sends no lineages, and must still be heard.
+// A peer that had our view a moment ago sends no incarnation histories, and must still be heard.
 constexpr size_t kViewsKept = 8;
 
 // A store has two notes in the log, so that the frequent one is small.
-uint64_t LineageNote(uint64_t store) { return 2 * store; }
+uint64_t HistoryNote(uint64_t store) { return 2 * store; }
 uint64_t SequenceNote(uint64_t store) { return 2 * store + 1; }
 
 // Adds `value` to a hash, with the finaliser of splitmix64. The result is never 0.
@@ -35,7 +35,7 @@ uint64_t DrawIncarnation(uint64_t seed, const ClockReading& now, uint64_t sequen
   return FoldIn(FoldIn(seed, time), sequence);
 }
 
-bool ParseLineages(StoreId from, const Stamp& stamp, storage::v1::Lineages* told) {
+bool ParseIncarnationHistories(StoreId from, const Stamp& stamp, storage::v1::Lineages* told) {
   return told->ParseFromString(std::string(stamp.lineages)) && IsWellFormed(told->own()) &&
          told->own().store_id() == from.value() &&
          std::all_of(told->others().begin(), told->others().end(), IsWellFormed);
@@ -43,9 +43,11 @@ bool ParseLineages(StoreId from, const Stamp& stamp, storage::v1::Lineages* told
 
 }  // namespace
 
-Witness::Witness(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
-                 const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
-                 Transport* transport, const ClockReading& now)
+RollbackDetector::RollbackDetector(const StoreOptions& options,
+                                   const storage::v1::StoreManifest& manifest,
+                                   const consensus::log::Recovered& recovered,
+                                   consensus::log::SharedLog* log, Transport* transport,
+                                   const ClockReading& now)
     : self_(manifest.store_id()),
       lease_duration_(options.lease_duration),
       expects_peers_(options.expects_peers),
@@ -59,17 +61,17 @@ Witness::Witness(const StoreOptions& options, const storage::v1::StoreManifest& 
   Load(recovered);
   if (own_.count() > 0) standing_ = Standing::kOnProbation;
   AddIncarnation(incarnation_, log_->DurableSequence(), &own_);
-  own_lsn_ = log_->AppendNote(LineageNote(self_.value()), own_.SerializeAsString());
+  own_lsn_ = log_->AppendNote(HistoryNote(self_.value()), own_.SerializeAsString());
   log_->AppendDiskProbe();
   UpdateView();
 }
 
-void Witness::Load(const consensus::log::Recovered& recovered) {
+void RollbackDetector::Load(const consensus::log::Recovered& recovered) {
   for (const auto& [key, note] : recovered.notes) {
     Lineage read;
     const bool parsed = read.ParseFromString(note);
     const StoreId store(read.store_id());
-    if (parsed && key == LineageNote(store.value()) && IsWellFormed(read)) {
+    if (parsed && key == HistoryNote(store.value()) && IsWellFormed(read)) {
       (store == self_ ? own_ : known_[store]) = std::move(read);
     } else if (parsed && key == SequenceNote(store.value()) && known_.count(store) != 0) {
       known_[store].set_sequence(std::max(known_[store].sequence(), read.sequence()));
@@ -79,19 +81,19 @@ void Witness::Load(const consensus::log::Recovered& recovered) {
   }
 }
 
-bool Witness::IsStamping() {
+bool RollbackDetector::IsStamping() {
   if (!stamping_) stamping_ = log_->durable() >= own_lsn_;
   return stamping_;
 }
 
-absl::Status Witness::Run(Instant now) {
+absl::Status RollbackDetector::Run(Instant now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!verdict_.ok()) return verdict_;
   if (now >= save_at_ && SaveLocked()) save_at_ = now + lease_duration_ / 200;
   return absl::OkStatus();
 }
 
-void Witness::Admit(std::vector<consensus::Message>* messages) {
+void RollbackDetector::Admit(std::vector<consensus::Message>* messages) {
   const std::lock_guard<std::mutex> lock(mutex_);
   size_t kept = 0;
   for (consensus::Message& message : *messages) {
@@ -102,10 +104,10 @@ void Witness::Admit(std::vector<consensus::Message>* messages) {
   messages->resize(kept);
 }
 
-bool Witness::Admit(const consensus::lease::LeaseMessage& message) {
+bool RollbackDetector::Admit(const consensus::lease::LeaseMessage& message) {
   const std::lock_guard<std::mutex> lock(mutex_);
   // A machine that was put back with its memory keeps incarnation and view. Its message looks like
-  // a late one here, so it gets the lineages and judges for itself.
+  // a late one here, so it gets the incarnation histories and judges for itself.
   Contact& contact = contacts_[message.from];
   contact.fell_back = message.stamp.sequence < contact.lease_sequence;
   const bool admitted = Hear(message.from, message.stamp);
@@ -113,7 +115,7 @@ bool Witness::Admit(const consensus::lease::LeaseMessage& message) {
   return admitted;
 }
 
-bool Witness::Hear(StoreId from, const Stamp& stamp) {
+bool RollbackDetector::Hear(StoreId from, const Stamp& stamp) {
   if (forgotten_.count(from.value()) != 0) return false;
   Contact& contact = contacts_[from];
   contact.incarnation = stamp.incarnation;
@@ -122,7 +124,7 @@ bool Witness::Hear(StoreId from, const Stamp& stamp) {
   if (standing_ != Standing::kSound) return false;
   if (!IsStamping()) return true;
   const auto known = known_.find(from);
-  // A store stamps nothing until its first lineage is durable.
+  // A store stamps nothing until its first incarnation history is durable.
   if (known == known_.end()) return stamp.incarnation == 0;
   if (stamp.incarnation != NewestIncarnation(known->second)) {
     contact.view = 0;
@@ -137,11 +139,11 @@ bool Witness::Hear(StoreId from, const Stamp& stamp) {
          std::find(views_.begin(), views_.end(), stamp.view) != views_.end();
 }
 
-void Witness::HearStranger(const consensus::lease::LeaseMessage& message) {
+void RollbackDetector::HearStranger(const consensus::lease::LeaseMessage& message) {
   const std::lock_guard<std::mutex> lock(mutex_);
   storage::v1::Lineages told;
   if (message.from == self_ || forgotten_.contains(message.from.value()) ||
-      !ParseLineages(message.from, message.stamp, &told) || IsOfClones(told)) {
+      !ParseIncarnationHistories(message.from, message.stamp, &told) || IsOfClones(told)) {
     return;
   }
   for (const Lineage& lineage : told.others()) {
@@ -152,27 +154,27 @@ void Witness::HearStranger(const consensus::lease::LeaseMessage& message) {
   }
 }
 
-void Witness::OnDisconnected(StoreId peer) {
+void RollbackDetector::OnDisconnected(StoreId peer) {
   const std::lock_guard<std::mutex> lock(mutex_);
   contacts_[peer].fell_back = true;
 }
 
-bool Witness::IsForked(const Lineage& lineage) const {
+bool RollbackDetector::IsForked(const Lineage& lineage) const {
   const auto known = known_.find(StoreId(lineage.store_id()));
   return known != known_.end() && AreForked(known->second, lineage);
 }
 
 // [S-14] A clone that has run elsewhere remembers clones of the others, which prove nothing.
-bool Witness::IsOfClones(const storage::v1::Lineages& told) const {
+bool RollbackDetector::IsOfClones(const storage::v1::Lineages& told) const {
   if (known_.contains(StoreId(told.own().store_id()))) return IsForked(told.own());
   // A store that has joined the clones has no past here, but knows only them.
   return std::any_of(told.others().begin(), told.others().end(),
                      [this](const Lineage& lineage) { return IsForked(lineage); });
 }
 
-void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
+void RollbackDetector::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
   storage::v1::Lineages told;
-  if (from == self_ || !ParseLineages(from, stamp, &told)) return;
+  if (from == self_ || !ParseIncarnationHistories(from, stamp, &told)) return;
   if (IsOfClones(told)) {
     contact->forked = from;
     // A starting store cannot tell which of the two is the copy, so it waits for other witnesses.
@@ -206,7 +208,7 @@ void Witness::Compare(StoreId from, const Stamp& stamp, Contact* contact) {
   contact->checked_view = stamp.view;
 }
 
-void Witness::JudgeSelf(StoreId from, const Lineage& remembered) {
+void RollbackDetector::JudgeSelf(StoreId from, const Lineage& remembered) {
   if (own_.count() > 0) own_.set_sequence(log_->DurableSequence());
   if (standing_ == Standing::kWentBack || !WentBack(own_, remembered)) return;
   standing_ = Standing::kWentBack;
@@ -218,58 +220,58 @@ void Witness::JudgeSelf(StoreId from, const Lineage& remembered) {
 }
 
 // The note precedes in the log all that the new incarnation causes here.
-void Witness::Learn(const Lineage& lineage) {
+void RollbackDetector::Learn(const Lineage& lineage) {
   const StoreId store(lineage.store_id());
   if (store == self_) return;
   Lineage& known = known_[store];
   if (lineage.count() == known.count()) Raise(lineage.sequence(), &known);
   if (lineage.count() <= known.count()) return;
   known = lineage;
-  log_->AppendNote(LineageNote(store.value()), known.SerializeAsString());
+  log_->AppendNote(HistoryNote(store.value()), known.SerializeAsString());
   log_->AppendDiskProbe();
   UpdateView();
 }
 
-void Witness::Raise(uint64_t sequence, Lineage* known) {
+void RollbackDetector::Raise(uint64_t sequence, Lineage* known) {
   if (sequence <= known->sequence()) return;
   known->set_sequence(sequence);
   unsaved_.insert(StoreId(known->store_id()));
 }
 
-void Witness::UpdateView() {
+void RollbackDetector::UpdateView() {
   uint64_t view = FoldIn(self_.value(), incarnation_);
   for (const auto& [store, known] : known_) view += FoldIn(store.value(), NewestIncarnation(known));
   views_.push_front(view | 1);
   if (views_.size() > kViewsKept) views_.pop_back();
 }
 
-void Witness::Send(StoreId to, std::vector<consensus::Message> messages) {
+void RollbackDetector::Send(StoreId to, std::vector<consensus::Message> messages) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (standing_ != Standing::kSound || messages.empty()) return;
     if (IsStamping()) {
       const Stamp stamp = MakeStamp();
       for (consensus::Message& message : messages) message.stamp = stamp;
-      messages.front().stamp.lineages = LineagesFor(to);
+      messages.front().stamp.lineages = HistoriesFor(to);
     }
   }
   transport_->Send(to, std::move(messages));
 }
 
-void Witness::AddStamp(consensus::lease::LeaseMessage* message) {
+void RollbackDetector::AddStamp(consensus::lease::LeaseMessage* message) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!IsStamping()) return;
   message->stamp = MakeStamp();
-  message->stamp.lineages = LineagesFor(message->to);
+  message->stamp.lineages = HistoriesFor(message->to);
 }
 
-Stamp Witness::MakeStamp() const {
+Stamp RollbackDetector::MakeStamp() const {
   CHECK(stamping_) << "[S-10] a crash could take this incarnation back";
   return {incarnation_, log_->DurableSequence(),
           standing_ == Standing::kSound ? views_.front() : 0};
 }
 
-absl::Cord Witness::LineagesFor(StoreId to) {
+absl::Cord RollbackDetector::HistoriesFor(StoreId to) {
   const Contact& contact = contacts_[to];
   if (contact.view == views_.front() && !contact.fell_back) return absl::Cord();
   storage::v1::Lineages lineages;
@@ -280,19 +282,19 @@ absl::Cord Witness::LineagesFor(StoreId to) {
   return absl::Cord(lineages.SerializeAsString());
 }
 
-void Witness::SetPeers(const std::vector<StoreId>& peers) {
+void RollbackDetector::SetPeers(const std::vector<StoreId>& peers) {
   const std::lock_guard<std::mutex> lock(mutex_);
   peers_ = peers;
   ReviewProbation();
 }
 
-void Witness::SetSiblings(const Siblings& siblings) {
+void RollbackDetector::SetSiblings(const Siblings& siblings) {
   const std::lock_guard<std::mutex> lock(mutex_);
   siblings_ = siblings;
 }
 
 // Neither a long recovery nor a pause counts, because no peer could answer meanwhile.
-void Witness::Tick(Instant now) {
+void RollbackDetector::Tick(Instant now) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (standing_ != Standing::kOnProbation) return;
   probation_left_ -= std::min(now - ticked_at_.value_or(now), lease_duration_ / 4);
@@ -300,13 +302,13 @@ void Witness::Tick(Instant now) {
   ReviewProbation();
 }
 
-Instant Witness::NextDeadline() const {
+Instant RollbackDetector::NextDeadline() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (standing_ != Standing::kOnProbation || !ticked_at_.has_value()) return Instant::max();
   return *ticked_at_ + std::min(probation_left_, lease_duration_ / 8);
 }
 
-void Witness::ReviewProbation() {
+void RollbackDetector::ReviewProbation() {
   if (standing_ != Standing::kOnProbation) return;
   const auto has_answered = [this](StoreId peer) {
     return forgotten_.count(peer.value()) != 0 || contacts_[peer].has_answered;
@@ -320,17 +322,17 @@ void Witness::ReviewProbation() {
   if (confirmed || probation_left_ <= consensus::Duration::zero()) standing_ = Standing::kSound;
 }
 
-Witness::Standing Witness::standing() const {
+RollbackDetector::Standing RollbackDetector::standing() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return standing_;
 }
 
-bool Witness::Save() {
+bool RollbackDetector::Save() {
   const std::lock_guard<std::mutex> lock(mutex_);
   return SaveLocked();
 }
 
-bool Witness::SaveLocked() {
+bool RollbackDetector::SaveLocked() {
   if (unsaved_.empty()) return false;
   for (const StoreId store : std::exchange(unsaved_, {})) {
     Lineage note;
@@ -341,7 +343,7 @@ bool Witness::SaveLocked() {
   return true;
 }
 
-std::string Witness::DescribeRefusal() const {
+std::string RollbackDetector::DescribeRefusal() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::string text;
   for (const StoreId peer : peers_) {

@@ -1,7 +1,8 @@
 // Detects the rollback of a store, this one or another [S-10] [S-11] [S-12].
 //
-// Every message between stores passes here. The witness stamps those that leave, remembers in the
-// log how far each other store has come, and admits only messages that agree with that.
+// Every message between stores passes here. The rollback detector stamps those that leave,
+// remembers in the log how far each other store has come, and admits only messages that agree with
+// that.
 //
 // It is thread-safe, because both sides of the store use it. It calls only the log under its lock.
 
@@ -28,12 +29,12 @@
 
 namespace rasputin::range {
 
-class Witness final : public Transport {
+class RollbackDetector final : public Transport {
  public:
   // `log` has just been opened. It and `transport` must outlive the object.
-  Witness(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
-          const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
-          Transport* transport, const ClockReading& now);
+  RollbackDetector(const StoreOptions& options, const storage::v1::StoreManifest& manifest,
+                   const consensus::log::Recovered& recovered, consensus::log::SharedLog* log,
+                   Transport* transport, const ClockReading& now);
 
   // ---- Loop side.
   // Begins a turn. Returns DATA_LOSS once this store is known to have gone back.
@@ -67,9 +68,10 @@ class Witness final : public Transport {
  private:
   // What this process has heard from a store itself.
   struct Contact {
-    uint64_t incarnation = 0;     // It is that of the last message.
-    uint64_t view = 0;            // The same holds here.
-    uint64_t checked_view = 0;    // Its lineages were found to agree with ours in this view.
+    uint64_t incarnation = 0;  // It is that of the last message.
+    uint64_t view = 0;         // The same holds here.
+    uint64_t checked_view =
+        0;  // Its incarnation histories were found to agree with ours in this view.
     uint64_t lease_sequence = 0;  // This is the highest of its lease messages.
     bool has_answered = false;    // It has told this incarnation what it remembers.
     bool fell_back = false;       // Its last lease message had a lower sequence, or it is gone.
@@ -89,7 +91,7 @@ class Witness final : public Transport {
   void UpdateView();
   void ReviewProbation();
   consensus::Stamp MakeStamp() const;
-  absl::Cord LineagesFor(StoreId to);
+  absl::Cord HistoriesFor(StoreId to);
   bool SaveLocked();
 
   const StoreId self_;

@@ -16,7 +16,7 @@ namespace {
 
 using consensus::lease::LeaseMessage;
 using consensus::log::MemoryDirectory;
-using Standing = Witness::Standing;
+using Standing = RollbackDetector::Standing;
 
 // A process of one of the stores 1 to 3.
 struct Life final : Transport {
@@ -37,8 +37,8 @@ struct Life final : Transport {
     manifest.set_store_id(id.value());
     StoreOptions options;
     options.seed = ++starts;
-    witness =
-        std::make_unique<Witness>(options, manifest, recovered, log.get(), this, ClockReading());
+    witness = std::make_unique<RollbackDetector>(options, manifest, recovered, log.get(), this,
+                                                 ClockReading());
     witness->SetPeers({StoreId(id.value() % 3 + 1), StoreId((id.value() + 1) % 3 + 1)});
     Write();
   }
@@ -75,7 +75,7 @@ struct Life final : Transport {
   std::vector<consensus::Message> sent;
   std::unique_ptr<MemoryDirectory> disk;
   std::unique_ptr<consensus::log::SharedLog> log;
-  std::unique_ptr<Witness> witness;
+  std::unique_ptr<RollbackDetector> witness;
 };
 
 void Meet(Life& a, Life& b) {
@@ -87,9 +87,9 @@ void Meet(Life& a, Life& b) {
   }
 }
 
-class WitnessTest : public testing::Test {
+class RollbackDetectorTest : public testing::Test {
  protected:
-  WitnessTest() { MeetAll(); }
+  RollbackDetectorTest() { MeetAll(); }
   void MeetAll() {
     Meet(one, two);
     Meet(one, three);
@@ -100,7 +100,7 @@ class WitnessTest : public testing::Test {
   Life three{3};
 };
 
-TEST_F(WitnessTest, ARestartedStoreIsSilentUntilAllPeersHaveAnswered) {
+TEST_F(RollbackDetectorTest, ARestartedStoreIsSilentUntilAllPeersHaveAnswered) {
   three.Restart();
   Meet(one, three);
   EXPECT_FALSE(three.Reaches(one) || one.Reaches(three));
@@ -108,7 +108,7 @@ TEST_F(WitnessTest, ARestartedStoreIsSilentUntilAllPeersHaveAnswered) {
   EXPECT_TRUE(three.Reaches(one) && one.Reaches(three) && two.Reaches(one));
 }
 
-class ClonesTest : public WitnessTest {
+class ClonesTest : public RollbackDetectorTest {
  protected:
   ClonesTest() {
     clone_of_one.StartOn(*one.disk);
@@ -148,7 +148,7 @@ TEST_F(ClonesTest, ACloneProlongsAProbationOnlyUntilHalfOfThePeersHaveAnswered) 
   EXPECT_EQ(wait_beside_clone(), Standing::kSound);
 }
 
-TEST_F(WitnessTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
+TEST_F(RollbackDetectorTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
   three.Restart();
   one.witness->Admit(three.MessageTo(one));
   const LeaseMessage old = one.MessageTo(three);
@@ -162,7 +162,7 @@ TEST_F(WitnessTest, ProbationEndsWithTimeButNotWithAPauseOrAnOldAnswer) {
   EXPECT_TRUE(three.Reaches(two));
 }
 
-TEST_F(WitnessTest, ASiblingThatWentBackTooDoesNotEndAProbation) {
+TEST_F(RollbackDetectorTest, ASiblingThatWentBackTooDoesNotEndAProbation) {
   const auto copy_of_two = two.disk->Clone();
   const auto copy_of_three = three.disk->Clone();
   three.Write();
@@ -177,7 +177,7 @@ TEST_F(WitnessTest, ASiblingThatWentBackTooDoesNotEndAProbation) {
   EXPECT_TRUE(three.IsCondemned());
 }
 
-TEST_F(WitnessTest, OneForgottenWriteIsFoundHoweverFarTheCopyHasRun) {
+TEST_F(RollbackDetectorTest, OneForgottenWriteIsFoundHoweverFarTheCopyHasRun) {
   const auto copy = three.disk->Clone();
   three.Write();
   ASSERT_TRUE(three.Reaches(one));
@@ -195,7 +195,7 @@ TEST_F(WitnessTest, OneForgottenWriteIsFoundHoweverFarTheCopyHasRun) {
   EXPECT_FALSE(one.IsCondemned());
 }
 
-TEST_F(WitnessTest, ManyUnseenRestartsAndLateMessagesRaiseNoAlarm) {
+TEST_F(RollbackDetectorTest, ManyUnseenRestartsAndLateMessagesRaiseNoAlarm) {
   three.Restart();
   const LeaseMessage late = three.MessageTo(one);
   for (int i = 0; i < 2 * kIncarnationsKept; ++i) three.Restart();
@@ -206,7 +206,7 @@ TEST_F(WitnessTest, ManyUnseenRestartsAndLateMessagesRaiseNoAlarm) {
   EXPECT_TRUE(one.Reaches(three));
 }
 
-TEST_F(WitnessTest, ACloneOfARunningStoreDoesNotHarmTheOriginal) {
+TEST_F(RollbackDetectorTest, ACloneOfARunningStoreDoesNotHarmTheOriginal) {
   Life clone(3);
   clone.StartOn(*three.disk);
   Meet(one, three);
@@ -218,7 +218,7 @@ TEST_F(WitnessTest, ACloneOfARunningStoreDoesNotHarmTheOriginal) {
   EXPECT_EQ(one.witness->DescribeRefusal(), "");
 }
 
-TEST_F(WitnessTest, APausedStoreEndsIfItsCloneHasTakenOver) {
+TEST_F(RollbackDetectorTest, APausedStoreEndsIfItsCloneHasTakenOver) {
   Life clone(3);
   clone.StartOn(*three.disk);
   Meet(one, clone);
@@ -230,7 +230,7 @@ TEST_F(WitnessTest, APausedStoreEndsIfItsCloneHasTakenOver) {
   EXPECT_TRUE(clone.Reaches(one) && clone.Reaches(two));
 }
 
-TEST_F(WitnessTest, AMachineThatWentBackWithItsMemoryIsTold) {
+TEST_F(RollbackDetectorTest, AMachineThatWentBackWithItsMemoryIsTold) {
   LeaseMessage forgotten = three.MessageTo(one);
   forgotten.stamp.sequence += 100;
   ASSERT_TRUE(one.witness->Admit(forgotten));
@@ -238,7 +238,7 @@ TEST_F(WitnessTest, AMachineThatWentBackWithItsMemoryIsTold) {
   EXPECT_TRUE(three.IsCondemned());
 }
 
-TEST_F(WitnessTest, StoresThatBelievedDifferentCopiesRefuseEachOther) {
+TEST_F(RollbackDetectorTest, StoresThatBelievedDifferentCopiesRefuseEachOther) {
   const auto copy = three.disk->Clone();
   Meet(one, three);
   three.StartOn(*copy);

@@ -10,7 +10,7 @@
 namespace rasputin::range {
 namespace {
 
-// An ingest gives up waiting soon if this much is left, and otherwise after so many leases.
+// An ingest gives up waiting soon if this much is left, and otherwise after this many leases.
 constexpr uint64_t kSoonFlushedBytes = 4 << 20;
 constexpr int kLeasesOfPatience = 5;
 // It never has a turn wait for more than this.

@@ -30,7 +30,7 @@ class FlushAhead {
  private:
   std::optional<consensus::Instant> began_;
   consensus::Instant look_at_ = consensus::Instant::min();
-  uint64_t unflushed_bytes_ = ~uint64_t{0};  // The engine had so many at the last look.
+  uint64_t unflushed_bytes_ = ~uint64_t{0};  // The engine had this many at the last look.
   int flushes_ = 0;
   bool is_over_ = false;
 };

@@ -191,7 +191,7 @@ TEST(LoadBook, DividesBatchesThatSpanTheWholeRange) {
   EXPECT_LT(division.key, CollectionPrefix(2) + "170");
 }
 
-TEST(LoadBook, CountsDirectReadsInBulkWithoutMakingTheirKeyHot) {
+TEST(LoadBook, CountsDirectReadsInBlobWithoutMakingTheirKeyHot) {
   Book b;
   for (int i = 0; i < 1000; ++i) {
     const std::string key = std::to_string(100 + i * 37 % 100);

@@ -1,4 +1,4 @@
-// Names the entries of the rights, and compares their states.
+// Names the entries of the permissions, and compares their states.
 //
 // The meta range, the front end and each node's copy share these pure functions.
 
@@ -13,7 +13,7 @@
 
 namespace rasputin::range {
 
-inline constexpr char kRightsNeedUpgrade[] =
+inline constexpr char kPermissionsNeedUpgrade[] =
     "users, roles, tokens and refused keys need cluster version 2: upgrade all nodes, then run "
     "`rasputin cluster upgrade --finish`";
 
@@ -30,7 +30,7 @@ inline bool HasRecord(const storage::v1::AccessEntry& entry) {
   return entry.record_case() != storage::v1::AccessEntry::RECORD_NOT_SET;
 }
 
-// Tells whether the rights at `state` include all changes up to `change`.
+// Tells whether the permissions at `state` include all changes up to `change`.
 inline bool Includes(const storage::v1::AccessPosition& state,
                      const storage::v1::AccessPosition& change) {
   return state.history() == change.history() && state.revision() >= change.revision();

@@ -1,7 +1,8 @@
-// Keeps the entries of the rights in rows of the meta range, with their indexes and their feed.
+// Keeps the entries of the permissions in rows of the meta range, with their indexes and their
+// feed.
 //
-// range/README.md, "Rights", lists the rows. meta_access.h decides what may be written. The code is
-// deterministic and not thread-safe.
+// range/README.md, "Permissions", lists the rows. meta_access.h decides what may be written. The
+// code is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_RANGE_META_ACCESS_ROWS_H_
 #define RASPUTIN_RANGE_META_ACCESS_ROWS_H_
@@ -21,7 +22,7 @@
 
 namespace rasputin::range::meta {
 
-// The outcomes of so many commands are remembered, and the deletions of so many revisions.
+// The outcomes of this many commands are remembered, and the deletions of this many revisions.
 inline constexpr uint64_t kAccessChangesKept = 4096;
 // A page ends once its entries have this size.
 inline constexpr size_t kAccessPageBytes = 128 << 10;

@@ -248,8 +248,8 @@ absl::StatusOr<kv::Outcome> ApplyAccess(const AccessCommand& command, uint64_t p
                                         kv::IndexedBatch* batch) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(*batch);
   if (!version.ok()) return version.status();
-  if (*version < former::kRightsVersion) {
-    return Refusal(OutcomeCode::kFailedPrecondition, kRightsNeedUpgrade);
+  if (*version < former::kPermissionsVersion) {
+    return Refusal(OutcomeCode::kFailedPrecondition, kPermissionsNeedUpgrade);
   }
   if (command.id() == 0 || command.entry().key().empty()) {
     return Refusal(OutcomeCode::kInvalidArgument, "the change of rights has no id or no entry");
@@ -271,7 +271,7 @@ absl::Status QueryAccess(const storage::v1::AccessQuery& query, uint32_t limit,
                          const kv::Engine& engine, storage::v1::AccessPage* page) {
   const absl::StatusOr<uint32_t> version = LoadClusterVersion(engine);
   if (!version.ok()) return version.status();
-  page->set_changeable(*version >= former::kRightsVersion);
+  page->set_changeable(*version >= former::kPermissionsVersion);
   return ReadAccess(query, limit, engine, page);
 }
 

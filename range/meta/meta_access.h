@@ -1,8 +1,8 @@
 // Applies the commands that change users, roles, tokens and refused keys.
 //
 // It checks what depends on other entries. The front end has checked the form of the entry, and
-// whether the caller may make the change. range/README.md, "Rights", explains why repeated and late
-// commands do no harm. The code is deterministic and not thread-safe.
+// whether the caller may make the change. range/README.md, "Permissions", explains why repeated and
+// late commands do no harm. The code is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_RANGE_META_META_ACCESS_H_
 #define RASPUTIN_RANGE_META_META_ACCESS_H_
@@ -33,7 +33,7 @@ absl::StatusOr<kv::Outcome> ApplyAccess(const storage::v1::AccessCommand& comman
 absl::Status QueryAccess(const storage::v1::AccessQuery& query, uint32_t limit,
                          const kv::Engine& engine, storage::v1::AccessPage* page);
 
-// Makes all nodes read the rights anew, after a recovery that may have lost changes.
+// Makes all nodes read the permissions anew, after a recovery that may have lost changes.
 absl::Status SkipAccessRevisions(uint64_t count, kv::IndexedBatch* batch);
 
 }  // namespace rasputin::range::meta

@@ -1,5 +1,5 @@
-// Tests the commands and rows of the rights. server/front/services/users/auth_calls_test.cc covers
-// what users see.
+// Tests the commands and rows of the permissions. server/front/services/users/auth_calls_test.cc
+// covers what users see.
 
 #include "range/meta/meta_access.h"
 
@@ -197,7 +197,7 @@ TEST_F(MetaAccessTest, OnlyValidTokensCountAgainstAUsersLimit) {
   EXPECT_EQ(Change(Token("yet-more")), OutcomeCode::kFailedPrecondition);
 }
 
-TEST_F(MetaAccessTest, RightsCanBeTakenAwayAtTheLimitOfSize) {
+TEST_F(MetaAccessTest, PermissionsCanBeTakenAwayAtTheLimitOfSize) {
   AccessEntry role;
   role.mutable_role()->add_grants()->set_start(std::string(1 << 20, 'x'));
   for (uint64_t i = 0; i < kAccessBytesMax >> 20; ++i) {

@@ -226,16 +226,16 @@ absl::StatusOr<SurvivorReport> OfflineStore::Survey(bool with_leased_keys,
   SurvivorReport report;
   CHECK(report.ParseFromString(plain->SerializeAsString())) << "its fields are the first ones";
   report.set_lists_leased_keys(with_leased_keys);
-  if (kv::BulkValues* bulk = engine_->bulk()) {
-    while (bulk->SeeksMissing() && bulk->damaged_total() < kLackingKeysMax) {
-      if (absl::Status status = bulk->Run(bulk->NextRun()); !status.ok()) return status;
+  if (kv::BlobValues* blob = engine_->blob()) {
+    while (blob->SeeksMissing() && blob->damaged_total() < kLackingKeysMax) {
+      if (absl::Status status = blob->Run(blob->NextRun()); !status.ok()) return status;
     }
     for (std::string place; with_leased_keys;) {
-      if (const auto read = bulk->VerifyNext(&place); !read.ok()) return read.status();
+      if (const auto read = blob->VerifyNext(&place); !read.ok()) return read.status();
       if (place.empty()) break;
     }
-    report.set_lacks_values(bulk->damaged_total() >= kLackingKeysMax);
-    for (const kv::DamagedValue& value : bulk->ListDamaged()) report.add_lacking_keys(value.key);
+    report.set_lacks_values(blob->damaged_total() >= kLackingKeysMax);
+    for (const kv::DamagedValue& value : blob->ListDamaged()) report.add_lacking_keys(value.key);
   }
   for (const auto& [key, note] : recovered_.notes) {
     if (storage::v1::Lineage lineage; lineage.ParseFromString(note) && lineage.count() != 0) {

@@ -24,7 +24,7 @@ using consensus::EventType;
 using consensus::Instant;
 using consensus::Message;
 
-// A store asks for so many values at once, and then pauses.
+// A store asks for this many values at once, and then pauses.
 constexpr int kAsksMax = 2;
 constexpr Duration kPause = std::chrono::milliseconds(10);
 // This is well below kSnapshotTimeoutLeases, because snapshots wait that long for a value.
@@ -58,7 +58,7 @@ ValueRepairer::ValueRepairer(const StoreOptions* options, kv::Engine* engine,
                              OnDigest on_digest)
     : options_(options),
       engine_(engine),
-      bulk_(engine->bulk()),
+      blob_(engine->blob()),
       replicas_(replicas),
       damaged_(replicas->context().damaged),
       outbox_(outbox),
@@ -84,8 +84,8 @@ void ValueRepairer::OnAnswerAdvanced(const ClockReading& now) {
 
 Instant ValueRepairer::NextDeadline() const {
   if (!inbox_.empty()) return Instant::min();
-  if (bulk_ == nullptr) return Instant::max();
-  const bool has_news = damaged_->has_news() || bulk_->damaged_total() != damaged_total_;
+  if (blob_ == nullptr) return Instant::max();
+  const bool has_news = damaged_->has_news() || blob_->damaged_total() != damaged_total_;
   return has_news ? paused_until_ : std::max(due_, paused_until_);
 }
 
@@ -189,9 +189,9 @@ Instant ValueRepairer::AskAt(const Damage& damage) const {
 }
 
 absl::Status ValueRepairer::AskForDueValues(const ClockReading& now) {
-  if (const uint64_t total = bulk_->damaged_total(); total != damaged_total_) {
+  if (const uint64_t total = blob_->damaged_total(); total != damaged_total_) {
     damaged_total_ = total;
-    for (const kv::DamagedValue& value : bulk_->ListDamaged()) damaged_->Add(value.key, value.name);
+    for (const kv::DamagedValue& value : blob_->ListDamaged()) damaged_->Add(value.key, value.name);
   }
   damaged_->TakeNews();
   auto& values = damaged_->values();
@@ -251,7 +251,7 @@ void ValueRepairer::DeclareLostIfHopeless(const Replica& replica, Damage* damage
 // No log holds a repair, so only a flush makes it durable.
 absl::StatusOr<bool> ValueRepairer::Rewrite(const Replica& replica, StoreId from,
                                             const std::string& key, const std::string& value) {
-  absl::StatusOr<bool> written = bulk_->Rewrite(key, value);
+  absl::StatusOr<bool> written = blob_->Rewrite(key, value);
   if (absl::IsResourceExhausted(written.status())) return false;
   if (!written.value_or(false)) return written;
   Report(EventType::kValueRepaired, replica, value.size(), from);
@@ -264,7 +264,7 @@ absl::Status ValueRepairer::CountRepair(const ClockReading& now) {
   repaired_at_.push_back(now.boot);
   while (repaired_at_.front() + kDay <= now.boot) repaired_at_.pop_front();
   // Files that were left out of a copy say nothing against the disk.
-  if (repaired_at_.size() <= options_->repairs_per_day_max + bulk_->missing_total())
+  if (repaired_at_.size() <= options_->repairs_per_day_max + blob_->missing_total())
     return absl::OkStatus();
   repaired_at_.pop_front();
   if (!MayGiveUp(now)) return absl::OkStatus();

@@ -80,7 +80,7 @@ class ValueRepairer {
 
   const StoreOptions* const options_;
   kv::Engine* const engine_;
-  kv::BulkValues* const bulk_;  // It is null if the engine separates nothing.
+  kv::BlobValues* const blob_;  // It is null if the engine separates nothing.
   ReplicaTable* const replicas_;
   DamagedValues* const damaged_;
   Outbox* const outbox_;

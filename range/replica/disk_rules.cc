@@ -16,19 +16,19 @@
 namespace rasputin::range {
 namespace {
 
-bool HasRoomToDelete(const Request& request, kv::BulkValues* bulk) {
+bool HasRoomToDelete(const Request& request, kv::BlobValues* blob) {
   // [C-55] Only an erasure makes that command large. The others free the journal's space.
   if (request.operation == kv::Operation::kJournalUpkeep)
-    return request.body.size() <= 64 || !bulk->ReserveIsLow();
-  return !kv::HasTrait(request.operation, kv::Trait::kTombstones) || bulk->HasRoomForTombstones();
+    return request.body.size() <= 64 || !blob->ReserveIsLow();
+  return !kv::HasTrait(request.operation, kv::Trait::kTombstones) || blob->HasRoomForTombstones();
 }
 
 }  // namespace
 
 bool HasFullDisk(const ReplicaContext& context) {
-  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  const kv::BlobValues* blob = context.ports->engine->blob();
   return context.log->OutOfSpace() || context.ports->engine->OutOfSpace() ||
-         (bulk != nullptr && bulk->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
+         (blob != nullptr && blob->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
 }
 
 bool HasFullPeer(const ReplicaContext& context) {
@@ -37,9 +37,9 @@ bool HasFullPeer(const ReplicaContext& context) {
 }
 
 bool IsShortOfSpace(const ReplicaContext& context) {
-  const kv::BulkValues* bulk = context.ports->engine->bulk();
+  const kv::BlobValues* blob = context.ports->engine->blob();
   return HasFullDisk(context) ||
-         (bulk != nullptr && bulk->Room(/*for_piece=*/true) != kv::DiskRoom::kAmple);
+         (blob != nullptr && blob->Room(/*for_piece=*/true) != kv::DiskRoom::kAmple);
 }
 
 std::optional<StoreId> FindNeededFullStore(const ReplicaContext& context, const ClockReading& now,
@@ -79,11 +79,11 @@ std::optional<Response> RefuseByDisk(const ReplicaContext& context, std::optiona
     return std::nullopt;
   }
   const kv::Growth growth = kv::GrowthOf(scope, request.operation, request.body);
-  kv::BulkValues* bulk = context.ports->engine->bulk();
-  if (growth == kv::Growth::kPacking && bulk != nullptr && bulk->ReserveIsAmple())
+  kv::BlobValues* blob = context.ports->engine->blob();
+  if (growth == kv::Growth::kPacking && blob != nullptr && blob->ReserveIsAmple())
     return std::nullopt;
   if (growth == kv::Growth::kNone) {
-    if (bulk == nullptr || HasRoomToDelete(request, bulk)) return std::nullopt;
+    if (blob == nullptr || HasRoomToDelete(request, blob)) return std::nullopt;
     Response refusal =
         refuse("is full, and its deletions have not freed their space yet: further ones",
                "if that lasts, drop a collection, trim a log or enlarge the disk");
@@ -108,8 +108,8 @@ void FitAppendToDisk(const ReplicaContext& context, const ClockReading& now,
                      consensus::Message* message) {
   auto* append = std::get_if<consensus::AppendRequest>(&message->body);
   if (append == nullptr || append->entries.empty()) return;
-  const kv::BulkValues* bulk = context.ports->engine->bulk();
-  if (!context.log->OutOfSpace() && (bulk == nullptr || !bulk->ReserveIsLow())) return;
+  const kv::BlobValues* blob = context.ports->engine->blob();
+  if (!context.log->OutOfSpace() && (blob == nullptr || !blob->ReserveIsLow())) return;
   const bool is_needed = FindNeededFullStore(context, now, members).has_value();
   const auto lacks_room = [&](const consensus::Entry& entry) {
     if (entry.type != consensus::EntryType::kCommand) return false;

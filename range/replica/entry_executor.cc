@@ -204,7 +204,7 @@ absl::StatusOr<kv::Outcome> EntryExecutor::ApplyMergeStep(const kv::Command& com
     outcome.message = std::string(after.status().message());
     return outcome;
   }
-  // Without the lock or the outcome row here, a finisher would undo the rest of a transaction.
+  // Without the lock or the outcome row here, a lock resolver would undo the rest of a transaction.
   if (command.operation == Operation::kDropRange && state_->scope().locks != nullptr) {
     return kv::RefuseLocked();
   }

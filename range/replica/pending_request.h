@@ -24,7 +24,7 @@ struct Answer {
 
 // Sums up the waiting for locks at one store.
 struct WaitTotals {
-  uint64_t begun = 0;  // So many requests have begun to wait.
+  uint64_t begun = 0;  // This many requests have begun to wait.
   uint64_t bytes = 0;  // Those that wait now take about this much memory.
 };
 

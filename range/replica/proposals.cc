@@ -77,8 +77,8 @@ bool Proposals::Contains(const consensus::Entry& entry, const kv::Command& comma
       [&](const Proposal& proposal) { return IsProposalOf(proposal, entry, command); });
 }
 
-void Proposals::AnswerEarly(consensus::Index index, std::string body,
-                            std::vector<Answer>* answers) {
+void Proposals::AckLeaderOnly(consensus::Index index, std::string body,
+                              std::vector<Answer>* answers) {
   const auto proposal =
       std::partition_point(proposals_.begin() + static_cast<ptrdiff_t>(head_), proposals_.end(),
                            [&](const Proposal& one) { return one.index < index; });

@@ -42,7 +42,7 @@ class Proposals {
   bool Contains(const consensus::Entry& entry, const kv::Command& command) const;
 
   // Answers the proposal at `index` before it is applied [C-15]. Its second answer is discarded.
-  void AnswerEarly(consensus::Index index, std::string body, std::vector<Answer>* answers);
+  void AckLeaderOnly(consensus::Index index, std::string body, std::vector<Answer>* answers);
   // Answers the proposals at or before the applied entry. `command` is null if the entry is no
   // command, and `outcome` is null if the command was of another generation.
   void AnswerUpTo(const consensus::Entry& entry, const kv::Command* command,

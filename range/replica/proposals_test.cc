@@ -56,7 +56,7 @@ TEST_F(ProposalsTest, TheOutcomeOfAReplacedEntryIsUnknown) {
 
 TEST_F(ProposalsTest, AnEarlyAnswerIsTheOnlyOne) {
   Add(1, 2);
-  proposals.AnswerEarly(consensus::Index(2), "", outbox.answers());
+  proposals.AckLeaderOnly(consensus::Index(2), "", outbox.answers());
   proposals.Abandon(outbox.answers());
   EXPECT_EQ(TakeOutcomes(), (std::vector<Outcome>{Outcome::kOk}));
 }

@@ -44,7 +44,7 @@ void Replica::Start(const consensus::CoreOptions& options, const consensus::Hard
 }
 
 void Replica::Stop(std::vector<Answer>* answers) {
-  proposer_.EndEarlyWindow();
+  proposer_.EndLeaderOnlyWindow();
   proposals_.Abandon(answers);
   RefuseWaiting(state_.NotLeader(), answers);
 }

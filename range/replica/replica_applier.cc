@@ -24,9 +24,9 @@ namespace {
 
 using consensus::Index;
 
-bool MayFillBulkFiles(const consensus::Entry& entry, const kv::RangeScope& scope,
-                      const kv::BulkValues& bulk) {
-  return entry.payload.size() >= kv::TypeOf(scope).BulkValueBytesMin(bulk.value_bytes_min());
+bool MayFillBlobFiles(const consensus::Entry& entry, const kv::RangeScope& scope,
+                      const kv::BlobValues& blob) {
+  return entry.payload.size() >= kv::TypeOf(scope).BlobValueBytesMin(blob.value_bytes_min());
 }
 
 }  // namespace
@@ -103,17 +103,17 @@ absl::StatusOr<bool> ReplicaApplier::ApplyCommitted(kv::IndexedBatch* batch, App
   deferred_.clear();
   if (entries.empty()) entries = state_->group->TakeApplicable(context_->apply_entries_max);
   if (entries.empty()) return false;
-  // Large entries wait while the bulk files are behind, or the kernel would hold up the event loop.
-  const kv::BulkValues* bulk = context_->ports->engine->bulk();
-  const bool is_behind = bulk != nullptr && bulk->IsBehind();
-  // A merge may now wait for the bulk files instead of its right range, which wakes nobody again.
+  // Large entries wait while the blob files are behind, or the kernel would hold up the event loop.
+  const kv::BlobValues* blob = context_->ports->engine->blob();
+  const bool is_behind = blob != nullptr && blob->IsBehind();
+  // A merge may now wait for the blob files instead of its right range, which wakes nobody again.
   state_->apply_state.Enter(executor_.progress());
   size_t next = 0;
   while (next < entries.size()) {
     if (next > 0 && WeighedBytesOf(*batch) + results->outcome_bytes >= bytes_max) break;
     const consensus::Entry& entry = entries[next];
     if (!loading_.Allows(entry.index)) break;
-    if (is_behind && MayFillBulkFiles(entry, state_->scope(), *bulk)) break;
+    if (is_behind && MayFillBlobFiles(entry, state_->scope(), *blob)) break;
     CHECK_EQ(entry.index.value(), state_->last_applied.index + 1) << "range " << state_->range();
     if (absl::Status status = ApplyEntry(entry, batch, results); !status.ok()) return status;
     const bool is_applied = state_->applied() == entry.index;
@@ -161,7 +161,7 @@ absl::Status ReplicaApplier::ApplyEntry(const consensus::Entry& entry, kv::Index
   if (!mismatch && !compares) {
     absl::Status status = TryApply(*command, entry, batch, results, &outcome);
     if (!status.ok() || !Is(ApplyState::kReady)) return status;
-    if (command->early) RecordEarlyWrites(state_->range(), entry.term, *command, batch);
+    if (command->early) RecordLeaderOnlyWrites(state_->range(), entry.term, *command, batch);
   }
   MarkApplied(entry);
   state_->last_applied.version_floor =

@@ -30,7 +30,7 @@ namespace rasputin::range {
 
 class ChangeServer;
 class DamagedValues;
-class EarlyLedger;
+class LeaderOnlyLedger;
 class IntegrityBook;
 struct ReplicaState;
 class StaleLocks;
@@ -54,9 +54,9 @@ struct ReplicaContext {
   StaleLocks* stale_locks = nullptr;
   DamagedValues* damaged = nullptr;
   IntegrityBook* integrity = nullptr;
-  consensus::Instant keys_applied_at = consensus::Instant::min();  // See BulkGate.
-  uint64_t item_bytes_applied = 0;  // Counts the commands of logs, objects and time series.
-  EarlyLedger* early = nullptr;     // It may be null if no request is early.
+  consensus::Instant keys_applied_at = consensus::Instant::min();  // See BlobGate.
+  uint64_t item_bytes_applied = 0;    // Counts the commands of logs, objects and time series.
+  LeaderOnlyLedger* early = nullptr;  // It may be null if no request is early.
   consensus::Duration lock_wait_max{};
   uint64_t slice_rows = kv::kSliceRows;
   kv::SessionBudget* session_budget = nullptr;

@@ -68,7 +68,7 @@ uint64_t VersionToExceed(const Request& request) {
 }
 
 // Returns whether the applied session table has seen none of the command's sequences.
-bool IsNew(RangeId range, const kv::Command& command, const kv::EarlyAnswer& answer,
+bool IsNew(RangeId range, const kv::Command& command, const kv::LeaderOnlyAck& answer,
            kv::Engine* engine) {
   if (!command.session.has_value()) return true;
   kv::IndexedBatch scratch(engine);
@@ -345,15 +345,15 @@ consensus::ProposeResult ReplicaProposer::ProposeInWindow(const ClockReading& no
   consensus::Core& core = state_->group->core();
   kv::Engine* const engine = context_->ports->engine;
   if (early_ == nullptr || early_->term() != core.term()) {
-    EndEarlyWindow();
-    early_ = std::make_unique<EarlyWindow>(state_->range(), core.term(), state_->applied(),
-                                           context_->early);
+    EndLeaderOnlyWindow();
+    early_ = std::make_unique<LeaderOnlyWindow>(state_->range(), core.term(), state_->applied(),
+                                                context_->early);
   }
-  std::optional<kv::EarlyAnswer> answer;
+  std::optional<kv::LeaderOnlyAck> answer;
   // A lone voter is its own quorum.
   if (wants_early && core.configuration().voters.size() > 1 &&
       kv::TypeOf(state_->scope()).Owns(command->operation)) {
-    answer = kv::TypeOf(state_->scope()).AnswerEarly(state_->scope(), *command, *engine);
+    answer = kv::TypeOf(state_->scope()).AckLeaderOnly(state_->scope(), *command, *engine);
   }
   const bool early = answer.has_value() && state_->IsWritten() &&
                      state_->scope().locks == nullptr &&
@@ -371,10 +371,10 @@ consensus::ProposeResult ReplicaProposer::ProposeInWindow(const ClockReading& no
 void ReplicaProposer::TendEarly(const ClockReading& now, std::vector<Answer>* answers) {
   if (early_ == nullptr) return;
   const consensus::Core& core = state_->group->core();
-  if (!state_->Leads() || core.term() != early_->term()) return EndEarlyWindow();
+  if (!state_->Leads() || core.term() != early_->term()) return EndLeaderOnlyWindow();
   if (!core.MayServeRead(now)) return;
   const auto give = [&](consensus::Index index, std::string body) {
-    proposals_->AnswerEarly(index, std::move(body), answers);
+    proposals_->AckLeaderOnly(index, std::move(body), answers);
   };
   early_->Answer(now.boot, core.commit_index(), state_->group->DurableIndex(), give);
 }
@@ -383,7 +383,7 @@ consensus::Instant ReplicaProposer::EarlySince() const {
   return early_ == nullptr ? consensus::Instant::max() : early_->since();
 }
 
-void ReplicaProposer::EndEarlyWindow() {
+void ReplicaProposer::EndLeaderOnlyWindow() {
   if (early_ != nullptr) early_->End();
   early_.reset();
 }

@@ -23,7 +23,7 @@
 
 namespace rasputin::range {
 
-class EarlyWindow;
+class LeaderOnlyWindow;
 
 class ReplicaProposer {
  public:
@@ -44,10 +44,11 @@ class ReplicaProposer {
   // Notes a read that a follower might have served, so that followers hear of commits soon [T-19].
   void OnStaleRead(const ClockReading& now);
 
-  // Gives the early answers that are due [C-15], or ends the window if its leadership has ended.
+  // Gives the leader-only acknowledgements that are due [C-15], or ends the window if its
+  // leadership has ended.
   void TendEarly(const ClockReading& now, std::vector<Answer>* answers);
-  consensus::Instant EarlySince() const;  // See EarlyWindow::since.
-  void EndEarlyWindow();
+  consensus::Instant EarlySince() const;  // See LeaderOnlyWindow::since.
+  void EndLeaderOnlyWindow();
   // Call this after the batch is written.
   void OnCommitted();
 
@@ -67,7 +68,7 @@ class ReplicaProposer {
 
   consensus::Term version_floor_term_;  // In this term the highest version covers the whole log.
   consensus::Index rewinds_until_;      // The leader logs nothing until this is applied [T-60].
-  std::unique_ptr<EarlyWindow> early_;  // It lasts from the first early request of a term on.
+  std::unique_ptr<LeaderOnlyWindow> early_;  // It lasts from the first early request of a term on.
   consensus::Instant followers_read_until_;  // Until then, followers may have readers.
 };
 

@@ -31,8 +31,8 @@ constexpr consensus::Duration kColdFor = std::chrono::seconds(1);
 constexpr consensus::Duration kSamplePeriod = std::chrono::milliseconds(10);
 constexpr int64_t kSampleBytes = 8 << 10;
 constexpr int64_t kSampledEntryBytesMin = 512;
-// So many rows of series are looked up together, because neighbours share filters and blocks. Other
-// rows may have megabytes each, and are read one at a time.
+// This many rows of series are looked up together, because neighbours share filters and blocks.
+// Other rows may have megabytes each, and are read one at a time.
 constexpr size_t kSeriesRowsPerLookup = 32;
 // An entry with so many rows that no cache had makes its collection cold, as a refusal does.
 constexpr size_t kColdMissesMin = 128;
@@ -43,7 +43,7 @@ constexpr size_t kTrialBytesMax = 64 << 10;
 constexpr uint64_t kLoadQueues = uint64_t{1} << 63;
 
 // Returns whether `read` would have to wait for the disk. A damaged value needs no load.
-// `unread_bytes` gets the size of the first value in a bulk file that could not be read.
+// `unread_bytes` gets the size of the first value in a blob file that could not be read.
 bool NeedsDisk(absl::FunctionRef<void()> read, uint64_t* unread_bytes = nullptr) {
   const kv::NoWait no_wait;
   const kv::ValueWatch watch(kv::ValueWatch::Files::kIfInMemory);

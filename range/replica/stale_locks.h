@@ -1,4 +1,4 @@
-// Finds the attempts that this store's finisher should look after [T-13].
+// Finds the attempts that this store's lock resolver should look after [T-13].
 //
 // It watches the ranges that the store leads while they have locks or outcome rows, whether or not
 // anybody asks for their keys. Other ranges cost nothing. The class is not thread-safe.

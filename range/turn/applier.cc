@@ -102,7 +102,7 @@ void Applier::OnApplied(const ClockReading& now, Replica* replica, bool applied_
   if (applied_any) in_batch_.push_back(replica);
   if (replica->applier().awaited() != nullptr) {
     merge_waits_->Await(now, *replica);
-  } else if (!applied_any && engine_->bulk() != nullptr && replica->applier().HasApplicable()) {
+  } else if (!applied_any && engine_->blob() != nullptr && replica->applier().HasApplicable()) {
     awaiting_sync_.insert(replica->range());
     wake_at_ = std::min(wake_at_, now.boot + kSyncPollInterval);
   }

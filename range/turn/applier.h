@@ -36,12 +36,12 @@ class Applier {
 
   // Notes that the replica has committed entries that are durable on this store.
   void Enqueue(Replica* replica);
-  // Returns how many bytes of committed entries each of so many more replicas may read from the
+  // Returns how many bytes of committed entries each of this many more replicas may read from the
   // log.
   uint64_t ReadAheadBytes(size_t replicas) const;
   // Fills and writes one batch. An error must stop the store [H-18].
   absl::Status ApplyAll(const ClockReading& now);
-  // Returns when to look again at the replicas that wait for a sync of the bulk files.
+  // Returns when to look again at the replicas that wait for a sync of the blob files.
   consensus::Instant NextDeadline() const { return wake_at_; }
 
   const WritePacer& pacer() const { return pacer_; }

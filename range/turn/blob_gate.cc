@@ -13,12 +13,12 @@ namespace {
 
 using consensus::Instant;
 
-// A write is large if at most so many of its size may be under way.
+// A write is large if at most this many of its size may be under way.
 constexpr uint64_t kLargeWritesMax = 32;
 
 }  // namespace
 
-void BulkGate::Submit(const ClockReading& now, Request&& request) {
+void BlobGate::Submit(const ClockReading& now, Request&& request) {
   const auto is_large = [&] {
     return !kv::HasTrait(request.operation, kv::Trait::kSmallRows) &&
            request.body.size() * kLargeWritesMax >= options_->bulk_beside_keys_bytes;
@@ -33,7 +33,7 @@ void BulkGate::Submit(const ClockReading& now, Request&& request) {
   Run(now);
 }
 
-void BulkGate::Run(const ClockReading& now) {
+void BlobGate::Run(const ClockReading& now) {
   for (; !held_.empty(); held_.pop_front()) {
     Held& next = held_.front();
     const RangeId range = next.request.range;
@@ -46,15 +46,15 @@ void BulkGate::Run(const ClockReading& now) {
   }
 }
 
-Instant BulkGate::NextDeadline() const {
+Instant BlobGate::NextDeadline() const {
   return held_.empty() ? Instant::max() : std::min(held_.front().until, under_way_.front().until);
 }
 
-bool BulkGate::KeysAreWritten(const ClockReading& now) const {
+bool BlobGate::KeysAreWritten(const ClockReading& now) const {
   return now.boot < replicas_->context().keys_applied_at + kKeysRecentFor;
 }
 
-bool BulkGate::HasRoom(const ClockReading& now, uint64_t bytes) {
+bool BlobGate::HasRoom(const ClockReading& now, uint64_t bytes) {
   const auto ended = [&](const UnderWay& write) {
     const Replica* replica = replicas_->Find(write.range);
     return now.boot >= write.until || replica == nullptr || replica->applied() >= write.index;

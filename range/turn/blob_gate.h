@@ -21,7 +21,7 @@
 
 namespace rasputin::range {
 
-class BulkGate {
+class BlobGate {
  public:
   // The gate acts for this long after a write of keys.
   static constexpr consensus::Duration kKeysRecentFor = std::chrono::milliseconds(100);
@@ -30,7 +30,7 @@ class BulkGate {
   static constexpr consensus::Duration kHeldMax = kWaitMax / 2;
 
   // Arguments passed by pointer must outlive the object.
-  BulkGate(const StoreOptions* options, ReplicaTable* replicas, RequestIntake* intake)
+  BlobGate(const StoreOptions* options, ReplicaTable* replicas, RequestIntake* intake)
       : options_(options), replicas_(replicas), intake_(intake) {}
 
   // Passes the request to the intake, now or in a later Run.

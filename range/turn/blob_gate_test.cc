@@ -15,11 +15,11 @@ namespace rasputin::range {
 namespace {
 
 // Range 5 holds keys, and range 6 objects.
-class BulkGateTest : public ReplicaBench {
+class BlobGateTest : public ReplicaBench {
  protected:
   static constexpr uint64_t kPieceBytes = 1000;
 
-  BulkGateTest() {
+  BlobGateTest() {
     options.bulk_beside_keys_bytes = kPieceBytes;
     RangeDescriptor descriptor = Range(6, "m", "z", {1});
     descriptor.set_collection_type(type::v1::COLLECTION_TYPE_OBJECT);
@@ -35,7 +35,7 @@ class BulkGateTest : public ReplicaBench {
   void SubmitPiece(uint64_t bytes = kPieceBytes) {
     Request request = SetRequest("n");
     request.range = objects->range();
-    request.operation = kv::Operation::kObjectPiece;
+    request.operation = kv::Operation::kObjectChunk;
     request.body = std::string(bytes, '\0');
     gate.Submit(now, std::move(request));
   }
@@ -46,20 +46,20 @@ class BulkGateTest : public ReplicaBench {
 
   WritePacer pacer;
   RequestIntake intake{this, &versions, &pacer, &replicas, &outbox};
-  BulkGate gate{&options, &replicas, &intake};
+  BlobGate gate{&options, &replicas, &intake};
   Replica* keys = AddLoneLeader();
   Replica* objects = nullptr;
 };
 
-TEST_F(BulkGateTest, HoldsNothingWithoutRecentWritesOfKeys) {
+TEST_F(BlobGateTest, HoldsNothingWithoutRecentWritesOfKeys) {
   WriteKey();
-  Advance(BulkGate::kKeysRecentFor);
+  Advance(BlobGate::kKeysRecentFor);
   for (int i = 0; i < 4; ++i) SubmitPiece();
   EXPECT_EQ(UnderWay(), 4u);
   EXPECT_EQ(gate.NextDeadline(), consensus::Instant::max());
 }
 
-TEST_F(BulkGateTest, BesideKeysAPieceWaitsUntilTheLastIsAppliedOrSlow) {
+TEST_F(BlobGateTest, BesideKeysAPieceWaitsUntilTheLastIsAppliedOrSlow) {
   WriteKey();
   for (int i = 0; i < 3; ++i) SubmitPiece();
   SubmitPiece(1);  // It must not overtake them.
@@ -67,15 +67,15 @@ TEST_F(BulkGateTest, BesideKeysAPieceWaitsUntilTheLastIsAppliedOrSlow) {
   Replicate(objects);
   Apply(objects);
   EXPECT_EQ(UnderWay(), 1u);
-  EXPECT_EQ(gate.NextDeadline(), now.boot + BulkGate::kUnderWayMax);
-  Advance(BulkGate::kUnderWayMax);
+  EXPECT_EQ(gate.NextDeadline(), now.boot + BlobGate::kUnderWayMax);
+  Advance(BlobGate::kUnderWayMax);
   EXPECT_EQ(UnderWay(), 2u);
 }
 
-TEST_F(BulkGateTest, NoPieceWaitsBeyondTheLimit) {
+TEST_F(BlobGateTest, NoPieceWaitsBeyondTheLimit) {
   WriteKey();
   for (int i = 0; i < 20; ++i) SubmitPiece();
-  Advance(BulkGate::kHeldMax);
+  Advance(BlobGate::kHeldMax);
   WriteKey();
   EXPECT_EQ(UnderWay(), 20u);
 }

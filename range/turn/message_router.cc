@@ -19,7 +19,7 @@ namespace {
 
 using consensus::Message;
 
-// The state of so many replicas fits into the processor's first cache.
+// The state of this many replicas fits into the processor's first cache.
 constexpr size_t kPrefetchedReplicas = 8;
 
 // With little of the log's reserve left, a follower takes no commands, so that it lasts for votes,

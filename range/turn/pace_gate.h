@@ -37,7 +37,7 @@ class PaceGate {
   static constexpr uint64_t kHeldBytesMax = 8 << 20;
 
   // Arguments passed by pointer must outlive the object.
-  PaceGate(const WritePacer* engine, ReplicaTable* replicas, Outbox* outbox, BulkGate* next)
+  PaceGate(const WritePacer* engine, ReplicaTable* replicas, Outbox* outbox, BlobGate* next)
       : engine_(engine), replicas_(replicas), outbox_(outbox), next_(next) {}
 
   // Passes the request on, now or in a later Run, or refuses it.
@@ -71,7 +71,7 @@ class PaceGate {
   const WritePacer* const engine_;
   ReplicaTable* const replicas_;
   Outbox* const outbox_;
-  BulkGate* const next_;
+  BlobGate* const next_;
 
   Lanes lanes_;
   uint64_t held_bytes_ = 0;

@@ -45,7 +45,7 @@ class PaceGateTest : public ReplicaBench {
 
   WritePacer pacer;
   RequestIntake intake{this, &versions, &pacer, &replicas, &outbox};
-  BulkGate next{&options, &replicas, &intake};
+  BlobGate next{&options, &replicas, &intake};
   PaceGate gate{&pacer, &replicas, &outbox, &next};
   Replica* first = AddLoneLeader();
   Replica* second = nullptr;

@@ -10,7 +10,7 @@
 
 namespace rasputin::range::former {
 
-inline constexpr uint32_t kRightsVersion = 2;  // It allows users, roles and tokens.
+inline constexpr uint32_t kPermissionsVersion = 2;  // It allows users, roles and tokens.
 // The first range of a cluster that was founded at this version or a later one has a floor [T-40].
 inline constexpr uint32_t kRecoveryVersion = 5;
 inline constexpr uint32_t kBackupsVersion = 10;   // It allows the list of backups.

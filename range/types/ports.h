@@ -39,7 +39,7 @@ class Transport {
 };
 
 // Writes that this store answered early in one term, and that are gone; see range/async/README.md.
-struct EarlyLoss {
+struct LeaderOnlyLoss {
   RangeId range;
   consensus::Term term;
   uint64_t writes = 0;
@@ -66,7 +66,7 @@ class Observer {
   // A get was served by lease, and further ones need no turn. The permit replaces earlier ones for
   // its keys. It must not be used after the store is closed.
   virtual void OnReadPermit(const std::shared_ptr<const ReadPermit>& /*permit*/) {}
-  virtual void OnEarlyLoss(const EarlyLoss& /*loss*/) {}
+  virtual void OnLeaderOnlyLoss(const LeaderOnlyLoss& /*loss*/) {}
   virtual void OnHalt(const Halt& /*halt*/) {}
   // The verdict on this store has changed.
   virtual void OnHealth(const Health& /*health*/) {}

@@ -36,7 +36,7 @@ struct ReplicaCounts {
 };
 
 // Counts the writes that a store has answered early; see range/async/README.md.
-struct EarlyCounters {
+struct LeaderOnlyCounters {
   uint64_t answered = 0;
   uint64_t waited = 0;  // Counts commands that might have been early, but had to await the quorum.
   uint64_t in_doubt = 0;  // Their leadership has ended, and their fate is not known yet.

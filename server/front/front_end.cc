@@ -139,13 +139,13 @@ class FrontEnd::Impl {
                            &version,
                            &order,
                            &coordinator,
-                           &turn_queues,
+                           &ticket_queues,
                            &pins,
                            {std::bind_front(&PlacementController::Describe, &placement),
                             std::bind_front(&Autopilot::WhyNotMerged, &autopilot),
                             std::bind_front(&Autopilot::ListColocationRequests, &autopilot),
                             std::bind_front(&HeadroomWatch::Report, &headroom)},
-                           std::bind_front(&RightsFollower::OnChange, &rights_follower)};
+                           std::bind_front(&PermissionsFollower::OnChange, &permissions_follower)};
   Admission admission{options.fair, ports.store, &counters};
   Dispatcher dispatcher{
       options, ports,     &scheduler, &admission,
@@ -161,17 +161,17 @@ class FrontEnd::Impl {
   StoreWatch store_watch{context, ports.stores};
   SettingsFollower settings{context, &options, &store_watch};
   DescriptorPublisher publisher{context};
-  RightsFollower rights_follower{context, ports.rights};
+  PermissionsFollower permissions_follower{context, ports.permissions};
 
   RangeCloser closer{context};
-  Holds holds{context, &closer};
+  ProtectedTimestamps protections{context, &closer};
   RetentionKeeper retention{context, &closer};
   MergeGuard merge_guard{context};
   RealTimeOrder order{context};
   Resolver resolver{context};
   Coordinator coordinator{context, &resolver};
-  Finisher finisher{context, &resolver};
-  TurnQueues turn_queues{context};
+  LockResolver lock_resolver{context, &resolver};
+  TicketQueues ticket_queues{context};
   LeaseRanges lease_ranges{context};
   LeaseSweeper lease_sweeper{context, &lease_ranges};
   LeaseReaper lease_reaper{context, &lease_ranges, &lease_sweeper};
@@ -184,22 +184,25 @@ class FrontEnd::Impl {
   Upkeep upkeep{context};
   KvSender kv_sender{context, &order};
   SetCombiner combiner{context, &kv_sender};
-  TurnCalls turn_calls{context};
+  TicketCalls ticket_calls{context};
   IdempotencyKeys idempotency_keys{context, &inner_calls, &order, &closer};
-  TxnCalls txn_calls{context, &coordinator, &order, &lease_ranges, &turn_calls, &idempotency_keys};
-  KvCalls kv_calls{context, &kv_sender, &combiner, &holds, &inner_calls, &txn_calls, &version};
+  TxnCalls txn_calls{context,       &coordinator,  &order,
+                     &lease_ranges, &ticket_calls, &idempotency_keys};
+  KvCalls kv_calls{context,      &kv_sender, &combiner, &protections,
+                   &inner_calls, &txn_calls, &version};
   KvPipelineCalls pipeline_calls{context, &kv_calls};
-  SnapshotCalls snapshot_calls{context, &holds, &order};
-  HoldCalls hold_calls{context, &closer};
-  ChangeCalls change_calls{context, &holds, &order};
-  BackupCalls backup_calls{context, &holds, &order};
+  SnapshotCalls snapshot_calls{context, &protections, &order};
+  ProtectedTimestampCalls protected_timestamp_calls{context, &closer};
+  ChangeCalls change_calls{context, &protections, &order};
+  BackupCalls backup_calls{context, &protections, &order};
   BackupListCalls backup_list_calls{context};
   LeaseHolders lease_holders{context, &lease_ranges, &lease_sweeper};
   SealCalls seal_calls{context, &closer, &lease_holders};
   SwapCalls swap_calls{context, &lease_holders};
   LockCalls lock_calls{context, &items, &inner_calls, &lease_ranges};
-  LogCalls log_calls{context, &items, &inner_calls, &upkeep, &coordinator, &lease_ranges, &holds};
-  ObjectCalls object_calls{context, &items, &upkeep, &holds};
+  LogCalls log_calls{context,      &items,        &inner_calls, &upkeep,
+                     &coordinator, &lease_ranges, &protections};
+  ObjectCalls object_calls{context, &items, &upkeep, &protections};
   RollUpJob roll_up_job{context, &upkeep};
   Ingestion ingestion{context, &items};
   RecordCalls record_calls{context, &items, &ingestion};
@@ -219,7 +222,7 @@ class FrontEnd::Impl {
   ClusterPlacementCalls placement_calls{context};
   ClusterSettingCalls setting_calls{context, &settings};
   CollectionFounder founder{context, &leaders, &splitter, &replica_calls};
-  CollectionCalls collection_calls{context, &founder, &dropper, &retention, &holds, &order};
+  CollectionCalls collection_calls{context, &founder, &dropper, &retention, &protections, &order};
   ClientLeaseIds client_lease_ids{context, &founder, &lease_ranges};
   ClientLeaseCalls client_lease_calls{context, &client_lease_ids, &lease_ranges, &lease_sweeper};
   DirectoryCalls directory_calls{context, &leaders};
@@ -272,7 +275,7 @@ CallId FrontEnd::Start(const ClockReading& now, ClientCall call) {
     deadline = now.boot + impl_->options.call_duration_max;
   }
   impl_->Start(now, {id, call.method, std::move(call.request), deadline, call.completion,
-                     call.keyspace, call.needs_leader, call.visitor});
+                     call.keyspace, call.needs_leader, call.etcd_user});
   return id;
 }
 
@@ -354,7 +357,7 @@ void FrontEnd::Run(const ClockReading& now) {
     worked |= impl_->combiner.Run(now);
     // The dispatcher comes before the tasks, so that an answer beats a deadline of the same turn.
     worked |= impl_->dispatcher.Run(now);
-    worked |= impl_->finisher.Run(now);
+    worked |= impl_->lock_resolver.Run(now);
     worked |= impl_->scheduler.Run(now);
     worked |= impl_->etcd_calls.watches().Run();
     worked |= impl_->follow_calls.Run();
@@ -374,7 +377,7 @@ Instant FrontEnd::NextDeadline() const {
     return Instant::min();
   }
   return std::min({impl_->scheduler.NextDeadline(), impl_->dispatcher.NextDeadline(),
-                   impl_->admission.NextDeadline(), impl_->finisher.NextDeadline(),
+                   impl_->admission.NextDeadline(), impl_->lock_resolver.NextDeadline(),
                    impl_->combiner.NextDeadline()});
 }
 

@@ -37,8 +37,9 @@ Response Success(const Message& message) {
 StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
                                const DecisionLog* decisions, ClusterVersion* version,
                                RealTimeOrder* order, const Coordinator* coordinator,
-                               TurnQueues* turns, const RevisionPins* pins,
-                               AutopilotReports autopilot, OnRightsChange on_rights_change)
+                               TicketQueues* turns, const RevisionPins* pins,
+                               AutopilotReports autopilot,
+                               OnPermissionsChange on_permissions_change)
     : options_(options),
       store_(store),
       decisions_(decisions),
@@ -48,7 +49,7 @@ StoreResponder::StoreResponder(const FrontOptions* options, StorePort* store,
       turns_(turns),
       pins_(pins),
       autopilot_(std::move(autopilot)),
-      on_rights_change_(std::move(on_rights_change)) {}
+      on_permissions_change_(std::move(on_permissions_change)) {}
 
 Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
                                 const range::RangeRequest& request, StoreId target) {
@@ -63,8 +64,8 @@ Response StoreResponder::Answer(const ClockReading& now, ForwardKind kind,
       return DescribeRange(now, request.range, /*briefly=*/!request.body.empty());
     case ForwardKind::kTransferLease:
       return TransferLease(now, request.range, target);
-    case ForwardKind::kRights:
-      return ConfirmRights(request.body);
+    case ForwardKind::kPermissions:
+      return ConfirmPermissions(request.body);
     case ForwardKind::kRecordVersion:
       return RecordVersion(now, request.body);
     case ForwardKind::kAttemptStatus:
@@ -201,11 +202,11 @@ Response StoreResponder::RecordVersion(const ClockReading& now, const absl::Cord
   return Success(version_->Describe(now));
 }
 
-Response StoreResponder::ConfirmRights(const absl::Cord& change) const {
+Response StoreResponder::ConfirmPermissions(const absl::Cord& change) const {
   storage::v1::AccessPosition position;
   if (!position.ParseFromString(std::string(change)))
     return range::Refuse(Outcome::kInvalidArgument);
-  return Success(on_rights_change_(position));
+  return Success(on_permissions_change_(position));
 }
 
 Response StoreResponder::NameLowestPin(const absl::Cord& keyspace) const {

@@ -1,5 +1,5 @@
 // Answers what other stores ask of this one: its status and load, the state of a replica, the
-// placement plan, the rights in force, and requests to transfer a lease or change members.
+// placement plan, the permissions in force, and requests to transfer a lease or change members.
 //
 // ForwardKind describes each request. This store's own calls get their answers here too. The class
 // is not responsible for delivering or relaying requests (server/front/routing/dispatcher.h). It
@@ -42,15 +42,15 @@ struct AutopilotReports {
 
 class StoreResponder final : public StoreRequestHandler {
  public:
-  // See RightsFollower::OnChange.
-  using OnRightsChange =
+  // See PermissionsFollower::OnChange.
+  using OnPermissionsChange =
       std::function<storage::v1::AccessPosition(const storage::v1::AccessPosition&)>;
 
   // All pointers must outlive the responder.
   StoreResponder(const FrontOptions* options, StorePort* store, const DecisionLog* decisions,
                  ClusterVersion* version, RealTimeOrder* order, const Coordinator* coordinator,
-                 TurnQueues* turns, const RevisionPins* pins, AutopilotReports autopilot,
-                 OnRightsChange on_rights_change);
+                 TicketQueues* turns, const RevisionPins* pins, AutopilotReports autopilot,
+                 OnPermissionsChange on_permissions_change);
 
   range::Response Answer(const ClockReading& now, ForwardKind kind,
                          const range::RangeRequest& request, StoreId target) override;
@@ -68,7 +68,7 @@ class StoreResponder final : public StoreRequestHandler {
   range::Response DescribeRange(const ClockReading& now, RangeId range, bool briefly);
   range::Response TransferLease(const ClockReading& now, RangeId range, StoreId target);
   range::Response RecordVersion(const ClockReading& now, const absl::Cord& body);
-  range::Response ConfirmRights(const absl::Cord& change) const;
+  range::Response ConfirmPermissions(const absl::Cord& change) const;
   range::Response NameLowestPin(const absl::Cord& keyspace) const;
   // Returns kNotFound, and names the range that absorbed `range` if the store knows of one.
   range::Response NoReplica(RangeId range) const;
@@ -79,10 +79,10 @@ class StoreResponder final : public StoreRequestHandler {
   ClusterVersion* const version_;
   RealTimeOrder* const order_;
   const Coordinator* const coordinator_;
-  TurnQueues* const turns_;
+  TicketQueues* const turns_;
   const RevisionPins* const pins_;
   const AutopilotReports autopilot_;
-  const OnRightsChange on_rights_change_;
+  const OnPermissionsChange on_permissions_change_;
 };
 
 }  // namespace rasputin::server

@@ -77,8 +77,8 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
       info_(flags),
       fatal_([this, fatal](const absl::Status& error) { fatal(store_.MarkIfDamaged(error)); }),
       tls_(flags,
-           {[this] { return rights_.generation(); },
-            [this](const std::string& key_id) { return rights_.IsRefused(key_id); }},
+           {[this] { return permissions_.generation(); },
+            [this](const std::string& key_id) { return permissions_.IsRefused(key_id); }},
            &registry_, &slow_work_),
       store_(flags.storage_dir, StorePorts()),
       runtime_(flags, &registry_, fatal_),
@@ -104,7 +104,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
                    return kv::VerifyNextTable(*runtime_.disk()->tables, last);
                  },
                  [this](std::string* last) -> absl::StatusOr<uint64_t> {
-                   kv::BulkValues* values = runtime_.engine()->bulk();
+                   kv::BlobValues* values = runtime_.engine()->blob();
                    return values == nullptr ? 0 : values->VerifyNext(last);
                  },
                  fatal_}),
@@ -120,7 +120,7 @@ Node::Node(const Flags& flags, std::function<void(const absl::Status&)> fatal)
           &registry_) {
   AddProcessMetrics(api::Version(), api::Commit(), &registry_);
   dispatch_.SetLimits(flags.calls_max, flags.call_bytes_max, WaitingCallBytes(flags.memory_bytes));
-  dispatch_.SetRights(&rights_);
+  dispatch_.SetPermissions(&permissions_);
   dispatch_.health()->SetSource([this] { return readiness_.NotReadyText().empty(); });
   dispatch_.SetStartSlow([this](uint64_t number, const auto& path, const auto& request) {
     return StartSlowCall(number, path, request);
@@ -146,8 +146,8 @@ absl::Status Node::Start() {
     if (flags_.single_node) dispatch_.ExpectStore(/*alone=*/true);
   }
   if (!manifest.has_value() && flags_.place.number <= 1) LogSeedAdvice(info_, flags_.single_node);
-  if (manifest.has_value()) rights_keeper_.LoadAtRestart(*manifest);
-  rights_.OnFirstCopy([this] {
+  if (manifest.has_value()) permissions_keeper_.LoadAtRestart(*manifest);
+  permissions_.OnFirstCopy([this] {
     slow_work_.AddAfter({},
                         [this] { runtime_.access()->Run([this] { dispatch_.ReconsiderHeld(); }); });
   });
@@ -207,13 +207,13 @@ absl::Status Node::ObtainStore(LocalStore::Contents found) {
 
 absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::SegmentDirectory* log) {
   if (absl::Status status = store_.storage_dir()->PrepareState(); !status.ok()) return status;
-  kv::BulkOptions bulk = BulkOptionsOf(flags_);
-  bulk.store_id = manifest.store_id();
+  kv::BlobOptions blob = BlobOptionsOf(flags_);
+  blob.store_id = manifest.store_id();
   range::StoreOptions options =
       clock_record_.Open(StoreOptionsOf(flags_, RandomId()), ReadClocks().wall_us, log);
   crashes_ = OpenCrashJournal(flags_, log, store_.storage_dir()->log_path());
   absl::StatusOr<std::unique_ptr<range::Store>> opened =
-      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), bulk, options, log,
+      runtime_.Open(RocksOptionsOf(flags_, store_.storage_dir()->state_path()), blob, options, log,
                     crashes_.get());
   if (!opened.ok()) return opened.status();
   LOG_IF(WARNING, range::VersionOrFirst(manifest.cluster_version()) < range::kOldestClusterVersion)
@@ -225,16 +225,16 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   front.settings = SettingsOptionsOf(flags_, opened->get());
   front.lacks_data = [this, store = opened->get()] {
     // Values that no replica has return with their files, unless their range has moved on.
-    kv::BulkValues* const bulk = runtime_.engine()->bulk();
+    kv::BlobValues* const blob = runtime_.engine()->blob();
     const bool awaits_files =
-        bulk != nullptr && bulk->missing_total() != 0 && !bulk->ListDamaged().empty();
+        blob != nullptr && blob->missing_total() != 0 && !blob->ListDamaged().empty();
     return awaits_files || store->LacksValues() || !file_watch_.ListMissing().empty();
   };
   front.security = [this] { return ReportSecurity(flags_, audit_, tls_.Expiries()); };
   front.own_key_id = [this] { return tls_.KeyId(); };
   front.passwords = std::make_shared<BcryptHasher>();
   front.snapshot_files =
-      std::make_shared<SnapshotFolder>(flags_.storage_dir, front.disk_space, bulk.free_bytes_min);
+      std::make_shared<SnapshotFolder>(flags_.storage_dir, front.disk_space, blob.free_bytes_min);
   front.own_store = info_.Descriptor();
   front.own_store.set_store_id(manifest.store_id());
   front.own_store.set_etcd_port(flags_.etcd_port_first);
@@ -254,8 +254,8 @@ absl::Status Node::OpenStore(const StoreManifest& manifest, consensus::log::Segm
   hooks.versions = &versions_;
   hooks.stores = [this](const auto& stores, const auto& meta) { OnStores(stores, meta); };
   hooks.greeted = [this](StoreId id, const auto& address) { store_list_.OnAnnounced(id, address); };
-  rights_keeper_.Load(manifest);
-  hooks.rights = &rights_keeper_;
+  permissions_keeper_.Load(manifest);
+  hooks.permissions = &permissions_keeper_;
   hooks.workers = &workers_;
   runtime_.Attach(*std::move(opened), front, std::move(peers), std::move(hooks),
                   [this] { dispatch_.ReconsiderHeld(); });
@@ -426,7 +426,7 @@ Readiness::Ports Node::ReadinessPorts() {
     const bool is_first = flags_.place.number <= 1;
     if (trouble.empty() && is_first) trouble = runtime_.loop()->health_watch().Trouble();
     if (trouble.empty()) trouble = listeners_.Trouble();
-    if (trouble.empty()) trouble = rights_keeper_.Trouble();
+    if (trouble.empty()) trouble = permissions_keeper_.Trouble();
     if (trouble.empty()) trouble = inspector_.Trouble();
     return trouble.empty() ? keyspace_ports_.NotReadyText() : trouble;
   };
@@ -564,11 +564,11 @@ Listeners::Handlers Node::PortHandlers() {
                                           ReportToMetrics(&registry_));
   };
   if (flags_.is_secured()) {
-    handlers.guard = {&rights_,
+    handlers.guard = {&permissions_,
                       &audit_,
                       &registry_,
                       /*admits_plaintext=*/flags_.tls == TlsMode::kOptional,
-                      flags_.rights_age_max_seconds,
+                      flags_.permissions_age_max_seconds,
                       clients_.token_uses()};
   }
   handlers.replication = runtime_.loop();

@@ -128,9 +128,9 @@ class Node {
   MetricsRegistry registry_;
   SlowWork slow_work_;
   FreePageTrimmer free_pages_;
-  RightsHolder rights_;
-  RightsKeeper rights_keeper_{flags_, &rights_, &registry_};
-  ClientMonitor clients_{&registry_, &rights_};
+  PermissionsHolder permissions_;
+  PermissionsKeeper permissions_keeper_{flags_, &permissions_, &registry_};
+  ClientMonitor clients_{&registry_, &permissions_};
 
   NodeTls tls_;
   NodeAudit audit_;

@@ -37,20 +37,20 @@ void Only(const char* workload, ClusterOptions* cluster, sim::collections::LoadO
 }
 
 // The power fails around slow flushes, while the sweeper is eager.
-void BulkCrashes(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+void BlobCrashes(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
   Only("bulk", cluster, load, plan);
   cluster->store.flush_bytes = 2 << 10;
   cluster->speed.flush_mean = 60 * kMillisecond;
-  cluster->bulk->sweep_interval = milliseconds(10);
-  cluster->bulk->sweep_flush_bytes = 1;
-  cluster->bulk->file_bytes = 256;
-  cluster->bulk->unsynced_bytes_max = 1 << 20;
+  cluster->blob->sweep_interval = milliseconds(10);
+  cluster->blob->sweep_flush_bytes = 1;
+  cluster->blob->file_bytes = 256;
+  cluster->blob->unsynced_bytes_max = 1 << 20;
   plan->power_losses = true;
 }
 
 // Members need slow snapshots, whose views stay open while values are replaced.
-void BulkSnapshots(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
-  BulkCrashes(cluster, load, plan);
+void BlobSnapshots(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+  BlobCrashes(cluster, load, plan);
   cluster->speed.flush_mean = 5 * kMillisecond;
   cluster->store.log_retain_sizes = 0;
   cluster->store.log_retain_bytes = cluster->store.log_retain_dead_bytes = 256;
@@ -254,7 +254,8 @@ void EarlySplits(ClusterOptions* cluster, sim::collections::LoadOptions* load, F
 }
 
 // A leader with a small window answers while it is cut off.
-void EarlyLosses(ClusterOptions* cluster, sim::collections::LoadOptions* load, FaultPlan* plan) {
+void LeaderOnlyLosses(ClusterOptions* cluster, sim::collections::LoadOptions* load,
+                      FaultPlan* plan) {
   Only("async", cluster, load, plan);
   cluster->store.async_window_bytes = 256;
   load->settings = {{"async.cuts", 3}, {"async.ids", 0}, {"async.commits", 0}};
@@ -326,8 +327,8 @@ void KeyspaceUsers(ClusterOptions* cluster, sim::collections::LoadOptions* load,
 }
 
 constexpr CollectionFocus kCollectionFocuses[] = {
-    {"bulk-crashes", BulkCrashes},
-    {"bulk-snapshots", BulkSnapshots},
+    {"bulk-crashes", BlobCrashes},
+    {"bulk-snapshots", BlobSnapshots},
     {"flips", Flips},
     {"late-pieces", LatePieces},
     {"dying-collectors", DyingCollectors},
@@ -352,7 +353,7 @@ constexpr CollectionFocus kCollectionFocuses[] = {
     {"sample-erasures", SampleErasures},
     {"tenants", Tenants},
     {"early-splits", EarlySplits},
-    {"early-losses", EarlyLosses},
+    {"early-losses", LeaderOnlyLosses},
     {"early-crashes", EarlyCrashes},
     {"keyspace-reads", KeyspaceReads},
     {"keyspace-sweeps", KeyspaceSweeps},

@@ -37,11 +37,11 @@ void HoldBack(double share, int mean_ms, LoadOptions* load) {
   load->held_back_mean = mean_ms * kMillisecond;
 }
 
-// Impatient finishers race with slow coordinators.
-void Finishers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
+// Impatient lock resolvers race with slow coordinators.
+void LockResolvers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
   cluster->store.lock_stale_if_awaited = cluster->store.lock_stale_after = milliseconds(5);
-  cluster->front.transactions.finisher_patience = milliseconds(1);
+  cluster->front.transactions.lock_resolver_patience = milliseconds(1);
   cluster->front.transactions.end_delay = milliseconds(0);
   load->mix.mixes = 1;
   load->clients = 1;
@@ -49,9 +49,9 @@ void Finishers(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   HoldBack(0.5, 20, load);
 }
 
-// A vote is lost, a finisher commits, and the range forgets the vote before it is asked again.
+// A vote is lost, a lock resolver commits, and the range forgets the vote before it is asked again.
 void LostVotes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Finishers(cluster, load, plan);
+  LockResolvers(cluster, load, plan);
   cluster->front.transactions.crowded_sequences = 1024;
   cluster->front.attempt_wait = milliseconds(150);
   cluster->link.loss = 0.05;
@@ -61,16 +61,16 @@ void LostVotes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->held_back = 0;
 }
 
-// A coordinator gives its prepares up while a finisher sees all their votes.
+// A coordinator gives its prepares up while a lock resolver sees all their votes.
 void ShortAttempts(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Finishers(cluster, load, plan);
+  LockResolvers(cluster, load, plan);
   cluster->front.transactions.attempt_duration = milliseconds(60);
   load->mix.payments = 1;
 }
 
 // A node has memory for the values of one job, so the others drop theirs.
 void LittleMemory(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Finishers(cluster, load, plan);
+  LockResolvers(cluster, load, plan);
   cluster->front.transactions.value_bytes_max = 1;
   cluster->front.transactions.free_value_bytes = 0;
   load->mix.payments = load->mix.sums = 1;
@@ -222,7 +222,7 @@ void Merges(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
 // A range splits within a locked interval, and its child is written before the resolve.
 void Intervals(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   Calm(cluster, load, plan);
-  cluster->front.transactions.finisher_patience = milliseconds(1000);
+  cluster->front.transactions.lock_resolver_patience = milliseconds(1000);
   load->mix.intervals = load->mix.writes = 1;
   load->clients = 2;
   load->clock_offset_max = 400 * kMillisecond;
@@ -289,16 +289,16 @@ void Rushes(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
   load->clock_offset_max = 20 * kMillisecond;
 }
 
-// A finisher meets the outcome row of a group whose other locks are left.
+// A lock resolver meets the outcome row of a group whose other locks are left.
 void FinishedGroups(ClusterOptions* cluster, LoadOptions* load, FaultPlan* plan) {
-  Finishers(cluster, load, plan);
+  LockResolvers(cluster, load, plan);
   load->mix = {};
   load->mix.rushes = 1;
   load->actions = 3;
 }
 
 constexpr Focus kFocuses[] = {
-    {"finishers", Finishers},
+    {"finishers", LockResolvers},
     {"lost-votes", LostVotes},
     {"short-attempts", ShortAttempts},
     {"little-memory", LittleMemory},

@@ -126,9 +126,9 @@ void Pipelines(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) 
 }
 
 // Rights change while answers get lost and nodes restart.
-void Rights(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
+void Permissions(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan* plan) {
   FrontEnds(cluster, load, plan);
-  cluster->rights = true;
+  cluster->permissions = true;
   plan->lossy_times = plan->kills = true;
 }
 
@@ -156,7 +156,7 @@ void PlacementInZones(ClusterOptions* cluster, WorkloadOptions* load, FaultPlan*
   Placement(cluster, load, plan);
   cluster->zones = 4;
   cluster->prefers_zones = plan->splits = true;
-  plan->decommissions = plan->merges = cluster->rights = false;
+  plan->decommissions = plan->merges = cluster->permissions = false;
 }
 
 // With an operator who replaces members too, and other controllers now and then.
@@ -195,7 +195,7 @@ constexpr Profile kProfiles[] = {
     {"permits-hangs", PermitsWithHangs},
     {"scans", Scans},
     {"pipelines", Pipelines},
-    {"rights", Rights},
+    {"rights", Permissions},
     {"placement", Placement},
     {"placement-zones", PlacementInZones},
     {"placement-changes", PlacementWithChanges},

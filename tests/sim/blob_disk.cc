@@ -42,9 +42,9 @@ std::vector<Named> ListNamed(const kv::Engine& rows) {
 
 }  // namespace
 
-class BulkDisk::Iterator final : public kv::EngineIterator {
+class BlobDisk::Iterator final : public kv::EngineIterator {
  public:
-  Iterator(kv::MemoryBulkFiles* files, std::unique_ptr<kv::EngineIterator> rows)
+  Iterator(kv::MemoryBlobFiles* files, std::unique_ptr<kv::EngineIterator> rows)
       : files_(files), rows_(std::move(rows)) {}
 
   void Seek(absl::string_view key) override { rows_->Seek(key); }
@@ -55,11 +55,11 @@ class BulkDisk::Iterator final : public kv::EngineIterator {
   absl::Status status() const override { return rows_->status(); }
 
  private:
-  kv::MemoryBulkFiles* const files_;
+  kv::MemoryBlobFiles* const files_;
   const std::unique_ptr<kv::EngineIterator> rows_;
 };
 
-absl::string_view BulkDisk::ValueOf(kv::MemoryBulkFiles* files, absl::string_view key,
+absl::string_view BlobDisk::ValueOf(kv::MemoryBlobFiles* files, absl::string_view key,
                                     absl::string_view row) {
   if (!kv::IsPlace(key, row)) return row;
   const Named named = DecodeNamed(key, row);
@@ -67,41 +67,41 @@ absl::string_view BulkDisk::ValueOf(kv::MemoryBulkFiles* files, absl::string_vie
   return value.empty() ? row.substr(row.size() - named.name.bytes.size()) : value;
 }
 
-absl::StatusOr<std::optional<std::string>> BulkDisk::Get(absl::string_view key) const {
+absl::StatusOr<std::optional<std::string>> BlobDisk::Get(absl::string_view key) const {
   absl::StatusOr<std::optional<std::string>> row = rows_->Get(key);
   if (row.ok() && row->has_value()) **row = std::string(ValueOf(files_.get(), key, **row));
   return row;
 }
 
-std::unique_ptr<kv::EngineIterator> BulkDisk::NewIterator(absl::string_view begin,
+std::unique_ptr<kv::EngineIterator> BlobDisk::NewIterator(absl::string_view begin,
                                                           absl::string_view end) const {
   return std::make_unique<Iterator>(
       files_.get(), rows_->NewIterator(begin, end.empty() ? kv::kLedgerBegin : end));
 }
 
-std::shared_ptr<const kv::Engine> BulkDisk::NewView() const {
+std::shared_ptr<const kv::Engine> BlobDisk::NewView() const {
   std::shared_ptr<const kv::Engine> rows = rows_->NewView();
-  auto view = std::make_shared<BulkDisk>(rows.get());
+  auto view = std::make_shared<BlobDisk>(rows.get());
   view->view_ = std::move(rows);
   view->files_ = files_;
   return view;
 }
 
-uint64_t BulkDisk::ApproximateBytes(absl::string_view begin, absl::string_view end) const {
+uint64_t BlobDisk::ApproximateBytes(absl::string_view begin, absl::string_view end) const {
   uint64_t bytes = 0;
   const std::unique_ptr<kv::EngineIterator> at = NewIterator(begin, end);
   for (at->Seek(begin); at->Valid(); at->Next()) bytes += at->key().size() + at->value().size();
   return bytes;
 }
 
-bool BulkDisk::FlipBit(Random* random) {
+bool BlobDisk::FlipBit(Random* random) {
   const std::vector<Named> named = ListNamed(*rows_);
   if (named.empty()) return false;
   const kv::Extent& payload = named[random->Below(named.size())].payload;
   return files_->FlipBit(payload.file, payload.offset + random->Below(payload.size));
 }
 
-BulkDisk::Audit BulkDisk::TakeAudit() const {
+BlobDisk::Audit BlobDisk::TakeAudit() const {
   Audit audit;
   audit.values_without_row = files_->Values().size();
   for (const auto& [payload, name] : ListNamed(*rows_)) {

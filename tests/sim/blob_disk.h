@@ -1,6 +1,6 @@
 // Lets checkers see a simulated machine's rows with their separated values, and audits its files.
 //
-// It shares no code for reading with the bulk engine. It sees through flipped bits, works while the
+// It shares no code for reading with the blob engine. It sees through flipped bits, works while the
 // process is dead, and never changes the run. It cannot be written to. Not thread-safe.
 
 #ifndef RASPUTIN_TESTS_SIM_BLOB_DISK_H_
@@ -22,12 +22,12 @@
 
 namespace rasputin::sim {
 
-class BulkDisk final : public kv::Engine {
+class BlobDisk final : public kv::Engine {
  public:
   // `rows` must outlive the object.
-  explicit BulkDisk(const kv::Engine* rows) : rows_(rows) {}
+  explicit BlobDisk(const kv::Engine* rows) : rows_(rows) {}
 
-  const std::shared_ptr<kv::MemoryBulkFiles>& files() const { return files_; }
+  const std::shared_ptr<kv::MemoryBlobFiles>& files() const { return files_; }
   // Flips a bit in a value that a row names. Returns false if there is none.
   bool FlipBit(Random* random);
 
@@ -65,12 +65,12 @@ class BulkDisk final : public kv::Engine {
     return absl::InternalError("checkers only read the newest rows");
   }
 
-  static absl::string_view ValueOf(kv::MemoryBulkFiles* files, absl::string_view key,
+  static absl::string_view ValueOf(kv::MemoryBlobFiles* files, absl::string_view key,
                                    absl::string_view row);
 
   const kv::Engine* const rows_;
   std::shared_ptr<const kv::Engine> view_;  // In a view, it owns `rows_`.
-  std::shared_ptr<kv::MemoryBulkFiles> files_ = std::make_shared<kv::MemoryBulkFiles>();
+  std::shared_ptr<kv::MemoryBlobFiles> files_ = std::make_shared<kv::MemoryBlobFiles>();
 };
 
 }  // namespace rasputin::sim

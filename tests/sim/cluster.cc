@@ -91,7 +91,7 @@ void Cluster::AddNode(const ClockErrors& clock, int machine) {
   machines_.push_back(machine);
   network_.ShareMachine(node.number, machine);
   node.store = options_.store;
-  node.bulk = options_.bulk;
+  node.blob = options_.blob;
   node.speed = options_.speed;
   node.cold_one_in = options_.cold_one_in;
   node.hashes_bytes = options_.hashes_bytes;

@@ -41,7 +41,7 @@ struct ClusterOptions {
   // ones. If this is empty, each store is a machine without an address.
   std::vector<int> machines;
   range::StoreOptions store;
-  std::optional<kv::BulkOptions> bulk;  // See NodeOptions.
+  std::optional<kv::BlobOptions> blob;  // See NodeOptions.
   std::vector<ClockErrors> clocks;      // By node; missing ones are exact.
   MachineSpeed speed;
   uint32_t cold_one_in = 0;   // See NodeOptions.
@@ -53,7 +53,7 @@ struct ClusterOptions {
   bool wrong_rows = false;             // See WrongRows.
   bool split_frames = false;           // Each message of a turn travels by itself.
   bool front_ends = false;             // Each process has one.
-  bool rights = false;                 // Rights are changed and used; see permissions_load.h.
+  bool permissions = false;            // Rights are changed and used; see permissions_load.h.
   server::AutopilotOptions autopilot;  // Of the front ends.
   server::FairOptions fair;            // Of the front ends.
   bool placement = false;              // Front ends move replicas and leaderships by themselves.

@@ -150,7 +150,7 @@ void DrawFront(server::FrontOptions* front, Random* random) {
   transactions.parallel_attempts = random->Chance(0.15) ? 0 : random->Between(1, 2);
   transactions.lock_free_attempts = random->Below(4);
   transactions.attempt_duration = milliseconds(random->Between(300, 1500));
-  transactions.finisher_patience = milliseconds(1 << random->Below(11));
+  transactions.lock_resolver_patience = milliseconds(1 << random->Below(11));
   transactions.end_delay = milliseconds(random->Between(0, 30));
   if (random->Chance(0.3)) transactions.crowded_sequences = 512 << random->Below(2);
   front->history.snapshot_hold = milliseconds(random->Between(300, 1500));
@@ -218,8 +218,8 @@ ClusterOptions DrawCluster(const SimulationOptions& options, Random* random) {
   DrawPlacement(options, &cluster);
   DrawTurns(options.seed, &cluster);
   DrawIntegrity(options.seed, &cluster);
-  // A hunt has rights only if its profile asks for them.
-  cluster.rights = options.adjust == nullptr && Random(options.seed).Fork(19).Chance(0.4);
+  // A hunt has permissions only if its profile asks for them.
+  cluster.permissions = options.adjust == nullptr && Random(options.seed).Fork(19).Chance(0.4);
   cluster.link.in_order = random->Chance(0.7);
   // Far apart: elections take long enough to collide.
   if (random->Chance(0.25)) cluster.link.delay_min = random->Between(5, 60) * kMillisecond;

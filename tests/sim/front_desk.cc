@@ -74,10 +74,10 @@ FrontDesk::FrontDesk(range::Store* store, const server::FrontOptions& options, H
       store_(store),
       reader_(options.limits, permits_.AddTable(), hooks_.clock, hooks_.served_directly),
       store_port_(store),
-      front_(options, {&store_port_, static_cast<server::PeerPort*>(this),
-                       static_cast<server::StoresPort*>(this),
-                       static_cast<server::DecisionsPort*>(this), hooks_.rights, hooks_.versions}) {
-}
+      front_(options,
+             {&store_port_, static_cast<server::PeerPort*>(this),
+              static_cast<server::StoresPort*>(this), static_cast<server::DecisionsPort*>(this),
+              hooks_.permissions, hooks_.versions}) {}
 
 FrontDesk::~FrontDesk() = default;
 
@@ -108,10 +108,10 @@ bool FrontDesk::Call(server::Rpc method, absl::Cord request, consensus::Instant 
     }
   }
   if (direct && method == server::Rpc::kEtcdRange && caller == nullptr) {
-    const server::Visitor nobody;
+    const server::EtcdUser nobody;
     reader_.BeginRound();
     const bool served = reader_.ServeKeyspace(
-        DirectReader::kRangePath, keyspace, stream != nullptr ? &stream->visitor : &nobody,
+        DirectReader::kRangePath, keyspace, stream != nullptr ? &stream->etcd_user : &nobody,
         [](absl::string_view) { return true; }, &request, &answer.result.body);
     reader_.EndRound();
     if (served) {
@@ -171,7 +171,7 @@ void FrontDesk::TakeInputs(const consensus::ClockReading& now) {
     client_call.completion = completion.get();
     client_call.caller = completion->caller.get();
     client_call.keyspace = call.keyspace;
-    if (completion->stream != nullptr) client_call.visitor = &completion->stream->visitor;
+    if (completion->stream != nullptr) client_call.etcd_user = &completion->stream->etcd_user;
     completions_.push_back(std::move(completion));
     completions_.back()->id = front_.Start(now, std::move(client_call));
   }

@@ -40,7 +40,7 @@ struct FrontStream {
   bool cancelled = false;
   bool page_waits = false;  // `page` has returned false. The client clears it before it resumes.
   server::CallInput input{{}, true};  // The client adds its later messages, and sets `resumed`.
-  server::Visitor visitor;            // It makes the call, if that has a keyspace and no caller.
+  server::EtcdUser etcd_user;         // It makes the call, if that has a keyspace and no caller.
 };
 
 class FrontDesk : private server::PeerPort,
@@ -60,8 +60,8 @@ class FrontDesk : private server::PeerPort,
     std::function<void()> left;  // A client has left a call that was under way.
     std::function<RealTime()> now;
     range::Clock* clock = nullptr;
-    server::VersionPort* versions = nullptr;  // It may be null.
-    server::RightsPort* rights = nullptr;     // It may be null.
+    server::VersionPort* versions = nullptr;         // It may be null.
+    server::PermissionsPort* permissions = nullptr;  // It may be null.
     server::DirectReader::Report served_directly;
     // The list of stores was read; see server::StoresPort.
     std::function<void(storage::v1::StoreBook)> listed;

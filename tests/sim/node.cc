@@ -103,14 +103,14 @@ void Node::Start() {
     const bool made = disk_failed_ || (disk_full_ && absl::IsResourceExhausted(opened.status())) ||
                       (absl::IsDataLoss(opened.status()) && Damaged());
     failed_at_start_ = true;
-    if (std::exchange(bulk_engine_, nullptr) != nullptr) engine_.Crash();
+    if (std::exchange(blob_engine_, nullptr) != nullptr) engine_.Crash();
     listener_->OnProcessFailed(options_.number, opened.status(), made);
     return;
   }
   failed_at_start_ = false;
   store_ = std::move(*opened);
   if (const uint64_t known = std::exchange(early_writes_at_end_, 0); known > 0) {
-    const range::EarlyCounters saved = store_->counters().early;
+    const range::LeaderOnlyCounters saved = store_->counters().early;
     early_writes_unsaved_ += known - std::min(known, saved.lost + saved.unknown);
   }
   if (options_.front_end) OpenFrontDesk();
@@ -126,47 +126,47 @@ absl::StatusOr<std::unique_ptr<range::Store>> Node::OpenStore() {
   ports.observer = this;
   ports.clock = this;
   ports.readers = &readers_;
-  if (options_.bulk.has_value()) {
-    bulk_disk_.files()->RenewQueue(options_.bulk->queue_bytes, options_.bulk->block_bytes);
-    auto opened = kv::BulkEngine::Open(*options_.bulk, &engine_, bulk_disk_.files());
+  if (options_.blob.has_value()) {
+    blob_disk_.files()->RenewQueue(options_.blob->queue_bytes, options_.blob->block_bytes);
+    auto opened = kv::BlobEngine::Open(*options_.blob, &engine_, blob_disk_.files());
     if (!opened.ok()) return opened.status();
-    if (absl::Status status = AuditBulkFiles(); !status.ok()) return status;
-    bulk_engine_ = *std::move(opened);
-    ports.engine = bulk_engine_.get();
-    Schedule(kScrubInterval, "scrub", &Node::ScrubBulkFiles);
+    if (absl::Status status = AuditBlobFiles(); !status.ok()) return status;
+    blob_engine_ = *std::move(opened);
+    ports.engine = blob_engine_.get();
+    Schedule(kScrubInterval, "scrub", &Node::ScrubBlobFiles);
   }
   range::StoreOptions verifying = options_.store;
   verifying.verifies_group_caches = true;
   return range::Store::Open(verifying, ports, Now());
 }
 
-absl::Status Node::AuditBulkFiles() const {
-  if (bulk_disk_.files()->reads_of_nothing() + bulk_disk_.TakeAudit().rows_without_value == 0)
+absl::Status Node::AuditBlobFiles() const {
+  if (blob_disk_.files()->reads_of_nothing() + blob_disk_.TakeAudit().rows_without_value == 0)
     return absl::OkStatus();
   return absl::InternalError("a row names a value that its bulk file does not hold");
 }
 
-void Node::WriteBulkFiles() {
-  writing_bulk_ = false;
-  bulk_disk_.files()->WriteQueued();
+void Node::WriteBlobFiles() {
+  writing_blob_ = false;
+  blob_disk_.files()->WriteQueued();
   StartFlush();
 }
 
-void Node::SyncBulkFiles() {
-  syncing_bulk_ = false;
-  counters_.bulk_backlogs += bulk_engine_->bulk()->IsBehind();
-  bulk_disk_.files()->Sync().IgnoreError();
+void Node::SyncBlobFiles() {
+  syncing_blob_ = false;
+  counters_.blob_backlogs += blob_engine_->blob()->IsBehind();
+  blob_disk_.files()->Sync().IgnoreError();
 }
 
-void Node::ScrubBulkFiles() {
-  absl::Status status = AuditBulkFiles();
+void Node::ScrubBlobFiles() {
+  absl::Status status = AuditBlobFiles();
   for (int file = 0; file < kFilesPerScrub && status.ok(); ++file) {
-    status = bulk_engine_->bulk()->VerifyNext(&scrubbed_to_).status();
+    status = blob_engine_->blob()->VerifyNext(&scrubbed_to_).status();
     if (scrubbed_to_.empty()) break;
   }
   if (!status.ok()) return Fail(status);
   ArmTimers();
-  Schedule(kScrubInterval, "scrub", &Node::ScrubBulkFiles);
+  Schedule(kScrubInterval, "scrub", &Node::ScrubBlobFiles);
 }
 
 void Node::OpenFrontDesk() {
@@ -200,7 +200,7 @@ void Node::OpenFrontDesk() {
   server::FrontOptions front = options_.front;
   front.seed = random_.Next();
   front.book = book_;
-  if (open_rights_ != nullptr) hooks.rights = open_rights_(&front);
+  if (open_permissions_ != nullptr) hooks.permissions = open_permissions_(&front);
   front_desk_ = std::make_unique<FrontDesk>(store_.get(), front, std::move(hooks));
   front_seen_ = {};
   for (const range::ReplicaStatus& replica : ListReplicas()) {
@@ -283,20 +283,20 @@ void Node::End(CrashKind crash) {
   waiters_.clear();
   changes_.clear();
   if (store_ != nullptr && std::exchange(disk_was_full_, disk_full_)) {
-    const range::EarlyCounters early = store_->counters().early;
+    const range::LeaderOnlyCounters early = store_->counters().early;
     early_writes_at_end_ = early.in_doubt + early.lost + early.unknown;
   }
   store_.reset();
   write_.reset();
   directory_.Crash(crash, random_.Next());
-  if (std::exchange(bulk_engine_, nullptr) != nullptr) {
-    counters_.kills_with_dead_values += bulk_disk_.TakeAudit().values_without_row > 0;
-    counters_.kills_with_queued_values += bulk_disk_.files()->QueuedBytes() > 0;
+  if (std::exchange(blob_engine_, nullptr) != nullptr) {
+    counters_.kills_with_dead_values += blob_disk_.TakeAudit().values_without_row > 0;
+    counters_.kills_with_queued_values += blob_disk_.files()->QueuedBytes() > 0;
     if (crash != CrashKind::kProcess) {
-      counters_.unsynced_bulk_losses += bulk_disk_.files()->UnsyncedBytes() > 0;
-      bulk_disk_.files()->LosePower(random_.Next());
+      counters_.unsynced_blob_losses += blob_disk_.files()->UnsyncedBytes() > 0;
+      blob_disk_.files()->LosePower(random_.Next());
     }
-    writing_bulk_ = syncing_bulk_ = false;
+    writing_blob_ = syncing_blob_ = false;
   }
   engine_.Crash();
   engine_failed_ = false;
@@ -389,9 +389,9 @@ void Node::FillDisk(bool full) {
   disk_was_full_ |= full;
   directory_.SetCapacity(full ? 0 : uint64_t{1} << 40);
   if (!full) engine_.SetOutOfSpace(false);
-  bulk_disk_.files()->SetFreeBytes(full ? 0 : kv::MemoryBulkFiles::kTotalBytes);
+  blob_disk_.files()->SetFreeBytes(full ? 0 : kv::MemoryBlobFiles::kTotalBytes);
   counters_.reserves_spent +=
-      !full && bulk_engine_ != nullptr && bulk_engine_->bulk()->Room(false) == kv::DiskRoom::kFull;
+      !full && blob_engine_ != nullptr && blob_engine_->blob()->Room(false) == kv::DiskRoom::kFull;
 }
 
 void Node::StallEngine(bool stalled) {
@@ -648,15 +648,15 @@ void Node::LookForSpace() {
 }
 
 void Node::StartFlush() {
-  if (bulk_engine_ != nullptr && !writing_bulk_ && bulk_disk_.files()->QueuedBytes() > 0) {
-    writing_bulk_ = true;
+  if (blob_engine_ != nullptr && !writing_blob_ && blob_disk_.files()->QueuedBytes() > 0) {
+    writing_blob_ = true;
     Schedule(random_.ExponentialNs(options_.speed.flush_mean / 4), "bulk write",
-             &Node::WriteBulkFiles);
+             &Node::WriteBlobFiles);
   }
-  if (bulk_engine_ != nullptr && !syncing_bulk_ &&
-      bulk_disk_.files()->UnsyncedBytes() >= options_.bulk->unsynced_bytes_max / 2) {
-    syncing_bulk_ = true;
-    Schedule(random_.ExponentialNs(options_.speed.flush_mean), "bulk sync", &Node::SyncBulkFiles);
+  if (blob_engine_ != nullptr && !syncing_blob_ &&
+      blob_disk_.files()->UnsyncedBytes() >= options_.blob->unsynced_bytes_max / 2) {
+    syncing_blob_ = true;
+    Schedule(random_.ExponentialNs(options_.speed.flush_mean), "bulk sync", &Node::SyncBlobFiles);
   }
   if (flushing_ || !engine_.FlushUnderWay()) return;
   flushing_ = true;

@@ -51,7 +51,7 @@ struct MachineSpeed {
 struct NodeOptions {
   int number = 0;  // From 0; the store's id is number + 1.
   range::StoreOptions store;
-  std::optional<kv::BulkOptions> bulk;  // Without these, no value is separated.
+  std::optional<kv::BlobOptions> blob;  // Without these, no value is separated.
   ClockErrors clock;
   MachineSpeed speed;
   uint32_t cold_one_in = 0;  // See MemoryEngine::SetCold.
@@ -90,10 +90,10 @@ class Node : private range::Transport, private range::Observer, private range::C
     uint64_t looks_for_space = 0;  // Of the log writer, on a full disk.
     uint64_t engine_stalls = 0;
     uint64_t engine_failures = 0;
-    uint64_t unsynced_bulk_losses = 0;  // The power failed while bulk files were not synced.
+    uint64_t unsynced_blob_losses = 0;  // The power failed while bulk files were not synced.
     uint64_t kills_with_dead_values = 0;
     uint64_t kills_with_queued_values = 0;
-    uint64_t bulk_backlogs = 0;  // Large entries had to wait for a sync.
+    uint64_t blob_backlogs = 0;  // Large entries had to wait for a sync.
     uint64_t reserves_spent = 0;
     uint64_t jobs_stalled = 0;  // Jobs were due while the disk was stalled.
   };
@@ -177,8 +177,8 @@ class Node : private range::Transport, private range::Observer, private range::C
     if (alive()) RequestTurn();
   }
   // `open` is called for each new front end. It may add to the options, and returns the port.
-  using OpenRights = std::function<server::RightsPort*(server::FrontOptions*)>;
-  void FollowRights(OpenRights open) { open_rights_ = std::move(open); }
+  using OpenPermissions = std::function<server::PermissionsPort*(server::FrontOptions*)>;
+  void FollowPermissions(OpenPermissions open) { open_permissions_ = std::move(open); }
   void DeliverForward(int from, server::ForwardRequest request);
   void DeliverForwardReply(int from, server::ForwardReply reply);
   void BreakConnection(int peer);
@@ -203,15 +203,15 @@ class Node : private range::Transport, private range::Observer, private range::C
   const auto& early_losses() const { return early_losses_; }
   // At most so many losses were counted only in memory, on a full disk, when a process ended.
   uint64_t early_writes_unsaved() const { return early_writes_unsaved_; }
-  // Shows the ordinary values, also while the process is dead. See BulkDisk.
+  // Shows the ordinary values, also while the process is dead. See BlobDisk.
   const kv::Engine& engine() const {
-    if (options_.bulk.has_value()) return bulk_disk_;
+    if (options_.blob.has_value()) return blob_disk_;
     return engine_;
   }
-  const BulkDisk& bulk_disk() const { return bulk_disk_; }
+  const BlobDisk& blob_disk() const { return blob_disk_; }
   // Returns false if no row names a value in a bulk file.
-  bool FlipBulkBit(Random* random) {
-    const bool flipped = bulk_disk_.FlipBit(random);
+  bool FlipBlobBit(Random* random) {
+    const bool flipped = blob_disk_.FlipBit(random);
     has_flipped_bits_ |= flipped;
     return flipped;
   }
@@ -234,7 +234,7 @@ class Node : private range::Transport, private range::Observer, private range::C
   void OnInstalled(range::RangeId range, consensus::LogPosition position) override {
     listener_->OnInstalled(options_.number, range, position);
   }
-  void OnEarlyLoss(const range::EarlyLoss& loss) override {
+  void OnLeaderOnlyLoss(const range::LeaderOnlyLoss& loss) override {
     early_losses_[{loss.range, loss.term}] = loss;
   }
   void OnReadPermit(const std::shared_ptr<const range::ReadPermit>& permit) override;
@@ -249,10 +249,10 @@ class Node : private range::Transport, private range::Observer, private range::C
 
   absl::StatusOr<std::unique_ptr<range::Store>> OpenStore();
   // Fails if a row names nothing, which a repair would otherwise hide.
-  absl::Status AuditBulkFiles() const;
-  void WriteBulkFiles();
-  void SyncBulkFiles();
-  void ScrubBulkFiles();
+  absl::Status AuditBlobFiles() const;
+  void WriteBlobFiles();
+  void SyncBlobFiles();
+  void ScrubBlobFiles();
   void OpenFrontDesk();
   void WriteBook();
   void TellOfFrontEnd();
@@ -288,15 +288,15 @@ class Node : private range::Transport, private range::Observer, private range::C
   SimClock clock_;
   consensus::log::MemoryDirectory directory_;
   kv::MemoryEngine engine_;
-  BulkDisk bulk_disk_{&engine_};
-  std::unique_ptr<kv::BulkEngine> bulk_engine_;
+  BlobDisk blob_disk_{&engine_};
+  std::unique_ptr<kv::BlobEngine> blob_engine_;
   std::string scrubbed_to_;
   Random job_random_ = random_.Fork(1);
   range::DelayedReaders readers_{[this] { return DrawJobWait(); }};
   std::unique_ptr<range::Store> store_;
   std::unique_ptr<FrontDesk> front_desk_;
   server::VersionPort* versions_ = nullptr;
-  OpenRights open_rights_;
+  OpenPermissions open_permissions_;
   std::set<int> watched_;                           // The peers of patient connections.
   server::FrontCounters front_seen_;                // What was told of them.
   storage::v1::StoreBook book_;                     // On the disk.
@@ -359,14 +359,14 @@ class Node : private range::Transport, private range::Observer, private range::C
   bool write_due_ = false;  // Would be complete, but the disk is stalled.
   bool jobs_due_ = false;   // The same holds for jobs.
   bool flushing_ = false;
-  bool writing_bulk_ = false;
-  bool syncing_bulk_ = false;
+  bool writing_blob_ = false;
+  bool syncing_blob_ = false;
 
   range::StoreCounters ended_counters_;  // Of processes that ended.
   uint64_t next_waiter_ = 1;
   std::map<uint64_t, std::unique_ptr<Waiter>> waiters_;
   Counters counters_;
-  std::map<std::pair<range::RangeId, consensus::Term>, range::EarlyLoss> early_losses_;
+  std::map<std::pair<range::RangeId, consensus::Term>, range::LeaderOnlyLoss> early_losses_;
   uint64_t early_writes_unsaved_ = 0;
   uint64_t early_writes_at_end_ = 0;  // The last process knew of so many, on a full disk.
   bool has_flipped_bits_ = false;

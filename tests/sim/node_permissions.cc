@@ -11,15 +11,16 @@
 
 namespace rasputin::sim {
 
-NodeRights::NodeRights(Cluster* cluster, int node, const RightsTruth* truth, const Random& random)
+NodePermissions::NodePermissions(Cluster* cluster, int node, const PermissionsTruth* truth,
+                                 const Random& random)
     : cluster_(cluster), node_(&cluster->node(node)), truth_(truth), random_(random) {
-  node_->FollowRights([this](server::FrontOptions* options) -> server::RightsPort* {
+  node_->FollowPermissions([this](server::FrontOptions* options) -> server::PermissionsPort* {
     StartProcess(options);
     return this;
   });
 }
 
-void NodeRights::StartProcess(server::FrontOptions* options) {
+void NodePermissions::StartProcess(server::FrontOptions* options) {
   options->secret_number = [this] { return random_.Next(); };
   options->fresh_token = [this] {
     std::string bytes(api::kTokenRandomBytes, 0);
@@ -28,19 +29,19 @@ void NodeRights::StartProcess(server::FrontOptions* options) {
     return server::FreshToken{token.text, token.id, token.secret_hash};
   };
   if (process_ != nullptr && enforced().value_or(0) > saved()) {
-    cluster_->coverage().Hit(Situation::kRightsNotSaved);
+    cluster_->coverage().Hit(Situation::kPermissionsNotSaved);
   }
   if (saved() > 0 && random_.Chance(0.2)) {
-    cluster_->coverage().Hit(Situation::kRightsFileLost);
+    cluster_->coverage().Hit(Situation::kPermissionsFileLost);
     file_.reset();
   }
   process_ = std::make_shared<Process>();
   if (!file_.has_value()) return;
-  process_->copy = server::RightsCopy(*file_);
+  process_->copy = server::PermissionsCopy(*file_);
   Enforce();
 }
 
-void NodeRights::Later(RealTime mean, std::function<void()> work) {
+void NodePermissions::Later(RealTime mean, std::function<void()> work) {
   cluster_->scheduler().After(
       random_.ExponentialNs(mean), "rights", static_cast<uint64_t>(node_->number()),
       [this, process = std::weak_ptr<Process>(process_), work = std::move(work)] {
@@ -48,7 +49,7 @@ void NodeRights::Later(RealTime mean, std::function<void()> work) {
       });
 }
 
-void NodeRights::OnRights(server::RightsUpdate update) {
+void NodePermissions::OnPermissions(server::PermissionsUpdate update) {
   const int64_t read_at_seconds = update.read_at.wall_us / 1'000'000;
   process_->copy.Apply(std::move(update));
   Later(100 * kMicrosecond, [this, read_at_seconds] {
@@ -57,7 +58,7 @@ void NodeRights::OnRights(server::RightsUpdate update) {
   });
 }
 
-void NodeRights::Enforce() {
+void NodePermissions::Enforce() {
   storage::v1::AccessFile file;
   file.set_history(process_->copy.position().history());
   *file.mutable_book() = process_->copy.ToBook(0);
@@ -76,7 +77,7 @@ void NodeRights::Enforce() {
         [this, file] { Save(file); });
 }
 
-void NodeRights::Save(const storage::v1::AccessFile& file) {
+void NodePermissions::Save(const storage::v1::AccessFile& file) {
   if (file.book().revision() < saved()) return;
   if (node_->disk_full() || node_->disk_stalled() || node_->paused()) {
     return Later(kSecond, [this, file] { Save(file); });
@@ -84,7 +85,7 @@ void NodeRights::Save(const storage::v1::AccessFile& file) {
   file_ = file;
 }
 
-storage::v1::AccessPosition NodeRights::Confirmed() const {
+storage::v1::AccessPosition NodePermissions::Confirmed() const {
   storage::v1::AccessPosition position;
   if (!file_.has_value()) return position;
   position.set_history(file_->history());
@@ -92,12 +93,12 @@ storage::v1::AccessPosition NodeRights::Confirmed() const {
   return position;
 }
 
-void NodeRights::OnConfirmed(uint64_t revision) {
+void NodePermissions::OnConfirmed(uint64_t revision) {
   confirmed_ = std::max(confirmed_, revision);
   if (node_->alive()) CheckNotBelow(enforced().value_or(revision), revision);
 }
 
-void NodeRights::CheckNotBelow(uint64_t revision, uint64_t floor) {
+void NodePermissions::CheckNotBelow(uint64_t revision, uint64_t floor) {
   if (revision >= floor) return;
   cluster_->checkers().Report(
       "Revocation", absl::StrCat("store ", node_->number() + 1, " enforces revision ", revision,

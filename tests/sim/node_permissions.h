@@ -1,4 +1,4 @@
-// One simulated machine's copy of the rights, with its file ACCESS.
+// One simulated machine's copy of the permissions, with its file ACCESS.
 //
 // It plays the threads of server/node/permissions/permissions_keeper.h around the real copy, table
 // and authenticator. It reports a copy that differs from the truth, goes back within a process, or
@@ -23,29 +23,29 @@
 
 namespace rasputin::sim {
 
-class NodeRights final : private server::RightsPort {
+class NodePermissions final : private server::PermissionsPort {
  public:
   // The node must not have started yet.
-  NodeRights(Cluster* cluster, int node, const RightsTruth* truth, const Random& random);
+  NodePermissions(Cluster* cluster, int node, const PermissionsTruth* truth, const Random& random);
 
   // Notes that a caller was told that this store has confirmed the revision.
   void OnConfirmed(uint64_t revision);
   // These two are valid while the process lives. The first is nullopt without a copy.
   std::optional<uint64_t> enforced() const { return process_->enforced; }
   server::Authenticator& authenticator() { return process_->authenticator; }
-  // Returns when the process last began a read of the rights that it has put in force, or 0.
+  // Returns when the process last began a read of the permissions that it has put in force, or 0.
   int64_t read_at_seconds() const { return process_->holder.confirmed_at_seconds(); }
   uint64_t saved() const { return Confirmed().revision(); }
 
  private:
   struct Process {
-    server::RightsCopy copy;
-    server::RightsHolder holder;
+    server::PermissionsCopy copy;
+    server::PermissionsHolder holder;
     server::Authenticator authenticator{{}, &holder};
     std::optional<uint64_t> enforced;
   };
 
-  void OnRights(server::RightsUpdate update) override;
+  void OnPermissions(server::PermissionsUpdate update) override;
   storage::v1::AccessPosition Confirmed() const override;
 
   void StartProcess(server::FrontOptions* options);
@@ -57,7 +57,7 @@ class NodeRights final : private server::RightsPort {
 
   Cluster* const cluster_;
   Node* const node_;
-  const RightsTruth* const truth_;
+  const PermissionsTruth* const truth_;
   Random random_;
   std::shared_ptr<Process> process_;
   std::optional<storage::v1::AccessFile> file_;

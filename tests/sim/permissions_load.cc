@@ -57,11 +57,11 @@ bool MayWrite(const storage::v1::AccessBook& book, const type::v1::User& user,
 
 }  // namespace
 
-RightsLoad::RightsLoad(Cluster* cluster, int endpoint, const Random& random)
+PermissionsLoad::PermissionsLoad(Cluster* cluster, int endpoint, const Random& random)
     : cluster_(cluster), endpoint_(endpoint), random_(random), truth_(&cluster->coverage()) {
   for (int node = 0; node < cluster->stores(); ++node) {
     nodes_.push_back(
-        std::make_unique<NodeRights>(cluster, node, &truth_, random.Fork(nodes_.size() + 1)));
+        std::make_unique<NodePermissions>(cluster, node, &truth_, random.Fork(nodes_.size() + 1)));
   }
   cluster->set_applied_listener(
       [this](int node, range::RangeId range, consensus::Index index, const absl::Cord& entry) {
@@ -69,16 +69,16 @@ RightsLoad::RightsLoad(Cluster* cluster, int endpoint, const Random& random)
       });
 }
 
-bool RightsLoad::Converged() const {
+bool PermissionsLoad::Converged() const {
   for (int node = 0; node < cluster_->stores(); ++node) {
     if (!cluster_->node(node).alive()) continue;
-    const NodeRights& copy = *nodes_[static_cast<size_t>(node)];
+    const NodePermissions& copy = *nodes_[static_cast<size_t>(node)];
     if (copy.enforced() != truth_.revision() || copy.saved() != truth_.revision()) return false;
   }
   return true;
 }
 
-void RightsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& entry) {
+void PermissionsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& entry) {
   applied_ = index;
   const kv::Command header = kv::DecodeCommand(entry).value();
   if (header.operation != kv::Operation::kMeta) return;
@@ -94,12 +94,12 @@ void RightsLoad::OnApplied(int node, consensus::Index index, const absl::Cord& e
   if (!command.access().entry().has_token()) CheckChangesOf(command.access().entry().key());
 }
 
-void RightsLoad::Tick() {
+void PermissionsLoad::Tick() {
   if (stopped_) return;
-  constexpr void (RightsLoad::*kChanges[])() = {&RightsLoad::ChangeRole,   &RightsLoad::ChangeUser,
-                                                &RightsLoad::ChangeUser,   &RightsLoad::ChangeToken,
-                                                &RightsLoad::ChangeToken,  &RightsLoad::ChangeToken,
-                                                &RightsLoad::ChangeRefusal};
+  constexpr void (PermissionsLoad::*kChanges[])() = {
+      &PermissionsLoad::ChangeRole,   &PermissionsLoad::ChangeUser,  &PermissionsLoad::ChangeUser,
+      &PermissionsLoad::ChangeToken,  &PermissionsLoad::ChangeToken, &PermissionsLoad::ChangeToken,
+      &PermissionsLoad::ChangeRefusal};
   // Roles and users come first. Some changes come in pairs, so that they race.
   const uint64_t choices = truth_.revision() < 2   ? 1
                            : truth_.revision() < 5 ? 3
@@ -112,20 +112,20 @@ void RightsLoad::Tick() {
   cluster_->scheduler().After(random_.ExponentialNs(kTickMean), "users", 0, [this] { Tick(); });
 }
 
-std::string RightsLoad::SomeUser() { return absl::StrCat("user", random_.Below(3)); }
+std::string PermissionsLoad::SomeUser() { return absl::StrCat("user", random_.Below(3)); }
 
-RightsLoad::Credential RightsLoad::CertificateOf(const std::string& user) {
+PermissionsLoad::Credential PermissionsLoad::CertificateOf(const std::string& user) {
   return {user, std::string(64, user == api::kRootUser ? 'f' : user.back()), ""};
 }
 
-RightsLoad::Credential RightsLoad::SomeCredential() {
+PermissionsLoad::Credential PermissionsLoad::SomeCredential() {
   if (tokens_.empty() || random_.Chance(0.3)) return CertificateOf(SomeUser());
   return tokens_[tokens_.size() - 1 - random_.Below(std::min<size_t>(tokens_.size(), 6))];
 }
 
 template <typename Response, typename Message>
-void RightsLoad::Change(Rpc method, const Message& message, const std::string& key,
-                        const Credential& by) {
+void PermissionsLoad::Change(Rpc method, const Message& message, const std::string& key,
+                             const Credential& by) {
   ++possible_changes_[key];
   const auto answered = [this, key](const server::CallResult& result) {
     if (result.code != Code::kOk) return OnRefused(key, result.code);
@@ -143,7 +143,7 @@ void RightsLoad::Change(Rpc method, const Message& message, const std::string& k
     }
     for (uint64_t store = 1; store <= nodes_.size(); ++store) {
       if (Contains(change.unconfirmed_store_ids(), store)) {
-        cluster_->coverage().Hit(Situation::kRightsUnconfirmed);
+        cluster_->coverage().Hit(Situation::kPermissionsUnconfirmed);
       } else if (maybe_retired_.count(store) == 0) {
         nodes_[store - 1]->OnConfirmed(change.revision());
       }
@@ -153,19 +153,19 @@ void RightsLoad::Change(Rpc method, const Message& message, const std::string& k
   Send({by, method, demand, message.SerializeAsString(), "", answered});
 }
 
-void RightsLoad::OnRefused(const std::string& key, Code code) {
+void PermissionsLoad::OnRefused(const std::string& key, Code code) {
   if (code == Code::kUnknown) return;
   --possible_changes_[key];
   CheckChangesOf(key);
 }
 
-void RightsLoad::CheckChangesOf(const std::string& key) {
+void PermissionsLoad::CheckChangesOf(const std::string& key) {
   if (truth_.ChangesOf(key).size() <= possible_changes_[key]) return;
   cluster_->checkers().Report("Exactly Once",
                               "a change of " + key + " was made twice, or reported as refused");
 }
 
-void RightsLoad::ChangeRole() {
+void PermissionsLoad::ChangeRole() {
   const std::string name = absl::StrCat("role", random_.Below(2));
   const Credential root = CertificateOf(api::kRootUser);
   if (random_.Chance(0.15)) {
@@ -186,7 +186,7 @@ void RightsLoad::ChangeRole() {
   Change<auth_v1::PutRoleResponse>(Rpc::kAuthPutRole, request, "r" + name, root);
 }
 
-void RightsLoad::ChangeUser() {
+void PermissionsLoad::ChangeUser() {
   const std::string name = SomeUser();
   const Credential root = CertificateOf(api::kRootUser);
   if (random_.Chance(0.2)) {
@@ -202,7 +202,7 @@ void RightsLoad::ChangeUser() {
   Change<auth_v1::PutUserResponse>(Rpc::kAuthPutUser, request, "u" + name, root);
 }
 
-void RightsLoad::ChangeToken() {
+void PermissionsLoad::ChangeToken() {
   const Credential own = SomeCredential();
   const Credential by = random_.Chance(0.5) ? own : CertificateOf(api::kRootUser);
   const Credential victim = SomeCredential();
@@ -217,7 +217,7 @@ void RightsLoad::ChangeToken() {
   Change<auth_v1::CreateTokenResponse>(Rpc::kAuthCreateToken, request, "", by);
 }
 
-void RightsLoad::ChangeRefusal() {
+void PermissionsLoad::ChangeRefusal() {
   const std::string key_id = CertificateOf(SomeUser()).id;
   auth_v1::RefuseCertificateRequest request;
   request.mutable_certificate()->set_key_id(key_id);
@@ -228,7 +228,7 @@ void RightsLoad::ChangeRefusal() {
 
 // All users write one key under one request id during each second. Two who get the same version
 // have got the same answer.
-void RightsLoad::Write() {
+void PermissionsLoad::Write() {
   const RealTime second = cluster_->scheduler().now() / kSecond;
   const uint64_t sequence = static_cast<uint64_t>(second) + 1;
   const std::string key = kGuardedKeys[sequence % 2];
@@ -255,13 +255,13 @@ void RightsLoad::Write() {
   Send({by, Rpc::kKvSet, server::Demand::kSet, request.SerializeAsString(), key, answered});
 }
 
-void RightsLoad::Send(Request request) {
+void PermissionsLoad::Send(Request request) {
   const auto node = static_cast<int>(random_.Below(nodes_.size()));
   cluster_->network().Send(endpoint_, node, "user's call", false,
                            [this, node, request = std::move(request)] { Admit(node, request); });
 }
 
-void RightsLoad::Admit(int node, const Request& request) {
+void PermissionsLoad::Admit(int node, const Request& request) {
   Node& machine = cluster_->node(node);
   if (!machine.alive()) return request.answered({Code::kUnavailable, "", {}, ""});
   const Credential& by = request.credential;
@@ -302,24 +302,25 @@ void RightsLoad::Admit(int node, const Request& request) {
 // Few runs cut a node off for a whole minute. So this asks what the node would do with a stale read
 // if it heard nothing for most of one. The roles here allow no reads, so it asks as for a keyspace,
 // whose keys the front end judges.
-void RightsLoad::CheckStaleRead(int node, const std::string& user,
-                                const server::CallCredentials& credentials, int64_t now_seconds) {
-  NodeRights& rights = *nodes_[static_cast<size_t>(node)];
+void PermissionsLoad::CheckStaleRead(int node, const std::string& user,
+                                     const server::CallCredentials& credentials,
+                                     int64_t now_seconds) {
+  NodePermissions& permissions = *nodes_[static_cast<size_t>(node)];
   const int64_t then_seconds = now_seconds + 58;
-  server::CallCheck check(&rights.authenticator(), credentials, Rpc::kEtcdSnapshot,
+  server::CallCheck check(&permissions.authenticator(), credentials, Rpc::kEtcdSnapshot,
                           {server::Demand::kEtcdCall, server::Effect::kNone});
   absl::Cord request;
   absl::Cord results;
   server::Denials denials;
   const bool served = check.Check(then_seconds, &request, &results, &denials).ok();
-  const bool is_fresh = std::abs(then_seconds - rights.read_at_seconds()) <= 60;
+  const bool is_fresh = std::abs(then_seconds - permissions.read_at_seconds()) <= 60;
   if (served == (is_fresh || user == api::kRootUser)) return;
   cluster_->checkers().Report(
       "Admission", absl::StrCat("store ", node + 1, served ? " would serve " : " would refuse ",
                                 user, " a stale read, against the age of its rights"));
 }
 
-Code RightsLoad::ExpectedVerdict(int node, const Request& request) const {
+Code PermissionsLoad::ExpectedVerdict(int node, const Request& request) const {
   const Credential& by = request.credential;
   if (by.user == api::kRootUser) return Code::kOk;
   const std::optional<uint64_t> revision = nodes_[static_cast<size_t>(node)]->enforced();

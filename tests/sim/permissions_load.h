@@ -1,4 +1,4 @@
-// Changes rights through any front end, and writes as their users.
+// Changes permissions through any front end, and writes as their users.
 //
 // Each call passes the real check of server/front/access on its node's copy, and is sent only once.
 // The class reports a verdict or an answer that contradicts permissions_truth.h, and a user who
@@ -27,14 +27,14 @@
 
 namespace rasputin::sim {
 
-class RightsLoad {
+class PermissionsLoad {
  public:
   // The cluster must have front ends, and must not have started yet.
-  RightsLoad(Cluster* cluster, int endpoint, const Random& random);
+  PermissionsLoad(Cluster* cluster, int endpoint, const Random& random);
 
   void Start() { Tick(); }
   void Stop() { stopped_ = true; }
-  // Tells whether every running node enforces and has saved the newest rights.
+  // Tells whether every running node enforces and has saved the newest permissions.
   bool Converged() const;
 
  private:
@@ -77,8 +77,8 @@ class RightsLoad {
   Cluster* const cluster_;
   const int endpoint_;
   Random random_;
-  RightsTruth truth_;
-  std::vector<std::unique_ptr<NodeRights>> nodes_;
+  PermissionsTruth truth_;
+  std::vector<std::unique_ptr<NodePermissions>> nodes_;
   bool stopped_ = false;
   consensus::Index applied_;          // The truth has seen the meta range's log up to here.
   std::set<uint64_t> maybe_retired_;  // Nobody waits for these stores to confirm.

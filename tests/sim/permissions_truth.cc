@@ -11,13 +11,13 @@ namespace rasputin::sim {
 using storage::v1::AccessCommand;
 using storage::v1::AccessEntry;
 
-bool RightsTruth::IsBacked(const storage::v1::TokenRecord& token) const {
+bool PermissionsTruth::IsBacked(const storage::v1::TokenRecord& token) const {
   const std::string& parent = token.parent_id();
   const bool by_token = parent.size() == token.token().id().size();
   return Has("u" + token.token().user()) && (by_token ? Has("t" + parent) : !Has("k" + parent));
 }
 
-bool RightsTruth::Allows(const AccessCommand& command) const {
+bool PermissionsTruth::Allows(const AccessCommand& command) const {
   const AccessEntry& entry = command.entry();
   const uint64_t present = Has(entry.key()) ? changed_at_.at(entry.key()) : 0;
   if (command.has_expected_revision() && command.expected_revision() != present) return false;
@@ -37,7 +37,7 @@ bool RightsTruth::Allows(const AccessCommand& command) const {
          command.owner() == entries_.at(entry.key()).token().token().user();
 }
 
-void RightsTruth::RemoveOrphans(uint64_t revision) {
+void PermissionsTruth::RemoveOrphans(uint64_t revision) {
   for (auto it = entries_.begin(); it != entries_.end();) {
     const AccessEntry& entry = it->second;
     if (!entry.has_token() || IsBacked(entry.token())) {
@@ -52,16 +52,16 @@ void RightsTruth::RemoveOrphans(uint64_t revision) {
   }
 }
 
-void RightsTruth::Apply(const AccessCommand& command) {
+void PermissionsTruth::Apply(const AccessCommand& command) {
   if (!command_ids_.insert(command.id()).second) {
-    return coverage_->Hit(Situation::kRightsChangeRepeated);
+    return coverage_->Hit(Situation::kPermissionsChangeRepeated);
   }
   const std::string& key = command.entry().key();
   AccessEntry entry = command.entry();
   const uint64_t last_change =
       changed_at_[entry.has_token() ? "u" + entry.token().token().user() : key];
   if (last_change > command.seen().position().revision()) {
-    return coverage_->Hit(Situation::kRightsChangeOvertaken);
+    return coverage_->Hit(Situation::kPermissionsChangeOvertaken);
   }
   if (!Allows(command)) return;
   const uint64_t next = revision() + 1;

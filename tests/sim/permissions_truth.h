@@ -1,4 +1,4 @@
-// Says what the rights must be at each revision, given the commands in the meta range's log.
+// Says what the permissions must be at each revision, given the commands in the meta range's log.
 //
 // It is a second, plain implementation without rows, indexes or a feed. It leaves out the limits
 // and the expiry of tokens, which no run reaches. It is not thread-safe.
@@ -17,9 +17,9 @@
 
 namespace rasputin::sim {
 
-class RightsTruth {
+class PermissionsTruth {
  public:
-  explicit RightsTruth(Coverage* coverage) : coverage_(coverage) {}
+  explicit PermissionsTruth(Coverage* coverage) : coverage_(coverage) {}
 
   // Takes each executed command once, in the order of the log.
   void Apply(const storage::v1::AccessCommand& command);

@@ -12,7 +12,7 @@
 
 namespace rasputin::sim {
 
-// So many consecutive seeds have each ailment once.
+// This many consecutive seeds have each ailment once.
 inline constexpr uint64_t kAilmentCount = 12;
 inline constexpr uint64_t kMachineAilmentCount = 3;
 

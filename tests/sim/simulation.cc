@@ -128,7 +128,7 @@ class SafetyRun {
   void JudgeDirectory();
   uint64_t SnapshotsInstalled();
   void JudgeReplicas();
-  void JudgeRights();
+  void JudgePermissions();
   void Violate(const std::string& guarantee, const std::string& details) {
     cluster_->checkers().Report(guarantee, details);
   }
@@ -147,7 +147,7 @@ class SafetyRun {
   std::unique_ptr<Machines> machines_;      // Not in every run.
   std::unique_ptr<Damage> damage_;
   std::unique_ptr<Rollbacks> rollbacks_;
-  std::unique_ptr<RightsLoad> rights_;            // Not in every run.
+  std::unique_ptr<PermissionsLoad> permissions_;  // Not in every run.
   std::unique_ptr<WrongRows> wrong_rows_;         // Not in every run.
   std::unique_ptr<ZonePreferences> preferences_;  // Not in every run.
   Report report_;
@@ -165,8 +165,9 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
   cluster.clients = workload.clients + 3;
   if (options.damage || plan_.rollbacks) PlanDamage(&cluster);
   PlanPlacement(&cluster);
-  cluster.rights = cluster.rights && cluster.front_ends && options.without.count("rights") == 0;
-  if (cluster.rights) ++cluster.clients;
+  cluster.permissions =
+      cluster.permissions && cluster.front_ends && options.without.count("rights") == 0;
+  if (cluster.permissions) ++cluster.clients;
   PlanWrongRows(&cluster);
   cluster_ = std::make_unique<Cluster>(cluster);
   workload_ = std::make_unique<Workload>(cluster_.get(), workload, random_.Fork(1));
@@ -192,8 +193,8 @@ SafetyRun::SafetyRun(const SimulationOptions& options)
     machines_ = std::make_unique<Machines>(
         cluster_.get(), plan_, cluster_->ClientEndpoint(workload.clients + 3), random_.Fork(9));
   }
-  if (cluster.rights) {
-    rights_ = std::make_unique<RightsLoad>(
+  if (cluster.permissions) {
+    permissions_ = std::make_unique<PermissionsLoad>(
         cluster_.get(), cluster_->ClientEndpoint(cluster.clients - 1), random_.Fork(19));
   }
   if (MayEndProcesses(plan_)) cluster_->set_restart_after_failure(kSecond);
@@ -230,7 +231,7 @@ void SafetyRun::PlanPlacement(ClusterOptions* cluster) {
 void SafetyRun::PlanWrongRows(ClusterOptions* cluster) const {
   Random random = Random(options_.seed).Fork(42);
   random.Next();  // Skipping a number keeps the options that known seeds draw.
-  cluster->wrong_rows = !cluster->rights &&
+  cluster->wrong_rows = !cluster->permissions &&
                         cluster->store.compare_interval < std::chrono::minutes(1) &&
                         cluster->replacements == 0 && !plan_.store_losses &&
                         options_.without.count("wrong-rows") == 0 && random.Chance(0.5);
@@ -249,7 +250,7 @@ void SafetyRun::Fault() {
   directory_->Start();
   merges_->Start();
   workload_->Start();
-  if (rights_ != nullptr) rights_->Start();
+  if (permissions_ != nullptr) permissions_->Start();
   cluster_->RunFor(kWarmUp);
   const RealTime lease = cluster_->options().store.lease_duration.count();
   if (!WaitUntil([&] { return workload_->acknowledged() > 0; }, 3 * lease) && !Failed()) {
@@ -331,7 +332,7 @@ void SafetyRun::Settle() {
   cluster_->RunFor(2 * kSecond);
   if (Failed()) return;
   workload_->StopStarting();
-  if (rights_ != nullptr) rights_->Stop();
+  if (permissions_ != nullptr) permissions_->Stop();
   if (!WaitUntil([&] { return workload_->Idle(); }, 2 * workload_->options().patience) &&
       !Failed()) {
     Violate("Liveness", "a client's call did not end");
@@ -458,8 +459,8 @@ void SafetyRun::JudgeReplicas() {
   }
 }
 
-void SafetyRun::JudgeRights() {
-  if (WaitUntil([&] { return rights_->Converged(); }, kSettleMax) || Failed()) return;
+void SafetyRun::JudgePermissions() {
+  if (WaitUntil([&] { return permissions_->Converged(); }, kSettleMax) || Failed()) return;
   Violate("Convergence", "a node does not come to enforce and save the newest rights");
 }
 
@@ -493,7 +494,7 @@ Report SafetyRun::Go() {
   // What clients saw is judged whatever else was found: it says more.
   if (!Failed()) JudgeReplicas();
   if (!Failed()) JudgeDirectory();
-  if (!Failed() && rights_ != nullptr) JudgeRights();
+  if (!Failed() && permissions_ != nullptr) JudgePermissions();
   if (!Failed()) JudgeHistory();
   if (!Failed()) JudgeCounters();
   if (!Failed()) JudgeTurns(cluster_.get());

@@ -47,7 +47,7 @@ class Stragglers::Impl : private Interceptor {
   struct Stall {
     uint64_t id = 0;
     int leader = 0;
-    // A link closes after so many messages. The links to all other stores are open.
+    // A link closes after this many messages. The links to all other stores are open.
     std::map<int, int64_t> passes;
     std::vector<Held> held;
     // In a stall of the whole range, the followers' probes wait too, but for those of one store.

@@ -88,10 +88,10 @@ absl::Status TakenOverError(const Archive& archive) {
       " was taken over by another backup; let only one backup write there");
 }
 
-absl::Status WithLastGoodMark(const absl::Status& status, uint64_t mark) {
+absl::Status WithLastGoodCheckpoint(const absl::Status& status, uint64_t checkpoint) {
   if (!absl::IsDataLoss(status)) return status;
   return absl::DataLossError(
-      absl::StrCat(status.message(), ", or restore with --at ", MarkText(mark)));
+      absl::StrCat(status.message(), ", or restore with --at ", CheckpointText(checkpoint)));
 }
 
 }  // namespace rasputin::client::backup

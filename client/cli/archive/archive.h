@@ -78,14 +78,14 @@ class Archive {
   std::counting_semaphore<> uploads_{6};
   Cancellation impatient_;
   std::atomic<bool> has_answered_ = false;
-  std::atomic<int> waiting_ = 0;  // So many calls are in an outage.
+  std::atomic<int> waiting_ = 0;  // This many calls are in an outage.
 };
 
 // Returns the error of a writer that has found the work of another.
 absl::Status TakenOverError(const Archive& archive);
 
 // If `status` tells of damage, adds that the backup can still be restored up to `mark`.
-absl::Status WithLastGoodMark(const absl::Status& status, uint64_t mark);
+absl::Status WithLastGoodCheckpoint(const absl::Status& status, uint64_t checkpoint);
 
 }  // namespace rasputin::client::backup
 

@@ -23,7 +23,8 @@ namespace {
 
 using archive::v1::Pieces;
 
-// The small pieces of so many bytes are sorted by collection, so that a restore writes few batches.
+// The small pieces of this many bytes are sorted by collection, so that a restore writes few
+// batches.
 constexpr uint64_t kGatheredBytesMax = 16 << 20;
 // Files are fetched ahead, because each takes a round trip. Those of a journal are mostly small.
 constexpr size_t kLargeFilesAhead = 2;
@@ -65,14 +66,14 @@ class RunReader {
   std::deque<std::future<absl::StatusOr<std::string>>> ahead_;
 };
 
-absl::Status ReadPiece(Archive* archive, const Piece& piece, uint64_t at, const TakeRecord& take) {
+absl::Status ReadChunk(Archive* archive, const Piece& piece, uint64_t at, const TakeRecord& take) {
   if (piece.after() == 0) at = UINT64_MAX;  // Rows are not sorted by version.
   absl::Status status = DecodeRecords(piece.encoded(), at, archive->PathOf(kManifestName), take);
   for (RunReader files(archive, piece.run()); status.ok() && !files.ended();) {
     const absl::StatusOr<std::string> content = files.Next();
     status = content.ok() ? DecodeRecords(*content, at, files.path(), take) : content.status();
   }
-  return piece.after() == 0 ? status : WithLastGoodMark(status, piece.after());
+  return piece.after() == 0 ? status : WithLastGoodCheckpoint(status, piece.after());
 }
 
 absl::Status ReadPiecesOf(Archive* archive, const Base& base,
@@ -170,7 +171,7 @@ class Batcher {
       for (const Piece& piece : pieces) batch.records += piece.records();
       batch.read = [this, &pieces = pieces](const TakeRecord& take) {
         for (const Piece& piece : pieces) {
-          if (absl::Status status = ReadPiece(archive_, piece, replay_.at, take); !status.ok())
+          if (absl::Status status = ReadChunk(archive_, piece, replay_.at, take); !status.ok())
             return status;
         }
         return absl::OkStatus();
@@ -216,15 +217,15 @@ absl::StatusOr<BackupReader> BackupReader::Open(Archive* archive) {
   absl::StatusOr<Index> index = ReadFinishedIndex(archive);
   if (!index.ok()) return index.status();
   reader.manifest_ = std::move(index->manifest).value_or(Manifest());
-  reader.damage_ = WithLastGoodMark(index->damage, reader.manifest_.last_mark());
+  reader.damage_ = WithLastGoodCheckpoint(index->damage, reader.manifest_.last_mark());
   reader.spare_ = index->spare;
   reader.has_earlier_format_ = index->file.has_value() && HasEarlierFormat(*index->file);
   if (absl::Status status = ReadRetired(archive, &reader.manifest_); !status.ok()) return status;
   return reader;
 }
 
-absl::Status BackupReader::CheckLastMark(Archive* archive, const Manifest& manifest,
-                                         const TakeRecord& take) {
+absl::Status BackupReader::CheckLastCheckpoint(Archive* archive, const Manifest& manifest,
+                                               const TakeRecord& take) {
   BackupReader reader(archive);
   reader.manifest_ = manifest;
   Replay replay{&reader.BaseFor(manifest.last_mark()), manifest.last_mark(), {}};
@@ -274,18 +275,18 @@ absl::Status BackupReader::ReadJournals(const Base& base, uint64_t at,
     });
     return take(&file);
   };
-  uint64_t mark = base.version();
+  uint64_t checkpoint = base.version();
   for (const archive::v1::Journal& journal : manifest_.journals()) {
     if (EpochOfRun(journal.run().name()) < base.version()) continue;
-    for (RunReader files(archive_, journal.run()); !files.ended() && mark < at;) {
+    for (RunReader files(archive_, journal.run()); !files.ended() && checkpoint < at;) {
       Pieces file;
       if (absl::Status status = files.Next(&file); !status.ok())
-        return WithLastGoodMark(status, mark);
-      mark = std::max(mark, file.mark());
+        return WithLastGoodCheckpoint(status, checkpoint);
+      checkpoint = std::max(checkpoint, file.mark());
       if (absl::Status status = take_needed(std::move(file)); !status.ok()) return status;
     }
   }
-  return mark < at ? take_needed(manifest_.tail()) : absl::OkStatus();
+  return checkpoint < at ? take_needed(manifest_.tail()) : absl::OkStatus();
 }
 
 absl::Status BackupReader::Read(const Replay& replay,
@@ -336,7 +337,7 @@ absl::Status BackupReader::ReadAll(const TakeRecord& take, Amounts* amounts) con
   const TakePieces check = [&](const Pieces* file) {
     for (const Piece& piece : file->pieces()) {
       (*amounts)[piece.number()].Add(piece);
-      if (absl::Status read = ReadPiece(archive_, piece, UINT64_MAX, take); !read.ok()) return read;
+      if (absl::Status read = ReadChunk(archive_, piece, UINT64_MAX, take); !read.ok()) return read;
     }
     return absl::OkStatus();
   };
@@ -366,10 +367,10 @@ absl::StatusOr<Amounts> BackupReader::Verify(const OnRecord& on_checked) const {
   status = Explain(status, manifest_.bases(0));
   const bool is_healed =
       absl::IsDataLoss(status) && manifest_.bases_size() > 1 &&
-      CheckLastMark(archive_, manifest_, [](Record*) { return absl::OkStatus(); }).ok();
+      CheckLastCheckpoint(archive_, manifest_, [](Record*) { return absl::OkStatus(); }).ok();
   if (!is_healed) return status;
   return absl::DataLossError(absl::StrCat(status.message(), "; the last restore point ",
-                                          MarkText(manifest_.last_mark()),
+                                          CheckpointText(manifest_.last_mark()),
                                           " does not need that file, and is sound"));
 }
 
@@ -379,7 +380,7 @@ absl::Status BackupReader::Explain(absl::Status status, const Base& base) const 
   if (!now.ok() || now->bases(0).version() <= base.version()) return status;
   return absl::FailedPreconditionError(
       absl::StrCat("the running backup has meanwhile removed the restore points before ",
-                   MarkText(now->first_mark()),
+                   CheckpointText(now->first_mark()),
                    "; try again, and let this command write to the backup's place, so that the "
                    "backup waits for it"));
 }
@@ -387,7 +388,7 @@ absl::Status BackupReader::Explain(absl::Status status, const Base& base) const 
 absl::Status ReadBase(Archive* archive, const Base& base, const TakeRecord& take) {
   return ReadPiecesOf(archive, base, [&](const Pieces* file) {
     for (const Piece& piece : file->pieces()) {
-      if (absl::Status status = ReadPiece(archive, piece, UINT64_MAX, take); !status.ok())
+      if (absl::Status status = ReadChunk(archive, piece, UINT64_MAX, take); !status.ok())
         return status;
     }
     return absl::OkStatus();

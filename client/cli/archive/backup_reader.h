@@ -37,7 +37,7 @@ using Amounts = std::map<uint64_t, Amount>;  // The key is the number of the col
 // The next records of one collection. No object reaches over the end of a batch.
 struct Batch {
   size_t index = 0;      // The collection's place in Replay::collections.
-  uint64_t records = 0;  // There are at most so many.
+  uint64_t records = 0;  // There are at most this many.
   std::function<absl::Status(const TakeRecord&)> read;
 };
 
@@ -48,7 +48,7 @@ struct Replay {
   const Base* base = nullptr;
   uint64_t at = 0;
   std::vector<const SavedCollection*> collections;
-  size_t threads = 1;  // So many collections may get a batch at the same time.
+  size_t threads = 1;  // This many collections may get a batch at the same time.
 };
 
 class BackupReader {
@@ -56,8 +56,8 @@ class BackupReader {
   // The archive must outlive the reader.
   static absl::StatusOr<BackupReader> Open(Archive* archive);
   // Reads all that the last restore point needs. This is for the writer, who takes no lease.
-  static absl::Status CheckLastMark(Archive* archive, const Manifest& manifest,
-                                    const TakeRecord& take);
+  static absl::Status CheckLastCheckpoint(Archive* archive, const Manifest& manifest,
+                                          const TakeRecord& take);
 
   // Reads all that any restore point needs. This is for the writer too.
   static absl::Status CheckAll(Archive* archive, const Manifest& manifest, const TakeRecord& take);

@@ -24,7 +24,7 @@ struct FileName {
     kReader,  // It is empty, and keeps its epoch from being pruned.
   };
 
-  // Returns nullopt for the manifest, the rights, and all files that are none of a backup's.
+  // Returns nullopt for the manifest, the permissions, and all files that are none of a backup's.
   static std::optional<FileName> Parse(absl::string_view name);
   // Returns a name with these fields that no other run has.
   std::string NewRun() const;

@@ -1,7 +1,7 @@
 // Appends pieces to the journal of a followed backup, and makes its manifest durable.
 //
-// Few changes stay in the manifest, so that a quiet backup writes one file for each mark and does
-// not gather tiny ones. After an error the writer must not be used. It is not thread-safe.
+// Few changes stay in the manifest, so that a quiet backup writes one file for each checkpoint and
+// does not gather tiny ones. After an error the writer must not be used. It is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CLI_ARCHIVE_JOURNAL_WRITER_H_
 #define RASPUTIN_CLIENT_CLI_ARCHIVE_JOURNAL_WRITER_H_

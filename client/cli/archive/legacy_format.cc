@@ -132,16 +132,16 @@ class BlockReader {
 }  // namespace
 
 absl::StatusOr<Manifest> DecodeLegacyManifest(Words words, const std::string& path) {
-  uint64_t cluster_id = 0, first_mark = 0, last_mark = 0;
+  uint64_t cluster_id = 0, first_checkpoint = 0, last_checkpoint = 0;
   words.Read("cluster", &cluster_id);
-  words.Read("marks", &first_mark, &last_mark);
+  words.Read("marks", &first_checkpoint, &last_checkpoint);
   Manifest manifest;
   manifest.set_cluster_id(cluster_id);
-  manifest.set_first_mark(first_mark);
-  manifest.set_last_mark(last_mark);
+  manifest.set_first_mark(first_checkpoint);
+  manifest.set_last_mark(last_checkpoint);
   Base& base = *manifest.add_bases();
-  base.set_version(first_mark);
-  base.set_usable_from(first_mark);
+  base.set_version(first_checkpoint);
+  base.set_usable_from(first_checkpoint);
   while (words.Skip("only")) manifest.add_names(words.Next());
   while (words.Skip("collection")) {
     SavedCollection& saved = *manifest.add_collections();
@@ -176,7 +176,7 @@ absl::Status ReadLegacyFiles(Archive* archive, const SavedCollection& saved, uin
                      return take(record);
                    },
                    /*shows_dump=*/at < saved.legacy().complete_to());
-  return reached == 0 ? status : WithLastGoodMark(status, reached - 1);
+  return reached == 0 ? status : WithLastGoodCheckpoint(status, reached - 1);
 }
 
 }  // namespace rasputin::client::backup

@@ -106,6 +106,8 @@ std::string DateOf(uint64_t version) {
                           absl::UTCTimeZone());
 }
 
-std::string MarkText(uint64_t version) { return absl::StrCat(version, " (", DateOf(version), ")"); }
+std::string CheckpointText(uint64_t version) {
+  return absl::StrCat(version, " (", DateOf(version), ")");
+}
 
 }  // namespace rasputin::client::backup

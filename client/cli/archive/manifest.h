@@ -58,7 +58,7 @@ inline bool IsInGap(const SavedCollection& saved, uint64_t at) {
 // Returns the time of a version in UTC, as in 2026-03-01T12:00:00.000Z.
 std::string DateOf(uint64_t version);
 // Returns the version with its time in brackets.
-std::string MarkText(uint64_t version);
+std::string CheckpointText(uint64_t version);
 
 }  // namespace rasputin::client::backup
 

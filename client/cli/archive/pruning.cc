@@ -16,7 +16,7 @@
 namespace rasputin::client::backup {
 namespace {
 
-// So many changes are replayed in a moment, however small the base is.
+// This many changes are replayed in a moment, however small the base is.
 constexpr uint64_t kChangedBytesMin = 8 << 20;
 constexpr uint64_t kBasesPerWindowMax = 100;
 

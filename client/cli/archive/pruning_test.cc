@@ -53,7 +53,7 @@ TEST(Pruning, AShorterWindowWaitsForADayAndTheFormerOneCallsItOff) {
   EXPECT_EQ(settle(1, 2 * kGraceMs), 1u);
 }
 
-TEST(Pruning, KeepsTheWholeWindowByTheSlowerOfMarkAndClock) {
+TEST(Pruning, KeepsTheWholeWindowByTheSlowerOfCheckpointAndClock) {
   struct Case {
     uint64_t last_ms, now_ms;
     int bases;

@@ -39,10 +39,10 @@ class PublisherTest : public testing::Test {
     ASSERT_TRUE(archive_.Remove(archive_.List().value()).ok());
   }
 
-  static Manifest ManifestAt(uint64_t mark) {
+  static Manifest ManifestAt(uint64_t checkpoint) {
     Manifest manifest;
     manifest.add_bases();
-    manifest.set_last_mark(mark);
+    manifest.set_last_mark(checkpoint);
     manifest.mutable_tail()->add_pieces()->set_encoded(Tail());
     return manifest;
   }
@@ -54,7 +54,7 @@ class PublisherTest : public testing::Test {
   std::unique_ptr<Publisher> Start() {
     return std::make_unique<Publisher>(&archive_, ReadIndex(&archive_).value());
   }
-  uint64_t LastMark() { return ReadManifest(&archive_).value().last_mark(); }
+  uint64_t LastCheckpoint() { return ReadManifest(&archive_).value().last_mark(); }
   std::vector<std::string> Commits() { return archive_.List(kCommitPrefix).value(); }
 
   const std::string path_ = testing::TempDir() + "/published";
@@ -69,7 +69,7 @@ TEST_F(PublisherTest, APausedWriterFailsWhetherItsNextNumberIsTakenOrRemovedAgai
     ASSERT_TRUE(second->Publish(ManifestAt(2)).ok());
     if (successor_ends) second.reset();
     for (int attempt = 0; attempt < 2; ++attempt) EXPECT_FALSE(first->Publish(ManifestAt(3)).ok());
-    EXPECT_EQ(LastMark(), 2u);
+    EXPECT_EQ(LastCheckpoint(), 2u);
   }
 }
 
@@ -87,10 +87,10 @@ TEST_F(PublisherTest, AWriterThatIsPausedBeforeAnyWriteUndoesNothingWithoutCondi
         if (successor_ends) second.reset();
       };
       Publisher first(&paused, Index());
-      uint64_t mark = 1;
-      while (mark < 10 && first.Publish(ManifestAt(mark)).ok()) ++mark;
-      EXPECT_LE(mark, std::max(writes, 1)) << writes;
-      EXPECT_EQ(LastMark(), 100u) << writes;
+      uint64_t checkpoint = 1;
+      while (checkpoint < 10 && first.Publish(ManifestAt(checkpoint)).ok()) ++checkpoint;
+      EXPECT_LE(checkpoint, std::max(writes, 1)) << writes;
+      EXPECT_EQ(LastCheckpoint(), 100u) << writes;
       EXPECT_TRUE(successor_ends || second->Publish(ManifestAt(101)).ok()) << writes;
     }
   }
@@ -101,10 +101,10 @@ TEST_F(PublisherTest, AClaimAloneStopsTheWriterAndHidesNoManifest) {
   ASSERT_TRUE(first->Publish(ManifestAt(1)).ok());
   const uint64_t next = ReadIndex(&archive_).value().last_number + 1;
   ASSERT_TRUE(archive_.Put(NameOfClaim(next, "rival"), "").ok());
-  EXPECT_EQ(LastMark(), 1u);
+  EXPECT_EQ(LastCheckpoint(), 1u);
   EXPECT_FALSE(first->Publish(ManifestAt(2)).ok());
   EXPECT_TRUE(Start()->Publish(ManifestAt(3)).ok());
-  EXPECT_EQ(LastMark(), 3u);
+  EXPECT_EQ(LastCheckpoint(), 3u);
 }
 
 TEST_F(PublisherTest, OfWritersThatClaimTogetherTheLastInTheListGoesOn) {
@@ -121,7 +121,7 @@ TEST_F(PublisherTest, TheFirstManifestReplacesOneOfAnEarlierFormat) {
   Publisher writer(&archive_, Index());
   ASSERT_TRUE(writer.Publish(ManifestAt(2)).ok());
   EXPECT_FALSE(HasEarlierFormat(archive_.ReadBytes(kManifestName).value()));
-  EXPECT_EQ(LastMark(), 2u);
+  EXPECT_EQ(LastCheckpoint(), 2u);
 }
 
 TEST(BackupFormat, HasCommitsFromSixOn) {
@@ -132,8 +132,9 @@ TEST(BackupFormat, HasCommitsFromSixOn) {
 
 TEST_F(PublisherTest, CommitsStayFewAndSmall) {
   const auto writer = Start();
-  for (uint64_t mark = 1; mark <= 250; ++mark) ASSERT_TRUE(writer->Publish(ManifestAt(mark)).ok());
-  EXPECT_EQ(LastMark(), 250u);
+  for (uint64_t checkpoint = 1; checkpoint <= 250; ++checkpoint)
+    ASSERT_TRUE(writer->Publish(ManifestAt(checkpoint)).ok());
+  EXPECT_EQ(LastCheckpoint(), 250u);
   const std::vector<std::string> names = Commits();
   EXPECT_LT(names.size(), 205u);
   EXPECT_LE(std::count_if(names.begin(), names.end(),
@@ -144,15 +145,15 @@ TEST_F(PublisherTest, CommitsStayFewAndSmall) {
 }
 
 TEST_F(PublisherTest, TheLastCommitAndTheCopyStandInForEachOther) {
-  for (const uint64_t mark : {1, 2}) {
-    ASSERT_TRUE(Start()->Publish(ManifestAt(mark)).ok());
+  for (const uint64_t checkpoint : {1, 2}) {
+    ASSERT_TRUE(Start()->Publish(ManifestAt(checkpoint)).ok());
     ASSERT_EQ(Commits().size(), 1u);
-    const std::string name = mark == 1 ? kManifestName : Commits()[0];
+    const std::string name = checkpoint == 1 ? kManifestName : Commits()[0];
     ASSERT_TRUE(archive_.storage()->Write(name, "changed").ok());
     EXPECT_TRUE(absl::IsDataLoss(ReadIndex(&archive_).value().spare));
-    EXPECT_EQ(LastMark(), mark);
+    EXPECT_EQ(LastCheckpoint(), checkpoint);
     ASSERT_TRUE(archive_.Remove({name}).ok());
-    EXPECT_EQ(LastMark(), mark);
+    EXPECT_EQ(LastCheckpoint(), checkpoint);
   }
 }
 
@@ -173,15 +174,15 @@ TEST_F(PublisherTest, TheCopyStandsInForAFollowersCommitsOnlyAfterItsEnd) {
 TEST_F(PublisherTest, ALostPatchIsDamageAndLeavesTheEarlierRestorePoints) {
   const auto writer = Start();
   Manifest manifest = ManifestAt(0);
-  for (uint64_t mark = 1; mark <= 3; ++mark) {
-    manifest.set_last_mark(mark);
+  for (uint64_t checkpoint = 1; checkpoint <= 3; ++checkpoint) {
+    manifest.set_last_mark(checkpoint);
     manifest.mutable_tail()->add_pieces()->set_encoded(RandomBytes(1000));
     ASSERT_TRUE(writer->Publish(manifest).ok());
   }
   const std::vector<std::string> names = Commits();
   ASSERT_TRUE(archive_.Remove({names.begin() + 2, names.end() - 1}).ok());
   EXPECT_TRUE(absl::IsDataLoss(ReadIndex(&archive_).value().damage));
-  EXPECT_EQ(LastMark(), 1u);
+  EXPECT_EQ(LastCheckpoint(), 1u);
 }
 
 }  // namespace

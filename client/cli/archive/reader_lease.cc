@@ -18,8 +18,10 @@ constexpr std::chrono::milliseconds kReaderLease = std::chrono::minutes(10);
 
 }  // namespace
 
-ReaderLease::ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t mark)
-    : storage_(storage), epoch_(epoch), clock_lag_(mark - std::min(mark, LocalVersion())) {
+ReaderLease::ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t checkpoint)
+    : storage_(storage),
+      epoch_(epoch),
+      clock_lag_(checkpoint - std::min(checkpoint, LocalVersion())) {
   Renew();
   renewal_.emplace("backup-reader", kReaderLease / 10, [this] { Renew(); });
 }

@@ -20,7 +20,7 @@ class ReaderLease {
   // Keeps the files from `epoch` on. The storage must outlive the lease. `mark` is the newest
   // restore
   // point, which shows if this machine's clock is behind.
-  ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t mark);
+  ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t checkpoint);
   ~ReaderLease();
 
  private:

@@ -14,8 +14,8 @@ constexpr int kEarlierOptionsMax = 100;
 
 }  // namespace
 
-void NoteCollection(const type::v1::Collection& collection, uint64_t first_mark, uint64_t until,
-                    SavedCollection* saved) {
+void NoteCollection(const type::v1::Collection& collection, uint64_t first_checkpoint,
+                    uint64_t until, SavedCollection* saved) {
   auto& all = *saved->mutable_earlier_options();
   const type::v1::CollectionOptions& before = saved->collection().options();
   if (!google::protobuf::util::MessageDifferencer::Equivalent(before, collection.options())) {
@@ -23,14 +23,14 @@ void NoteCollection(const type::v1::Collection& collection, uint64_t first_mark,
     earlier.set_until(until);
     *earlier.mutable_options() = before;
   }
-  while (all.size() > kEarlierOptionsMax || (!all.empty() && all[0].until() < first_mark))
+  while (all.size() > kEarlierOptionsMax || (!all.empty() && all[0].until() < first_checkpoint))
     all.DeleteSubrange(0, 1);
   *saved->mutable_collection() = collection;
 }
 
-const type::v1::CollectionOptions& OptionsAt(const SavedCollection& saved, uint64_t mark) {
+const type::v1::CollectionOptions& OptionsAt(const SavedCollection& saved, uint64_t checkpoint) {
   for (const archive::v1::EarlierOptions& earlier : saved.earlier_options()) {
-    if (mark <= earlier.until()) return earlier.options();
+    if (checkpoint <= earlier.until()) return earlier.options();
   }
   return saved.collection().options();
 }

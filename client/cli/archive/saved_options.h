@@ -15,11 +15,11 @@ namespace rasputin::client::backup {
 
 // Replaces the saved collection by a newer description. If that has other options, the former ones
 // stay for the restore points from `first_mark` to `until`. The last 100 changes are kept.
-void NoteCollection(const type::v1::Collection& collection, uint64_t first_mark, uint64_t until,
-                    SavedCollection* saved);
+void NoteCollection(const type::v1::Collection& collection, uint64_t first_checkpoint,
+                    uint64_t until, SavedCollection* saved);
 
 // Returns the oldest options that the backup has from this restore point on.
-const type::v1::CollectionOptions& OptionsAt(const SavedCollection& saved, uint64_t mark);
+const type::v1::CollectionOptions& OptionsAt(const SavedCollection& saved, uint64_t checkpoint);
 
 }  // namespace rasputin::client::backup
 

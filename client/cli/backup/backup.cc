@@ -43,7 +43,7 @@ bool IsDraft(const std::string& name) {
 bool ComesBeforeManifest(const std::string& name) {
   const std::optional<FileName> file = FileName::Parse(name);
   if (file.has_value()) return file->kind == FileName::Kind::kBase;
-  return IsDraft(name) || absl::StartsWith(name, kRightsName);
+  return IsDraft(name) || absl::StartsWith(name, kPermissionsName);
 }
 
 // Removes what an interrupted backup has left, and marks the new one as unfinished. It refuses a
@@ -167,11 +167,11 @@ absl::StatusOr<BackedUp> Begin(Source* source, Archive* archive, Publisher* publ
     return begun;
   }
   begun->manifest.set_cluster_id(cluster_id);
-  source->options().save_rights(&begun->manifest);
+  source->options().save_permissions(&begun->manifest);
   status = publisher->Publish(begun->manifest);
   if (!status.ok()) return status;
   archive->Remove({kDraftName}).IgnoreError();
-  source->options().on_mark(begun->manifest);
+  source->options().on_checkpoint(begun->manifest);
   return begun;
 }
 
@@ -200,11 +200,11 @@ absl::StatusOr<BackedUp> Continue(Source* source, Archive* archive, Manifest* fo
   found->set_is_followed(true);
   options.on_begin(cluster_id);
   // A backup without an id takes that of this cluster. Nothing is reported or written under it
-  // before the cluster has accepted the marks.
+  // before the cluster has accepted the checkpoints.
   if (found->cluster_id() == 0 && cluster_id != 0) {
     found->set_cluster_id(cluster_id);
   } else {
-    options.on_mark(*found);
+    options.on_checkpoint(*found);
   }
   return BackedUp{std::move(*found), {}};
 }

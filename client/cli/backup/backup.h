@@ -24,7 +24,7 @@ struct BackedUp {
 absl::Status AwaitCluster(const ClientOptions& cluster, const BackupOptions& options);
 
 // After an error, the archive is as good as the last mark that was reported. If there was none, it
-// holds no backup. A stop before the first mark gives CANCELLED.
+// holds no backup. A stop before the first checkpoint gives CANCELLED.
 absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOptions& options,
                                 Archive* archive);
 

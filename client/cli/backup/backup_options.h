@@ -22,7 +22,7 @@ struct BackupOptions {
   bool follow = false;
   uint64_t window_ms = 0;        // A follower removes older restore points. With 0, it keeps all.
   bool shortens_window = false;  // A shorter window than before applies at once.
-  std::chrono::milliseconds mark_interval = std::chrono::seconds(1);
+  std::chrono::milliseconds checkpoint_interval = std::chrono::seconds(1);
   // The snapshot outlasts an outage of about this length.
   std::chrono::milliseconds hold = std::chrono::minutes(5);
   uint64_t bytes_per_second_max = 0;  // Limits the copying of rows. 0 means no limit.
@@ -35,9 +35,9 @@ struct BackupOptions {
   std::function<absl::Status()> on_empty;
   // The archive is accepted and locked, and nothing has been copied yet.
   std::function<void(uint64_t cluster_id)> on_begin;
-  // Comes before a manifest is written. It notes there which rights the archive has.
-  std::function<void(Manifest*)> save_rights;
-  std::function<void(const Manifest&)> on_mark;  // A new last mark is durable.
+  // Comes before a manifest is written. It notes there which permissions the archive has.
+  std::function<void(Manifest*)> save_permissions;
+  std::function<void(const Manifest&)> on_checkpoint;  // A new last mark is durable.
   // Says why the window is not kept although marks go on, or gives OK when it is kept again.
   std::function<void(const absl::Status&)> on_problem;
 };

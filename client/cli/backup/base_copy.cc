@@ -110,7 +110,7 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
   Cursors cursors;
   for (const SavedCollection& saved : moment.collections)
     cursors.push_back(CursorOf(saved.collection(), moment.version));
-  HoldKeeper keeper(source, source->options().hold);
+  ProtectionKeeper keeper(source, source->options().hold);
   keeper.Keep(cursors);
   absl::Status status =
       HoldAll(source, cursors, moment.version, source->options().hold, should_stop).status();

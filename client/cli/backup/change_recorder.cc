@@ -116,7 +116,8 @@ absl::Status ChangeRecorder::Receive() {
   const absl::StatusOr<bool> found = is_new ? Subscribe(&more) : stream_->Next(&more);
   if (!found.value_or(false)) {
     stream_.reset();
-    // A stream that was not read for long has lost its own hold, but the follower has another.
+    // A stream that was not read for long has lost its own protected timestamp, but the follower
+    // has another.
     return is_new && !found.ok() ? found.status()
                                  : absl::UnavailableError(found.status().message());
   }

@@ -107,7 +107,7 @@ absl::Status FileChecker::TendCheck(const Manifest& manifest) {
     Findings found;
     if (reads_all) found.of_any = BackupReader::CheckAll(archive_, manifest, take_);
     if (!reads_all || !found.of_any.ok())
-      found.of_last = BackupReader::CheckLastMark(archive_, manifest, take_);
+      found.of_last = BackupReader::CheckLastCheckpoint(archive_, manifest, take_);
     found.of_any.Update(found.of_last);
     return found;
   });

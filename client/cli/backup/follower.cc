@@ -33,7 +33,7 @@ Follower::Follower(Source* source, Archive* archive, Publisher* publisher, Manif
       options_(source->options()),
       archive_(archive),
       manifest_(std::move(manifest)),
-      durable_mark_(manifest_.last_mark()),
+      durable_checkpoint_(manifest_.last_mark()),
       journal_(archive, publisher, &manifest_),
       holds_(source, {}),
       tracks_(source, archive, &manifest_, &journal_),
@@ -60,7 +60,7 @@ absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publish
   archive->StopWaiting();
   if (status.ok()) return follower.manifest_;
   options.on_note(absl::StrCat(
-      "the backup is good up to restore point ", MarkText(follower.durable_mark_),
+      "the backup is good up to restore point ", CheckpointText(follower.durable_checkpoint_),
       absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
                                  : "; the same command continues it"));
   if (absl::StrContains(status.message(), "make room") && follower.manifest_.bases_size() > 1)
@@ -88,12 +88,12 @@ absl::Status Follower::Follow() {
     const absl::StatusOr<Tracks::Round> round = tracks_.Advance(0);
     if (!round.ok() && !MayPassWithTime(round.status())) return round.status();
     absl::Status failure = round.ok() ? round->failure : round.status();
-    milliseconds pause = std::min(options_.mark_interval, kRoundPauseMax);
+    milliseconds pause = std::min(options_.checkpoint_interval, kRoundPauseMax);
     if (round.ok()) {
       absl::Status status;
       if (began >= next_commit) {
         status = Commit();
-        if (status.ok() && !round->found_gap) next_commit = began + options_.mark_interval;
+        if (status.ok() && !round->found_gap) next_commit = began + options_.checkpoint_interval;
       }
       if (!status.ok() && !MayPassWithTime(status)) return status;
       failure.Update(status);
@@ -119,7 +119,7 @@ absl::Status Follower::CatchUp() {
     if (!round.ok()) return round.status();
     if (absl::Status status = Commit(); !status.ok()) return status;
     if (!goal.has_value() && round->failure.ok()) goal = round->floor;
-    if (goal.has_value() && durable_mark_ >= *goal) return absl::OkStatus();
+    if (goal.has_value() && durable_checkpoint_ >= *goal) return absl::OkStatus();
     close_at = goal.value_or(round->floor);
     for (const SavedCollection& saved : manifest_.collections()) {
       if (IsInGap(saved, close_at)) close_at = saved.version();
@@ -134,20 +134,20 @@ absl::Status Follower::CatchUp() {
   }
 }
 
-bool Follower::MoveMarks() {
+bool Follower::MoveCheckpoints() {
   uint64_t lowest = tracks_.listed_at();
   uint64_t highest = 0;
   for (const SavedCollection& saved : manifest_.collections()) {
     if (!HasEnded(saved)) lowest = std::min(lowest, ReachOf(saved));
     highest = std::max(highest, std::min(saved.complete_to(), tracks_.listed_at()));
   }
-  const uint64_t mark = std::min(lowest, highest);
+  const uint64_t checkpoint = std::min(lowest, highest);
   const auto& all = manifest_.collections();
-  const bool moves = mark > manifest_.last_mark() &&
+  const bool moves = checkpoint > manifest_.last_mark() &&
                      std::none_of(all.begin(), all.end(), [&](const SavedCollection& saved) {
-                       return IsInGap(saved, mark);
+                       return IsInGap(saved, checkpoint);
                      });
-  if (moves) manifest_.set_last_mark(mark);
+  if (moves) manifest_.set_last_mark(checkpoint);
   if (highest <= manifest_.partial_mark()) return moves;
   manifest_.set_partial_mark(highest);
   return true;
@@ -157,15 +157,15 @@ absl::Status Follower::Commit() {
   // [T-93] The jobs and the list may have been answered by a cluster that was put back since the
   // poll.
   if (absl::Status same = source_->CheckHistory(manifest_.history()); !same.ok()) return same;
-  if (!MoveMarks()) return absl::OkStatus();
-  options_.save_rights(&manifest_);
+  if (!MoveCheckpoints()) return absl::OkStatus();
+  options_.save_permissions(&manifest_);
   absl::Status status = window_.BeforeCommit(tracks_.closed_at());
   if (status.ok()) status = journal_.Commit();
   if (!status.ok()) return status;
   holds_.Keep(tracks_.Unsaved());
-  if (manifest_.last_mark() > durable_mark_ && !window_.demands_base()) {
-    durable_mark_ = manifest_.last_mark();
-    options_.on_mark(manifest_);
+  if (manifest_.last_mark() > durable_checkpoint_ && !window_.demands_base()) {
+    durable_checkpoint_ = manifest_.last_mark();
+    options_.on_checkpoint(manifest_);
   }
   NoteLaggards();
   // They only take space, and a window removes them in the end.
@@ -177,22 +177,22 @@ absl::Status Follower::Commit() {
 void Follower::NoteLaggards() {
   if (Clock::now() < next_laggard_note_) return;
   const uint64_t recent = manifest_.partial_mark() - VersionAtMs(kLaggardNotePause.count());
-  uint64_t mark = manifest_.partial_mark();
+  uint64_t checkpoint = manifest_.partial_mark();
   std::vector<std::string> names;
   for (const SavedCollection& saved : manifest_.collections()) {
     if (HasEnded(saved)) continue;
     if (ReachOf(saved) < recent) {
       names.push_back(saved.collection().name());
     } else {
-      mark = std::min(mark, ReachOf(saved));
+      checkpoint = std::min(checkpoint, ReachOf(saved));
     }
   }
   if (names.empty()) return;
   next_laggard_note_ = Clock::now() + kLaggardNotePause;
-  options_.on_note(
-      absl::StrCat("still copying '", names[0], "'",
-                   names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "",
-                   "; all other collections are saved up to restore point ", MarkText(mark)));
+  options_.on_note(absl::StrCat(
+      "still copying '", names[0], "'",
+      names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "",
+      "; all other collections are saved up to restore point ", CheckpointText(checkpoint)));
 }
 
 }  // namespace rasputin::client::backup

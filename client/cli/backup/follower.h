@@ -1,6 +1,6 @@
 // Follows all collections of a backup, and moves its last mark [T-27].
 //
-// The mark is the lowest position of all collections. The class is not thread-safe.
+// The checkpoint is the lowest position of all collections. The class is not thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CLI_BACKUP_FOLLOWER_H_
 #define RASPUTIN_CLIENT_CLI_BACKUP_FOLLOWER_H_
@@ -21,7 +21,8 @@ namespace rasputin::client::backup {
 
 class Follower {
  public:
-  // Follows until the backup should stop, and then until the mark covers all that was acknowledged.
+  // Follows until the backup should stop, and then until the checkpoint covers all that was
+  // acknowledged.
   static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
                                       Manifest manifest);
 
@@ -37,19 +38,19 @@ class Follower {
   // Writes the manifest if any collection has got on.
   absl::Status Commit();
   // Returns whether there is a new restore point.
-  bool MoveMarks();
+  bool MoveCheckpoints();
   void NoteLaggards();
 
   Source* const source_;
   const BackupOptions& options_;
   Archive* const archive_;
   Manifest manifest_;
-  uint64_t durable_mark_;
+  uint64_t durable_checkpoint_;
   std::vector<std::string> orphans_;
   Clock::time_point next_laggard_note_;
   JournalWriter journal_;
-  // It keeps the history while the storage or the marks stand still.
-  HoldKeeper holds_;
+  // It keeps the history while the storage or the checkpoints stand still.
+  ProtectionKeeper holds_;
   Tracks tracks_;
   WindowKeeper window_;
 };

@@ -83,7 +83,7 @@ class KeyspaceCopier final : public ItemCopier {
 
   absl::Status Plan(const RestoreOptions& options, Restored* result) override {
     if (!is_sound_) return MalformedRecordError();
-    was_closed_ |= dumped_at_ > result->mark;
+    was_closed_ |= dumped_at_ > result->checkpoint;
     if (was_closed_) return absl::OkStatus();
     const std::string keyspace = absl::StrCat("the keyspace '", name_, "'");
     const std::vector<int64_t> ids = survey_.LeaseIds();
@@ -160,14 +160,14 @@ class KeyspaceCopier final : public ItemCopier {
     return status;
   }
 
-  absl::StatusOr<uint64_t> EndLoad(uint64_t mark, uint64_t revision_min) override {
+  absl::StatusOr<uint64_t> EndLoad(uint64_t checkpoint, uint64_t revision_min) override {
     txn::v1::SnapshotRequest request;
     request.add_intervals()->set_collection(keyspace_.name());
     const auto now = cluster_->client.Snapshot(request);
     if (!now.ok()) return now.status();
-    const uint64_t now_ms = MsOfVersion(std::max(now->version(), mark));
-    const absl::Status status = NewBatch().End(
-        std::max(revision_min, api::RevisionAfter(highest_loaded_, MsOfVersion(mark), now_ms)));
+    const uint64_t now_ms = MsOfVersion(std::max(now->version(), checkpoint));
+    const absl::Status status = NewBatch().End(std::max(
+        revision_min, api::RevisionAfter(highest_loaded_, MsOfVersion(checkpoint), now_ms)));
     if (!status.ok()) return status;
     const auto state = keyspace_.Describe();
     if (!state.ok()) return state.status();
@@ -184,7 +184,7 @@ class KeyspaceCopier final : public ItemCopier {
 
   absl::Status PlanUsers(const std::string& keyspace, const RestoreOptions& options,
                          Restored* result) {
-    if (const uint64_t known_at = survey_.ChooseUsers(result->mark); known_at != 0) {
+    if (const uint64_t known_at = survey_.ChooseUsers(result->checkpoint); known_at != 0) {
       result->left_out.push_back(absl::StrCat(
           "the users of ", keyspace, " may differ from those of the restore point, because they ",
           "changed at an unknown time before ", DateOf(known_at),

@@ -11,7 +11,7 @@ namespace rasputin::client::backup {
 namespace {
 
 constexpr int kPausePerListingTime = 10;
-// So many leases come in one page.
+// This many leases come in one page.
 constexpr uint64_t kFewLeasesMax = 1000;
 constexpr std::chrono::seconds kDeniedUsersPause{20};
 

@@ -55,10 +55,10 @@ bool KeyspaceSurvey::AddUsers(const Record& record) {
   return users_.parts.emplace_back().ParseFromString(key.value());
 }
 
-uint64_t KeyspaceSurvey::ChooseUsers(uint64_t mark) {
+uint64_t KeyspaceSurvey::ChooseUsers(uint64_t checkpoint) {
   const uint64_t known_at = users_.known_at;
   // A follower saves the users again whenever it starts.
-  if (known_at <= mark ||
+  if (known_at <= checkpoint ||
       std::equal(users_.parts.begin(), users_.parts.end(), earlier_users_.parts.begin(),
                  earlier_users_.parts.end(), [](const auto& a, const auto& b) {
                    return a.SerializeAsString() == b.SerializeAsString();

@@ -30,7 +30,7 @@ class KeyspaceSurvey {
   // Call this after the last record. If the last users may be of a time after `mark`, it goes back
   // to those before them, unless only the last ones can protect the keys. If the two differ, it
   // returns the version by which they had changed, and otherwise 0.
-  uint64_t ChooseUsers(uint64_t mark);
+  uint64_t ChooseUsers(uint64_t checkpoint);
   // There are none if the keyspace has never had users. Only the last part can have `enabled`.
   const std::vector<keyspace::v1::Users>& users() const { return users_.parts; }
   bool authenticates() const { return users_.authenticates(); }

@@ -51,17 +51,17 @@ std::string SeriesText(absl::string_view series, uint64_t time_ms) {
 }  // namespace
 
 LegacySamples::LegacySamples(const Manifest& manifest, const SavedCollection& saved,
-                             const Base& base, uint64_t mark)
+                             const Base& base, uint64_t checkpoint)
     : collection_(&saved.collection()),
       rows_at_(VersionOfRows(saved, base)),
       // The end of a run would have come by then, and with it all batches.
       may_lack_batches_(!base.has_batches() &&
                         (saved.number() < base.next_number() || saved.has_legacy()) &&
-                        mark < rows_at_ + VersionAtMs(kRunsEndedMs)) {
+                        checkpoint < rows_at_ + VersionAtMs(kRunsEndedMs)) {
   // A history has a name once no node of version 0.4.0 is left, and older copies have ended then.
   const bool may_be_old = manifest.history().empty() || HasEnded(saved);
   const auto& levels = collection_->options().levels();
-  if (levels.empty() || !may_be_old || mark <= rows_at_) return;
+  if (levels.empty() || !may_be_old || checkpoint <= rows_at_) return;
   block_ms_ = levels.rbegin()->interval_ms();
   keep_ms_ = levels.rbegin()->keep_ms();
 }

@@ -28,7 +28,7 @@ class LegacySamples {
  public:
   // `saved` must outlive the object.
   LegacySamples(const Manifest& manifest, const SavedCollection& saved, const Base& base,
-                uint64_t mark);
+                uint64_t checkpoint);
 
   void Add(const Record& record);
   // Returns whether the base may be all that has some samples. Changes must then keep them.

@@ -168,9 +168,11 @@ std::string ChooseState(const Manifest& manifest, uint64_t at,
     has_namesake |= !is_same && saved.collection().name() == lost->live.name();
     if (!is_same || saved.version() == 0 || saved.complete_to() < manifest.first_mark()) continue;
     newest = std::max(newest, saved.complete_to());
-    const uint64_t mark = at == 0 ? saved.complete_to() : at;
-    if (mark < lost->mark || mark < saved.version() || mark > saved.complete_to()) continue;
-    lost->mark = mark;
+    const uint64_t checkpoint = at == 0 ? saved.complete_to() : at;
+    if (checkpoint < lost->checkpoint || checkpoint < saved.version() ||
+        checkpoint > saved.complete_to())
+      continue;
+    lost->checkpoint = checkpoint;
     lost->saved = saved;
   }
   if (newest == 0 && has_namesake)
@@ -180,7 +182,7 @@ std::string ChooseState(const Manifest& manifest, uint64_t at,
     return "the backup begins after the loss; use the newest one from before it";
   if (newest == 0)
     return "the backup lacks it; use another, or accept the loss with `rasputin collection open`";
-  if (lost->mark == 0) return "the backup lacks it at this restore point; leave out --at";
+  if (lost->checkpoint == 0) return "the backup lacks it at this restore point; leave out --at";
   type::v1::Collection& saved = *lost->saved.mutable_collection();
   std::string note = saved.options().restore_note();
   saved.set_name(lost->live.name());
@@ -206,7 +208,7 @@ std::string OtherHistoryText(const LostCollection& lost) {
       "use "
       "a backup that was begun since, or give --at the time of those disks; if no disks were put "
       "back, the recovery has lost these writes, so give --collection ",
-      lost.live.name(), " --at ", lost.mark);
+      lost.live.name(), " --at ", lost.checkpoint);
 }
 
 }  // namespace
@@ -244,11 +246,11 @@ absl::StatusOr<std::vector<LostCollection>> ChooseLost(Cluster* cluster, const B
         saved == 0 ? "the backup does not name its cluster" : "the backup is of another cluster",
         "; check --endpoints, or use another backup", kSwapAdvice));
   }
-  const absl::StatusOr<uint64_t> mark = ChooseMark(reader, options);
-  if (!mark.ok()) return mark.status();
+  const absl::StatusOr<uint64_t> checkpoint = ChooseCheckpoint(reader, options);
+  if (!checkpoint.ok()) return checkpoint.status();
   const auto listed = cluster->backups.List();
   if (!listed.ok()) return listed.status();
-  const uint64_t at = options.at == 0 ? 0 : *mark;
+  const uint64_t at = options.at == 0 ? 0 : *checkpoint;
   const absl::StatusOr<bool> is_trusted =
       at != 0 ? true : HasHistoryOf(cluster->backups, reader.manifest());
   if (!is_trusted.ok()) return is_trusted.status();

@@ -27,7 +27,7 @@ struct LostCollection {
   std::string target;    // The new collection has this name while it is closed.
   // This is the entry of the backup, with the live name and options.
   SavedCollection saved;
-  uint64_t mark = 0;
+  uint64_t checkpoint = 0;
 };
 
 // Returns the words that end the `restore_note` of a keyspace. Its restore replaces the damaged

@@ -60,7 +60,7 @@ class LostGroup {
       : cluster_(cluster), reader_(*reader), given_(options), options_(options) {
     const LostCollection first = collections.front();
     is_keyspace_ = first.is_keyspace();
-    result_.mark = first.mark;
+    result_.checkpoint = first.checkpoint;
     std::map<std::string, const SavedCollection*> chosen;
     for (LostCollection& lost : collections) {
       Member& member = members_[lost.target];
@@ -230,7 +230,7 @@ class LostRestorer {
     std::map<std::pair<uint64_t, uint64_t>, std::vector<LostCollection>> groups;
     for (LostCollection& lost : *chosen)
       groups[lost.is_keyspace() ? std::pair<uint64_t, uint64_t>(0, lost.id)
-                                : std::pair<uint64_t, uint64_t>(1, lost.mark)]
+                                : std::pair<uint64_t, uint64_t>(1, lost.checkpoint)]
           .push_back(std::move(lost));
     for (auto& [key, collections] : groups) {
       const std::string first = collections[0].live.name();
@@ -258,7 +258,8 @@ class LostRestorer {
 
   void Report(LostGroup* group) {
     const Restored& part = *group->result();
-    all_.mark = all_.mark == 0 ? part.mark : std::min(all_.mark, part.mark);
+    all_.checkpoint =
+        all_.checkpoint == 0 ? part.checkpoint : std::min(all_.checkpoint, part.checkpoint);
     all_.written += part.written;
     all_.expired += part.expired;
     all_.leased += part.leased;
@@ -270,7 +271,7 @@ class LostRestorer {
       const LostCollection& lost = member->lost;
       all_.collections.push_back(lost.live.name());
       result_->collections.push_back(
-          {lost.live.name(), lost.mark, lost.lost_at, lost.is_keyspace() ? "" : lost.target});
+          {lost.live.name(), lost.checkpoint, lost.lost_at, lost.is_keyspace() ? "" : lost.target});
       for (const std::string& sentence : member->findings.notes) options_.on_note(sentence);
       for (const std::string& sentence : member->findings.missing) options_.on_note(sentence);
       all_.incomplete |= !member->findings.missing.empty();

@@ -20,13 +20,13 @@ namespace rasputin::client::backup {
 
 struct RestoredLoss {
   std::string name;
-  uint64_t mark = 0;      // Its lost items are as of this version.
-  uint64_t lost_at = 0;   // This is the version of the recovery.
-  std::string set_aside;  // The damaged collection has this name now. A keyspace leaves none.
+  uint64_t checkpoint = 0;  // Its lost items are as of this version.
+  uint64_t lost_at = 0;     // This is the version of the recovery.
+  std::string set_aside;    // The damaged collection has this name now. A keyspace leaves none.
 };
 
 struct RestoredLosses {
-  Restored all;  // Its mark is the oldest one, or 0 if nothing is restored.
+  Restored all;  // Its checkpoint is the oldest one, or 0 if nothing is restored.
   std::vector<RestoredLoss> collections;
   uint64_t leases_revoked = 0;
 };

@@ -24,18 +24,18 @@ void AddNewCollections(Source* source, Cursors* cursors) {
 
 }  // namespace
 
-HoldKeeper::HoldKeeper(Source* source, std::chrono::milliseconds hold)
+ProtectionKeeper::ProtectionKeeper(Source* source, std::chrono::milliseconds hold)
     : source_(source),
       hold_(hold),
       renewal_("backup-hold", std::chrono::milliseconds(100), [this] { RenewIfDue(); }) {}
 
-void HoldKeeper::Keep(Cursors cursors) {
+void ProtectionKeeper::Keep(Cursors cursors) {
   const std::lock_guard<std::mutex> lock(mutex_);
   cursors_ = std::move(cursors);
   renewed_at_ = std::chrono::steady_clock::now();
 }
 
-void HoldKeeper::RenewIfDue() {
+void ProtectionKeeper::RenewIfDue() {
   const std::chrono::milliseconds lasts = hold_.count() == 0 ? source_->default_hold() : hold_;
   const auto now = std::chrono::steady_clock::now();
   std::unique_lock<std::mutex> lock(mutex_);

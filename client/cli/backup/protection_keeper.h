@@ -1,4 +1,5 @@
-// Renews the holds of many collections from a thread of its own, for as long as the object lives.
+// Renews the protected timestamps of many collections from a thread of its own, for as long as the
+// object lives.
 //
 // Failures are not reported, because whoever reads the history meets their consequence. The class
 // is thread-safe.
@@ -14,10 +15,10 @@
 
 namespace rasputin::client::backup {
 
-class HoldKeeper {
+class ProtectionKeeper {
  public:
   // See Source::Poll for `hold`. The source must outlive the keeper.
-  HoldKeeper(Source* source, std::chrono::milliseconds hold);
+  ProtectionKeeper(Source* source, std::chrono::milliseconds hold);
 
   // Replaces the cursors by ones that the caller has just held.
   void Keep(Cursors cursors);

@@ -19,7 +19,7 @@
 
 namespace rasputin::client::backup {
 
-// So many streams or objects are read at the same time.
+// This many streams or objects are read at the same time.
 inline constexpr size_t kSurvivorReaders = 8;
 
 // The pointers must outlive the Rebuild.

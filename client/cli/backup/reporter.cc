@@ -61,7 +61,7 @@ Reporter::Reporter(const ClientOptions& cluster, service::Backup backup,
       name_(backup.name()),
       backup_(std::move(backup)) {
   backup_.set_running(true);
-  // [T-102] The cluster keeps the marks only for the same user.
+  // [T-102] The cluster keeps the checkpoints only for the same user.
   if (const auto listed = FindListed(cluster_, name_); listed.ok() && listed->has_value()) {
     backup_.set_first_mark((*listed)->first_mark());
     backup_.set_last_mark((*listed)->last_mark());
@@ -97,10 +97,10 @@ absl::Status Reporter::SpareEarlier(const Manifest& manifest) const {
   return client_.Report(earlier);
 }
 
-void Reporter::SetMarks(const Manifest& manifest) {
-  if (!has_marks_ && !SpareEarlier(manifest).ok()) return;
+void Reporter::SetCheckpoints(const Manifest& manifest) {
+  if (!has_checkpoints_ && !SpareEarlier(manifest).ok()) return;
   std::unique_lock<std::mutex> lock(mutex_);
-  const bool is_first = !has_marks_.exchange(true) && backup_.follows();
+  const bool is_first = !has_checkpoints_.exchange(true) && backup_.follows();
   backup_.set_first_mark(manifest.first_mark());
   backup_.set_last_mark(manifest.last_mark());
   lock.unlock();

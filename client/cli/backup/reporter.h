@@ -33,7 +33,7 @@ class Reporter {
   Reporter(const ClientOptions& cluster, service::Backup backup,
            std::function<void(const std::string&)> on_note);
 
-  void SetMarks(const Manifest& manifest);
+  void SetCheckpoints(const Manifest& manifest);
   // The two kinds of problems are kept apart. OK says that one has passed.
   void SetProblem(const absl::Status& problem);
   void SetOutage(const absl::Status& outage);
@@ -52,7 +52,7 @@ class Reporter {
   const std::function<void(const std::string&)> on_note_;
   const std::string name_;
   std::atomic<bool> noted_ = false;
-  std::atomic<bool> has_marks_ = false;
+  std::atomic<bool> has_checkpoints_ = false;
   std::mutex mutex_;  // It guards the next three.
   service::Backup backup_;
   absl::Status problem_;

@@ -42,7 +42,7 @@ constexpr size_t kRestoredTogetherMax = 1024;
 // Few collections are restored one after the other, because each can keep the cluster busy.
 constexpr size_t kTargetsPerThread = 32;
 constexpr size_t kRestoreThreadsMax = 8;
-// The threads share their counts once for so many records.
+// The threads share their counts once for this many records.
 constexpr uint64_t kRecordsPerReport = 256;
 
 uint32_t SlotOf(const type::v1::Collection& collection) {
@@ -93,18 +93,18 @@ class Restorer final : public RestoreSteps {
         cluster_(cluster),
         threads_(std::min(1 + chosen.size() / kTargetsPerThread, kRestoreThreadsMax)) {
     together_.cluster_id = reader.manifest().cluster_id();
-    replay_.at = result->mark;
-    replay_.base = &reader.BaseFor(result->mark);
+    replay_.at = result->checkpoint;
+    replay_.base = &reader.BaseFor(result->checkpoint);
     for (const SavedCollection& saved : reader.manifest().collections()) {
-      if (saved.absent_at() < result->mark &&
-          (!saved.dropped() || result->mark <= LastMention(saved)))
+      if (saved.absent_at() < result->checkpoint &&
+          (!saved.dropped() || result->checkpoint <= LastMention(saved)))
         saved_slots_.insert(SlotOf(saved.collection()));
     }
     for (const auto& [name, saved] : chosen) {
       targets_.push_back(std::make_unique<RestoreTarget>(
-          &cluster_, &options, name, saved, result->mark,
+          &cluster_, &options, name, saved, result->checkpoint,
           absl::StrCat(saved->collection().name(), " of backup ", RowsAt(*saved), " at ",
-                       result->mark, options.occasion)));
+                       result->checkpoint, options.occasion)));
       replay_.collections.push_back(saved);
     }
   }
@@ -185,10 +185,10 @@ class Restorer final : public RestoreSteps {
       const type::v1::Collection& saved = target->saved().collection();
       // A backup does not know when the options changed during a pause, or before format 7.
       const bool may_be_foreign =
-          !options_.with_options || result_->mark < target->saved().complete_to();
-      forecasts.emplace_back(saved.type(), target->FinalOptions(), may_be_foreign, result_->mark,
-                             options_.now_ms);
-      shown.emplace_back(reader_.manifest(), target->saved(), *replay_.base, result_->mark);
+          !options_.with_options || result_->checkpoint < target->saved().complete_to();
+      forecasts.emplace_back(saved.type(), target->FinalOptions(), may_be_foreign,
+                             result_->checkpoint, options_.now_ms);
+      shown.emplace_back(reader_.manifest(), target->saved(), *replay_.base, result_->checkpoint);
       notes.push_back(saved.options().restore_note());
     }
     const uint64_t total = reader_.RecordsOf(replay_);
@@ -318,7 +318,8 @@ class Restorer final : public RestoreSteps {
   }
 
   absl::Status Finish(RestoreTarget* target, const LoadTally& tally) {
-    const absl::StatusOr<uint64_t> revision = target->Finish(result_->mark, options_.revision_min);
+    const absl::StatusOr<uint64_t> revision =
+        target->Finish(result_->checkpoint, options_.revision_min);
     if (!revision.ok()) return revision.status();
     const std::lock_guard<std::mutex> lock(mutex_);
     if (const std::string warning = LongRevisionText(target->name(), *revision); !warning.empty())
@@ -343,7 +344,7 @@ class Restorer final : public RestoreSteps {
     const bool is_of_keys = targets_[index]->name() == kIdempotencyCollection;
     if (is_of_keys && !VouchesForRestored(record->value(), together_)) record->clear_value();
     const bool expired = record->expires() != 0 &&
-                         (record->expires() <= result_->mark ||
+                         (record->expires() <= result_->checkpoint ||
                           (copier == nullptr && MsOfVersion(record->expires()) <= ClusterMs()));
     const bool leased = copier == nullptr && GoesWithLease(*record, options_);
     if (leased || expired) record->set_deleted(true);
@@ -388,7 +389,7 @@ class Restorer final : public RestoreSteps {
     const RestoreTarget& target = *targets_[batch.index];
     if (batch.records == 0) return absl::OkStatus();
     if (target.copier() != nullptr) return LoadItems(target.copier(), batch);
-    BulkOptions bulk;
+    BlobOptions bulk;
     bulk.collection = api::ServedName(target.collection());
     bulk.waits_for_quorum = target.was_async();
     bulk.operations_max = kRestoredTogetherMax;
@@ -433,9 +434,9 @@ std::unique_ptr<RestoreSteps> NewRestoreSteps(
 
 absl::Status Restore(const ClientOptions& cluster, const BackupReader& reader,
                      const RestoreOptions& options, Restored* result) {
-  const absl::StatusOr<uint64_t> mark = ChooseMark(reader, options);
-  if (!mark.ok()) return mark.status();
-  result->mark = *mark;
+  const absl::StatusOr<uint64_t> checkpoint = ChooseCheckpoint(reader, options);
+  if (!checkpoint.ok()) return checkpoint.status();
+  result->checkpoint = *checkpoint;
   const auto chosen = ChooseCollections(reader.manifest(), options, result);
   if (!chosen.ok()) return chosen.status();
   const auto has_keys = [](const SavedCollection& saved) {

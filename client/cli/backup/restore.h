@@ -1,4 +1,4 @@
-// Checks a backup, and loads its state at one mark into empty collections [T-27].
+// Checks a backup, and loads its state at one checkpoint into empty collections [T-27].
 //
 // The collections are closed to clients until all are restored [T-92]. Repeating an interrupted
 // restore begins it anew. Errors are those of the client and of archive.h, and
@@ -54,7 +54,7 @@ struct RestoreOptions {
 
 struct Restored {
   bool begun = false;  // The cluster may have been changed.
-  uint64_t mark = 0;
+  uint64_t checkpoint = 0;
   std::vector<std::string> collections;
   // These were left out, because they were dropped at some time after the given mark. If one may
   // still have existed at `mark`, the restore is incomplete.

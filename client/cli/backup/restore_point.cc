@@ -22,22 +22,22 @@ void NoteIfInPause(const Manifest& manifest, Restored* result) {
   bool lacks_collection = false;
   for (const archive::v1::Pause& pause : manifest.pauses()) {
     if (pause.after() > until) {
-      if (result->mark <= until) break;
+      if (result->checkpoint <= until) break;
       after = pause.after();
       lacks_collection = false;
     }
     until = std::max(until, pause.until() == 0 ? UINT64_MAX : pause.until());
     lacks_collection |= pause.lacks_collection();
   }
-  if (result->mark <= after || result->mark > until) return;
+  if (result->checkpoint <= after || result->checkpoint > until) return;
   std::string text =
       absl::StrCat("a collection may be missing that was dropped before the backup could save it",
                    lacks_collection ? "" : ", unless it was one that the backup's user may not see",
                    "; name the collections with --collection");
   if (after >= manifest.first_mark())
-    absl::StrAppend(&text, ", or choose the earlier restore point ", MarkText(after));
+    absl::StrAppend(&text, ", or choose the earlier restore point ", CheckpointText(after));
   if (until < manifest.last_mark())
-    absl::StrAppend(&text, ", or choose the later one ", MarkText(until + 1));
+    absl::StrAppend(&text, ", or choose the later one ", CheckpointText(until + 1));
   result->left_out.push_back(std::move(text));
   result->incomplete |= lacks_collection;
 }
@@ -65,7 +65,8 @@ absl::StatusOr<Chosen> NameCopies(const Chosen& chosen, const RestoreOptions& op
 
 }  // namespace
 
-absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOptions& options) {
+absl::StatusOr<uint64_t> ChooseCheckpoint(const BackupReader& reader,
+                                          const RestoreOptions& options) {
   const Manifest& manifest = reader.manifest();
   const uint64_t last = manifest.last_mark();
   const uint64_t at = options.at;
@@ -75,7 +76,7 @@ absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOpt
   if (at == 0) {
     // Named collections need not wait for others that lag.
     const std::set<std::string> names(options.collections.begin(), options.collections.end());
-    uint64_t mark = names.empty() ? last : manifest.partial_mark();
+    uint64_t checkpoint = names.empty() ? last : manifest.partial_mark();
     std::map<std::string, const SavedCollection*> newest;
     for (const SavedCollection& saved : manifest.collections()) {
       if (!names.contains(saved.collection().name()) || ReachOf(saved) < last) continue;
@@ -83,25 +84,27 @@ absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOpt
       // A second copy of the rows goes on where the first has ended.
       if (entry == nullptr || (entry->interrupted() && saved.version() != 0)) entry = &saved;
     }
-    for (const auto& [name, saved] : newest) mark = std::min(mark, saved->complete_to());
+    for (const auto& [name, saved] : newest)
+      checkpoint = std::min(checkpoint, saved->complete_to());
     for (const auto& [name, saved] : newest) {
-      if (saved->version() > mark) return last;
+      if (saved->version() > checkpoint) return last;
     }
-    return std::max(mark, last);
+    return std::max(checkpoint, last);
   }
-  // A date names the start of a millisecond. That of the first or the last mark means the mark.
-  for (const uint64_t mark : {last, manifest.first_mark()}) {
-    if (at == VersionAtMs(MsOfVersion(mark))) return mark;
+  // A date names the start of a millisecond. That of the first or the last mark means the
+  // checkpoint.
+  for (const uint64_t checkpoint : {last, manifest.first_mark()}) {
+    if (at == VersionAtMs(MsOfVersion(checkpoint))) return checkpoint;
   }
   if (at >= manifest.first_mark() && at <= std::max(last, manifest.partial_mark())) return at;
-  return absl::FailedPreconditionError(
-      absl::StrCat("the backup does not reach to ", MarkText(at), "; choose a restore point from ",
-                   MarkText(manifest.first_mark()), " to ", MarkText(last)));
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the backup does not reach to ", CheckpointText(at), "; choose a restore point from ",
+      CheckpointText(manifest.first_mark()), " to ", CheckpointText(last)));
 }
 
 absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     const Manifest& manifest, const RestoreOptions& options, Restored* result) {
-  const uint64_t at = result->mark;
+  const uint64_t at = result->checkpoint;
   const std::set<std::string> names(options.collections.begin(), options.collections.end());
   std::map<std::string, const SavedCollection*> chosen;
   std::set<std::string> missed;  // These may have existed at the restore point.
@@ -109,12 +112,12 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     const std::string& name = saved.collection().name();
     if ((!names.empty() && !names.contains(name)) || at <= saved.absent_at()) continue;
     if (IsInGap(saved, at)) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("the collection '", name,
-                       "' was not saved yet, because it was new or the backup had paused; choose a "
-                       "restore point up to ",
-                       MarkText(saved.absent_at()), " or from ", MarkText(saved.version()),
-                       ", or other collections with --collection"));
+      return absl::FailedPreconditionError(absl::StrCat(
+          "the collection '", name,
+          "' was not saved yet, because it was new or the backup had paused; choose a "
+          "restore point up to ",
+          CheckpointText(saved.absent_at()), " or from ", CheckpointText(saved.version()),
+          ", or other collections with --collection"));
     }
     // A later entry of the same name says more than an earlier one.
     result->dropped.erase(name);
@@ -137,7 +140,7 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
       return absl::FailedPreconditionError(DroppedText(name, result->dropped.at(name)));
     return absl::FailedPreconditionError(
         absl::StrCat("the backup has no collection '", absl::CEscape(name), "' at restore point ",
-                     MarkText(at), "; `rasputin verify-backup` lists what it has"));
+                     CheckpointText(at), "; `rasputin verify-backup` lists what it has"));
   }
   if (chosen.empty()) {
     return absl::FailedPreconditionError(
@@ -170,17 +173,18 @@ std::string WasClosedText(const std::string& name) {
       "lost, or being restored or imported; choose another restore point");
 }
 
-std::string DroppedText(const std::string& name, uint64_t last_mark) {
+std::string DroppedText(const std::string& name, uint64_t last_checkpoint) {
   return absl::StrCat("the collection '", name,
                       "' is not restored, because it was dropped at some time after ",
-                      DateOf(last_mark), "; to get its state of then, use --collection ", name,
-                      " --at ", last_mark);
+                      DateOf(last_checkpoint), "; to get its state of then, use --collection ",
+                      name, " --at ", last_checkpoint);
 }
 
-std::string BehindText(const std::string& name, uint64_t last_mark) {
+std::string BehindText(const std::string& name, uint64_t last_checkpoint) {
   return absl::StrCat("the collection '", name,
-                      "' is not restored, because it is saved only up to ", DateOf(last_mark),
-                      "; to get its state of then, use --collection ", name, " --at ", last_mark);
+                      "' is not restored, because it is saved only up to ", DateOf(last_checkpoint),
+                      "; to get its state of then, use --collection ", name, " --at ",
+                      last_checkpoint);
 }
 
 }  // namespace rasputin::client::backup

@@ -16,7 +16,8 @@
 namespace rasputin::client::backup {
 
 // Returns the version that RestoreOptions::at means, if the backup reaches to it.
-absl::StatusOr<uint64_t> ChooseMark(const BackupReader& reader, const RestoreOptions& options);
+absl::StatusOr<uint64_t> ChooseCheckpoint(const BackupReader& reader,
+                                          const RestoreOptions& options);
 
 // Returns the collections at `result->mark` by their names in the cluster, and notes in `result`
 // what is missing.
@@ -24,8 +25,8 @@ absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     const Manifest& manifest, const RestoreOptions& options, Restored* result);
 
 // These return a sentence that says how to restore an entry of Restored::behind or `dropped`.
-std::string BehindText(const std::string& name, uint64_t last_mark);
-std::string DroppedText(const std::string& name, uint64_t last_mark);
+std::string BehindText(const std::string& name, uint64_t last_checkpoint);
+std::string DroppedText(const std::string& name, uint64_t last_checkpoint);
 
 // Returns such a sentence for a collection that was closed at the restore point.
 std::string WasClosedText(const std::string& name);

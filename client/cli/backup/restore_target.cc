@@ -64,12 +64,12 @@ void KeepUpdatedOptions(const CollectionOptions& before, CollectionOptions now,
 }  // namespace
 
 RestoreTarget::RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
-                             const SavedCollection* saved, uint64_t mark, std::string origin)
+                             const SavedCollection* saved, uint64_t checkpoint, std::string origin)
     : cluster_(cluster),
       options_(*options),
       name_(std::move(name)),
       saved_(saved),
-      saved_options_(OptionsAt(*saved, mark)),
+      saved_options_(OptionsAt(*saved, checkpoint)),
       origin_(std::move(origin)) {
   if (const auto make = CopierOf(saved->collection().type())) copier_ = make(cluster, name_);
 }
@@ -325,11 +325,11 @@ absl::Status RestoreTarget::CheckCount(uint64_t least, uint64_t most) {
       "; see `rasputin doctor`"));
 }
 
-absl::StatusOr<uint64_t> RestoreTarget::Finish(uint64_t mark, uint64_t revision_min) {
+absl::StatusOr<uint64_t> RestoreTarget::Finish(uint64_t checkpoint, uint64_t revision_min) {
   absl::Status status = copier_ == nullptr ? absl::OkStatus() : copier_->LoadRest();
   if (status.ok()) status = SetOptions(FinalOptions());
   if (!status.ok()) return status;
-  if (copier_ != nullptr) return copier_->EndLoad(mark, revision_min);
+  if (copier_ != nullptr) return copier_->EndLoad(checkpoint, revision_min);
   return 0;
 }
 

@@ -23,7 +23,7 @@ class RestoreTarget {
  public:
   // `origin` describes the restore point `mark`. The pointers must outlive the target.
   RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
-                const SavedCollection* saved, uint64_t mark, std::string origin);
+                const SavedCollection* saved, uint64_t checkpoint, std::string origin);
 
   // These steps come in this order. The first refuses a collection that holds data, or is damaged.
   absl::Status Inspect();
@@ -35,7 +35,7 @@ class RestoreTarget {
   // Fails unless the collection has from `least` to `most` keys or objects.
   absl::Status CheckCount(uint64_t least, uint64_t most);
   // Returns the revision of a keyspace, or 0. A closed collection is then ready to be opened.
-  absl::StatusOr<uint64_t> Finish(uint64_t mark, uint64_t revision_min);
+  absl::StatusOr<uint64_t> Finish(uint64_t checkpoint, uint64_t revision_min);
 
   const std::string& name() const { return name_; }
   const SavedCollection& saved() const { return *saved_; }

@@ -32,7 +32,7 @@ void Mark(bool is_member, size_t hash, absl::flat_hash_set<size_t>* set) {
 // A quarter lets last night's backup of a log that keeps five days pass.
 bool RetentionForecast::IsGraveAge(uint64_t time_ms, uint64_t keep_ms) const {
   const uint64_t quarter_ms = keep_ms / 4 + 1;
-  return IsOlder(time_ms, keep_ms) && (IsOlder(MsOfVersion(mark_), quarter_ms) ||
+  return IsOlder(time_ms, keep_ms) && (IsOlder(MsOfVersion(checkpoint_), quarter_ms) ||
                                        (may_be_foreign_ && IsOlder(time_ms + keep_ms, quarter_ms)));
 }
 
@@ -52,7 +52,7 @@ void RetentionForecast::Add(const Record& record) {
   if (type_ == type::v1::COLLECTION_TYPE_LOG) return AddEvent(record);
   if (type_ == type::v1::COLLECTION_TYPE_TIMESERIES) return AddCellRecord(record);
   if (record.position() == kObjectBytesPosition) return;
-  const bool expired = record.expires() > mark_ && MsOfVersion(record.expires()) <= now_ms_;
+  const bool expired = record.expires() > checkpoint_ && MsOfVersion(record.expires()) <= now_ms_;
   Mark(expired && !record.deleted(), absl::HashOf(record.key()), &removed_);
 }
 

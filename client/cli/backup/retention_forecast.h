@@ -33,11 +33,11 @@ class RetentionForecast {
   // `options` are those that the collection will have. What had expired by `mark` does not count.
   // `may_be_foreign` says that the collection may have had other options at `mark`.
   RetentionForecast(type::v1::CollectionType type, type::v1::CollectionOptions options,
-                    bool may_be_foreign, uint64_t mark, uint64_t now_ms)
+                    bool may_be_foreign, uint64_t checkpoint, uint64_t now_ms)
       : type_(type),
         options_(std::move(options)),
         may_be_foreign_(may_be_foreign),
-        mark_(mark),
+        checkpoint_(checkpoint),
         now_ms_(now_ms) {}
 
   void Add(const Record& record);
@@ -80,7 +80,7 @@ class RetentionForecast {
   const type::v1::CollectionType type_;
   const type::v1::CollectionOptions options_;
   const bool may_be_foreign_;
-  const uint64_t mark_;
+  const uint64_t checkpoint_;
   const uint64_t now_ms_;
   std::map<std::pair<std::string, uint32_t>, OldRecords> partitions_;
   std::map<std::pair<std::string, uint32_t>, Sizes> sizes_;

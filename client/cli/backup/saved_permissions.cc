@@ -19,21 +19,21 @@ namespace {
 using auth::v1::SavedRights;
 using auth::v1::SavedToken;
 
-constexpr char kEncryptedRightsHeader[] = "rasputin-rights 2\n";
+constexpr char kEncryptedPermissionsHeader[] = "rasputin-rights 2\n";
 
-std::string RightsHeader(absl::string_view body) {
+std::string PermissionsHeader(absl::string_view body) {
   return absl::StrCat("rasputin-rights 1 ", body.size(), " ", Checksum(0, body), "\n");
 }
 
-std::string EncodeRights(const Codec& codec, const SavedRights& rights) {
-  const std::string body = rights.SerializeAsString();
-  if (!codec.encrypts()) return RightsHeader(body) + body;
-  return kEncryptedRightsHeader + codec.Encode(kEncryptedRightsHeader, body);
+std::string EncodePermissions(const Codec& codec, const SavedRights& permissions) {
+  const std::string body = permissions.SerializeAsString();
+  if (!codec.encrypts()) return PermissionsHeader(body) + body;
+  return kEncryptedPermissionsHeader + codec.Encode(kEncryptedPermissionsHeader, body);
 }
 
 // `saved` is empty if there is no file yet.
-absl::Status CheckSameRights(const auth::v1::RightsState& saved, uint64_t cluster_id,
-                             const auth::v1::RightsState& now) {
+absl::Status CheckSamePermissions(const auth::v1::RightsState& saved, uint64_t cluster_id,
+                                  const auth::v1::RightsState& now) {
   if (cluster_id == 0) cluster_id = saved.cluster_id();
   const bool same_cluster = cluster_id == 0 || cluster_id == now.cluster_id();
   if (same_cluster && (saved.history() == 0 || saved.history() == now.history())) {
@@ -74,10 +74,10 @@ absl::StatusOr<std::vector<Entry>> MissingEntries(
   return missing;
 }
 
-absl::Status RestoreRolesAndUsers(Auth* auth, const SavedRights& rights) {
-  const auto roles = MissingEntries("role", rights.roles(), auth->ListRoles());
+absl::Status RestoreRolesAndUsers(Auth* auth, const SavedRights& permissions) {
+  const auto roles = MissingEntries("role", permissions.roles(), auth->ListRoles());
   if (!roles.ok()) return roles.status();
-  const auto users = MissingEntries("user", rights.users(), auth->ListUsers());
+  const auto users = MissingEntries("user", permissions.users(), auth->ListUsers());
   if (!users.ok()) return users.status();
   for (const type::v1::Role& role : *roles) {
     auth::v1::PutRoleRequest request;
@@ -103,21 +103,21 @@ absl::StatusOr<std::set<std::string>> ListTokenIds(Auth* auth) {
 }
 
 // A token follows the one that it was made with, and stays out if that does.
-absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
+absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& permissions) {
   const auto present = ListTokenIds(auth);
   if (!present.ok()) return present.status();
   const auto keys = auth->ListRefusedCertificates();
   if (!keys.ok()) return keys.status();
   std::set<std::string> held_back;  // The tokens that were made with these must wait.
   for (const type::v1::RefusedCertificate& key : *keys) held_back.insert(key.key_id());
-  for (const SavedToken& saved : rights.tokens()) held_back.insert(saved.token().id());
+  for (const SavedToken& saved : permissions.tokens()) held_back.insert(saved.token().id());
   std::vector<const SavedToken*> due;
   std::multimap<std::string, const SavedToken*> waiting;
-  for (const SavedToken& saved : rights.tokens()) {
+  for (const SavedToken& saved : permissions.tokens()) {
     if (held_back.count(saved.parent_id()) == 0) due.push_back(&saved);
     waiting.emplace(saved.parent_id(), &saved);
   }
-  auto left_out = static_cast<uint64_t>(rights.tokens_size());
+  auto left_out = static_cast<uint64_t>(permissions.tokens_size());
   std::set<std::string> gone_parents;
   while (!due.empty()) {
     auth::v1::CreateTokenRequest request;
@@ -148,91 +148,93 @@ absl::StatusOr<uint64_t> RestoreTokens(Auth* auth, const SavedRights& rights) {
 
 }  // namespace
 
-absl::StatusOr<std::optional<SavedRights>> ReadSavedRights(Archive* archive) {
-  const absl::StatusOr<std::string> file = archive->ReadBytes(kRightsName);
+absl::StatusOr<std::optional<SavedRights>> ReadSavedPermissions(Archive* archive) {
+  const absl::StatusOr<std::string> file = archive->ReadBytes(kPermissionsName);
   if (absl::IsNotFound(file.status())) return std::optional<SavedRights>();
   if (!file.ok()) return file.status();
   const std::string header = file->substr(0, file->find('\n') + 1);
   std::optional<std::string> body = file->substr(header.size());
-  if (archive->codec().encrypts() && header == kEncryptedRightsHeader) {
+  if (archive->codec().encrypts() && header == kEncryptedPermissionsHeader) {
     body = archive->codec().Decode(header, *std::move(body));
-  } else if (archive->codec().encrypts() || header != RightsHeader(*body)) {
+  } else if (archive->codec().encrypts() || header != PermissionsHeader(*body)) {
     body.reset();
   }
-  if (SavedRights rights; body.has_value() && rights.ParseFromString(*body))
-    return std::optional(std::move(rights));
+  if (SavedRights permissions; body.has_value() && permissions.ParseFromString(*body))
+    return std::optional(std::move(permissions));
   // The manifest tells a wrong key from damage, and finds the key of a file that was saved again.
   const std::string key = archive->codec().Fingerprint();
   const absl::Status opened = ReadManifest(archive).status();
   if (absl::IsFailedPrecondition(opened)) return opened;
-  if (archive->codec().Fingerprint() != key) return ReadSavedRights(archive);
-  return DamageError(archive->PathOf(kRightsName), "does not fit its checksum");
+  if (archive->codec().Fingerprint() != key) return ReadSavedPermissions(archive);
+  return DamageError(archive->PathOf(kPermissionsName), "does not fit its checksum");
 }
 
-absl::StatusOr<std::optional<SavedRights>> ReadRightsOf(Archive* archive,
-                                                        const Manifest& manifest) {
-  absl::StatusOr<std::optional<SavedRights>> rights = ReadSavedRights(archive);
-  if (!rights.ok()) return rights;
-  const std::optional<SavedRights>& found = *rights;
+absl::StatusOr<std::optional<SavedRights>> ReadPermissionsOf(Archive* archive,
+                                                             const Manifest& manifest) {
+  absl::StatusOr<std::optional<SavedRights>> permissions = ReadSavedPermissions(archive);
+  if (!permissions.ok()) return permissions;
+  const std::optional<SavedRights>& found = *permissions;
   if (!found.has_value()) {
-    if (!manifest.has_rights()) return rights;
-    return DamageError(archive->PathOf(kRightsName), "is missing");
+    if (!manifest.has_rights()) return permissions;
+    return DamageError(archive->PathOf(kPermissionsName), "is missing");
   }
   auth::v1::RightsState listed;
   listed.set_history(manifest.rights_history());
-  if (CheckSameRights(listed, manifest.cluster_id(), found->state()).ok() &&
+  if (CheckSamePermissions(listed, manifest.cluster_id(), found->state()).ok() &&
       found->state().revision() >= manifest.rights_revision())
-    return rights;
-  return DamageError(archive->PathOf(kRightsName), "is an older one, or that of another backup");
+    return permissions;
+  return DamageError(archive->PathOf(kPermissionsName),
+                     "is an older one, or that of another backup");
 }
 
-absl::Status SaveRights(Auth* auth, Archive* archive, uint64_t cluster_id,
-                        std::optional<auth::v1::RightsState>* saved) {
-  const absl::StatusOr<auth::v1::RightsState> state = auth->ReadRightsState();
+absl::Status SavePermissions(Auth* auth, Archive* archive, uint64_t cluster_id,
+                             std::optional<auth::v1::RightsState>* saved) {
+  const absl::StatusOr<auth::v1::RightsState> state = auth->ReadPermissionsState();
   if (!state.ok()) return state.status();
   if (!saved->has_value()) {
-    const auto file = ReadSavedRights(archive);
+    const auto file = ReadSavedPermissions(archive);
     if (!file.ok()) return file.status();
     *saved = file->has_value() ? (*file)->state() : auth::v1::RightsState();
   }
   if ((*saved)->SerializeAsString() == state->SerializeAsString()) return absl::OkStatus();
-  // The file is read first, so that a writer that is paused here cannot put older rights back.
-  const absl::StatusOr<std::optional<std::string>> old = archive->ReadIfThere(kRightsName);
+  // The file is read first, so that a writer that is paused here cannot put older permissions back.
+  const absl::StatusOr<std::optional<std::string>> old = archive->ReadIfThere(kPermissionsName);
   if (!old.ok()) return old.status();
-  const absl::StatusOr<SavedRights> rights = auth->ReadRights();
-  if (!rights.ok()) return rights.status();
-  absl::Status status = CheckSameRights(**saved, cluster_id, rights->state());
+  const absl::StatusOr<SavedRights> permissions = auth->ReadPermissions();
+  if (!permissions.ok()) return permissions.status();
+  absl::Status status = CheckSamePermissions(**saved, cluster_id, permissions->state());
   if (status.ok())
-    status = archive->Swap(kRightsName, *old, EncodeRights(archive->codec(), *rights));
-  if (status.ok()) *saved = rights->state();
+    status =
+        archive->Swap(kPermissionsName, *old, EncodePermissions(archive->codec(), *permissions));
+  if (status.ok()) *saved = permissions->state();
   return status;
 }
 
-absl::Status CheckRightsFit(Auth* auth, const SavedRights& rights) {
-  absl::Status status = MissingEntries("role", rights.roles(), auth->ListRoles()).status();
-  if (status.ok()) status = MissingEntries("user", rights.users(), auth->ListUsers()).status();
+absl::Status CheckPermissionsFit(Auth* auth, const SavedRights& permissions) {
+  absl::Status status = MissingEntries("role", permissions.roles(), auth->ListRoles()).status();
+  if (status.ok()) status = MissingEntries("user", permissions.users(), auth->ListUsers()).status();
   // Nodes that cannot take saved tokens refuse this too.
-  if (status.ok()) status = auth->ReadRightsState().status();
+  if (status.ok()) status = auth->ReadPermissionsState().status();
   return status;
 }
 
 // Stolen keys are refused before their users get any right back.
-absl::StatusOr<uint64_t> RestoreRights(Auth* auth, const SavedRights& rights) {
-  for (const type::v1::RefusedCertificate& key : rights.refused()) {
+absl::StatusOr<uint64_t> RestorePermissions(Auth* auth, const SavedRights& permissions) {
+  for (const type::v1::RefusedCertificate& key : permissions.refused()) {
     auth::v1::RefuseCertificateRequest request;
     *request.mutable_certificate() = key;
     if (const auto refused = auth->RefuseCertificate(request); !refused.ok())
       return refused.status();
   }
-  auth::v1::PutRoleRequest mark;
-  mark.mutable_role()->set_name(api::kUnfinishedRightsRole);
-  absl::Status status = auth->PutRole(mark).status();
-  if (status.ok()) status = RestoreRolesAndUsers(auth, rights);
+  auth::v1::PutRoleRequest checkpoint;
+  checkpoint.mutable_role()->set_name(api::kUnfinishedPermissionsRole);
+  absl::Status status = auth->PutRole(checkpoint).status();
+  if (status.ok()) status = RestoreRolesAndUsers(auth, permissions);
   if (!status.ok()) return status;
-  absl::StatusOr<uint64_t> left_out = RestoreTokens(auth, rights);
+  absl::StatusOr<uint64_t> left_out = RestoreTokens(auth, permissions);
   if (!left_out.ok()) return left_out;
   auth::v1::DeleteRoleRequest unmark;
-  unmark.set_name(api::kUnfinishedRightsRole);
+  unmark.set_name(api::kUnfinishedPermissionsRole);
   status = auth->DeleteRole(unmark).status();
   if (!status.ok() && !absl::IsNotFound(status)) return status;
   return left_out;

@@ -211,7 +211,7 @@ absl::StatusOr<std::unique_ptr<Archive>> Series::Finish(std::unique_ptr<Archive>
                                                         size_t keep, const OnRecord& on_checked) {
   absl::StatusOr<BackupReader> reader = BackupReader::Open(archive.get());
   absl::Status status = reader.ok() ? reader->Verify(on_checked).status() : reader.status();
-  if (status.ok()) status = ReadRightsOf(archive.get(), reader->manifest()).status();
+  if (status.ok()) status = ReadPermissionsOf(archive.get(), reader->manifest()).status();
   if (status.ok() && !taker_.user.empty())
     status = archive->Put(kTakerName, (taker_.is_admin ? "a" : "u") + taker_.user);
   // A command on another machine may have put its own folder there.
@@ -260,7 +260,7 @@ absl::StatusOr<std::vector<std::pair<std::string, bool>>> Series::ListAlike(
                              place_->codec().encrypts() && !place_->storage()->is_folder();
     if (without_key) other = ReadManifest(OpenChild(name, without_key).get());
     // A backup that somebody has renamed is meant to stay. The backups of an empty new cluster, or
-    // of fewer collections, must not push out those that hold the data.
+    // of fewer collections, must not push out those that protected timestamp the data.
     if (name != name_ && other.ok() &&
         (!can_rename() || name == NameInSeries(other->first_mark())) &&
         other->cluster_id() == manifest.cluster_id() &&

@@ -55,8 +55,9 @@ class Source {
 
   // Returns 0 if the user lacks the right `inspect`, and sees no collection.
   absl::StatusOr<uint64_t> ClusterId();
-  // Lists those of the named collections that hold users' data at present. No name means all.
-  // Closed ones are left out, noted once, and added to `closed`, unless they are set aside.
+  // Lists those of the named collections that protected timestamp users' data at present. No name
+  // means all. Closed ones are left out, noted once, and added to `closed`, unless they are set
+  // aside.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names,
                                    std::set<std::string>* closed = nullptr);
   // Lists what the options choose. It notes once if that leaves out idempotency keys [T-97].
@@ -85,7 +86,7 @@ class Source {
                                  const ShouldStop& should_stop);
 
   // Repeats `attempt` while the cluster fails, until it has added no record for the time of the
-  // hold. A stop gives CANCELLED.
+  // protected timestamp. A stop gives CANCELLED.
   absl::Status Persist(const ShouldStop& should_stop, PieceWriter* writer,
                        const std::function<absl::Status(const AddRecord&)>& attempt);
   absl::Status Persist(const ShouldStop& should_stop, const std::function<absl::Status()>& attempt);

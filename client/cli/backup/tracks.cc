@@ -223,7 +223,7 @@ absl::Status Tracks::Finish(Track* track, absl::StatusOr<Saved> result) {
     saved.set_version(saved.complete_to());
     source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
                                             "' is saved from restore point ",
-                                            MarkText(saved.version())));
+                                            CheckpointText(saved.version())));
   }
   return journal_->Append(std::move(result->piece));
 }
@@ -331,7 +331,7 @@ bool Tracks::EndSwapped(const Source::Collections& listed, uint64_t hidden_until
     if (saved.dropped()) saved.set_hidden_until(hidden_until);
     source_->options().on_note(absl::StrCat(
         "after a swap, the collection '", name, saved.dropped() ? "' is gone" : "' is copied anew",
-        "; its earlier data can be restored up to restore point ", MarkText(ReachOf(saved))));
+        "; its earlier data can be restored up to restore point ", CheckpointText(ReachOf(saved))));
     return true;
   });
   return true;
@@ -423,7 +423,7 @@ absl::StatusOr<bool> Tracks::EndIfDropped(Track* track) {
   saved.set_dropped(true);
   source_->options().on_note(absl::StrCat("the collection '", saved.collection().name(),
                                           "' was dropped; it can be restored up to restore point ",
-                                          MarkText(ReachOf(saved))));
+                                          CheckpointText(ReachOf(saved))));
   return true;
 }
 
@@ -444,7 +444,7 @@ absl::StatusOr<bool> Tracks::Judge(Track* track) {
   if (!is_new) {
     source_->options().on_note(absl::StrCat(
         "the collection '", saved.collection().name(),
-        "' is copied anew, and has no restore points from ", MarkText(ReachOf(saved)),
+        "' is copied anew, and has no restore points from ", CheckpointText(ReachOf(saved)),
         " until then: ", was_loaded ? "a restore or an import has filled it" : error.message()));
   }
   saved.set_interrupted(true);

@@ -28,8 +28,8 @@ class Tracks {
  public:
   struct Round {
     uint64_t floor = 0;      // No write that was acknowledged before the round is higher.
-    uint64_t ranges = 0;     // So many were closed.
-    bool found_gap = false;  // No mark is possible before the next round.
+    uint64_t ranges = 0;     // This many were closed.
+    bool found_gap = false;  // No checkpoint is possible before the next round.
     absl::Status failure;    // Some collection has not answered, which may pass.
   };
 
@@ -49,7 +49,7 @@ class Tracks {
   uint64_t closed_at() const { return closed_at_; }
   // The manifest has every collection that existed at this version.
   uint64_t listed_at() const { return listed_at_; }
-  // Returns cursors that hold all that is not saved yet.
+  // Returns cursors that protected timestamp all that is not saved yet.
   Cursors Unsaved() const;
 
  private:
@@ -88,7 +88,7 @@ class Tracks {
   bool EndSwapped(const Source::Collections& listed, uint64_t hidden_until);
   // Adds a listed collection that has no track.
   Track* Join(const type::v1::Collection& collection);
-  // A backup with a window goes on without a tenant whose rights were taken back.
+  // A backup with a window goes on without a tenant whose permissions were taken back.
   bool MayHaveLostSight(const absl::Status& status) const;
   // Gives PERMISSION_DENIED if the user may not see the collection, or may not read all its keys.
   absl::StatusOr<bool> Exists(const type::v1::Collection& collection) const;

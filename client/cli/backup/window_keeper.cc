@@ -25,7 +25,7 @@ constexpr size_t kRemovedTogetherMax = 1000;
 
 std::string RemovalText(size_t files, const Base& oldest) {
   return absl::StrCat("removing ", files, " files from before restore point ",
-                      MarkText(oldest.usable_from()));
+                      CheckpointText(oldest.usable_from()));
 }
 
 // Returns whether the place has room for a claim, a commit and MANIFEST.
@@ -42,7 +42,7 @@ bool HasRoomToPublish(Archive* archive, const Manifest& manifest) {
 
 absl::Status PruneAtStart(const BackupOptions& options, Archive* archive, Publisher* publisher,
                           Manifest* manifest) {
-  // A backup without a history is not written before the cluster has accepted its marks.
+  // A backup without a history is not written before the cluster has accepted its checkpoints.
   if (options.window_ms == 0 || manifest->history().empty()) return absl::OkStatus();
   absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok() || !FindMissing(*names, *manifest).empty()) return names.status();
@@ -216,14 +216,16 @@ void WindowKeeper::KeepPruning() {
   }
   if (pruning_.valid() || !pruning_due_ || Clock::now() < next_pruning_) return;
   pruning_due_ = false;
-  pruning_ = Spawn("backup-prune", [this, oldest = manifest_->bases(0),
-                                    mark = manifest_->last_mark()] { return Prune(oldest, mark); });
+  pruning_ = Spawn("backup-prune",
+                   [this, oldest = manifest_->bases(0), checkpoint = manifest_->last_mark()] {
+                     return Prune(oldest, checkpoint);
+                   });
 }
 
-absl::StatusOr<bool> WindowKeeper::Prune(const Base& oldest, uint64_t mark) {
+absl::StatusOr<bool> WindowKeeper::Prune(const Base& oldest, uint64_t checkpoint) {
   const absl::StatusOr<std::vector<std::string>> names = archive_->List();
   if (!names.ok()) return names.status();
-  const Expired expired = FindExpired(*names, oldest, std::min(mark, LocalVersion()));
+  const Expired expired = FindExpired(*names, oldest, std::min(checkpoint, LocalVersion()));
   if (!expired.names.empty()) source_->options().on_note(RemovalText(expired.names.size(), oldest));
   for (auto next = expired.names.begin(); next != expired.names.end() && !ended_.cancelled();) {
     const auto first = next;

@@ -55,7 +55,7 @@ class WindowKeeper {
   absl::Status BeginBase(uint64_t version);
   absl::StatusOr<BaseCopy> CopyAndCheck(const Moment& moment, const Entries& all);
   // Returns false if a reader still needs some of the files.
-  absl::StatusOr<bool> Prune(const Base& oldest, uint64_t mark);
+  absl::StatusOr<bool> Prune(const Base& oldest, uint64_t checkpoint);
   // Keeps the outcome of a task in `problem`, and returns when the task may run again.
   Clock::time_point Note(const char* task, const absl::Status& outcome, absl::Status* problem);
 
@@ -72,7 +72,7 @@ class WindowKeeper {
   Clock::time_point next_pruning_;
   absl::Status base_problem_;
   absl::Status pruning_problem_;
-  std::optional<BaseCopy> finished_;  // It waits for a mark above its `usable_from`.
+  std::optional<BaseCopy> finished_;  // It waits for a checkpoint above its `usable_from`.
   Cancellation ended_;
   std::future<absl::StatusOr<BaseCopy>> copying_;
   std::future<absl::StatusOr<bool>> pruning_;

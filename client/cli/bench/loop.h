@@ -36,10 +36,10 @@ struct LoopOptions {
   uint64_t operations_per_second = 0;  // With 0 the loop is closed.
   std::chrono::milliseconds warmup{0};
   std::chrono::milliseconds duration{0};
-  // The counted time is divided into so many intervals, and a range is split in each.
+  // The counted time is divided into this many intervals, and a range is split in each.
   uint32_t splits = 0;
-  // So many streams follow all changes. A closed loop then pauses while they are, on average, more
-  // than `outstanding` changes behind, so that it finds a rate which could last.
+  // This many streams follow all changes. A closed loop then pauses while they are, on average,
+  // more than `outstanding` changes behind, so that it finds a rate which could last.
   uint32_t subscribers = 0;
   // The loop sets each key once instead, and repeats the sets that fail.
   bool every_key_once = false;

@@ -1,4 +1,4 @@
-// What the commands of all types share for early answers: --durability and the note.
+// What the commands of all types share for leader-only acknowledgements: --durability and the note.
 //
 // Errors are one sentence for the user, with the code INVALID_ARGUMENT. There is no state.
 

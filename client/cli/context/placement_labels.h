@@ -1,7 +1,7 @@
 // Reads and shows --require and --prefer-leaders, and says where a preference is not met.
 //
 // The remarks cost further calls. They are left out if one of those fails, such as for want of
-// rights.
+// permissions.
 
 #ifndef RASPUTIN_CLIENT_CLI_CONTEXT_PLACEMENT_LABELS_H_
 #define RASPUTIN_CLIENT_CLI_CONTEXT_PLACEMENT_LABELS_H_

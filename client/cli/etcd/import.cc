@@ -31,7 +31,7 @@ constexpr int kPausePerComparisonTime = 10;
 constexpr auto kCaughtUpLagMax = std::chrono::seconds(1);
 constexpr auto kTolerableLagMax = std::chrono::seconds(10);
 
-// Each comparison looks for renewals of so many leases.
+// Each comparison looks for renewals of this many leases.
 constexpr size_t kWatchedLeasesMax = 500;
 
 class LiveImport {

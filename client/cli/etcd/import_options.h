@@ -50,7 +50,7 @@ struct ImportOptions {
 struct Imported {
   bool begun = false;     // The keyspace may have been changed.
   uint64_t revision = 0;  // The keys are those of this revision of the source.
-  // So many have been brought along.
+  // This many have been brought along.
   uint64_t users = 0;
   uint64_t roles = 0;
   bool source_authenticates = false;

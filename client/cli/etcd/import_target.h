@@ -64,7 +64,7 @@ class ImportTarget {
   absl::StatusOr<keyspace::v1::DumpResponse> ReadPage(const std::string& start) const;
   absl::StatusOr<std::vector<int64_t>> ListLeases() const;
 
-  // Checks that the keyspace has so many keys, and lets it serve above all that can have followed
+  // Checks that the keyspace has this many keys, and lets it serve above all that can have followed
   // this revision since `then_ms` [E-16].
   absl::Status End(uint64_t keys, uint64_t revision, uint64_t then_ms = UINT64_MAX);
 

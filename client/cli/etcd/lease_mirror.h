@@ -36,7 +36,7 @@ class LeaseMirror {
   absl::Status LookUpDoubtful();
   // Returns whether the last Compare has left no lease in doubt.
   bool IsSettled() const;
-  // Returns the ids of at most so many leases, with the shortest times to live.
+  // Returns the ids of at most this many leases, with the shortest times to live.
   std::vector<int64_t> Shortest(size_t count) const;
 
  private:

@@ -19,7 +19,7 @@ namespace rasputin::client::kubernetes {
 struct Pod {
   std::string stateful_set;
   int64_t ordinal = 0;
-  int64_t seeds = 3;  // So many first pods are the cluster's seeds.
+  int64_t seeds = 3;  // This many first pods are the cluster's seeds.
 };
 
 enum class Fate : uint8_t {

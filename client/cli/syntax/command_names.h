@@ -18,7 +18,7 @@ namespace rasputin::client {
 struct NamedCommand {
   const CommandRow* command = nullptr;  // It is null if the words name none.
   const AliasRow* alias = nullptr;      // It is null if they are the command's own name.
-  size_t words = 0;                     // The name has so many words, and operands follow.
+  size_t words = 0;                     // The name has this many words, and operands follow.
 };
 
 // Finds the command whose name or alias the words begin with.

@@ -21,15 +21,15 @@
 
 namespace rasputin::kv {
 
-absl::StatusOr<std::map<BulkFileId, uint64_t>> MemoryBulkFiles::List() {
-  std::map<BulkFileId, uint64_t> lengths;
+absl::StatusOr<std::map<BlobFileId, uint64_t>> MemoryBlobFiles::List() {
+  std::map<BlobFileId, uint64_t> lengths;
   for (const auto& [id, file] : files_) {
     lengths[id] = file.empty() ? 0 : file.rbegin()->first + file.rbegin()->second.bytes.size();
   }
   return lengths;
 }
 
-absl::Status MemoryBulkFiles::Append(BulkFileId file, uint64_t offset, absl::string_view header,
+absl::Status MemoryBlobFiles::Append(BlobFileId file, uint64_t offset, absl::string_view header,
                                      absl::string_view payload) {
   const uint64_t size = header.size() + payload.size();
   if (size > free_bytes_) return absl::ResourceExhaustedError("simulated: the disk is full");
@@ -43,7 +43,7 @@ absl::Status MemoryBulkFiles::Append(BulkFileId file, uint64_t offset, absl::str
   return absl::OkStatus();
 }
 
-absl::Status MemoryBulkFiles::Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+absl::Status MemoryBlobFiles::Queue(BlobFileId file, uint64_t offset, absl::string_view header,
                                     absl::string_view payload) {
   absl::Status status = Append(file, offset, header, payload);
   if (!status.ok() || queue_ == nullptr || !queue_->Fits(header.size() + payload.size())) {
@@ -54,7 +54,7 @@ absl::Status MemoryBulkFiles::Queue(BulkFileId file, uint64_t offset, absl::stri
   return queue_->Push(file, offset, header, payload);
 }
 
-absl::Status MemoryBulkFiles::WriteRun(absl::Span<const Extent> run, absl::string_view blocks) {
+absl::Status MemoryBlobFiles::WriteRun(absl::Span<const Extent> run, absl::string_view blocks) {
   for (const Extent& extent : run) {
     Written* const written = Find(extent).first;
     CHECK(written != nullptr && written->queued) << "a queued value was freed or written before";
@@ -65,11 +65,11 @@ absl::Status MemoryBulkFiles::WriteRun(absl::Span<const Extent> run, absl::strin
   return absl::OkStatus();
 }
 
-void MemoryBulkFiles::WriteQueued() {
+void MemoryBlobFiles::WriteQueued() {
   if (queue_ != nullptr) CHECK(queue_->WriteNext().ok());
 }
 
-void MemoryBulkFiles::RenewQueue(uint64_t queue_bytes, uint64_t block_bytes) {
+void MemoryBlobFiles::RenewQueue(uint64_t queue_bytes, uint64_t block_bytes) {
   for (const Extent& extent : Values()) {
     if (Find(extent).first->queued) Punch(extent);
   }
@@ -84,7 +84,7 @@ void MemoryBulkFiles::RenewQueue(uint64_t queue_bytes, uint64_t block_bytes) {
                                     });
 }
 
-std::pair<MemoryBulkFiles::Written*, uint64_t> MemoryBulkFiles::Find(const Extent& extent) {
+std::pair<MemoryBlobFiles::Written*, uint64_t> MemoryBlobFiles::Find(const Extent& extent) {
   const auto file = files_.find(extent.file);
   if (file == files_.end()) return {};
   const auto after = file->second.upper_bound(extent.offset);
@@ -94,7 +94,7 @@ std::pair<MemoryBulkFiles::Written*, uint64_t> MemoryBulkFiles::Find(const Exten
   return {&written, extent.offset - offset};
 }
 
-absl::StatusOr<std::string> MemoryBulkFiles::Read(const Extent& extent, Source source) {
+absl::StatusOr<std::string> MemoryBlobFiles::Read(const Extent& extent, Source source) {
   ++reads_;
   if (queue_ != nullptr) {
     if (std::optional<std::string> bytes = queue_->Read(extent, source)) return *std::move(bytes);
@@ -110,25 +110,25 @@ absl::StatusOr<std::string> MemoryBulkFiles::Read(const Extent& extent, Source s
   return (written->flipped.empty() ? written->bytes : written->flipped).substr(at, extent.size);
 }
 
-absl::string_view MemoryBulkFiles::Unflipped(const Extent& extent) {
+absl::string_view MemoryBlobFiles::Unflipped(const Extent& extent) {
   const auto [written, at] = Find(extent);
   return written == nullptr ? "" : absl::string_view(written->bytes).substr(at, extent.size);
 }
 
-bool MemoryBulkFiles::IsFlipped(const Extent& extent) {
+bool MemoryBlobFiles::IsFlipped(const Extent& extent) {
   const auto [written, at] = Find(extent);
   return written != nullptr && !written->flipped.empty() &&
          absl::string_view(written->flipped).substr(at, extent.size) != Unflipped(extent);
 }
 
-absl::Status MemoryBulkFiles::Sync() {
+absl::Status MemoryBlobFiles::Sync() {
   if (queue_ != nullptr) CHECK(queue_->WriteAll().ok());
   unsynced_.clear();
   unsynced_bytes_ = 0;
   return absl::OkStatus();
 }
 
-void MemoryBulkFiles::Punch(const Extent& extent) {
+void MemoryBlobFiles::Punch(const Extent& extent) {
   const auto file = files_.find(extent.file);
   if (file == files_.end()) return;
   if (queue_ != nullptr) queue_->Forget(extent.file);  // A read of a freed value must be noticed.
@@ -140,7 +140,7 @@ void MemoryBulkFiles::Punch(const Extent& extent) {
   }
 }
 
-void MemoryBulkFiles::Remove(BulkFileId file) {
+void MemoryBlobFiles::Remove(BlobFileId file) {
   Punch({file, 0, kTotalBytes});
   files_.erase(file);
   // A later process may use the number again.
@@ -150,14 +150,14 @@ void MemoryBulkFiles::Remove(BulkFileId file) {
   unsynced_.erase(std::remove_if(unsynced_.begin(), unsynced_.end(), is_of_file), unsynced_.end());
 }
 
-void MemoryBulkFiles::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
+void MemoryBlobFiles::SetReserve(uint64_t bytes, uint64_t margin_bytes) {
   const uint64_t available = free_bytes_ + reserve_bytes_;
   if (bytes > reserve_bytes_ && bytes + margin_bytes > available) return;
   free_bytes_ = available - bytes;
   reserve_bytes_ = bytes;
 }
 
-void MemoryBulkFiles::LosePower(uint64_t seed) {
+void MemoryBlobFiles::LosePower(uint64_t seed) {
   RenewQueue(ring_.size(), block_bytes_);
   for (const Extent& extent : std::exchange(unsynced_, {})) {
     seed = seed * 6364136223846793005u + 1442695040888963407u;
@@ -177,7 +177,7 @@ void MemoryBulkFiles::LosePower(uint64_t seed) {
   }
 }
 
-bool MemoryBulkFiles::FlipBit(BulkFileId file, uint64_t offset) {
+bool MemoryBlobFiles::FlipBit(BlobFileId file, uint64_t offset) {
   const auto [written, at] = Find({file, offset, 1});
   if (written == nullptr) return false;
   if (written->flipped.empty()) written->flipped = written->bytes;
@@ -185,7 +185,7 @@ bool MemoryBulkFiles::FlipBit(BulkFileId file, uint64_t offset) {
   return true;
 }
 
-std::vector<Extent> MemoryBulkFiles::Values() const {
+std::vector<Extent> MemoryBlobFiles::Values() const {
   std::vector<Extent> values;
   for (const auto& [id, file] : files_) {
     for (const auto& [offset, written] : file) {

@@ -1,4 +1,4 @@
-// Bulk files in memory, with the faults of a disk, for the simulator and for tests.
+// Blob files in memory, with the faults of a disk, for the simulator and for tests.
 //
 // Nothing happens in the background: the owner calls WriteQueued and Sync when he likes. Holes and
 // removals are durable at once, which is the worst case. The class is deterministic and not
@@ -23,12 +23,12 @@
 
 namespace rasputin::kv {
 
-class MemoryBulkFiles final : public BulkFiles {
+class MemoryBlobFiles final : public BlobFiles {
  public:
-  absl::StatusOr<std::map<BulkFileId, uint64_t>> List() override;
-  absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
+  absl::StatusOr<std::map<BlobFileId, uint64_t>> List() override;
+  absl::Status Append(BlobFileId file, uint64_t offset, absl::string_view header,
                       absl::string_view payload) override;
-  absl::Status Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+  absl::Status Queue(BlobFileId file, uint64_t offset, absl::string_view header,
                      absl::string_view payload) override;
   uint64_t QueuedBytes() const override { return queue_ == nullptr ? 0 : queue_->waiting_bytes(); }
   absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
@@ -36,7 +36,7 @@ class MemoryBulkFiles final : public BulkFiles {
   absl::Status Sync() override;
   uint64_t UnsyncedBytes() const override { return unsynced_bytes_; }
   void Punch(const Extent& extent) override;
-  void Remove(BulkFileId file) override;
+  void Remove(BlobFileId file) override;
   bool IsFreeing() const override { return false; }
   DiskSpace Space() const override { return {free_bytes_, kTotalBytes}; }
   void SetReserve(uint64_t bytes, uint64_t margin_bytes) override;
@@ -50,7 +50,7 @@ class MemoryBulkFiles final : public BulkFiles {
   // Loses or tears some of the unsynced appends, as `seed` decides. The others leave the cache.
   void LosePower(uint64_t seed);
   // Flips a bit of the byte at `offset`. Returns false if there is no such byte.
-  bool FlipBit(BulkFileId file, uint64_t offset);
+  bool FlipBit(BlobFileId file, uint64_t offset);
   // Other programs take or return space, so that this much is free.
   void SetFreeBytes(uint64_t bytes) { free_bytes_ = bytes; }
   // Lists the appended values that still take space.
@@ -79,7 +79,7 @@ class MemoryBulkFiles final : public BulkFiles {
   std::string ring_;
   uint64_t block_bytes_ = 1;
   std::unique_ptr<AppendQueue> queue_;
-  std::map<BulkFileId, File> files_;
+  std::map<BlobFileId, File> files_;
   std::vector<Extent> unsynced_;
   uint64_t unsynced_bytes_ = 0;
   uint64_t free_bytes_ = kTotalBytes;

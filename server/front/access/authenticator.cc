@@ -56,7 +56,7 @@ absl::string_view TokenIdOf(const CallCredentials& credentials) {
   return token.has_value() ? token->id : absl::string_view();
 }
 
-absl::Status NoCopyOfRights() {
+absl::Status NoCopyOfPermissions() {
   return absl::UnavailableError(
       "this node has no copy of the rights yet: it is starting, cannot reach the meta range, or "
       "belongs to no cluster; not executed, ask another node");
@@ -96,22 +96,22 @@ Authenticator::Result Authenticator::Authenticate(const CallCredentials& credent
       "create`");
 }
 
-bool Authenticator::AwaitsRights(const CallCredentials& credentials) const {
-  if (!credentials.encrypted || rights_ == nullptr) return false;
+bool Authenticator::AwaitsPermissions(const CallCredentials& credentials) const {
+  if (!credentials.encrypted || permissions_ == nullptr) return false;
   const absl::string_view token_id = TokenIdOf(credentials);
   if (token_id.empty() && credentials.certificate == nullptr) return false;
-  if (rights_->HasRole(api::kUnfinishedRightsRole)) return true;
-  if (rights_->FindToken(token_id) != nullptr) return false;
-  const auto& users = rights_->book().users();
+  if (permissions_->HasRole(api::kUnfinishedPermissionsRole)) return true;
+  if (permissions_->FindToken(token_id) != nullptr) return false;
+  const auto& users = permissions_->book().users();
   return std::all_of(users.begin(), users.end(), [this](const storage::v1::UserRecord& record) {
-    const Rights::User* const user = rights_->FindUser(record.user().name());
+    const Permissions::User* const user = permissions_->FindUser(record.user().name());
     return user != nullptr && user->grants.Has(type::v1::ACTION_ADMIN);
   });
 }
 
 // With a limit of the operator's, Authenticate has already refused every call beyond it.
 bool Authenticator::AllowsStaleReads(const Principal& principal, int64_t now_seconds) const {
-  if (options_.rights_age_max_seconds != 0 || !principal.is_user()) return true;
+  if (options_.permissions_age_max_seconds != 0 || !principal.is_user()) return true;
   if (AgeOfCopy(now_seconds) <= kStaleReadSeconds) return true;
   // Root must be able to save data from a node whose cluster is lost.
   return principal.proof() == Principal::Proof::kCertificate &&
@@ -122,7 +122,7 @@ void Authenticator::Refresh() {
   const uint64_t generation = holder_->generation();
   if (generation == generation_ && by_key_id_.size() + by_token_id_.size() < kRememberedMax) return;
   generation_ = generation;
-  rights_ = holder_->Get();
+  permissions_ = holder_->Get();
   by_key_id_.clear();
   by_token_id_.clear();
 }
@@ -133,12 +133,12 @@ uint64_t Authenticator::AgeOfCopy(int64_t now_seconds) const {
 }
 
 absl::Status Authenticator::CheckCopy(int64_t now_seconds) const {
-  if (rights_ == nullptr || holder_->confirmed_at_seconds() < 0) return NoCopyOfRights();
-  if (options_.rights_age_max_seconds == 0) return absl::OkStatus();
-  if (AgeOfCopy(now_seconds) <= options_.rights_age_max_seconds) return absl::OkStatus();
+  if (permissions_ == nullptr || holder_->confirmed_at_seconds() < 0) return NoCopyOfPermissions();
+  if (options_.permissions_age_max_seconds == 0) return absl::OkStatus();
+  if (AgeOfCopy(now_seconds) <= options_.permissions_age_max_seconds) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
       "this node has not confirmed its copy of the rights with the meta range for more than ",
-      options_.rights_age_max_seconds,
+      options_.permissions_age_max_seconds,
       " s (--rights-age-max-seconds); not executed, ask another node"));
 }
 
@@ -159,13 +159,13 @@ Authenticator::Result Authenticator::ByCertificate(const api::Identity& certific
       known->second->caller().expires_at_seconds == expires_at) {
     return known->second;
   }
-  if (rights_ != nullptr && rights_->IsRefused(certificate.key_id)) return KeyIsRefused();
-  if (needs_record && rights_->FindUser(certificate.user) == nullptr) {
+  if (permissions_ != nullptr && permissions_->IsRefused(certificate.key_id)) return KeyIsRefused();
+  if (needs_record && permissions_->FindUser(certificate.user) == nullptr) {
     return NoSuchUser(certificate.user);
   }
   auto principal = std::make_shared<const Principal>(
       certificate.is_node() ? Principal::Proof::kNode : Principal::Proof::kCertificate,
-      Named(certificate.user, certificate.key_id, expires_at), rights_.get());
+      Named(certificate.user, certificate.key_id, expires_at), permissions_.get());
   by_key_id_[certificate.key_id] = principal;
   return principal;
 }
@@ -189,19 +189,19 @@ Authenticator::Result Authenticator::VerifyToken(absl::string_view text) {
         "the header `authorization` must read `Bearer rsp_ID_SECRET`; send the whole token as it "
         "was made, without quotes");
   }
-  const storage::v1::TokenRecord* record = rights_->FindToken(parts->id);
+  const storage::v1::TokenRecord* record = permissions_->FindToken(parts->id);
   if (record == nullptr || !api::SecretMatches(parts->secret, record->secret_hash())) {
     return absl::UnauthenticatedError(
         "the token is unknown, revoked or long expired; get a new one with `rasputin token "
         "create`");
   }
   const type::v1::Token& token = record->token();
-  if (token.user() != api::kRootUser && rights_->FindUser(token.user()) == nullptr) {
+  if (token.user() != api::kRootUser && permissions_->FindUser(token.user()) == nullptr) {
     return NoSuchUser(token.user());
   }
   auto principal = std::make_shared<const Principal>(
       Principal::Proof::kToken, Named(token.user(), token.id(), token.expires_at_seconds()),
-      rights_.get());
+      permissions_.get());
   by_token_id_[token.id()] = {std::string(text), principal};
   return principal;
 }

@@ -31,14 +31,14 @@ class CallCheck {
   // Returns null until Review has succeeded once.
   const std::shared_ptr<const Principal>& principal() const { return principal_; }
 
-  // Returns why the call must not begin or go on. It costs almost nothing while the rights and the
-  // second stay the same.
+  // Returns why the call must not begin or go on. It costs almost nothing while the permissions and
+  // the second stay the same.
   absl::Status Review(int64_t now_seconds, Denials* denials);
   // Reviews the call and checks its next message; see CheckRequest and RefuseStaleReads.
   absl::Status Check(int64_t now_seconds, absl::Cord* request, absl::Cord* results,
                      Denials* denials);
-  // Makes Review check the only request of the call again whenever the rights have changed, and
-  // while they are too old.
+  // Makes Review check the only request of the call again whenever the permissions have changed,
+  // and while they are too old.
   void KeepRequest(const absl::Cord& request) {
     if (rule_.demand != Demand::kNothing) request_ = request;
   }

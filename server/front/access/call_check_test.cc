@@ -1,4 +1,4 @@
-// Tests who is authenticated, and what becomes of a call when the rights change.
+// Tests who is authenticated, and what becomes of a call when the permissions change.
 
 #include "server/front/access/call_check.h"
 
@@ -33,7 +33,7 @@ class CallCheckTest : public ::testing::Test {
     holder_.Set(book);
     holder_.Confirm(now_);
   }
-  // Begins a stream with the first rights, and reviews it with the second.
+  // Begins a stream with the first permissions, and reviews it with the second.
   Code After(Rpc rpc, const std::string& bytes, const storage::v1::AccessBook& first,
              const storage::v1::AccessBook& second) {
     Set(first);
@@ -49,7 +49,7 @@ class CallCheckTest : public ::testing::Test {
   const api::Identity root_ = CertificateOf("root");
   const std::string bearer_ = "Bearer " + TokenOf("web").text;
   int64_t now_ = kExpiry - 1;
-  RightsHolder holder_;
+  PermissionsHolder holder_;
   Authenticator authenticator_{{/*admits_plaintext=*/true, /*rights_age_max_seconds=*/60},
                                &holder_};
   absl::Cord results_;
@@ -179,7 +179,7 @@ TEST_F(CallCheckTest, AMissingOrOldCopySendsUsersToAnotherNode) {
   EXPECT_EQ(Who(root_), "UNAUTHENTICATED");
 }
 
-TEST_F(CallCheckTest, AMinuteWithoutFreshRightsEndsTheStaleReadsOfAllButRoot) {
+TEST_F(CallCheckTest, AMinuteWithoutFreshPermissionsEndsTheStaleReadsOfAllButRoot) {
   Set(BookOf({Allow(kRead, "default")}));
   kv::v1::GetRequest get;
   get.set_key("k");
@@ -205,7 +205,7 @@ TEST_F(CallCheckTest, AMinuteWithoutFreshRightsEndsTheStaleReadsOfAllButRoot) {
   }
 }
 
-TEST_F(CallCheckTest, OnlyAStaleStreamEndsWhenTheRightsGrowOld) {
+TEST_F(CallCheckTest, OnlyAStaleStreamEndsWhenThePermissionsGrowOld) {
   const auto later = [this](Rpc rpc, const std::string& bytes) {
     Set(BookOf({Allow(kRead, "default")}));
     holder_.Confirm(now_ - 100);

@@ -1,7 +1,8 @@
 // Says what a list of roles allows.
 //
-// Each role is indexed once and shared by its users, so memory grows with the size of the rights
-// and not with users times grants. Nothing changes after construction, so any thread may read it.
+// Each role is indexed once and shared by its users, so memory grows with the size of the
+// permissions and not with users times grants. Nothing changes after construction, so any thread
+// may read it.
 
 #ifndef RASPUTIN_SERVER_FRONT_ACCESS_GRANTS_H_
 #define RASPUTIN_SERVER_FRONT_ACCESS_GRANTS_H_

@@ -1,4 +1,4 @@
-// Finds the names by which rights judge a request on logs, objects or time series.
+// Finds the names by which permissions judge a request on logs, objects or time series.
 //
 // The functions refuse what another parser could read differently. They are pure, and their results
 // point into the message.

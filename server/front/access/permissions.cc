@@ -7,7 +7,8 @@
 
 namespace rasputin::server {
 
-Rights::Rights(storage::v1::AccessBook book, const Rights* before) : book_(std::move(book)) {
+Permissions::Permissions(storage::v1::AccessBook book, const Permissions* before)
+    : book_(std::move(book)) {
   for (const type::v1::Role& role : book_.roles()) {
     std::shared_ptr<const RoleIndex>& index = roles_[role.name()];
     if (before != nullptr && before->roles_.contains(role.name())) {
@@ -30,12 +31,12 @@ Rights::Rights(storage::v1::AccessBook book, const Rights* before) : book_(std::
   for (const auto& certificate : book_.refused()) refused_.insert(certificate.key_id());
 }
 
-const Rights::User* Rights::FindUser(absl::string_view name) const {
+const Permissions::User* Permissions::FindUser(absl::string_view name) const {
   const auto found = users_.find(name);
   return found == users_.end() ? nullptr : &found->second;
 }
 
-const storage::v1::TokenRecord* Rights::FindToken(absl::string_view id) const {
+const storage::v1::TokenRecord* Permissions::FindToken(absl::string_view id) const {
   const auto found = tokens_.find(id);
   return found == tokens_.end() ? nullptr : found->second;
 }

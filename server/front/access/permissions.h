@@ -17,7 +17,7 @@
 
 namespace rasputin::server {
 
-class Rights {
+class Permissions {
  public:
   struct User {
     Grants grants;
@@ -26,9 +26,9 @@ class Rights {
 
   // The time that this takes grows with the size of the book. Unchanged roles are shared with
   // `before`, so that streams which began at many revisions keep only one copy alive.
-  explicit Rights(storage::v1::AccessBook book, const Rights* before = nullptr);
-  Rights(const Rights&) = delete;
-  Rights& operator=(const Rights&) = delete;
+  explicit Permissions(storage::v1::AccessBook book, const Permissions* before = nullptr);
+  Permissions(const Permissions&) = delete;
+  Permissions& operator=(const Permissions&) = delete;
 
   const storage::v1::AccessBook& book() const { return book_; }
   uint64_t revision() const { return book_.revision(); }

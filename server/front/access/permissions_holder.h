@@ -1,4 +1,4 @@
-// Holds a node's present copy of the rights.
+// Holds a node's present copy of the permissions.
 //
 // Whoever follows the meta range feeds it, and the executors read it. All methods are thread-safe.
 // A reader keeps its own pointer, and takes the lock only when `generation` has changed.
@@ -19,7 +19,7 @@
 
 namespace rasputin::server {
 
-class RightsHolder {
+class PermissionsHolder {
  public:
   // Names a function that the first Set calls at its end. No Set may run meanwhile.
   void OnFirstCopy(std::function<void()> notify) { on_first_copy_ = std::move(notify); }
@@ -32,7 +32,7 @@ class RightsHolder {
   void Confirm(int64_t at_seconds) { confirmed_at_seconds_ = at_seconds; }
 
   // Returns null before the first Set.
-  std::shared_ptr<const Rights> Get() const;
+  std::shared_ptr<const Permissions> Get() const;
   // Counts the calls of Set.
   uint64_t generation() const { return generation_; }
   // Returns 0 before the first Confirm.
@@ -45,7 +45,7 @@ class RightsHolder {
   std::atomic<uint64_t> generation_{0};
   std::atomic<int64_t> confirmed_at_seconds_{0};
   mutable std::mutex mutex_;  // Guards `rights_`.
-  std::shared_ptr<const Rights> rights_;
+  std::shared_ptr<const Permissions> permissions_;
 };
 
 }  // namespace rasputin::server

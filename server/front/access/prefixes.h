@@ -1,7 +1,7 @@
 // Rewrites the field `prefix` of an encoded request into the bounds of its interval.
 //
-// The check of rights and the front end both begin with this step. So they see the same interval,
-// and no other node and no log entry ever gets a prefix. The function is pure.
+// The check of permissions and the front end both begin with this step. So they see the same
+// interval, and no other node and no log entry ever gets a prefix. The function is pure.
 
 #ifndef RASPUTIN_SERVER_FRONT_ACCESS_PREFIXES_H_
 #define RASPUTIN_SERVER_FRONT_ACCESS_PREFIXES_H_

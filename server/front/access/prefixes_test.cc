@@ -1,4 +1,4 @@
-// Tests that a prefix becomes its interval, and that rights judge it as that.
+// Tests that a prefix becomes its interval, and that permissions judge it as that.
 
 #include "server/front/access/prefixes.h"
 

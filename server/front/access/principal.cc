@@ -45,9 +45,9 @@ auth::v1::Credential CredentialOf(Principal::Proof proof) {
 
 }  // namespace
 
-Principal::Principal(Proof proof, Caller named, const Rights* rights)
+Principal::Principal(Proof proof, Caller named, const Permissions* permissions)
     : proof_(proof),
-      provisional_(rights == nullptr && proof != Proof::kNone),
+      provisional_(permissions == nullptr && proof != Proof::kNone),
       caller_(std::move(named)) {
   caller_.sight = this;
   if (proof == Proof::kNode) {
@@ -60,7 +60,8 @@ Principal::Principal(Proof proof, Caller named, const Rights* rights)
     if (is_user()) actions.push_back(type::v1::ACTION_ADMIN);
     grants_ = Everywhere(actions);
     caller_.sight = nullptr;
-  } else if (const auto* user = rights == nullptr ? nullptr : rights->FindUser(caller_.user)) {
+  } else if (const auto* user =
+                 permissions == nullptr ? nullptr : permissions->FindUser(caller_.user)) {
     grants_ = user->grants;
     caller_.client_id_mask = user->client_id_mask;
   }

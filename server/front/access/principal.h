@@ -1,6 +1,6 @@
 // Whoever makes a call, with the grants that he had when he was authenticated.
 //
-// A principal never changes, and does not refer to the table of rights. So an executor and the
+// A principal never changes, and does not refer to the table of permissions. So an executor and the
 // event loop may read it at the same time, for as long as a call lasts.
 
 #ifndef RASPUTIN_SERVER_FRONT_ACCESS_PRINCIPAL_H_
@@ -24,7 +24,7 @@ class Principal final : public Sight {
   // Makes the anonymous principal.
   Principal() : Principal(Proof::kNone, Caller(), nullptr) {}
   // `named` gives the user and the credential. `rights` is null if the node has no copy yet.
-  Principal(Proof proof, Caller named, const Rights* rights);
+  Principal(Proof proof, Caller named, const Permissions* permissions);
   Principal(const Principal&) = delete;
   Principal& operator=(const Principal&) = delete;
 

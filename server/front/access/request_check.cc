@@ -111,7 +111,7 @@ kv::Operation OperationOf(PipelineKind kind) {
   return kv::Operation::kNone;
 }
 
-// An add shows the value, and so needs the rights of a deletion.
+// An add shows the value, and so needs the permissions of a deletion.
 kv::Operation OperationOf(TxnOperation::Kind kind) {
   if (kind == TxnOperation::KIND_GET) return kv::Operation::kGet;
   return kind == TxnOperation::KIND_SET ? kv::Operation::kSet : kv::Operation::kDelete;

@@ -64,12 +64,12 @@ enum class Demand : uint8_t {
 };
 
 // Says what a call may change.
-enum class Effect : uint8_t { kNone, kData, kCluster, kRights };
+enum class Effect : uint8_t { kNone, kData, kCluster, kPermissions };
 
 struct Rule {
   // Returns whether the call gets a line in the access log.
   bool audited() const {
-    return effect == Effect::kCluster || effect == Effect::kRights || demand == Demand::kAdmin;
+    return effect == Effect::kCluster || effect == Effect::kPermissions || demand == Demand::kAdmin;
   }
 
   Demand demand;

@@ -1,4 +1,5 @@
-// Refuses the stale reads in a request, for a caller whose rights may have been revoked unnoticed.
+// Refuses the stale reads in a request, for a caller whose permissions may have been revoked
+// unnoticed.
 //
 // A node that is cut off learns of no revocation. Most calls then fail by themselves, because they
 // need the leader of a range. The others are stale reads, which any replica answers from what it

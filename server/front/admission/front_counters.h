@@ -24,7 +24,8 @@ struct SubscriptionCounters {
   uint64_t etcd_watch_bytes = 0;  // The watches of etcd's API count here, and their events above.
 };
 
-// Counts what this node's coordinator and finisher did; see server/front/transactions/README.md.
+// Counts what this node's coordinator and lock resolver did; see
+// server/front/transactions/README.md.
 struct TransactionCounters {
   uint64_t in_one_range = 0;  // Counts transactions that were answered by one command.
   uint64_t committed = 0;     // These three count attempts by how they ended.
@@ -37,9 +38,10 @@ struct TransactionCounters {
   uint64_t answers_repeated = 0;  // Counts prepares that found the request's answer at the home.
   uint64_t lock_free_reads = 0;   // These two count branches without writes.
   uint64_t locked_reads = 0;
-  uint64_t queued = 0;              // Counts waits for another transaction of this node.
-  uint64_t refused = 0;             // Counts transactions beyond the limits of TransactionOptions.
-  uint64_t finished_committed = 0;  // These two count the attempts that the finisher completed.
+  uint64_t queued = 0;   // Counts waits for another transaction of this node.
+  uint64_t refused = 0;  // Counts transactions beyond the limits of TransactionOptions.
+  uint64_t finished_committed =
+      0;  // These two count the attempts that the lock resolver completed.
   uint64_t finished_aborted = 0;
 };
 

@@ -30,7 +30,7 @@ struct OpenCall {
   CallCompletion* completion = nullptr;
   uint64_t keyspace = 0;
   bool needs_leader = false;
-  const Visitor* visitor = nullptr;
+  const EtcdUser* etcd_user = nullptr;
 };
 
 // Sees the results of a call before its client does, and may have the call served once more.

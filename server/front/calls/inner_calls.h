@@ -1,8 +1,8 @@
 // Lets a call of a client, the *outer* call, make calls of the same front end.
 //
-// An inner call has the caller of its outer call, but no check of rights. So the rule of the outer
-// call must cover it. Only a task of the outer call may make one, and cancelling that task cancels
-// the inner call. The class is not thread-safe.
+// An inner call has the caller of its outer call, but no check of permissions. So the rule of the
+// outer call must cover it. Only a task of the outer call may make one, and cancelling that task
+// cancels the inner call. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_CALLS_INNER_CALLS_H_
 #define RASPUTIN_SERVER_FRONT_CALLS_INNER_CALLS_H_

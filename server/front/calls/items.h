@@ -73,7 +73,7 @@ class Items : public FrontPart {
                                 Instant until);
 
  private:
-  uint64_t awaiting_ = 0;  // So many calls of AwaitChange are under way.
+  uint64_t awaiting_ = 0;  // This many calls of AwaitChange are under way.
 };
 
 }  // namespace rasputin::server

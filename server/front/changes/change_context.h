@@ -18,17 +18,19 @@ namespace rasputin::server {
 // A class gets the context by deriving from it.
 class ChangeContext : public FrontContext {
  public:
-  ChangeContext(const FrontContext& context, Holds* holds, RealTimeOrder* order)
-      : FrontContext(context), holds_(holds), order_(order) {}
+  ChangeContext(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
+      : FrontContext(context), protections_(protections), order_(order) {}
 
  protected:
   const SubscriptionOptions& options() const { return options_->subscriptions; }
   SubscriptionCounters& counters() const { return counters_->subscriptions; }
   Duration hold_duration() const { return options_->history.subscription_hold; }
-  Duration mark_period() const { return std::min(options().mark_period, hold_duration() / 4); }
+  Duration checkpoint_period() const {
+    return std::min(options().checkpoint_period, hold_duration() / 4);
+  }
   bool IsMemoryFull() const { return counters().bytes > options().memory_bytes; }
 
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
 };
 

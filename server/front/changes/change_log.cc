@@ -64,7 +64,7 @@ const ChangeResponse& ChangeLog::ResponseAt(const ChangePosition& from, uint64_t
   response.next = end == changes_.end() ? end_ : end->position;
   const uint64_t version = response.next.version;
   bool within_version = end != first && last_version->position.version == version;
-  // A client keeps a partial response back. It must not keep back what lies below its mark.
+  // A client keeps a partial response back. It must not keep back what lies below its checkpoint.
   if (within_version && (last_version != first || (!from.key.empty() && from.version < version))) {
     end = last_version;
     within_version = false;
@@ -72,7 +72,7 @@ const ChangeResponse& ChangeLog::ResponseAt(const ChangePosition& from, uint64_t
   if (!within_version) response.next = std::max(from, ChangePosition{version, {}});
 
   std::string bytes;
-  bytes.reserve(size + 16);  // The mark follows.
+  bytes.reserve(size + 16);  // The checkpoint follows.
   for (auto change = first; change != end; ++change) bytes += change->bytes;
   const bool partial = !response.next.key.empty();
   response.bytes = kv::ToSubscribeResponse(std::move(bytes), response.next.mark(), partial);

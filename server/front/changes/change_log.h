@@ -20,7 +20,7 @@ struct ChangeResponse {
   absl::Cord bytes;         // An encoded SubscribeResponse.
   kv::ChangePosition next;  // The subscriber stands here afterwards.
   uint64_t changes = 0;
-  uint64_t highest_version = 0;  // No change and no mark in it lies above this.
+  uint64_t highest_version = 0;  // No change and no checkpoint in it lies above this.
 };
 
 class ChangeLog {

@@ -218,10 +218,10 @@ void IntervalReader::OnAnswer(Pieces::iterator at, AnswerOr<storage::v1::Changes
     rest.next = piece.next;
   }
   if (piece.at_leader) {
-    piece.leader_due = now().boot + mark_period() / 2;
+    piece.leader_due = now().boot + checkpoint_period() / 2;
     piece.failing_since.reset();
   } else if (result.floor() < piece.floor && next == piece.next) {
-    piece.follower_due = now().boot + 4 * mark_period();
+    piece.follower_due = now().boot + 4 * checkpoint_period();
   }
   if (result.floor() > piece.floor) {
     piece.floor = result.floor();
@@ -256,7 +256,7 @@ void IntervalReader::OnFailure(Piece* piece, RangeAnswer answer) {
   // The leader and the local replica take turns.
   piece->more = false;
   piece->follower_due = now().boot;
-  piece->leader_due = piece->at_leader ? now().boot + mark_period() / 2 : now().boot;
+  piece->leader_due = piece->at_leader ? now().boot + checkpoint_period() / 2 : now().boot;
 }
 
 void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescriptor& range) {
@@ -279,7 +279,7 @@ void IntervalReader::CloseSilent() {
     if (piece.shed) waiting = std::max(waiting, piece.next.version);
   }
   const Duration idle =
-      std::max<Duration>(mark_period() + 2 * NextExtraWait(),
+      std::max<Duration>(checkpoint_period() + 2 * NextExtraWait(),
                          kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
   for (auto& [start, piece] : pieces_) {
     if (piece.closing || (piece.more && piece.floor != 0)) continue;
@@ -297,7 +297,7 @@ Task<> IntervalReader::Close(CollectionInterval keys, uint64_t at) {
   const Duration pause = kClosePausePerRange * static_cast<int64_t>(pieces_.size());
   const Instant next_close = now().boot + std::max(kClosePauseMin, pause);
   // The reads show whether the close has worked.
-  co_await holds_->Close(keys, at, now().boot + 2 * options_->attempt_wait);
+  co_await protections_->Close(keys, at, now().boot + 2 * options_->attempt_wait);
   co_await SleepUntil(next_close);
   const auto closed = pieces_.find(keys.start);
   if (closed != pieces_.end()) closed->second.closing = false;

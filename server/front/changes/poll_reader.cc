@@ -65,7 +65,7 @@ Task<AnswerOr<PollReader::Gathered>> PollReader::Gather(Request request, uint64_
   MoveTo(kv::ChangePosition::After(request.after), &reads[0]);
   reads[0].set_keys_only(bytes_max == 0);
   reads[0].set_leader_only(true);
-  // The mark has passed `after`, so only a search of the rows uses this time.
+  // The checkpoint has passed `after`, so only a search of the rows uses this time.
   reads[0].set_wants_marks(true);
   reads[0].set_wait_us(range::kWaitMax / std::chrono::microseconds(1));
   while (!reads.empty()) {

@@ -59,10 +59,10 @@ struct Subscriptions::Feed {
 };
 
 struct Subscriptions::Subscriber {
-  Subscriber(CallId id, Request wanted, Holds* holds, Duration lasts)
+  Subscriber(CallId id, Request wanted, ProtectedTimestamps* protections, Duration lasts)
       : id(id),
         request(std::move(wanted)),
-        hold(holds, HoldFor::kSubscription,
+        hold(protections, HoldFor::kSubscription,
              {request.interval, request.also_held.value_or(request.interval)}, lasts,
              request.late_samples) {}
 
@@ -73,7 +73,7 @@ struct Subscriptions::Subscriber {
 
   const CallId id;
   Request request;
-  Holds::Hold hold;
+  ProtectedTimestamps::Hold hold;
   ChangePosition position;  // Its version is 0 until the hold is taken.
   Feed* feed = nullptr;
   // With `by_key` over several ranges, this takes the place of the feed for good. Only it knows
@@ -82,12 +82,12 @@ struct Subscriptions::Subscriber {
   bool ready = false;          // The client can take a response.
   bool awaits_resume = false;  // The last response is with the transport.
   bool queued = false;
-  bool mark_due = false;
+  bool checkpoint_due = false;
   Instant sent_at;
   int quiet_ticks = 0;
   // The size of the last response, until it is written or the next tick comes.
   uint64_t unwritten_bytes = 0;
-  Duration least_lag{};  // The lowest age of its mark since it last waited for the cluster.
+  Duration least_lag{};  // The lowest age of its checkpoint since it last waited for the cluster.
   Instant least_lag_at;
 };
 
@@ -113,27 +113,31 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
   }
   ++counters().open;
   counters().bytes += MemoryOf(request);
-  subscribers_[id] = std::make_unique<Subscriber>(id, std::move(request), holds_, hold_duration());
+  subscribers_[id] =
+      std::make_unique<Subscriber>(id, std::move(request), protections_, hold_duration());
   Subscriber* const subscriber = Find(id);
 
   deadline = std::min(deadline, now().boot + options().unavailable_after);
   const uint64_t renames = router_->renames();
-  AnswerOr<uint64_t> mark = co_await subscriber->hold.Take(subscriber->request.after, deadline);
+  AnswerOr<uint64_t> checkpoint =
+      co_await subscriber->hold.Take(subscriber->request.after, deadline);
   // The deadline was not the client's, who may succeed at another node.
-  if (mark.outcome() == Outcome::kDeadlineExceeded) mark.response.outcome = Outcome::kNotLeader;
-  if (!mark.ok()) co_return mark;
-  // The mark may belong to the new history, in which no range would ever refuse it.
+  if (checkpoint.outcome() == Outcome::kDeadlineExceeded)
+    checkpoint.response.outcome = Outcome::kNotLeader;
+  if (!checkpoint.ok()) co_return checkpoint;
+  // The checkpoint may belong to the new history, in which no range would ever refuse it.
   if (router_->StandingOf(subscriber->request.interval.collection).since > renames) {
     co_return RefusedAnswer(Outcome::kNotLeader,
                             "the collection has just been swapped or closed: subscribe again");
   }
 
-  subscriber->least_lag = holds_->AgeOf(now(), *mark);
+  subscriber->least_lag = protections_->AgeOf(now(), *checkpoint);
   subscriber->least_lag_at = now().boot;
   change::v1::SubscribeResponse first;
-  first.set_complete_to(*mark);
+  first.set_complete_to(*checkpoint);
   first.set_history(std::exchange(subscriber->request.history, {}));
-  Send(subscriber, {absl::Cord(first.SerializeAsString()), ChangePosition::After(*mark), 0, *mark});
+  Send(subscriber,
+       {absl::Cord(first.SerializeAsString()), ChangePosition::After(*checkpoint), 0, *checkpoint});
   if (!std::exchange(ticking_, true)) tasks_.Spawn(KeepTicking());
   co_return RangeAnswer();
 }
@@ -164,7 +168,7 @@ void Subscriptions::End(Subscriber* subscriber, const RangeAnswer& failure) {
 }
 
 void Subscriptions::EndAfterFailure(Subscriber* subscriber, RangeAnswer failure) {
-  holds_->Explain(now(), &subscriber->hold, subscriber->position.mark(), &failure);
+  protections_->Explain(now(), &subscriber->hold, subscriber->position.mark(), &failure);
   End(subscriber, failure);
 }
 
@@ -269,7 +273,7 @@ void Subscriptions::CountWaits(const ClockReading& now, WaitTally* tally) const 
     } else if (subscriber->awaits_resume && since_sent > kSlowClientAfter) {
       wait.waits_for = "its client to read what was sent";
       wait.waited = since_sent;
-    } else if (known->second && since_sent > mark_period()) {
+    } else if (known->second && since_sent > checkpoint_period()) {
       wait.waits_for = "a range to send earlier changes";
     } else {
       wait.idle = true;
@@ -317,7 +321,7 @@ void Subscriptions::Serve(Subscriber* subscriber) {
     return ServeByKey(subscriber);
   }
   active_feeds_.insert(feed.id);
-  if (subscriber->mark_due || feed.log.HasNews(subscriber->position)) {
+  if (subscriber->checkpoint_due || feed.log.HasNews(subscriber->position)) {
     Send(subscriber,
          feed.log.ResponseAt(subscriber->position, ResponseBytes(), options().response_bytes_max));
   } else if (feed.reader->failure().has_value()) {
@@ -334,7 +338,7 @@ void Subscriptions::ServeByKey(Subscriber* subscriber) {
   }
   reader.Shed(/*always=*/false);
   reader.Read();
-  if (changes.empty() && !subscriber->mark_due) return;
+  if (changes.empty() && !subscriber->checkpoint_due) return;
   if (subscriber->request.hides_baselines) std::erase_if(changes, IsBaseline);
   ChangeResponse response;
   response.next = reader.Position();
@@ -352,7 +356,7 @@ void Subscriptions::ServeByKey(Subscriber* subscriber) {
 void Subscriptions::Send(Subscriber* subscriber, const ChangeResponse& response) {
   subscriber->position = response.next;
   subscriber->ready = false;
-  subscriber->mark_due = false;
+  subscriber->checkpoint_due = false;
   subscriber->quiet_ticks = 0;
   subscriber->sent_at = now().boot;
   subscriber->unwritten_bytes = response.bytes.size();
@@ -376,7 +380,7 @@ void Subscriptions::Write(Subscriber* subscriber, const absl::Cord& response) {
 
 Task<> Subscriptions::KeepTicking() {
   while (!subscribers_.empty()) {
-    co_await Sleep(mark_period() / 2);
+    co_await Sleep(checkpoint_period() / 2);
     for (auto next = subscribers_.begin(); next != subscribers_.end();) {
       Subscriber* subscriber = (next++)->second.get();
       if (subscriber->position.version != 0) Review(subscriber);
@@ -393,8 +397,8 @@ Task<> Subscriptions::KeepTicking() {
 }
 
 void Subscriptions::Review(Subscriber* subscriber) {
-  const uint64_t mark = subscriber->position.mark();
-  const Duration lag = holds_->AgeOf(now(), mark);
+  const uint64_t checkpoint = subscriber->position.mark();
+  const Duration lag = protections_->AgeOf(now(), checkpoint);
   const IntervalReader* reader = subscriber->reader();
   // A client that was ready for a whole tick is not slow, even if a range owes it changes.
   const bool waits_for_cluster = subscriber->ready && !subscriber->queued && reader != nullptr &&
@@ -419,12 +423,12 @@ void Subscriptions::Review(Subscriber* subscriber) {
         " (--subscription-hold-seconds): begin with a new snapshot, and read faster");
     return End(subscriber, RefusedAnswer(Outcome::kHistoryGone, message));
   }
-  subscriber->hold.Advance(mark);
+  subscriber->hold.Advance(checkpoint);
   // A client that does not read must not make the others pause.
   FreeUnwritten(subscriber);
   if (++subscriber->quiet_ticks < 2) return;
-  // A mark that waited for a slow client would take the place of its changes, each time anew.
-  subscriber->mark_due = subscriber->ready;
+  // A checkpoint that waited for a slow client would take the place of its changes, each time anew.
+  subscriber->checkpoint_due = subscriber->ready;
   if (subscriber->ready) return Enqueue(subscriber);
   Detach(subscriber);
   if (subscriber->own_reader != nullptr) subscriber->own_reader->Shed(/*always=*/true);

@@ -90,10 +90,10 @@ class Subscriptions : public ChangeContext {
   Task<> WriteWhenPast(CallId id, uint64_t version, absl::Cord response);
   void Write(Subscriber* subscriber, const absl::Cord& response);
 
-  // Ticks twice in a mark period while there are subscribers.
+  // Ticks twice in a checkpoint period while there are subscribers.
   Task<> KeepTicking();
-  // Ends a subscriber that is too slow. Otherwise it moves the hold, and sends a mark if one is
-  // due.
+  // Ends a subscriber that is too slow. Otherwise it moves the hold, and sends a checkpoint if one
+  // is due.
   void Review(Subscriber* subscriber);
 
   const Page page_;

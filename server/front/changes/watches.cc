@@ -200,7 +200,7 @@ Task<RangeAnswer> Watches::AnswerChanged(CollectionInterval interval, uint64_t v
   uint64_t shown = std::max(version, unchanged_to);
   if (closes) {
     deadline = std::min(deadline, now().boot + options_->attempt_wait);
-    const RangeAnswer closed = co_await holds_->Close(interval, version, deadline);
+    const RangeAnswer closed = co_await protections_->Close(interval, version, deadline);
     if (!closed.ok()) shown = unchanged_to;
   }
   if (order_->AppliesTo(interval.collection)) co_await order_->WhenPast(shown);
@@ -211,7 +211,7 @@ RangeAnswer Watches::Encode(uint64_t collection, bool changed, uint64_t version)
   change::v1::WatchResponse response;
   response.set_changed(changed);
   response.set_version(version);
-  response.set_history(holds_->NameOf(collection).ToString());
+  response.set_history(protections_->NameOf(collection).ToString());
   RangeAnswer answer;
   answer.response.body = absl::Cord(response.SerializeAsString());
   return answer;

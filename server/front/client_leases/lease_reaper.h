@@ -60,7 +60,7 @@ class LeaseReaper : public FrontPart {
   std::set<RangeId> newly_led_;
   Condition began_to_lead_{scheduler_};
   std::set<RangeId> polled_;
-  size_t ending_ = 0;     // So many leases are named by ends without an answer.
+  size_t ending_ = 0;     // This many leases are named by ends without an answer.
   bool pausing_ = false;  // StartJobsAfterPause is under way.
   Backlog to_sweep_;
   Backlog to_prune_;

@@ -1,8 +1,8 @@
 // Asks the meta range whether an admitted caller is still an administrator.
 //
-// A node admits calls by its own copy of the rights, which may lack a revocation. Without this
-// check, a revoked administrator could use such a call to give himself new rights. The function
-// belongs to the front end's thread.
+// A node admits calls by its own copy of the permissions, which may lack a revocation. Without this
+// check, a revoked administrator could use such a call to give himself new permissions. The
+// function belongs to the front end's thread.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_ADMIN_CHECK_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_ADMIN_CHECK_H_

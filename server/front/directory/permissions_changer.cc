@@ -24,11 +24,11 @@ RangeAnswer NoLongerWanted() { return RefusedAnswer(Outcome::kDeadlineExceeded, 
 
 }  // namespace
 
-Task<AnswerOr<RightsChanger::Result>> RightsChanger::Change(Request request) {
+Task<AnswerOr<PermissionsChanger::Result>> PermissionsChanger::Change(Request request) {
   return Shield(&tasks_, Drive(std::move(request)));
 }
 
-Task<AnswerOr<RightsChanger::Result>> RightsChanger::Drive(Request request) {
+Task<AnswerOr<PermissionsChanger::Result>> PermissionsChanger::Drive(Request request) {
   AnswerOr<storage::v1::MetaResult> sent;
   bool too_old = false;
   do {
@@ -57,7 +57,7 @@ Task<AnswerOr<RightsChanger::Result>> RightsChanger::Drive(Request request) {
   co_return result;
 }
 
-Task<RangeAnswer> RightsChanger::Prepare(Request* request) {
+Task<RangeAnswer> PermissionsChanger::Prepare(Request* request) {
   storage::v1::MetaQuery query;
   query.mutable_access();
   const auto head = co_await meta_->Query(std::move(query), request->deadline);
@@ -74,10 +74,11 @@ Task<RangeAnswer> RightsChanger::Prepare(Request* request) {
   co_return author;
 }
 
-Task<> RightsChanger::AskUntilConfirmed(const Request* request, storage::v1::AccessPosition change,
-                                        StoreId store, std::set<uint64_t>* unconfirmed) {
+Task<> PermissionsChanger::AskUntilConfirmed(const Request* request,
+                                             storage::v1::AccessPosition change, StoreId store,
+                                             std::set<uint64_t>* unconfirmed) {
   RangeCall call;
-  call.kind = ForwardKind::kRights;
+  call.kind = ForwardKind::kPermissions;
   call.store = store;
   call.body = absl::Cord(change.SerializeAsString());
   call.repeatable = true;

@@ -1,8 +1,8 @@
-// Carries out one change of the rights, and waits until the stores enforce it.
+// Carries out one change of the permissions, and waits until the stores enforce it.
 //
-// It reads the counters of the rights, sends the command, and then asks each store until that
-// confirms the change. The first question also makes the store read the rights. The class does not
-// check what it sends (server/front/services/users/auth_requests.h), and is not thread-safe.
+// It reads the counters of the permissions, sends the command, and then asks each store until that
+// confirms the change. The first question also makes the store read the permissions. The class does
+// not check what it sends (server/front/services/users/auth_requests.h), and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_PERMISSIONS_CHANGER_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_PERMISSIONS_CHANGER_H_
@@ -18,7 +18,7 @@
 
 namespace rasputin::server {
 
-class RightsChanger : public FrontPart {
+class PermissionsChanger : public FrontPart {
  public:
   struct Request {
     storage::v1::AccessCommand command;  // The changer sets `id`, `seen` and `now_seconds`.

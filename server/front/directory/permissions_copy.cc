@@ -9,7 +9,7 @@ namespace rasputin::server {
 using range::AccessKey;
 using range::AccessKind;
 
-RightsCopy::RightsCopy(const storage::v1::AccessFile& saved) {
+PermissionsCopy::PermissionsCopy(const storage::v1::AccessFile& saved) {
   const storage::v1::AccessBook& book = saved.book();
   position_.set_history(saved.history());
   position_.set_revision(book.revision());
@@ -27,7 +27,7 @@ RightsCopy::RightsCopy(const storage::v1::AccessFile& saved) {
   }
 }
 
-void RightsCopy::Apply(RightsUpdate update) {
+void PermissionsCopy::Apply(PermissionsUpdate update) {
   if (update.from_start) entries_.clear();
   for (storage::v1::AccessEntry& entry : update.entries) {
     if (range::HasRecord(entry)) {
@@ -39,7 +39,7 @@ void RightsCopy::Apply(RightsUpdate update) {
   position_ = update.position;
 }
 
-storage::v1::AccessBook RightsCopy::ToBook(uint64_t cluster_id) const {
+storage::v1::AccessBook PermissionsCopy::ToBook(uint64_t cluster_id) const {
   storage::v1::AccessBook book;
   book.set_cluster_id(cluster_id);
   book.set_revision(position_.revision());

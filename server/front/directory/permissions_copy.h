@@ -1,7 +1,7 @@
-// A node's copy of the rights, to which the updates of permissions_follower.h are applied.
+// A node's copy of the permissions, to which the updates of permissions_follower.h are applied.
 //
 // It is a deterministic value and is not thread-safe. The server keeps it outside the event loop,
-// because ToBook takes time in proportion to all rights.
+// because ToBook takes time in proportion to all permissions.
 
 #ifndef RASPUTIN_SERVER_FRONT_DIRECTORY_PERMISSIONS_COPY_H_
 #define RASPUTIN_SERVER_FRONT_DIRECTORY_PERMISSIONS_COPY_H_
@@ -15,12 +15,12 @@
 
 namespace rasputin::server {
 
-class RightsCopy {
+class PermissionsCopy {
  public:
-  RightsCopy() = default;
-  explicit RightsCopy(const storage::v1::AccessFile& saved);
+  PermissionsCopy() = default;
+  explicit PermissionsCopy(const storage::v1::AccessFile& saved);
 
-  void Apply(RightsUpdate update);
+  void Apply(PermissionsUpdate update);
   const storage::v1::AccessPosition& position() const { return position_; }
   // Each list of the book is ordered by name or id.
   storage::v1::AccessBook ToBook(uint64_t cluster_id) const;

@@ -20,26 +20,27 @@ namespace {
 // The first page is small, so that small clusters and the simulator also read in several pages.
 constexpr uint32_t kFirstPageEntries = 4;
 constexpr uint32_t kPageEntries = 500;
-constexpr Duration kRightsReadDuration = std::chrono::seconds(5);
+constexpr Duration kPermissionsReadDuration = std::chrono::seconds(5);
 constexpr Duration kRetryPeriod = std::chrono::seconds(1);
 
 }  // namespace
 
-RightsFollower::RightsFollower(const FrontContext& context, RightsPort* port)
+PermissionsFollower::PermissionsFollower(const FrontContext& context, PermissionsPort* port)
     : FrontPart(context), port_(port) {
   if (port_ == nullptr) return;
   *next_.mutable_after() = port_->Confirmed();
   tasks_.Spawn(Follow());
 }
 
-storage::v1::AccessPosition RightsFollower::OnChange(const storage::v1::AccessPosition& change) {
+storage::v1::AccessPosition PermissionsFollower::OnChange(
+    const storage::v1::AccessPosition& change) {
   if (port_ == nullptr) return {};
   if (!range::Includes(next_.after(), change)) due_.Raise();
   return port_->Confirmed();
 }
 
-Task<> RightsFollower::Follow() {
-  const Duration period = options_->rights_period;
+Task<> PermissionsFollower::Follow() {
+  const Duration period = options_->permissions_period;
   while (true) {
     due_.Lower();
     const Instant began = now().boot;
@@ -49,18 +50,18 @@ Task<> RightsFollower::Follow() {
   }
 }
 
-Task<bool> RightsFollower::ReadPage() {
+Task<bool> PermissionsFollower::ReadPage() {
   const ClockReading asked_at = now();
   storage::v1::MetaQuery query;
   *query.mutable_access()->mutable_changes() = next_;
   query.set_limit(entries_.empty() ? kFirstPageEntries : kPageEntries);
-  auto result = co_await meta_->Query(std::move(query), asked_at.boot + kRightsReadDuration);
+  auto result = co_await meta_->Query(std::move(query), asked_at.boot + kPermissionsReadDuration);
   if (!result.ok()) co_return false;
   TakePage(asked_at, std::move(*result->mutable_access()));
   co_return true;
 }
 
-void RightsFollower::TakePage(const ClockReading& asked_at, storage::v1::AccessPage page) {
+void PermissionsFollower::TakePage(const ClockReading& asked_at, storage::v1::AccessPage page) {
   const storage::v1::AccessPosition& position = page.head().position();
   if (page.from_start()) {
     from_start_ = true;
@@ -76,13 +77,13 @@ void RightsFollower::TakePage(const ClockReading& asked_at, storage::v1::AccessP
     due_.Raise();
     return;
   }
-  RightsUpdate update;
+  PermissionsUpdate update;
   update.position = position;
   update.from_start = std::exchange(from_start_, false);
   update.read_at = asked_at;
   for (auto& [key, entry] : entries_) update.entries.push_back(std::move(entry));
   entries_.clear();
-  port_->OnRights(std::move(update));
+  port_->OnPermissions(std::move(update));
 }
 
 }  // namespace rasputin::server

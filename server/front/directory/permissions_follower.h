@@ -1,4 +1,4 @@
-// Follows the rights in the meta range, and passes each complete state to RightsPort.
+// Follows the permissions in the meta range, and passes each complete state to PermissionsPort.
 //
 // It reads the changes at the start, every FrontOptions::rights_period, and when a store tells of a
 // change. Its reads are linearizable and follow one another, so the state goes back only if the
@@ -17,12 +17,12 @@
 
 namespace rasputin::server {
 
-class RightsFollower : public FrontPart {
+class PermissionsFollower : public FrontPart {
  public:
   // If `port` is null, nothing is read or confirmed.
-  RightsFollower(const FrontContext& context, RightsPort* port);
+  PermissionsFollower(const FrontContext& context, PermissionsPort* port);
 
-  // Has the rights read at once if they lack `change`. Returns RightsPort::Confirmed.
+  // Has the permissions read at once if they lack `change`. Returns PermissionsPort::Confirmed.
   storage::v1::AccessPosition OnChange(const storage::v1::AccessPosition& change);
 
  private:
@@ -31,7 +31,7 @@ class RightsFollower : public FrontPart {
   Task<bool> ReadPage();
   void TakePage(const ClockReading& asked_at, storage::v1::AccessPage page);
 
-  RightsPort* const port_;
+  PermissionsPort* const port_;
   Wakeup due_{scheduler_};
   storage::v1::AccessChangesQuery next_;
   // These two gather the pages that the port has not got yet.

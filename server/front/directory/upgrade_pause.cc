@@ -23,9 +23,9 @@ bool IsAnyWriting(uint32_t version, bool release, const StoreStatuses& stores) {
   });
 }
 
-AnswerOr<UpgradeHold::Result> ReportHold(uint32_t version, bool release,
-                                         const StoreStatuses& stores) {
-  UpgradeHold::Result result;
+AnswerOr<UpgradePause::Result> ReportHold(uint32_t version, bool release,
+                                          const StoreStatuses& stores) {
+  UpgradePause::Result result;
   *result.mutable_upgrade() = PlanUpgrade(version, stores).status;
   for (const auto& store : stores) {
     const HoldProgress progress = JudgeHold(version, release, store);
@@ -44,12 +44,12 @@ AnswerOr<UpgradeHold::Result> ReportHold(uint32_t version, bool release,
 
 }  // namespace
 
-Task<AnswerOr<UpgradeHold::Result>> UpgradeHold::Change(
+Task<AnswerOr<UpgradePause::Result>> UpgradePause::Change(
     bool release, std::vector<type::v1::StoreDescriptor> cached, Instant deadline) {
   return Shield(&tasks_, Drive(release, std::move(cached), deadline));
 }
 
-Task<AnswerOr<UpgradeHold::Result>> UpgradeHold::Drive(
+Task<AnswerOr<UpgradePause::Result>> UpgradePause::Drive(
     bool release, std::vector<type::v1::StoreDescriptor> cached, Instant deadline) {
   const Instant listed_by = std::min(deadline, now().boot + options_->status_wait);
   const auto listed = co_await meta_->ReadStores(listed_by);
@@ -71,7 +71,7 @@ Task<AnswerOr<UpgradeHold::Result>> UpgradeHold::Drive(
   }
 }
 
-Task<> UpgradeHold::Adopt() {
+Task<> UpgradePause::Adopt() {
   if (!version_->MayHaveMissedHold()) co_return;
   const auto listed = co_await meta_->ReadStores(now().boot + options_->status_wait);
   if (!listed.ok()) co_return;

@@ -14,7 +14,7 @@
 
 namespace rasputin::server {
 
-class UpgradeHold : public FrontPart {
+class UpgradePause : public FrontPart {
  public:
   using Result = admin::v1::HoldUpgradeResponse;
   using FrontPart::FrontPart;

@@ -22,7 +22,7 @@ class Upgrader : public FrontPart {
 
   // See ClusterService.FinishUpgrade. It goes on if the caller is cancelled.
   Task<AnswerOr<Result>> Finish(Instant deadline);
-  UpgradeHold& hold() { return hold_; }
+  UpgradePause& hold() { return hold_; }
 
  private:
   // Watches the version, until the newest that this store knows is in force.
@@ -31,7 +31,7 @@ class Upgrader : public FrontPart {
   // Has all stores write `wanted` into their manifests. It fails if one does not do so in time.
   Task<RangeAnswer> Record(StorePoll* poll, admin::v1::StoreVersion wanted, Instant deadline);
 
-  UpgradeHold hold_;
+  UpgradePause hold_;
 };
 
 }  // namespace rasputin::server

@@ -20,7 +20,7 @@
 namespace rasputin::server {
 namespace {
 
-// A report includes the column that is not over yet only if it has at most so many busy ranges.
+// A report includes the column that is not over yet only if it has at most this many busy ranges.
 constexpr size_t kOpenRangesMax = 512;
 // A smaller change between the two clocks is noise, and must not shift the columns.
 constexpr int64_t kClockStepMinMs = 100;

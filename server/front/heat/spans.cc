@@ -13,7 +13,7 @@
 namespace rasputin::server::heat_map {
 namespace {
 
-// The borders of collections take at most so many of a column's cuts.
+// The borders of collections take at most this many of a column's cuts.
 constexpr size_t kBordersMax = 96;
 
 // Says how many ranges lie between two keys. It reads the directory at most once, and only if

@@ -24,7 +24,7 @@ struct Resolution {
 inline constexpr std::array<Resolution, 3> kResolutions = {
     {{10'000, 360}, {60'000, 1440}, {600'000, 1008}}};
 
-// A map has at most so many events.
+// A map has at most this many events.
 inline constexpr size_t kEventsShownMax = 500;
 // Clocks that differ by no more than this count as equal. A question may travel for as long.
 inline constexpr int64_t kClockToleranceMs = 1000;

@@ -39,8 +39,9 @@ bool WouldLoseHistory(const CloseResult& range, const CloseResult& other) {
   });
 }
 
-// Returns true if a holder of `range` has no hold in `other`. The horizon of `other` may then pass
-// his version between the check and the merge, for example because a retention moves on.
+// Returns true if a holder of `range` has no protected timestamp in `other`. The horizon of `other`
+// may then pass his version between the check and the merge, for example because a retention moves
+// on.
 bool MayLoseHistory(const CloseResult& range, const CloseResult& other) {
   const auto& holds = range.window().holds();
   const auto& others = other.window().holds();
@@ -103,7 +104,7 @@ Task<std::optional<RangeAnswer>> MergeGuard::Guard(Pair<range::RangeDescriptor> 
     const bool needed = WouldLoseHistory(other, own);
     const bool unsure = !needed && MayLoseHistory(other, own);
     if (!needed && !unsure && !IsGuarded(own)) continue;
-    // A hold that has done its work only has to outlast the merge.
+    // A protected timestamp that has done its work only has to outlast the merge.
     RangeCall call = GuardCall(ranges[side], own.floor(), (needed ? own : other).horizon(),
                                2 * (needed ? passing : renewal), deadline);
     if (unsure) {

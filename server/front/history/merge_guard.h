@@ -1,8 +1,8 @@
 // Keeps a merge from cutting off history that a snapshot or a subscription holds [T-6].
 //
-// A merged window begins at the later of the two horizons. If a hold lies below that, the guard
-// keeps the other window open from its present horizon, so that the hold can move past it. The
-// class has no state, and is not thread-safe.
+// A merged window begins at the later of the two horizons. If a protected timestamp lies below
+// that, the guard keeps the other window open from its present horizon, so that the protected
+// timestamp can move past it. The class has no state, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_HISTORY_MERGE_GUARD_H_
 #define RASPUTIN_SERVER_FRONT_HISTORY_MERGE_GUARD_H_
@@ -19,7 +19,7 @@ class MergeGuard : public FrontPart {
  public:
   using FrontPart::FrontPart;
 
-  // Answers kOk if the ranges may merge now. If a hold is in the way, the outcome is
+  // Answers kOk if the ranges may merge now. If a protected timestamp is in the way, the outcome is
   // kFailedPrecondition with a `retry_after`.
   Task<RangeAnswer> Check(range::RangeDescriptor left, range::RangeDescriptor right,
                           Instant deadline);
@@ -30,7 +30,8 @@ class MergeGuard : public FrontPart {
 
   Task<AnswerOr<Pair<storage::v1::CloseResult>>> ReadWindows(Pair<range::RangeDescriptor> ranges,
                                                              Instant deadline);
-  // Places the guard's holds, and judges. Returns nullopt if the windows must be read again.
+  // Places the guard's protected timestamps, and judges. Returns nullopt if the windows must be
+  // read again.
   Task<std::optional<RangeAnswer>> Guard(Pair<range::RangeDescriptor> ranges,
                                          Pair<storage::v1::CloseResult> windows, Instant deadline);
 };

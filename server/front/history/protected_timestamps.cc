@@ -77,53 +77,54 @@ RangeAnswer JudgePosition(uint64_t after, uint64_t present) {
 
 }  // namespace
 
-Holds::Hold::Hold(Holds* holds, HoldFor reader, std::vector<CollectionInterval> intervals,
-                  Duration lasts, bool late_samples)
-    : holds_(holds),
+ProtectedTimestamps::Hold::Hold(ProtectedTimestamps* protections, HoldFor reader,
+                                std::vector<CollectionInterval> intervals, Duration lasts,
+                                bool late_samples)
+    : protections_(protections),
       reader_(reader),
       intervals_(std::move(intervals)),
       late_samples_(late_samples),
-      period_(std::min(holds->history_.renewal_period, std::max(lasts, kLastsMin) / 3)),
+      period_(std::min(protections->history_.renewal_period, std::max(lasts, kLastsMin) / 3)),
       duration_(period_ + std::max(lasts, kLastsMin)) {}
 
-void Holds::Hold::Advance(uint64_t from) {
+void ProtectedTimestamps::Hold::Advance(uint64_t from) {
   if (!taken_ || from <= from_) return;
   from_ = from;
   // A subscriber that gets on has not needed what an operator has ended.
   ended_ = false;
-  holds_->SetRunning(this, true);
+  protections_->SetRunning(this, true);
 }
 
-void Holds::Hold::SetStalled(const ClockReading& now, bool stalled) {
+void ProtectedTimestamps::Hold::SetStalled(const ClockReading& now, bool stalled) {
   if (stalled == stalled_since_.has_value()) return;
   stalled_since_ = stalled ? std::optional(now.boot) : std::nullopt;
-  if (!stalled && promise_.has_value()) holds_->SetRunning(this, true);
+  if (!stalled && promise_.has_value()) protections_->SetRunning(this, true);
 }
 
-void Holds::Hold::LingerFor(Duration time) {
+void ProtectedTimestamps::Hold::LingerFor(Duration time) {
   CHECK(reader_ == HoldFor::kScan && intervals_.size() == 1);
   lingers_ = time;
 }
 
-Holds::Holds(const FrontContext& context, RangeCloser* closer)
+ProtectedTimestamps::ProtectedTimestamps(const FrontContext& context, RangeCloser* closer)
     : FrontPart(context), holder_(HolderOf(options_->seed, self_)), closer_(closer) {
   tasks_.Spawn(KeepRenewing());
   tasks_.Spawn(KeepReportingReleases());
 }
 
-Duration Holds::AgeOf(const ClockReading& now, uint64_t version) const {
+Duration ProtectedTimestamps::AgeOf(const ClockReading& now, uint64_t version) const {
   return TimeBetween(version, store_->ClockVersion(now));
 }
 
-bool Holds::IsTooOld(const ClockReading& now, uint64_t version) const {
+bool ProtectedTimestamps::IsTooOld(const ClockReading& now, uint64_t version) const {
   return AgeOf(now, version) > history_.hold_age_max;
 }
 
-Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline) {
+Task<AnswerOr<uint64_t>> ProtectedTimestamps::Take(Hold* hold, uint64_t from, Instant deadline) {
   CHECK(!hold->renewal_.has_value()) << "only a hold that has failed is taken again";
   const bool is_snapshot = from == 0;
   hold->from_ = is_snapshot ? store_->ClockVersion(now()) : from;
-  // A version that is too old for a hold may still lie within the retention.
+  // A version that is too old for a protected timestamp may still lie within the retention.
   SetWished(hold, !IsTooOld(now(), hold->from_));
   SetRunning(hold, true);
   const Instant renew_at = now().boot + hold->period_;
@@ -144,7 +145,7 @@ Task<AnswerOr<uint64_t>> Holds::Take(Hold* hold, uint64_t from, Instant deadline
   co_return hold->from_;
 }
 
-Task<RangeAnswer> Holds::Place(Hold* hold, bool is_snapshot, Instant deadline) {
+Task<RangeAnswer> ProtectedTimestamps::Place(Hold* hold, bool is_snapshot, Instant deadline) {
   RangeCloser::Request request = RequestWithHold(is_snapshot ? hold->from_ : 0);
   request.await_locks = is_snapshot;
   const auto closed = co_await closer_->Close(hold->intervals_, std::move(request), deadline);
@@ -158,7 +159,8 @@ Task<RangeAnswer> Holds::Place(Hold* hold, bool is_snapshot, Instant deadline) {
   co_return co_await closer_->Close(hold->intervals_, RequestWithHold(closed->floor), deadline);
 }
 
-RangeAnswer Holds::Settle(Hold* hold, bool is_snapshot, const RangeCloser::Result& closed) {
+RangeAnswer ProtectedTimestamps::Settle(Hold* hold, bool is_snapshot,
+                                        const RangeCloser::Result& closed) {
   if (LearnEnds(closed.ended_before)) tasks_.Spawn(Send(hold->intervals_));
   SetWished(hold, false);
   if (is_snapshot) hold->from_ = closed.floor;
@@ -170,14 +172,15 @@ RangeAnswer Holds::Settle(Hold* hold, bool is_snapshot, const RangeCloser::Resul
     refusal = HistoryGone(closed.horizon, "");
     Explain(now(), hold, hold->from_, &refusal);
   }
-  // This takes the hold back from the ranges. Without it, a client that asks again and again would
-  // keep all history from now on.
+  // This takes the protected timestamp back from the ranges. Without it, a client that asks again
+  // and again would keep all history from now on.
   if (!refusal.ok()) tasks_.Spawn(Send(hold->intervals_));
   return refusal;
 }
 
-Task<AnswerOr<RangeCloser::Result>> Holds::Poll(uint64_t collection, uint64_t after, uint64_t until,
-                                                Duration lasts, Instant deadline) {
+Task<AnswerOr<RangeCloser::Result>> ProtectedTimestamps::Poll(uint64_t collection, uint64_t after,
+                                                              uint64_t until, Duration lasts,
+                                                              Instant deadline) {
   SweepBooks();
   Hold hold(this, HoldFor::kBackup, {{collection, "", ""}}, lasts, /*late_samples=*/true);
   const bool begins = after == 0;
@@ -195,7 +198,7 @@ Task<AnswerOr<RangeCloser::Result>> Holds::Poll(uint64_t collection, uint64_t af
   co_return polled;
 }
 
-void Holds::Release(Hold* hold) {
+void ProtectedTimestamps::Release(Hold* hold) {
   SetWished(hold, false);
   const std::optional<Promise> promise = std::exchange(hold->promise_, std::nullopt);
   if (promise.has_value()) {
@@ -213,7 +216,7 @@ void Holds::Release(Hold* hold) {
   hold->renewal_.reset();
 }
 
-void Holds::SetWished(Hold* hold, bool wished) {
+void ProtectedTimestamps::SetWished(Hold* hold, bool wished) {
   if (std::exchange(hold->wished_, wished) == wished) return;
   for (const CollectionInterval& interval : hold->intervals_) {
     Book& book = books_[interval.collection];
@@ -228,7 +231,7 @@ void Holds::SetWished(Hold* hold, bool wished) {
   }
 }
 
-void Holds::SetRunning(Hold* hold, bool running) {
+void ProtectedTimestamps::SetRunning(Hold* hold, bool running) {
   if (std::exchange(hold->running_, running) == running) return;
   std::set<uint64_t> collections;
   for (const CollectionInterval& interval : hold->intervals_) {
@@ -242,7 +245,7 @@ void Holds::SetRunning(Hold* hold, bool running) {
   }
 }
 
-void Holds::MakePromise(Hold* hold) {
+void ProtectedTimestamps::MakePromise(Hold* hold) {
   // Polls are frequent and wait for no renewal, so those of a whole period share a promise.
   const bool polls = hold->reader_ == HoldFor::kBackup;
   const Duration step = polls ? hold->period_ : history_.renewal_period / kEndsPerPeriod;
@@ -266,7 +269,7 @@ void Holds::MakePromise(Hold* hold) {
   }
 }
 
-bool Holds::Withdraw(uint64_t collection, const Promise& promise) {
+bool ProtectedTimestamps::Withdraw(uint64_t collection, const Promise& promise) {
   std::multiset<Promise>& promises = books_[collection].scan_promises;
   const auto found = promises.find(promise);
   if (found == promises.end()) return false;
@@ -274,7 +277,7 @@ bool Holds::Withdraw(uint64_t collection, const Promise& promise) {
   return true;
 }
 
-void Holds::ShortenEndedScans() {
+void ProtectedTimestamps::ShortenEndedScans() {
   const Duration step = history_.renewal_period / kEndsPerPeriod;
   for (const EndedScan& scan : std::exchange(ended_scans_, {})) {
     if (!Withdraw(scan.collection, scan.promise)) continue;
@@ -283,7 +286,7 @@ void Holds::ShortenEndedScans() {
   }
 }
 
-bool Holds::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
+bool ProtectedTimestamps::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
   bool is_news = false;
   for (const auto& [collection, before] : ended_before) {
     const auto found = books_.find(collection);
@@ -314,7 +317,7 @@ bool Holds::LearnEnds(const std::map<uint64_t, uint64_t>& ended_before) {
   return is_news;
 }
 
-storage::v1::HoldRequest Holds::JointHold(uint64_t collection) {
+storage::v1::HoldRequest ProtectedTimestamps::JointHold(uint64_t collection) {
   const Instant present = now().boot;
   Book& book = books_[collection];
   book.Expire(present);
@@ -345,14 +348,14 @@ storage::v1::HoldRequest Holds::JointHold(uint64_t collection) {
   return request;
 }
 
-RangeCloser::Request Holds::RequestWithHold(uint64_t at) {
+RangeCloser::Request ProtectedTimestamps::RequestWithHold(uint64_t at) {
   RangeCloser::Request request;
   request.at = at;
   request.hold = [this](uint64_t collection) { return JointHold(collection); };
   return request;
 }
 
-Task<> Holds::Send(std::vector<CollectionInterval> intervals) {
+Task<> ProtectedTimestamps::Send(std::vector<CollectionInterval> intervals) {
   while (true) {
     const Instant deadline = now().boot + std::max(kSendDurationMin, history_.renewal_period);
     const auto closed = co_await closer_->Close(intervals, RequestWithHold(0), deadline);
@@ -360,7 +363,7 @@ Task<> Holds::Send(std::vector<CollectionInterval> intervals) {
   }
 }
 
-Task<> Holds::KeepRenewing() {
+Task<> ProtectedTimestamps::KeepRenewing() {
   while (true) {
     while (now().boot < next_round_) co_await round_moved_.Wait(next_round_);
     if (!renewals_.empty() && renewals_.begin()->first <= now().boot) RenewDue();
@@ -369,7 +372,7 @@ Task<> Holds::KeepRenewing() {
   }
 }
 
-void Holds::SweepBooks() {
+void ProtectedTimestamps::SweepBooks() {
   if (now().boot < next_sweep_) return;
   next_sweep_ = now().boot + history_.renewal_period;
   for (auto& [collection, book] : books_) book.Expire(now().boot);
@@ -380,7 +383,7 @@ void Holds::SweepBooks() {
 }
 
 // Holds that are nearly due come along, so that there are at most two rounds in a period.
-void Holds::RenewDue() {
+void ProtectedTimestamps::RenewDue() {
   const Instant present = now().boot;
   const Instant soon = present + renewals_.begin()->second->period_ / 2;
   std::vector<Hold*> due;
@@ -402,7 +405,7 @@ void Holds::RenewDue() {
   if (!intervals.empty()) tasks_.Spawn(Send(std::move(intervals)));
 }
 
-Task<> Holds::KeepReportingReleases() {
+Task<> ProtectedTimestamps::KeepReportingReleases() {
   Instant next_report = Instant::min();
   while (true) {
     while (released_.empty()) co_await has_released_.Wait();
@@ -414,14 +417,15 @@ Task<> Holds::KeepReportingReleases() {
   }
 }
 
-Task<RangeAnswer> Holds::Close(CollectionInterval interval, uint64_t at, Instant deadline) {
+Task<RangeAnswer> ProtectedTimestamps::Close(CollectionInterval interval, uint64_t at,
+                                             Instant deadline) {
   std::vector<CollectionInterval> intervals = {std::move(interval)};
   RangeCloser::Request request;
   request.at = at;
   co_return co_await closer_->Close(std::move(intervals), std::move(request), deadline);
 }
 
-absl::Status Holds::CheckNotAhead(const ClockReading& now, uint64_t version) const {
+absl::Status ProtectedTimestamps::CheckNotAhead(const ClockReading& now, uint64_t version) const {
   const Duration ahead = TimeBetween(store_->ClockVersion(now), version);
   if (ahead <= kHoldAheadMax) return absl::OkStatus();
   const std::string text = absl::StrCat("version ", version, " lies ", SecondsText(ahead));
@@ -435,8 +439,8 @@ absl::Status Holds::CheckNotAhead(const ClockReading& now, uint64_t version) con
                    "wrong; not executed"));
 }
 
-Task<RangeAnswer> Holds::CheckPosition(CollectionInterval interval, uint64_t after,
-                                       Instant deadline) {
+Task<RangeAnswer> ProtectedTimestamps::CheckPosition(CollectionInterval interval, uint64_t after,
+                                                     Instant deadline) {
   const RangeAnswer by_clock = JudgePosition(after, store_->ClockVersion(now()));
   if (by_clock.ok() || after > kPlausibleVersionMax) co_return by_clock;
   // The close shows the floors and the leaders' clocks. No position that the ranges gave is higher.
@@ -448,12 +452,12 @@ Task<RangeAnswer> Holds::CheckPosition(CollectionInterval interval, uint64_t aft
   co_return JudgePosition(after, closed->floor);
 }
 
-HistoryName Holds::NameOf(uint64_t collection) const {
+HistoryName ProtectedTimestamps::NameOf(uint64_t collection) const {
   return {store_->manifest().cluster_id(), collection};
 }
 
-RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
-                                   uint64_t retention_ms) const {
+RangeAnswer ProtectedTimestamps::CheckProlonging(const ClockReading& now, uint64_t version,
+                                                 Duration lasts, uint64_t retention_ms) const {
   if (!IsTooOld(now, version) || WholeMs(AgeOf(now, version) + lasts) <= retention_ms) return {};
   return HistoryGone(
       store_->ClockVersion(now) - VersionsIn(history_.hold_age_max),
@@ -463,8 +467,8 @@ RangeAnswer Holds::CheckProlonging(const ClockReading& now, uint64_t version, Du
                    "with a new snapshot, or raise the flag or the collection's --history"));
 }
 
-void Holds::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
-                    RangeAnswer* answer) const {
+void ProtectedTimestamps::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
+                                  RangeAnswer* answer) const {
   if (answer->outcome() != Outcome::kHistoryGone) return;
   if (kv::HistoryStart::IsRefusal(answer->response.message)) return;
   std::string why;

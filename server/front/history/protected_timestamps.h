@@ -1,7 +1,7 @@
 // Takes snapshots [T-18], and keeps the history that this node's clients need [T-6].
 //
-// All clients of a collection share one hold in each of its ranges, which this class renews.
-// README.md gives the rules. The class reads no rows, and is not thread-safe.
+// All clients of a collection share one protected timestamp in each of its ranges, which this class
+// renews. README.md gives the rules. The class reads no rows, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_HISTORY_PROTECTED_TIMESTAMPS_H_
 #define RASPUTIN_SERVER_FRONT_HISTORY_PROTECTED_TIMESTAMPS_H_
@@ -24,43 +24,44 @@ namespace rasputin::server {
 
 enum class HoldFor : uint8_t { kSnapshot, kScan, kSubscription, kBackup };
 
-class Holds : public FrontPart {
+class ProtectedTimestamps : public FrontPart {
  public:
   // A version stays readable until an instant.
   using Promise = std::pair<Instant, uint64_t>;
 
-  // One client's hold. After Take it keeps the intervals readable, until `lasts` after its
-  // destruction or after the death of this node.
+  // One client's protected timestamp. After Take it keeps the intervals readable, until `lasts`
+  // after its destruction or after the death of this node.
   class Hold {
    public:
-    // With `late_samples`, the hold leaves the journal of a collection of time series open [C-52].
-    Hold(Holds* holds, HoldFor reader, std::vector<CollectionInterval> intervals, Duration lasts,
-         bool late_samples = false);
+    // With `late_samples`, the protected timestamp leaves the journal of a collection of time
+    // series open [C-52].
+    Hold(ProtectedTimestamps* protections, HoldFor reader,
+         std::vector<CollectionInterval> intervals, Duration lasts, bool late_samples = false);
     Hold(const Hold&) = delete;
     Hold& operator=(const Hold&) = delete;
-    ~Hold() { holds_->Release(this); }
+    ~Hold() { protections_->Release(this); }
 
     // Holds `from` and above, and returns that version. With `from` 0 it takes a snapshot and holds
-    // that. Among the failures is kHistoryGone. Only a hold that has failed may be taken again. The
-    // hold must outlive the task.
+    // that. Among the failures is kHistoryGone. Only a protected timestamp that has failed may be
+    // taken again. The protected timestamp must outlive the task.
     Task<AnswerOr<uint64_t>> Take(uint64_t from, Instant deadline) {
-      return holds_->Take(this, from, deadline);
+      return protections_->Take(this, from, deadline);
     }
-    // Moves the hold up to `from`, and sends nothing. The former position stays readable for
-    // `lasts`, because the client may never receive what was sent to it.
+    // Moves the protected timestamp up to `from`, and sends nothing. The former position stays
+    // readable for `lasts`, because the client may never receive what was sent to it.
     void Advance(uint64_t from);
     // Reports whether the client takes nothing at present. While that has lasted for
-    // HistoryOptions::subscription_hold, a subscription's hold is not renewed. That of a scan is,
-    // because a few pages can keep a slow reader busy for so long, but it counts as released
-    // [T-62].
+    // HistoryOptions::subscription_hold, a subscription's protected timestamp is not renewed. That
+    // of a scan is, because a few pages can keep a slow reader busy for so long, but it counts as
+    // released [T-62].
     void SetStalled(const ClockReading& now, bool stalled);
-    // Makes the hold of a scan end at most this long after its destruction.
+    // Makes the protected timestamp of a scan end at most this long after its destruction.
     void LingerFor(Duration time);
 
    private:
-    friend class Holds;
+    friend class ProtectedTimestamps;
 
-    Holds* const holds_;
+    ProtectedTimestamps* const protections_;
     const HoldFor reader_;
     const std::vector<CollectionInterval> intervals_;
     const bool late_samples_;
@@ -72,21 +73,21 @@ class Holds : public FrontPart {
     // A scan's promise, which its end shortens to `lingers_`.
     std::optional<Promise> promise_;
     Duration lingers_ = Duration::max();
-    bool wished_ = false;   // The hold is among the wishes of its books.
+    bool wished_ = false;   // The protected timestamp is among the wishes of its books.
     bool running_ = false;  // Its books count the reader.
     bool taken_ = false;    // Take has succeeded.
     bool ended_ = false;    // An operator has ended it.
     bool lapsed_ = false;   // A renewal was left out because the client was stalled.
   };
 
-  Holds(const FrontContext& context, RangeCloser* closer);
+  ProtectedTimestamps(const FrontContext& context, RangeCloser* closer);
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
   Task<RangeAnswer> Close(CollectionInterval interval, uint64_t at, Instant deadline);
 
   // [T-90] Holds a collection from `after` on for `lasts`, closes it at `until` or above, and
   // awaits its locks, with one command for each range. With `after` 0 it holds the result's floor.
-  // Only the next poll renews the hold. It fails like Hold::Take.
+  // Only the next poll renews the protected timestamp. It fails like Hold::Take.
   Task<AnswerOr<RangeCloser::Result>> Poll(uint64_t collection, uint64_t after, uint64_t until,
                                            Duration lasts, Instant deadline);
 
@@ -100,7 +101,8 @@ class Holds : public FrontPart {
   Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
   // Returns the name of a collection's present history [T-41].
   HistoryName NameOf(uint64_t collection) const;
-  // Answers kHistoryGone if neither a hold nor the retention may keep `version` for `lasts`.
+  // Answers kHistoryGone if neither a protected timestamp nor the retention may keep `version` for
+  // `lasts`.
   RangeAnswer CheckProlonging(const ClockReading& now, uint64_t version, Duration lasts,
                               uint64_t retention_ms) const;
   // If the outcome is kHistoryGone, tells the user why `version` was not kept. `hold` may be null.
@@ -123,7 +125,7 @@ class Holds : public FrontPart {
     std::map<Instant, uint64_t> promises;
     // Each running scan has one promise here instead, which can be taken back.
     std::multiset<Promise> scan_promises;
-    // The holds that are being taken. They become promises only if they succeed.
+    // The protected timestamps that are being taken. They become promises only if they succeed.
     std::multiset<uint64_t> wished_from;
     std::multiset<Duration> wished_durations;
     std::map<HoldFor, uint64_t> running;      // Counts the readers, and has no zeros.
@@ -141,14 +143,16 @@ class Holds : public FrontPart {
     Duration lingers;
   };
 
-  // A hold is in use for this long after a renewal, which is time enough for the next.
+  // A protected timestamp is in use for this long after a renewal, which is time enough for the
+  // next.
   Duration UseDuration() const { return history_.renewal_period * 3 / 2; }
   bool IsTooOld(const ClockReading& now, uint64_t version) const;
 
   Task<AnswerOr<uint64_t>> Take(Hold* hold, uint64_t from, Instant deadline);
   // Brings a wished hold to its ranges. A snapshot gets its version from them.
   Task<RangeAnswer> Place(Hold* hold, bool is_snapshot, Instant deadline);
-  // Ends the wish of a hold that has reached its ranges, and refuses it if they lack its history.
+  // Ends the wish of a protected timestamp that has reached its ranges, and refuses it if they lack
+  // its history.
   RangeAnswer Settle(Hold* hold, bool is_snapshot, const RangeCloser::Result& closed);
   // Ends the wish and the renewals. The promises stay, but a scan's is shortened.
   void Release(Hold* hold);
@@ -162,7 +166,7 @@ class Holds : public FrontPart {
   // of it was news.
   bool LearnEnds(const std::map<uint64_t, uint64_t>& ended_before);
 
-  // Returns the one hold that covers all wishes and promises for the collection.
+  // Returns the one protected timestamp that covers all wishes and promises for the collection.
   storage::v1::HoldRequest JointHold(uint64_t collection);
   RangeCloser::Request RequestWithHold(uint64_t at);
   // Brings the joint holds to the ranges of the intervals.
@@ -178,9 +182,10 @@ class Holds : public FrontPart {
   const uint64_t holder_;  // Stands for this process in the windows.
   RangeCloser* const closer_;
   uint64_t next_sequence_ = 1;
-  std::map<uint64_t, Book> books_;          // The key is the collection id.
-  std::multimap<Instant, Hold*> renewals_;  // It has all holds that are taken or being taken.
-  Instant next_round_ = Instant::max();     // No renewal is due earlier.
+  std::map<uint64_t, Book> books_;  // The key is the collection id.
+  std::multimap<Instant, Hold*>
+      renewals_;  // It has all protected timestamps that are taken or being taken.
+  Instant next_round_ = Instant::max();  // No renewal is due earlier.
   Instant next_sweep_ = Instant::min();
   Condition round_moved_{scheduler_};
   std::vector<CollectionInterval> released_;  // Their ranges still count a reader that has gone.

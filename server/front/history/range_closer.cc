@@ -21,7 +21,7 @@ using range::Outcome;
 
 namespace {
 
-// One caller has so many ranges closed at a time, which keeps the turns of their stores short.
+// One caller has this many ranges closed at a time, which keeps the turns of their stores short.
 constexpr size_t kUnderWayMax = 256;
 // A job ends this long after its deadline, so that the dispatcher's better message comes first.
 constexpr Duration kCloseGrace = std::chrono::microseconds(100);

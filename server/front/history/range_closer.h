@@ -38,8 +38,8 @@ class RangeCloser : public FrontPart {
     uint64_t at = 0;
     bool await_locks = false;
     std::optional<uint64_t> retention_ms;
-    // Gives this node's hold when a command leaves. It is null or the same for all callers with
-    // one `end_before`.
+    // Gives this node's protected timestamp when a command leaves. It is null or the same for all
+    // callers with one `end_before`.
     std::function<storage::v1::HoldRequest(uint64_t collection)> hold;
     uint64_t end_before = 0;
     uint64_t seal = 0;
@@ -50,7 +50,8 @@ class RangeCloser : public FrontPart {
     kv::HistoryStart start;  // The latest of all ranges.
     bool floors_differ = false;
     uint32_t ranges = 0;  // Ranges that have just merged may still count as two.
-    // Has one hold for each holder that covers all of his, unless the request has a hold itself.
+    // Has one protected timestamp for each holder that covers all of his, unless the request has a
+    // protected timestamp itself.
     std::map<uint64_t, storage::v1::Hold> holds;
     std::map<uint64_t, uint64_t> ended_before;  // The key is the collection id [T-63].
   };
@@ -79,7 +80,7 @@ class RangeCloser : public FrontPart {
     Span span;
   };
   // Commands are shared within a lane: collection, range, and the kind of request. So neither a
-  // lock nor a version that is ahead delays the renewal of a hold.
+  // lock nor a version that is ahead delays the renewal of a protected timestamp.
   using Lane =
       std::tuple<uint64_t, uint64_t, bool, bool, bool, std::optional<uint64_t>, uint64_t, uint64_t>;
 

@@ -16,7 +16,7 @@ struct KeyspaceReport {
   // The newest state that the node has seen. At the leader, the upkeep keeps it current.
   storage::v1::KeyspaceState state;
   uint64_t watches = 0;
-  uint64_t watch_lag = 0;  // The slowest watch of this node is so many revisions behind.
+  uint64_t watch_lag = 0;  // The slowest watch of this node is this many revisions behind.
   // These count from the start of the node.
   uint64_t leader_changes = 0;  // The local replica has learnt of a leader so many times.
   uint64_t failed_commands = 0;

@@ -1,8 +1,8 @@
 // Carries what the client port knows of a request of OTLP or Prometheus to all who read it.
 //
 // The port puts three texts before the message, each as its length (1) and its bytes: the name of
-// the collection, the sender and a refusal. The check of rights and the front end thus see the same
-// name. The functions are pure.
+// the collection, the sender and a refusal. The check of permissions and the front end thus see the
+// same name. The functions are pure.
 
 #ifndef RASPUTIN_SERVER_FRONT_PORTS_OTLP_ENVELOPE_H_
 #define RASPUTIN_SERVER_FRONT_PORTS_OTLP_ENVELOPE_H_
@@ -46,7 +46,7 @@ inline std::string OtlpSender(const absl::Cord& envelope) {
 }
 
 // If this is not empty, the port has refused a write for that reason, and has answered its sender.
-// The call then has no message and no checked rights, and is only to be noted for `doctor`.
+// The call then has no message and no checked permissions, and is only to be noted for `doctor`.
 inline std::string OtlpRefusal(const absl::Cord& envelope) {
   return OtlpCollection(BehindOtlpTexts(envelope, 2));
 }

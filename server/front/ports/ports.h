@@ -123,7 +123,7 @@ struct Caller {
 
 // What a caller who is no user of the cluster has shown at the port of a keyspace. The keyspace's
 // own users judge it. The default stands for somebody who has shown nothing at an open port.
-struct Visitor {
+struct EtcdUser {
   std::string token;        // Nobody has checked it yet.
   std::string common_name;  // It is that of a certificate from the port's own authority.
   bool needs_user = false;  // The visitor is refused even if the keyspace has no authentication.
@@ -144,7 +144,7 @@ struct ClientCall {
   uint64_t keyspace = 0;
   bool needs_leader = false;  // Its client has sent the metadata `hasleader: true`.
   // It lives as long as `completion`, and counts only without `caller`. Null means the default.
-  const Visitor* visitor = nullptr;
+  const EtcdUser* etcd_user = nullptr;
 };
 
 // A member of a range as its leader sees it; see admin.v1.MemberStatus.
@@ -294,7 +294,7 @@ class DecisionsPort {
 };
 
 // Leads from one state of the rights to the same or a later one.
-struct RightsUpdate {
+struct PermissionsUpdate {
   storage::v1::AccessPosition position;
   bool from_start = false;  // The entries replace all earlier ones.
   std::vector<storage::v1::AccessEntry> entries;
@@ -302,11 +302,11 @@ struct RightsUpdate {
 };
 
 // Keeps this node's copy of the rights.
-class RightsPort {
+class PermissionsPort {
  public:
-  virtual ~RightsPort() = default;
+  virtual ~PermissionsPort() = default;
   // Takes the result of each complete read. The first update continues from Confirmed().
-  virtual void OnRights(RightsUpdate update) = 0;
+  virtual void OnPermissions(PermissionsUpdate update) = 0;
   // Returns the newest state that is in force and would survive a restart.
   virtual storage::v1::AccessPosition Confirmed() const = 0;
 };
@@ -327,11 +327,11 @@ class WorkerPort {
 struct FrontPorts {
   StorePort* store = nullptr;
   PeerPort* peers = nullptr;
-  StoresPort* stores = nullptr;        // May be null.
-  DecisionsPort* decisions = nullptr;  // May be null.
-  RightsPort* rights = nullptr;        // May be null. The rights are not followed then.
-  VersionPort* versions = nullptr;     // May be null; the store then hinders upgrades.
-  WorkerPort* workers = nullptr;       // May be null. The front end then does that work itself.
+  StoresPort* stores = nullptr;            // May be null.
+  DecisionsPort* decisions = nullptr;      // May be null.
+  PermissionsPort* permissions = nullptr;  // May be null. The rights are not followed then.
+  VersionPort* versions = nullptr;         // May be null; the store then hinders upgrades.
+  WorkerPort* workers = nullptr;           // May be null. The front end then does that work itself.
 };
 
 using CallId = uint64_t;

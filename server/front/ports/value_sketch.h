@@ -47,7 +47,7 @@ class ValueSketch {
   std::vector<uint32_t> hashes_;  // They ascend.
 };
 
-// A metric is worth a warning from so many live series on, or from so many values of one label.
+// A metric is worth a warning from this many live series on, or from this many values of one label.
 struct SeriesWarning {
   explicit SeriesWarning(uint64_t series_max)
       : series(series_max - series_max / 5), values(std::max<uint64_t>(series_max / 20, 10'000)) {}

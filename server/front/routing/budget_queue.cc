@@ -10,14 +10,14 @@
 
 namespace rasputin::server {
 
-struct WaitingLine::State {
+struct BudgetQueue::State {
   uint64_t capacity = 0;
   uint64_t held = 0;
   std::multimap<CallId, Waiter*> waiters;
 };
 
-struct WaitingLine::Waiter {
-  Waiter(WaitingLine* line, CallId rank, uint64_t wanted)
+struct BudgetQueue::Waiter {
+  Waiter(BudgetQueue* line, CallId rank, uint64_t wanted)
       : state(line->state_.get()),
         place(state->waiters.emplace(rank, this)),
         amount(wanted),
@@ -34,12 +34,12 @@ struct WaitingLine::Waiter {
   Share share;
 };
 
-WaitingLine::Share::Share(std::shared_ptr<State> state, uint64_t amount)
+BudgetQueue::Share::Share(std::shared_ptr<State> state, uint64_t amount)
     : state_(std::move(state)), amount_(amount) {
   state_->held += amount;
 }
 
-void WaitingLine::Share::Resize(uint64_t amount) {
+void BudgetQueue::Share::Resize(uint64_t amount) {
   if (state_ == nullptr) return;
   CHECK_GE(state_->held, amount_);
   state_->held = state_->held - amount_ + amount;
@@ -47,26 +47,26 @@ void WaitingLine::Share::Resize(uint64_t amount) {
   Grant(state_);
 }
 
-bool WaitingLine::Share::IsWanted() const { return state_ != nullptr && !state_->waiters.empty(); }
+bool BudgetQueue::Share::IsWanted() const { return state_ != nullptr && !state_->waiters.empty(); }
 
-WaitingLine::WaitingLine(Scheduler* scheduler, uint64_t capacity)
+BudgetQueue::BudgetQueue(Scheduler* scheduler, uint64_t capacity)
     : scheduler_(scheduler), state_(std::make_shared<State>()) {
   CHECK_GT(capacity, 0u);
   state_->capacity = capacity;
 }
 
-WaitingLine::Share WaitingLine::TryTake(uint64_t amount) {
+BudgetQueue::Share BudgetQueue::TryTake(uint64_t amount) {
   return state_->held < state_->capacity ? Share(state_, amount) : Share();
 }
 
-Task<WaitingLine::Share> WaitingLine::Take(uint64_t amount, CallId rank, Instant deadline) {
+Task<BudgetQueue::Share> BudgetQueue::Take(uint64_t amount, CallId rank, Instant deadline) {
   Waiter waiter(this, rank, amount);
   Grant(state_);
   if (waiter.is_waiting) co_await waiter.served.Wait(deadline);
   co_return std::move(waiter.share);
 }
 
-void WaitingLine::Grant(const std::shared_ptr<State>& state) {
+void BudgetQueue::Grant(const std::shared_ptr<State>& state) {
   while (state->held < state->capacity && !state->waiters.empty()) {
     Waiter* const first = state->waiters.begin()->second;
     state->waiters.erase(first->place);

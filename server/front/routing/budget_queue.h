@@ -18,7 +18,7 @@
 
 namespace rasputin::server {
 
-class WaitingLine {
+class BudgetQueue {
  private:
   struct State;
 
@@ -42,7 +42,7 @@ class WaitingLine {
     bool IsWanted() const;
 
    private:
-    friend class WaitingLine;
+    friend class BudgetQueue;
 
     Share(std::shared_ptr<State> state, uint64_t amount);
 
@@ -51,7 +51,7 @@ class WaitingLine {
   };
 
   // `capacity` must not be 0.
-  WaitingLine(Scheduler* scheduler, uint64_t capacity);
+  BudgetQueue(Scheduler* scheduler, uint64_t capacity);
 
   // Returns an empty share if the caller would have to wait.
   Share TryTake(uint64_t amount);

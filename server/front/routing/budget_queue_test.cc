@@ -17,20 +17,20 @@ namespace {
 class WaitingLines : public testing::Test {
  protected:
   Task<> Take(uint64_t amount, CallId call, Instant deadline = Instant::max()) {
-    WaitingLine::Share share = co_await line_.Take(amount, call, deadline);
+    BudgetQueue::Share share = co_await line_.Take(amount, call, deadline);
     shares_[call] = std::move(share);
   }
   void Settle() { scheduler_.Run(now_); }
 
   ClockReading now_;
   Scheduler scheduler_;
-  WaitingLine line_{&scheduler_, 10};
-  std::map<CallId, WaitingLine::Share> shares_;
+  BudgetQueue line_{&scheduler_, 10};
+  std::map<CallId, BudgetQueue::Share> shares_;
   TaskGroup tasks_{&scheduler_};
 };
 
 TEST_F(WaitingLines, TheOldestCallComesFirstHoweverLargeItIs) {
-  WaitingLine::Share first = line_.TryTake(10);
+  BudgetQueue::Share first = line_.TryTake(10);
   tasks_.Spawn(Take(1, 3));
   tasks_.Spawn(Take(50, 2));
   Settle();
@@ -47,7 +47,7 @@ TEST_F(WaitingLines, TheOldestCallComesFirstHoweverLargeItIs) {
 }
 
 TEST_F(WaitingLines, WhoeverLeavesKeepsNothing) {
-  WaitingLine::Share first = line_.TryTake(10);
+  BudgetQueue::Share first = line_.TryTake(10);
   tasks_.Spawn(Take(10, 1, now_.boot + std::chrono::seconds(1)));
   tasks_.Spawn(Take(10, 2));
   tasks_.Spawn(Take(10, 3));
@@ -55,7 +55,7 @@ TEST_F(WaitingLines, WhoeverLeavesKeepsNothing) {
   now_.boot += std::chrono::seconds(1);
   Settle();
   EXPECT_FALSE(shares_.at(1));
-  first = WaitingLine::Share();
+  first = BudgetQueue::Share();
   tasks_.Cancel();  // One of the two has got its share, but does not know that yet.
   EXPECT_TRUE(line_.TryTake(10));
 }

@@ -76,7 +76,7 @@ struct HistoryOptions {
 // Settings for subscriptions and watches; see server/front/changes/README.md.
 struct SubscriptionOptions {
   // An idle subscriber gets a mark this often, or four times in its hold if that is more often.
-  Duration mark_period = std::chrono::seconds(2);
+  Duration checkpoint_period = std::chrono::seconds(2);
   // A subscription ends if one of its ranges has no reachable leader for this long.
   Duration unavailable_after = std::chrono::seconds(15);
   // A response ends at this size, or as soon after it as its last version is whole.
@@ -97,14 +97,15 @@ struct TransactionOptions {
   uint32_t parallel_attempts = 1;
   // After so many pairs of reads have differed, a branch without writes takes locks [T-16].
   uint32_t lock_free_attempts = 3;
-  // A group has at most so many members [T-95].
+  // A group has at most this many members [T-95].
   uint32_t group_members_max = 256;
-  // A run with so many reads gets a summary of them [T-96]. Each row of an interval counts.
+  // A run with this many reads gets a summary of them [T-96]. Each row of an interval counts.
   uint32_t summary_reads_min = 32;
   // A coordinator gives an attempt up if its votes take longer. Each later step gets as long.
   Duration attempt_duration = std::chrono::seconds(4);
-  // A finisher leaves an attempt to a coordinator that is at work for at most this long [T-13].
-  Duration finisher_patience = std::chrono::seconds(5);
+  // A lock resolver leaves an attempt to a coordinator that is at work for at most this long
+  // [T-13].
+  Duration lock_resolver_patience = std::chrono::seconds(5);
   // Outcome rows are gathered for this long, so that one command ends many [T-12].
   Duration end_delay = std::chrono::milliseconds(20);
   // The node refuses further transactions while it works on so many, or on so many bytes.
@@ -113,7 +114,7 @@ struct TransactionOptions {
   // Its jobs hold about so many bytes of values that they have read, besides a few each [T-112].
   uint64_t value_bytes_max = 256 << 20;
   uint64_t free_value_bytes = 1 << 10;
-  // If this is not 0, all attempts share one client id and take at least so many sequences. Tests
+  // If this is not 0, all attempts share one client id and take at least this many sequences. Tests
   // make ranges forget votes with it: 512 keeps those of the last two attempts.
   uint32_t crowded_sequences = 0;
 };
@@ -128,7 +129,7 @@ struct RecordLogOptions {
   uint32_t steps_max = 128;
   // An idle follower gets a response this often.
   Duration idle_period = std::chrono::seconds(2);
-  // The node refuses further reads while it has so many.
+  // The node refuses further reads while it has this many.
   uint32_t reads_max = 50'000;
   // A member with a backlog is stuck if it moves no position for this long.
   Duration stall_duration = std::chrono::minutes(5);
@@ -150,7 +151,7 @@ struct ObjectOptions {
 
 // Settings for time series; see server/front/services/timeseries/README.md.
 struct TimeseriesOptions {
-  // A metric gets no new series while it has so many live ones.
+  // A metric gets no new series while it has this many live ones.
   uint64_t metric_series_max = 1'000'000;
   // A query is refused if its points need more memory. Only its deadline bounds series and cells.
   uint64_t query_bytes_max = 64 << 20;
@@ -160,9 +161,9 @@ struct TimeseriesOptions {
   uint64_t listed_series_max = 4'000'000;
   // All reads of the node hold at most this many bytes of points and labels.
   uint64_t memory_bytes = 256 << 20;
-  // One read takes about so many steps. A step is a row, or 256 bytes of one.
+  // One read takes about this many steps. A step is a row, or 256 bytes of one.
   uint32_t page_steps = 8192;
-  // One roll-up command handles about so many rows.
+  // One roll-up command handles about this many rows.
   uint32_t roll_up_rows = 1000;
   // A page of a range's label index lists so many series.
   uint32_t index_page_series = 1024;
@@ -173,7 +174,7 @@ struct TimeseriesOptions {
   uint64_t run_bytes_max = 128 << 20;
   // A collection gets more lanes if a run has more series.
   uint32_t lane_series_max = 300'000;
-  // One read of the journal brings about so many bytes from each run.
+  // One read of the journal brings about this many bytes from each run.
   uint32_t journal_page_bytes = 256 << 10;
   // The node remembers series in so much memory. The samples of others bypass the journal.
   uint64_t known_series_bytes = 512 << 20;
@@ -224,8 +225,8 @@ struct FrontOptions {
   Duration stores_period{};
   // How often DirectoryFollower reads the directory's change feed. Zero turns it off.
   Duration directory_period{};
-  // How often RightsFollower reads the rights if nobody tells it of a change.
-  Duration rights_period = std::chrono::seconds(3);
+  // How often PermissionsFollower reads the permissions if nobody tells it of a change.
+  Duration permissions_period = std::chrono::seconds(3);
   // How often Upkeep visits a led range of logs, objects or time series that has changed.
   Duration upkeep_period = std::chrono::seconds(1);
   // How often the leader of the meta range measures the collections that have a quota.
@@ -251,7 +252,7 @@ struct FrontOptions {
   // parked requests of each collection. Beyond them the client gets the refusal at once.
   uint64_t parked_requests_max = 512;
   uint64_t parked_bytes_max = 16 << 20;
-  // So many more may be parked in lines [C-65], within the same bytes.
+  // This many more may be parked in lines [C-65], within the same bytes.
   uint64_t lined_requests_max = 8192;
   // Answers of etcd's API take about this much until their clients have them. Others wait.
   uint64_t etcd_answers_bytes_max = 512 << 20;
@@ -281,7 +282,7 @@ struct FrontOptions {
   // at a node without ports for them, and must not block.
   std::function<void(std::vector<KeyspaceSlot>)> on_keyspaces;
   // These draw from a cryptographic source, never from `seed`, and must not block. Without them the
-  // front end refuses to change the rights.
+  // front end refuses to change the permissions.
   std::function<uint64_t()> secret_number;
   std::function<FreshToken()> fresh_token;
   // These two block, so only Workers may run their methods. Without them, keyspaces refuse

@@ -279,7 +279,7 @@ void FakeCluster::RestartFront(uint64_t store) {
   FrontOptions options = options_;
   options.seed += store + 1000 * ++front_ends_started_;
   FrontPorts ports{node.get(), node.get(), node.get()};
-  ports.rights = rights_ports[store];
+  ports.permissions = permissions_ports[store];
   node->front = std::make_unique<FrontEnd>(options, ports);
   nodes_[store] = std::move(node);
 }
@@ -294,7 +294,7 @@ void FakeCluster::Start(uint64_t store, Rpc method, const std::string& request, 
   client_call.caller = caller;
   client_call.keyspace = keyspace;
   client_call.needs_leader = needs_leader;
-  client_call.visitor = visitor;
+  client_call.etcd_user = etcd_user;
   call->method = method;
   call->store = store;
   call->id = front(store).Start(now, std::move(client_call));

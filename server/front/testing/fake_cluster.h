@@ -160,13 +160,13 @@ class FakeCluster {
   std::set<uint64_t> stores_away;  // Leaders say that these do not support them.
   // The list that each node's StoresPort received last.
   std::map<uint64_t, std::vector<type::v1::StoreDescriptor>> reported_stores;
-  bool give_hints = true;            // Refusals of stores that do not lead name the leader.
-  const Caller* caller = nullptr;    // Makes the calls that start from now on.
-  const Visitor* visitor = nullptr;  // See ClientCall.
-  uint64_t keyspace = 0;             // Its port takes the calls of etcd's API from now on.
-  bool needs_leader = false;         // See ClientCall.
+  bool give_hints = true;               // Refusals of stores that do not lead name the leader.
+  const Caller* caller = nullptr;       // Makes the calls that start from now on.
+  const EtcdUser* etcd_user = nullptr;  // See ClientCall.
+  uint64_t keyspace = 0;                // Its port takes the calls of etcd's API from now on.
+  bool needs_leader = false;            // See ClientCall.
   // RestartFront gives these ports to the new front ends, by store id.
-  std::map<uint64_t, RightsPort*> rights_ports;
+  std::map<uint64_t, PermissionsPort*> permissions_ports;
 
   // These sets control the network. Each pair is (from, to).
   std::set<std::pair<uint64_t, uint64_t>> disconnected;  // Forward returns false.

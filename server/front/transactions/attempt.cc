@@ -117,8 +117,9 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, const AnswerWatch* watch, I
   if (has_no_) {
     NoteOutcome(TxnOutcome());
   } else if (version == 0) {
-    // All votes may be yes, and a finisher may have seen them. So the home must agree to abort.
-    ruling_ = co_await resolver_->ResolveHome(std::move(resolve), std::move(locked_));
+    // All votes may be yes, and a lock resolver may have seen them. So the primary must agree to
+    // abort.
+    ruling_ = co_await resolver_->ResolvePrimary(std::move(resolve), std::move(locked_));
     NoteOutcome(ruling_.stands);
   } else {
     CHECK_EQ(locked_.size(), static_cast<size_t>(plan->outline.keys_size()))
@@ -131,9 +132,9 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, const AnswerWatch* watch, I
   co_return std::move(result_);
 }
 
-Task<bool> VotedAttempt::CommitAtHome() {
+Task<bool> VotedAttempt::CommitAtPrimary() {
   if (!commit_.has_value()) co_return false;
-  ruling_ = co_await resolver_->ResolveHome(*std::move(commit_), std::move(locked_));
+  ruling_ = co_await resolver_->ResolvePrimary(*std::move(commit_), std::move(locked_));
   co_return !ruling_.stands.unknown() && ruling_.stands.committed_at() != 0;
 }
 
@@ -148,8 +149,8 @@ Task<> VotedAttempt::CleanUp() {
 
 void VotedAttempt::Begin() {
   std::vector<Plan::Part>& parts = plan_->parts;
-  const auto has_home = [](const Plan::Part& part) { return part.has_home; };
-  CHECK_EQ(std::count_if(parts.begin(), parts.end(), has_home), 1) << "[T-11]";
+  const auto has_primary = [](const Plan::Part& part) { return part.has_primary; };
+  CHECK_EQ(std::count_if(parts.begin(), parts.end(), has_primary), 1) << "[T-11]";
   CHECK_EQ(order_.kind == VoteOrder::Kind::kByRank, order_.rank != 0) << "[T-15]";
   const kv::AttemptId id = numbers_->Begin(plan_->outline.keys_size());
   const uint64_t clock_ms = store_->ClockVersion(now()) >> 16;
@@ -183,7 +184,7 @@ void VotedAttempt::PrepareNext(Instant deadline) {
   reads_ += part->has_gets ? 1 : 0;
   *part->body.mutable_attempt() = attempt_;
   part->body.set_home(plan_->outline.keys(0));
-  if (part->has_home) *part->body.mutable_outline() = plan_->outline;
+  if (part->has_primary) *part->body.mutable_outline() = plan_->outline;
   part->body.set_waits(order_.kind != VoteOrder::Kind::kAtOnce);
   part->body.set_holds_locks(part->body.waits() && (sent_ > 1 || !first_goes_alone_));
   if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {

@@ -83,7 +83,7 @@ struct AnswerWatch {
 };
 
 // Runs a branch by two-phase commit. Its task takes the three public steps in their order, and must
-// not be cancelled, because the locks would be left to a finisher.
+// not be cancelled, because the locks would be left to a lock resolver.
 class VotedAttempt : public FrontContext {
  public:
   VotedAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
@@ -93,8 +93,8 @@ class VotedAttempt : public FrontContext {
   // Collects the votes until `deadline`, and returns as soon as the result is certain. The plan and
   // the watch are not needed afterwards.
   Task<AttemptResult> Decide(Plan* plan, const AnswerWatch* watch, Instant deadline);
-  // Returns true if the attempt has committed, and its home knows that now.
-  Task<bool> CommitAtHome();
+  // Returns true if the attempt has committed, and its primary knows that now.
+  Task<bool> CommitAtPrimary();
   // Ends when the locks are gone or left to others. Its resolves leave before it first waits.
   Task<> CleanUp();
 
@@ -116,8 +116,8 @@ class VotedAttempt : public FrontContext {
   storage::v1::TxnAttempt attempt_;
   ParallelCalls<std::pair<const Plan::Part*, Instant>> prepares_{*this};
   bool first_goes_alone_ = false;
-  size_t sent_ = 0;   // So many parts have been asked.
-  size_t reads_ = 0;  // So many parts with gets are under way.
+  size_t sent_ = 0;   // This many parts have been asked.
+  size_t reads_ = 0;  // This many parts with gets are under way.
   uint64_t get_bytes_ = 0;
   AttemptResult result_;
   std::vector<Objection> objections_;

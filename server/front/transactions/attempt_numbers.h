@@ -27,7 +27,7 @@ class AttemptNumbers {
   bool IsAtWork(const kv::AttemptId& attempt) const { return at_work_.count(attempt) != 0; }
 
  private:
-  // Returns the next attempt of a client id that has room for so many votes, if possible.
+  // Returns the next attempt of a client id that has room for this many votes, if possible.
   kv::AttemptId* Choose(uint64_t participants);
 
   std::mt19937_64 random_;

@@ -144,7 +144,7 @@ bool CommitGate::Pass::Keep(uint64_t bytes) {
   if (has_dropped_) return false;
   const uint64_t free_bytes = gate_->options_->transactions.free_value_bytes;
   if (value_bytes_ <= std::max(reserved_bytes_, free_bytes)) return true;
-  WaitingLine::Share more = gate_->MemoryFor(value_bytes_).TryTake(value_bytes_);
+  BudgetQueue::Share more = gate_->MemoryFor(value_bytes_).TryTake(value_bytes_);
   has_dropped_ = !more;
   if (more) memory_ = std::move(more);
   return !has_dropped_;
@@ -174,7 +174,7 @@ std::shared_ptr<CommitGate::Pass> CommitGate::PassFor(const storage::v1::Transac
   } else {
     absl::c_for_each(transaction.comparisons(), compare);
   }
-  // [T-11] The home may be a key of the other branch.
+  // [T-11] The primary may be a key of the other branch.
   if (!transaction.otherwise().empty() && Writes(transaction, branch))
     AddPlaces(*HomeOf(transaction), none, 0, pass.get());
   // So far each cost has counted bytes.
@@ -374,7 +374,7 @@ Task<std::optional<RangeAnswer>> CommitGate::Reserve(Pass* pass, uint64_t bytes,
       "time, or give the node more memory (--memory-bytes); not executed, retry later");
 }
 
-WaitingLine& CommitGate::MemoryFor(uint64_t bytes) {
+BudgetQueue& CommitGate::MemoryFor(uint64_t bytes) {
   return bytes <= kSmallValueBytesMax ? small_values_ : large_values_;
 }
 

@@ -47,8 +47,8 @@ class CommitGate : public FrontContext {
     void OnVote(const RangeAnswer& answer);
     bool NeedsRangeThatIsDown() const;
 
-    // Returns false if the node has no memory for so many further bytes of values. The caller must
-    // then drop them.
+    // Returns false if the node has no memory for this many further bytes of values. The caller
+    // must then drop them.
     bool Keep(uint64_t bytes);
     // Returns the bytes that the next pass should reserve. It is 0 unless Keep has failed.
     uint64_t lacked_bytes() const { return has_dropped_ ? value_bytes_ : 0; }
@@ -69,7 +69,7 @@ class CommitGate : public FrontContext {
     uint64_t collection_ = 0;  // The job waits in the line of this collection.
     bool is_new_ = false;
     Instant occupied_at_;
-    WaitingLine::Share memory_;
+    BudgetQueue::Share memory_;
     uint64_t reserved_bytes_ = 0;
     uint64_t value_bytes_ = 0;
     bool has_dropped_ = false;
@@ -141,7 +141,7 @@ class CommitGate : public FrontContext {
   bool TryAdmitWaiter(Waiter* waiter, bool is_first);
   void StartProbing(Flow* flow);
   Task<> Probe(Flow* flow);
-  WaitingLine& MemoryFor(uint64_t bytes);
+  BudgetQueue& MemoryFor(uint64_t bytes);
 
   TaskGroup* const tasks_;
   std::map<uint64_t, Flow> flows_;  // The key is the range's id.
@@ -157,8 +157,8 @@ class CommitGate : public FrontContext {
   bool is_serving_ = false;
 
   // Large values have memory of their own, so that a few of them hold up no small ones.
-  WaitingLine small_values_;
-  WaitingLine large_values_;
+  BudgetQueue small_values_;
+  BudgetQueue large_values_;
 };
 
 }  // namespace rasputin::server

@@ -89,7 +89,7 @@ TEST_F(Gate, LetsOthersPassTheJobsThatWaitForASilentRange) {
 }
 
 TEST_F(Gate, UndoesLocksAtOnceIfARangeHasNoLeaderAndTakesNoneUntilItHasOne) {
-  for (const char* steps : {"a=1 q=1", "?b q=1"}) {  // The home lies in either range.
+  for (const char* steps : {"a=1 q=1", "?b q=1"}) {  // The primary lies in either range.
     unled_ = IsForLastRange;
     FakeCall& call = Start(2, Txn(steps));
     RunFor(300);

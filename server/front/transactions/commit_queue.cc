@@ -185,10 +185,10 @@ CommitQueue::Demand CommitQueue::DemandOf(const Ballot& ballot) const {
 }
 
 CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
-  const bool is_stranger = demand.awaited.empty() && !demand.is_solitary && !demand.may_wait;
+  const bool is_unauthenticated = demand.awaited.empty() && !demand.is_solitary && !demand.may_wait;
   uint64_t ranges = 0;
   Group* group = nullptr;
-  if (is_stranger) {
+  if (is_unauthenticated) {
     ranges = demand.lane;
     for (const uint64_t range : demand.ranges) ranges += Scatter(range);
     const auto found = open_by_ranges_.find(ranges);
@@ -211,7 +211,7 @@ CommitQueue::Group* CommitQueue::GroupFor(const Demand& demand) {
     if (ranges != 0) open_by_ranges_[ranges] = group;
     tasks_->Spawn(Run(std::move(made)));
   }
-  group->strangers += is_stranger ? 1 : 0;
+  group->strangers += is_unauthenticated ? 1 : 0;
   return group;
 }
 
@@ -236,7 +236,7 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
     std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }
   if (attempt == nullptr) co_return Release(group.get());
-  const bool committed = co_await attempt->CommitAtHome();
+  const bool committed = co_await attempt->CommitAtPrimary();
   // The keys pass on while the last resolves are under way. But a prepare that does not wait would
   // vote no for a request that waits for the locks [T-14], so shared keys stay.
   const bool keeps_keys = committed && is_single && group->shared_groups > 0;

@@ -76,7 +76,7 @@ TEST_F(Transactions, WriteAllKeysAtTheVersionOfTheLastVote) {
   EXPECT_EQ(Commit(3, same), "ok 1 1");
 }
 
-TEST_F(Transactions, AreCommittedByAFinisherAfterAllVotesAndRememberTheirAnswer) {
+TEST_F(Transactions, AreCommittedByALockResolverAfterAllVotesAndRememberTheirAnswer) {
   Commit(3, Txn("i=old q=gone"));
   RunFor(50);
   HoldReplies(Operation::kPrepare, "i");
@@ -88,7 +88,7 @@ TEST_F(Transactions, AreCommittedByAFinisherAfterAllVotesAndRememberTheirAnswer)
   EXPECT_EQ(Commit(3, Txn("a=1 i i=1 -q", 1)), "ok old gone");
 }
 
-TEST_F(Transactions, AreUndoneByAFinisherIfAVoteIsMissingAndTheLatePrepareLocksNothing) {
+TEST_F(Transactions, AreUndoneByALockResolverIfAVoteIsMissingAndTheLatePrepareLocksNothing) {
   for (const char* missing : {"a", "i"}) {
     LearnRoutes(2);
     HoldRequests(Operation::kPrepare, missing);
@@ -122,7 +122,7 @@ TEST_F(Transactions, AreLeftToACoordinatorThatIsAtWork) {
   EXPECT_EQ(Counters(2).aborted, 0u);
 }
 
-TEST_F(Transactions, WithoutAVoteAreNotExecutedOnlyIfTheHomeSaysSo) {
+TEST_F(Transactions, WithoutAVoteAreNotExecutedOnlyIfThePrimarySaysSo) {
   HoldReplies(Operation::kPrepare, "i");
   EXPECT_EQ(Commit(2, Txn("a=1 i=1"), 300), "DEADLINE_EXCEEDED");
   EXPECT_EQ(Commit(3, Txn("a i")), "ok _ _");
@@ -134,8 +134,8 @@ TEST_F(Transactions, WithoutAVoteAreNotExecutedOnlyIfTheHomeSaysSo) {
   EXPECT_EQ(Commit(3, Txn("a i")), "ok 1 1");
 }
 
-TEST_F(Transactions, ThatAFinisherCommittedAreNeitherDeniedNorRunAgainByTheirCoordinator) {
-  options_.transactions.finisher_patience = milliseconds(0);
+TEST_F(Transactions, ThatALockResolverCommittedAreNeitherDeniedNorRunAgainByTheirCoordinator) {
+  options_.transactions.lock_resolver_patience = milliseconds(0);
   options_.transactions.crowded_sequences = 1024;
   Restart(1);
   Restart(2);
@@ -162,7 +162,7 @@ TEST_F(Transactions, RunOnceIfTheRepeatTakesTheOtherWay) {
   EXPECT_EQ(Commit(3, Txn("?b b=1 f=1", 1)), "ok");
   EXPECT_EQ(Counters(3).answers_repeated, 1u);
 
-  // Only the branch that does not run writes the home.
+  // Only the branch that does not run writes the primary.
   const CommitRequest request = Txn("?e e=1 else a=1", 2);
   HoldRequests(Operation::kResolve, "a");
   EXPECT_EQ(Commit(2, request), "ok");
@@ -403,7 +403,7 @@ TEST_F(Transactions, KeepTheirPlaceIfTheirComparisonsHoldAfterTheCommitBefore) {
   EXPECT_EQ(sent_[Operation::kPrepare], 3 * 20);
 }
 
-TEST_F(Transactions, PassTheirKeysOnWhenTheHomeIsResolved) {
+TEST_F(Transactions, PassTheirKeysOnWhenThePrimaryIsResolved) {
   ForbidGroups();
   HoldReplies(Operation::kResolve, "a");
   FakeCall& first = Start(2, Txn("a=1 i=1"));
@@ -574,10 +574,10 @@ TEST_F(Groups, RunARequestOnceAlsoBesideItsRepeat) {
 TEST_F(Groups, AreFinishedWithAllAnswersWhereverTheirCoordinatorDies) {
   uint64_t sequence = 1;
   int sum = 0;
-  for (const bool is_home_resolved : {false, true}) {
+  for (const bool is_primary_resolved : {false, true}) {
     LearnRoutes(2);
-    is_home_resolved ? HoldRequests(Operation::kResolve, "q")
-                     : HoldReplies(Operation::kPrepare, "i");
+    is_primary_resolved ? HoldRequests(Operation::kResolve, "q")
+                        : HoldReplies(Operation::kPrepare, "i");
     StartAll({"a=1 +i", "+i +q"}, sequence);
     RunFor(30);
     Restart(2);

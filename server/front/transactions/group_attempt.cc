@@ -16,7 +16,7 @@ namespace rasputin::server {
 namespace {
 
 // An attempt in key order holds its first lock while it asks the other ranges one by one. So it has
-// at most so many parts, and is expected to take at most this share of an attempt's time.
+// at most this many parts, and is expected to take at most this share of an attempt's time.
 constexpr size_t kPartsInKeyOrderMax = 8;
 constexpr int kKeyOrderTimeDivisor = 40;
 constexpr Duration kGroupTimeMin = std::chrono::seconds(1);
@@ -36,19 +36,19 @@ Contention JoinContention(const GroupAttempt::Members& members) {
   return all;
 }
 
-// Returns in how many parts each member has a key. That is 0 if it has none in the home's part.
+// Returns in how many parts each member has a key. That is 0 if it has none in the primary's part.
 std::vector<size_t> CountParts(const Plan& plan) {
   std::vector<size_t> parts(plan.outline.members_size());
-  std::vector<bool> is_at_home(parts.size());
+  std::vector<bool> is_at_primary(parts.size());
   for (const Plan::Part& part : plan.parts) {
     std::optional<uint32_t> last;
     for (const auto& participant : part.body.participants()) {
       if (std::exchange(last, participant.member()) != participant.member())
         ++parts[participant.member()];
-      if (part.has_home) is_at_home[participant.member()] = true;
+      if (part.has_primary) is_at_primary[participant.member()] = true;
     }
   }
-  for (size_t i = 0; i < parts.size(); ++i) parts[i] = is_at_home[i] ? parts[i] : 0;
+  for (size_t i = 0; i < parts.size(); ++i) parts[i] = is_at_primary[i] ? parts[i] : 0;
   return parts;
 }
 
@@ -136,9 +136,9 @@ Task<AttemptResult> GroupAttempt::Vote(const Members* members, Plan* plan, VoteO
   co_return result;
 }
 
-Task<bool> GroupAttempt::CommitAtHome() {
+Task<bool> GroupAttempt::CommitAtPrimary() {
   if (!attempt_.has_value()) co_return false;
-  const bool committed = co_await attempt_->CommitAtHome();
+  const bool committed = co_await attempt_->CommitAtPrimary();
   for (auto& [member, answer] : std::exchange(held_answers_, {})) {
     Voted voted = Answered(std::move(answer));
     if (!committed) {
@@ -174,7 +174,7 @@ const std::string* GroupAttempt::AnchorOf(const Ballot& member) const {
     return range != nullptr && absl::c_linear_search(common_, range->range_id());
   };
   const storage::v1::Transaction& transaction = *member.call.transaction;
-  if (const std::string* home = HomeOf(transaction); is_common(*home)) return home;
+  if (const std::string* primary = HomeOf(transaction); is_common(*primary)) return primary;
   const auto& failed = member.branch.failed;
   for (const auto& operation : failed ? transaction.otherwise() : transaction.operations()) {
     if (is_common(operation.key())) return &operation.key();
@@ -217,14 +217,14 @@ VoteOrder GroupAttempt::OrderFor(const Members& members, const Plan& plan,
   return {VoteOrder::Kind::kByRank, contention.rank, contention.contested, contention.reads_much};
 }
 
-// Until the home has the outcome, the loss of any range can undo the attempt. So a member that does
-// not name them all must wait for that, or it would depend on ranges that are not its own.
+// Until the primary has the outcome, the loss of any range can undo the attempt. So a member that
+// does not name them all must wait for that, or it would depend on ranges that are not its own.
 void GroupAttempt::AnswerCommitted(const Members& members, const Voted& common) {
   const storage::v1::TxnVotes& votes = common.result.votes;
-  const bool by_finisher = common.result.kind == AttemptResult::Kind::kAnswered;
-  const uint64_t version = by_finisher ? votes.outcome().committed_at() : votes.version();
+  const bool by_lock_resolver = common.result.kind == AttemptResult::Kind::kAnswered;
+  const uint64_t version = by_lock_resolver ? votes.outcome().committed_at() : votes.version();
   std::vector<std::string> answers;
-  if (by_finisher) {
+  if (by_lock_resolver) {
     answers.assign(votes.outcome().answers().begin(), votes.outcome().answers().end());
   } else {
     answers = kv::EncodeAnswers(common.plan->outline, votes, version);
@@ -233,7 +233,7 @@ void GroupAttempt::AnswerCommitted(const Members& members, const Voted& common) 
   const std::vector<size_t> parts = CountParts(*common.plan);
   for (size_t i = 0; i < members.size(); ++i) {
     members[i]->committed_at = version + i;
-    if (by_finisher || parts[i] == common.plan->parts.size()) {
+    if (by_lock_resolver || parts[i] == common.plan->parts.size()) {
       members[i]->voted.Set(Answered(std::move(answers[i])));
     } else {
       held_answers_.emplace_back(members[i], std::move(answers[i]));

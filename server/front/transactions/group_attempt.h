@@ -36,8 +36,8 @@ class GroupAttempt : public FrontContext {
   // again without the ones that have made the attempt fail. With `expects_locks`, other nodes are
   // likely to hold their keys. Returns how the attempt as a whole has ended.
   Task<AttemptResult::Kind> Decide(Members* members, bool expects_locks);
-  // See VotedAttempt. The first also answers the members that have had to wait for the home.
-  Task<bool> CommitAtHome();
+  // See VotedAttempt. The first also answers the members that have had to wait for the primary.
+  Task<bool> CommitAtPrimary();
   Task<> CleanUp();
 
  private:

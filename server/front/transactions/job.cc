@@ -22,8 +22,8 @@ using range::Outcome;
 using storage::v1::TxnVotes;
 using Kind = AttemptResult::Kind;
 
-// Attempts end this long before the deadline, or a tenth of the time if that is less. The home can
-// then still abort the last one, and the client learns that nothing was executed.
+// Attempts end this long before the deadline, or a tenth of the time if that is less. The primary
+// can then still abort the last one, and the client learns that nothing was executed.
 constexpr Duration kAbortReserveMax = std::chrono::milliseconds(250);
 // A job that was sent out of the queue so often, and still has not failed, keeps its place.
 constexpr uint32_t kDoubtfulWaitsMax = 8;
@@ -61,7 +61,7 @@ RangeAnswer AnswerOf(std::string encoded) {
 
 void AdmitUnknown(RangeAnswer* answer) {
   range::Response& response = answer->response;
-  // The home gives these three for the request as a whole.
+  // The primary gives these three for the request as a whole.
   if (response.outcome == Outcome::kOk || response.outcome == Outcome::kSessionExpired ||
       response.message == kv::kGuardFailedMessage) {
     return;
@@ -229,7 +229,7 @@ Task<std::optional<Voted>> Job::AwaitVotes() {
     if (has_queued_) NoteFailure(Conflict());
     co_return std::nullopt;
   }
-  // A home that is asked to abort may take longer than the client waits.
+  // A primary that is asked to abort may take longer than the client waits.
   if (voted == nullptr) voted = co_await ballot_->voted.Peek(call_.deadline);
   if (voted == nullptr) {
     maybe_executed_ |= Writes(*call_.transaction, branch_);
@@ -349,15 +349,15 @@ RangeAnswer Job::LastFailure() const {
 }
 
 Task<RangeAnswer> Job::Conclude(Conclusion conclusion) {
-  const std::string* home = HomeOf(*call_.transaction);
-  if (home == nullptr || !call_.id.has_value()) co_return AnswerOf(std::move(conclusion.answer));
+  const std::string* primary = HomeOf(*call_.transaction);
+  if (primary == nullptr || !call_.id.has_value()) co_return AnswerOf(std::move(conclusion.answer));
   storage::v1::Transaction body;
   body.set_fingerprint(call_.transaction->fingerprint());
-  body.mutable_remember()->set_home(*home);
+  body.mutable_remember()->set_home(*primary);
   body.mutable_remember()->set_answer(conclusion.remembered);
   *body.mutable_remember()->mutable_aborted() = aborted_;
-  RangeCall call =
-      CallTo({*home, *home, ""}, kv::Operation::kCommit, body.SerializeAsString(), call_.deadline);
+  RangeCall call = CallTo({*primary, *primary, ""}, kv::Operation::kCommit,
+                          body.SerializeAsString(), call_.deadline);
   call.id = call_.id;
   RangeAnswer stands = co_await dispatcher_->Send(std::move(call));
   if (!stands.ok() || stands.response.body != conclusion.remembered) co_return stands;

@@ -45,7 +45,7 @@ class Job : public FrontContext {
 
  private:
   enum class Retry : uint8_t { kAtOnce = 1, kAfterPause = 2 };
-  // The answer of a branch that wrote nothing. The home must make it final first [T-17]. Empty
+  // The answer of a branch that wrote nothing. The primary must make it final first [T-17]. Empty
   // answers mean that a guard has failed.
   struct Conclusion {
     std::string answer;

@@ -31,14 +31,14 @@ std::string LockedKey(absl::string_view row_key) {
 
 }  // namespace
 
-bool Finisher::Run(const ClockReading& now) {
+bool LockResolver::Run(const ClockReading& now) {
   if (store_->StaleLocksDue() > now.boot) return false;
   const std::vector<range::StaleLock> locks = store_->TakeStaleLocks(now);
   for (const range::StaleLock& stale : locks) TakeUp(stale);
   return !locks.empty();
 }
 
-void Finisher::TakeUp(const range::StaleLock& stale) {
+void LockResolver::TakeUp(const range::StaleLock& stale) {
   storage::v1::TxnLock lock;
   if (reported_.size() >= options_->transactions.transactions_max ||
       !kv::DecodeLock(stale.row, &lock).ok())
@@ -53,19 +53,19 @@ void Finisher::TakeUp(const range::StaleLock& stale) {
   tasks_.Spawn(Finish(std::move(resolve), lock.vote().version()));
 }
 
-Task<> Finisher::Finish(TxnResolve resolve, uint64_t voted_at) {
+Task<> LockResolver::Finish(TxnResolve resolve, uint64_t voted_at) {
   const TxnAttempt attempt = resolve.attempt();
   const absl::Cleanup forget = [&] { reported_.erase(kv::IdOf(attempt)); };
   const bool is_left = co_await IsLeftToCoordinator(attempt, voted_at);
   if (is_left) co_return;
 
-  const std::vector<LockSite> only_home = {{resolve.home(), "", 0}};
-  const std::optional<TxnCheckResult> home = co_await resolver_->Check(attempt, only_home);
-  if (!home.has_value()) co_return;
-  const storage::v1::TxnOutline& outline = home->outline();
-  if (home->committed_at() != 0) {
-    resolve.mutable_outcome()->set_committed_at(home->committed_at());
-  } else if (home->has_outline()) {
+  const std::vector<LockSite> only_primary = {{resolve.home(), "", 0}};
+  const std::optional<TxnCheckResult> primary = co_await resolver_->Check(attempt, only_primary);
+  if (!primary.has_value()) co_return;
+  const storage::v1::TxnOutline& outline = primary->outline();
+  if (primary->committed_at() != 0) {
+    resolve.mutable_outcome()->set_committed_at(primary->committed_at());
+  } else if (primary->has_outline()) {
     const std::optional<TxnCheckResult> all = co_await resolver_->Check(attempt, SitesOf(outline));
     if (!all.has_value()) co_return;
     if (all->votes().verdict() == storage::v1::TxnVotes::VERDICT_YES)
@@ -75,7 +75,8 @@ Task<> Finisher::Finish(TxnResolve resolve, uint64_t voted_at) {
     co_return;
   }
 
-  Resolver::Ruling ruling = co_await resolver_->ResolveHome(std::move(resolve), SitesOf(outline));
+  Resolver::Ruling ruling =
+      co_await resolver_->ResolvePrimary(std::move(resolve), SitesOf(outline));
   if (!ruling.stands.unknown()) {
     TransactionCounters& counted = counters_->transactions;
     ++(ruling.stands.committed_at() != 0 ? counted.finished_committed : counted.finished_aborted);
@@ -83,8 +84,8 @@ Task<> Finisher::Finish(TxnResolve resolve, uint64_t voted_at) {
   co_await resolver_->ResolveOthers(std::move(ruling));
 }
 
-Task<bool> Finisher::IsLeftToCoordinator(TxnAttempt attempt, uint64_t voted_at) {
-  const Duration patience = options_->transactions.finisher_patience;
+Task<bool> LockResolver::IsLeftToCoordinator(TxnAttempt attempt, uint64_t voted_at) {
+  const Duration patience = options_->transactions.lock_resolver_patience;
   const auto patience_ms = static_cast<uint64_t>(patience / std::chrono::milliseconds(1));
   if (store_->ClockVersion(now()) >= kv::VersionAfter(voted_at, patience_ms)) co_return false;
   RangeCall call;
@@ -96,7 +97,7 @@ Task<bool> Finisher::IsLeftToCoordinator(TxnAttempt attempt, uint64_t voted_at) 
   co_return status.ok() && !status.response.body.empty();
 }
 
-Task<> Finisher::UndoReported(TxnAttempt attempt) {
+Task<> LockResolver::UndoReported(TxnAttempt attempt) {
   std::vector<LockSite> sites;
   for (const auto& [range, site] : reported_.at(kv::IdOf(attempt))) sites.push_back(site);
   const bool undone = co_await resolver_->Undo(attempt, std::move(sites));

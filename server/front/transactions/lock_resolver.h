@@ -1,8 +1,8 @@
 // Completes attempts whose coordinator has died or given up [T-13].
 //
 // The local store reports locks that stay too long in the ranges that it leads, and reports them
-// again while they stay. So the finisher simply drops an attempt when a step fails. Any number of
-// nodes may finish one attempt at once. The class is not thread-safe.
+// again while they stay. So the lock resolver simply drops an attempt when a step fails. Any number
+// of nodes may finish one attempt at once. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_LOCK_RESOLVER_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_LOCK_RESOLVER_H_
@@ -17,9 +17,9 @@
 
 namespace rasputin::server {
 
-class Finisher : public FrontPart {
+class LockResolver : public FrontPart {
  public:
-  Finisher(const FrontContext& context, Resolver* resolver)
+  LockResolver(const FrontContext& context, Resolver* resolver)
       : FrontPart(context), resolver_(resolver) {}
 
   // Takes up the locks that the store reports. Returns true if there were any. The store announces
@@ -29,10 +29,10 @@ class Finisher : public FrontPart {
 
  private:
   void TakeUp(const range::StaleLock& stale);
-  // `resolve` names the attempt and its home. `voted_at` is the version of the reported lock.
+  // `resolve` names the attempt and its primary. `voted_at` is the version of the reported lock.
   Task<> Finish(storage::v1::TxnResolve resolve, uint64_t voted_at);
   Task<bool> IsLeftToCoordinator(storage::v1::TxnAttempt attempt, uint64_t voted_at);
-  // Undoes the reported locks of an attempt whose home has no row.
+  // Undoes the reported locks of an attempt whose primary has no row.
   Task<> UndoReported(storage::v1::TxnAttempt attempt);
 
   Resolver* const resolver_;

@@ -22,7 +22,7 @@ using storage::v1::TxnComparison;
 using storage::v1::TxnOperation;
 using storage::v1::TxnParticipant;
 
-// The home's lock lists the bounds of all pieces of intervals.
+// The primary's lock lists the bounds of all pieces of intervals.
 constexpr size_t kBoundBytesMax = 3 << 20;
 
 const std::string& EndOf(const TxnParticipant& participant) {
@@ -60,9 +60,9 @@ class Planner {
     const Branch& branch = *commit.branch;
     const auto& operations = branch.failed ? transaction.otherwise() : transaction.operations();
     plan_.writes = Writes(transaction, branch);
-    // The first participant is the home. Without writes any key will do, but no interval.
+    // The first participant is the primary. Without writes any key will do, but no interval.
     if (commit.anchor != nullptr) At(*commit.anchor);
-    if (plan_.writes) AddHome(commit);
+    if (plan_.writes) AddPrimary(commit);
     if (branch.failed.has_value()) {
       outline_->set_otherwise(true);
       outline_->set_failed_comparison(branch.failed->position());
@@ -76,18 +76,18 @@ class Planner {
     for (const TxnOperation& operation : operations) Operate(operation);
   }
 
-  void AddHome(const PlannedCommit& commit) {
-    TxnParticipant* home = At(*HomeOf(*commit.transaction));
-    home->set_exclusive(true);
+  void AddPrimary(const PlannedCommit& commit) {
+    TxnParticipant* primary = At(*HomeOf(*commit.transaction));
+    primary->set_exclusive(true);
     if (!commit.id.has_value()) return;
     type::v1::RequestId* id =
-        is_group_ ? home->mutable_request_id() : outline_->mutable_request_id();
+        is_group_ ? primary->mutable_request_id() : outline_->mutable_request_id();
     id->set_client_id(commit.id->client_id);
     id->set_sequence(commit.id->sequence);
     id->set_acked_below(commit.id->acked_below);
     id->set_issued_at_ms(commit.id->issued_at_ms);
     const uint32_t fingerprint = commit.transaction->fingerprint();
-    is_group_ ? home->set_fingerprint(fingerprint) : outline_->set_fingerprint(fingerprint);
+    is_group_ ? primary->set_fingerprint(fingerprint) : outline_->set_fingerprint(fingerprint);
   }
 
   const type::v1::RangeDescriptor* Locate(const std::string& key) {
@@ -176,7 +176,7 @@ class Planner {
       plan_.outline.add_ends(EndOf(participant));
       Plan::Part& part = parts[{api::CollectionOf(participant.key()), range->start_key()}];
       part.extent.Add(participant.key(), EndOf(participant));
-      part.has_home |= participant.number() == 0;
+      part.has_primary |= participant.number() == 0;
       part.has_gets |= participant.gets() > 0;
       part.body.set_of_group(is_group_);
       part.body.set_turn(turn);
@@ -242,14 +242,14 @@ const std::string* HomeOf(const Transaction& transaction) {
   const auto rank = [](const TxnOperation& operation) {
     return std::pair<bool, absl::string_view>(operation.hidden(), operation.key());
   };
-  const TxnOperation* home = nullptr;
+  const TxnOperation* primary = nullptr;
   for (const auto* branch : {&transaction.operations(), &transaction.otherwise()}) {
     for (const TxnOperation& operation : *branch) {
-      if (kv::Writes(operation) && (home == nullptr || rank(operation) < rank(*home)))
-        home = &operation;
+      if (kv::Writes(operation) && (primary == nullptr || rank(operation) < rank(*primary)))
+        primary = &operation;
     }
   }
-  return home == nullptr ? nullptr : &home->key();
+  return primary == nullptr ? nullptr : &primary->key();
 }
 
 bool Writes(const Transaction& transaction, const Branch& branch) {

@@ -30,7 +30,7 @@ struct KeyExtent {
 };
 
 KeyExtent ExtentOf(const storage::v1::Transaction& transaction);
-// Returns the home [T-11], or null if neither branch writes.
+// Returns the primary [T-11], or null if neither branch writes.
 const std::string* HomeOf(const storage::v1::Transaction& transaction);
 
 struct Branch {
@@ -53,7 +53,7 @@ struct Plan {
   struct Part {
     storage::v1::TxnPart body;
     KeyExtent extent;
-    bool has_home = false;
+    bool has_primary = false;
     bool has_gets = false;
   };
 
@@ -69,14 +69,14 @@ struct Plan {
   uint64_t renames = UINT64_MAX;  // See RangeCall.
 };
 
-// An attempt has at most so many participants, counting the pieces of intervals.
+// An attempt has at most this many participants, counting the pieces of intervals.
 inline constexpr size_t kParticipantsMax = 8192;
 
 struct PlannedCommit {
   const storage::v1::Transaction* transaction = nullptr;
   const Branch* branch = nullptr;
   std::optional<kv::RequestId> id{};
-  // The first member of a group may name one of its keys here, which becomes the attempt's home.
+  // The first member of a group may name one of its keys here, which becomes the attempt's primary.
   const std::string* anchor = nullptr;
 };
 

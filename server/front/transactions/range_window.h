@@ -21,7 +21,7 @@ class RangeWindow {
   static constexpr int64_t kSharedCost = 512;
   // This is well below the wait at which a store refuses requests (FairOptions::wait_max).
   static constexpr Duration kTargetMin = std::chrono::milliseconds(200);
-  // A lock of this age is reported to a finisher [T-13].
+  // A lock of this age is reported to a lock resolver [T-13].
   static constexpr Duration kTargetMax = std::chrono::seconds(1);
 
   // An idle range has room for any cost. `busy_ranges` counts the windows that are not idle.

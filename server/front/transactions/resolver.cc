@@ -88,7 +88,7 @@ std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline) {
   return sites;
 }
 
-Task<Resolver::Ruling> Resolver::ResolveHome(TxnResolve resolve, std::vector<LockSite> sites) {
+Task<Resolver::Ruling> Resolver::ResolvePrimary(TxnResolve resolve, std::vector<LockSite> sites) {
   CHECK(!resolve.home().empty()) << "[T-12] the home is resolved first";
   RangeCall call = CallOf(kv::Operation::kResolve, resolve.SerializeAsString(), resolve.home(),
                           now().boot + options_->transactions.attempt_duration);
@@ -156,17 +156,17 @@ Task<std::optional<TxnCheckResult>> Resolver::Check(TxnAttempt attempt,
 void Resolver::EndLater(const TxnResolve& resolve) {
   CHECK_NE(resolve.outcome().committed_at(), 0u) << "[T-12] an abort has no outcome row";
   if (ending_.empty()) tasks_.Spawn(EndAllAfterDelay());
-  ending_homes_.push_back({resolve.home(), "", static_cast<uint32_t>(ending_.size())});
+  ending_primarys_.push_back({resolve.home(), "", static_cast<uint32_t>(ending_.size())});
   ending_.push_back(resolve.attempt());
 }
 
 Task<> Resolver::EndAllAfterDelay() {
   co_await Sleep(options_->transactions.end_delay);
   const std::vector<TxnAttempt> attempts = std::exchange(ending_, {});
-  std::vector<LockSite> homes = std::exchange(ending_homes_, {});
+  std::vector<LockSite> homes = std::exchange(ending_primarys_, {});
   const Encode encode = [&attempts](const std::vector<LockSite>& group) {
     storage::v1::TxnEnd end;
-    for (const LockSite& home : group) *end.add_attempts() = attempts[home.number];
+    for (const LockSite& primary : group) *end.add_attempts() = attempts[primary.number];
     return end.SerializeAsString();
   };
   co_await Spread(kv::Operation::kEnd, encode, std::move(homes));

@@ -1,7 +1,7 @@
 // Cleans up after attempts, in the order of [T-12], and checks their participants [T-13].
 //
 // It finds the locks wherever splits and merges have taken them. A step that fails is not repeated
-// beyond its deadline, because the ranges report what is left to a finisher. The class decides
+// beyond its deadline, because the ranges report what is left to a lock resolver. The class decides
 // nothing, and is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_RESOLVER_H_
@@ -25,15 +25,15 @@ struct LockSite {
   uint32_t number = 0;
 };
 
-// Returns the sites of all participants. The home comes first.
+// Returns the sites of all participants. The primary comes first.
 std::vector<LockSite> SitesOf(const storage::v1::TxnOutline& outline);
 
 class Resolver : public FrontPart {
  public:
-  // What the home has made of a resolve.
+  // What the primary has made of a resolve.
   struct Ruling {
-    storage::v1::TxnOutcome stands;  // It is unknown if the home did not answer.
-    // This carries the outcome to the sites outside the home's range. It is missing without an
+    storage::v1::TxnOutcome stands;  // It is unknown if the primary did not answer.
+    // This carries the outcome to the sites outside the primary's range. It is missing without an
     // answer.
     std::optional<storage::v1::TxnResolve> resolve;
     std::vector<LockSite> others;
@@ -41,8 +41,8 @@ class Resolver : public FrontPart {
 
   using FrontPart::FrontPart;
 
-  // Sends `resolve` to its home.
-  Task<Ruling> ResolveHome(storage::v1::TxnResolve resolve, std::vector<LockSite> sites);
+  // Sends `resolve` to its primary.
+  Task<Ruling> ResolvePrimary(storage::v1::TxnResolve resolve, std::vector<LockSite> sites);
   // Carries the outcome that stands to the other sites, and has the outcome row deleted later.
   Task<> ResolveOthers(Ruling ruling);
   // Undoes the locks of an attempt that can never commit, in all ranges at once. Returns true if
@@ -63,8 +63,8 @@ class Resolver : public FrontPart {
   // Sends one command to each range that has sites. There are no responses unless all succeed.
   Task<Responses> Spread(kv::Operation operation, Encode encode, std::vector<LockSite> sites);
 
-  // The homes whose outcome rows are due. Their numbers are positions in `ending_`.
-  std::vector<LockSite> ending_homes_;
+  // The primarys whose outcome rows are due. Their numbers are positions in `ending_`.
+  std::vector<LockSite> ending_primarys_;
   std::vector<storage::v1::TxnAttempt> ending_;
 };
 

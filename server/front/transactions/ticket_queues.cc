@@ -17,8 +17,8 @@ constexpr size_t kTurnWaitersMax = 65'536;
 
 }  // namespace
 
-void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
-                        range::Completion* completion) {
+void TicketQueues::Submit(const ClockReading& now, const absl::Cord& body,
+                          range::Completion* completion) {
   using std::chrono::milliseconds;
   storage::v1::TxnTurn request;
   if (!request.ParseFromString(std::string(body))) {
@@ -46,9 +46,9 @@ void TurnQueues::Submit(const ClockReading& now, const absl::Cord& body,
   tasks_.Spawn(GiveUpAt(now.boot + wait, place));
 }
 
-uint64_t TurnQueues::NewNumber() { return (last_number_ += 2) | 1; }
+uint64_t TicketQueues::NewNumber() { return (last_number_ += 2) | 1; }
 
-void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
+void TicketQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   auto& [turn, waiters] = queue->second;
   by_turn_.erase(turn);
   if (waiters.empty()) {
@@ -69,7 +69,7 @@ void TurnQueues::PassOn(const ClockReading& now, Queues::iterator queue) {
   oldest.mapped().completion->Done(std::move(response));
 }
 
-range::Response TurnQueues::Change(const ClockReading& now, const storage::v1::TxnTurn& request) {
+range::Response TicketQueues::Change(const ClockReading& now, const storage::v1::TxnTurn& request) {
   range::Response response;
   if (request.reserves() && !request.key().empty()) {
     response.retry_after = reservations_.Reserve(now.boot, request).value_or(Duration());
@@ -80,16 +80,16 @@ range::Response TurnQueues::Change(const ClockReading& now, const storage::v1::T
   return response;
 }
 
-void TurnQueues::End(const ClockReading& now, uint64_t turn) {
+void TicketQueues::End(const ClockReading& now, uint64_t turn) {
   if (const auto found = by_turn_.find(turn); found != by_turn_.end()) PassOn(now, found->second);
 }
 
-Task<> TurnQueues::EndAt(Instant at, uint64_t turn) {
+Task<> TicketQueues::EndAt(Instant at, uint64_t turn) {
   co_await SleepUntil(at);
   End(now(), turn);
 }
 
-Task<> TurnQueues::GiveUpAt(Instant at, Place place) {
+Task<> TicketQueues::GiveUpAt(Instant at, Place place) {
   co_await SleepUntil(at);
   const auto waiter = by_waiter_.extract(place);
   if (!waiter.empty()) waiter.mapped()->second.waiters.extract(place).mapped().completion->Done({});

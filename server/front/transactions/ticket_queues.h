@@ -20,7 +20,7 @@
 
 namespace rasputin::server {
 
-class TurnQueues : public FrontPart {
+class TicketQueues : public FrontPart {
  public:
   // No request waits longer than this.
   static constexpr std::chrono::milliseconds kWaitMax{1500};

@@ -75,11 +75,11 @@ class DirectKeyspace : public testing::Test, public range::Clock {
     write.add_transactions()->set_request(txn.SerializeAsString());
     Apply(kv::Operation::kKeyspaceWrite, write);
   }
-  bool Serve(uint64_t keyspace = kKeyspace, const Visitor* visitor = nullptr) {
+  bool Serve(uint64_t keyspace = kKeyspace, const EtcdUser* etcd_user = nullptr) {
     absl::Cord request(request_.SerializeAsString());
     absl::Cord answer;
     const auto may_read = [](absl::string_view key) { return key != "secret"; };
-    return reader_.ServeKeyspace(DirectReader::kRangePath, keyspace, visitor, may_read, &request,
+    return reader_.ServeKeyspace(DirectReader::kRangePath, keyspace, etcd_user, may_read, &request,
                                  &answer) &&
            response_.ParseFromString(std::string(answer));
   }
@@ -123,13 +123,13 @@ TEST_F(DirectKeyspace, LeavesAllElseToTheEventLoop) {
   EXPECT_EQ(permit_->keyspace->shown->load(), 0u);
 }
 
-TEST_F(DirectKeyspace, ServesNoVisitorWhomTheUsersMustJudge) {
+TEST_F(DirectKeyspace, ServesNoEtcdUserWhomTheUsersMustJudge) {
   using Change = storage::v1::KeyspaceUsersChange;
-  Visitor visitor;
-  EXPECT_TRUE(Serve(kKeyspace, &visitor));
-  visitor.needs_user = true;
-  EXPECT_FALSE(Serve(kKeyspace, &visitor));
-  visitor.needs_user = false;
+  EtcdUser etcd_user;
+  EXPECT_TRUE(Serve(kKeyspace, &etcd_user));
+  etcd_user.needs_user = true;
+  EXPECT_FALSE(Serve(kKeyspace, &etcd_user));
+  etcd_user.needs_user = false;
   Change change;
   change.set_user("root");
   change.set_role("root");
@@ -139,7 +139,7 @@ TEST_F(DirectKeyspace, ServesNoVisitorWhomTheUsersMustJudge) {
     change.set_kind(kind);
     Apply(kv::Operation::kKeyspaceUsers, change);
   }
-  EXPECT_FALSE(Serve(kKeyspace, &visitor));
+  EXPECT_FALSE(Serve(kKeyspace, &etcd_user));
   EXPECT_TRUE(Serve());
 }
 

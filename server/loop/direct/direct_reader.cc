@@ -78,22 +78,23 @@ bool DirectReader::Serve(absl::string_view path, absl::Cord* request, absl::Cord
 }
 
 // A keyspace has no locks, so its permit is never suspended.
-bool DirectReader::ServeKeyspace(absl::string_view path, uint64_t keyspace, const Visitor* visitor,
-                                 MayRead may_read, absl::Cord* request, absl::Cord* response) {
+bool DirectReader::ServeKeyspace(absl::string_view path, uint64_t keyspace,
+                                 const EtcdUser* etcd_user, MayRead may_read, absl::Cord* request,
+                                 absl::Cord* response) {
   shared_rounds_ = kSharedRounds;
   if (path != kRangePath || request->size() > limits_.key_bytes_max) return false;
-  if (visitor != nullptr && (visitor->needs_user || visitor->is_probe)) return false;
+  if (etcd_user != nullptr && (etcd_user->needs_user || etcd_user->is_probe)) return false;
   const absl::string_view key = ParsePlainRange(request->Flatten());
   if (key.empty()) return false;
   const std::shared_ptr<PermitTable::Entry> entry = permits_->FindKeyspace(keyspace);
   if (entry == nullptr) return false;
   const range::ReadPermit& permit = *entry->permit;
   const consensus::ClockReading began = clock_->Now();
-  if (!permit.Holds(began) || (visitor == nullptr && !may_read(key))) return false;
+  if (!permit.Holds(began) || (etcd_user == nullptr && !may_read(key))) return false;
   const kv::NoWait no_wait;
   const kv::ValueWatch watch(kv::ValueWatch::Files::kNever);
   const std::optional<PlainRange> found =
-      ReadPlainRange(permit, key, AnswerGauge::kBytesMin, visitor != nullptr);
+      ReadPlainRange(permit, key, AnswerGauge::kBytesMin, etcd_user != nullptr);
   now_ = clock_->Now();
   // Only this check, after the read, makes the answer safe [H-10].
   if (!found.has_value() || !permit.Holds(now_)) return false;

@@ -57,7 +57,7 @@ class DirectReader final : public DirectServer {
   void BeginRound() override;
   uint64_t cluster_id() const override { return permits_->cluster_id(); }
   bool Serve(absl::string_view path, absl::Cord* request, absl::Cord* response) override;
-  bool ServeKeyspace(absl::string_view path, uint64_t keyspace, const Visitor* visitor,
+  bool ServeKeyspace(absl::string_view path, uint64_t keyspace, const EtcdUser* etcd_user,
                      MayRead may_read, absl::Cord* request, absl::Cord* response) override;
   void EndRound() override;
 

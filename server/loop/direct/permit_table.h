@@ -36,7 +36,7 @@ class PermitTable {
     // The executor leaves this many reads to the event loop. No other thread uses these fields.
     uint64_t gets_to_skip = 0;
     uint64_t scans_to_skip = 0;
-    uint64_t scans_given_up = 0;  // So many in a row were begun in vain.
+    uint64_t scans_given_up = 0;  // This many in a row were begun in vain.
 
    private:
     friend class PermitTable;

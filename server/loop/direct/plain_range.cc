@@ -29,12 +29,12 @@ absl::string_view ParsePlainRange(absl::string_view request) {
 }
 
 std::optional<PlainRange> ReadPlainRange(const range::ReadPermit& permit, absl::string_view key,
-                                         uint64_t value_bytes_end, bool is_for_visitor) {
+                                         uint64_t value_bytes_end, bool is_for_etcd_user) {
   const kv::IndexedBatch unwritten(const_cast<kv::Engine*>(permit.engine));
   kv::KeyspaceRows rows({permit.range.value(), permit.collection_id}, unwritten);
   // The state comes first, so a key row that is not newer was also the newest one then.
   const kv::KeyspaceStateRow state = rows.State();
-  if (state.loading != 0 || (is_for_visitor && state.authenticates != 0)) return std::nullopt;
+  if (state.loading != 0 || (is_for_etcd_user && state.authenticates != 0)) return std::nullopt;
   const kv::KeyspaceKeyRow row = rows.Newest(key);
   if (row.mod > state.revision || row.value_bytes >= value_bytes_end) return std::nullopt;
   PlainRange found{state.revision, state.term_base, {}};

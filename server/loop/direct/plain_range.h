@@ -27,9 +27,9 @@ struct PlainRange {
 };
 
 // Returns nullopt if the value has `value_bytes_end` or more, if a row cannot be read, during a
-// load, if a change has come in between, or for a visitor whom the keyspace's users must judge.
+// load, if a change has come in between, or for an etcd user whom the keyspace's users must judge.
 std::optional<PlainRange> ReadPlainRange(const range::ReadPermit& permit, absl::string_view key,
-                                         uint64_t value_bytes_end, bool is_for_visitor);
+                                         uint64_t value_bytes_end, bool is_for_etcd_user);
 
 // Returns the RangeResponse, with the header that KeyspaceLink::FillHeader would write.
 std::string EncodeRangeResponse(const range::ReadPermit& permit, const PlainRange& found);

@@ -194,7 +194,7 @@ void CallDispatch::OnOperations(PipelineCall* call, Rpc method, absl::StatusCode
 bool CallDispatch::RefuseCaller(ServerCall* call, const Route& route) {
   absl::Status status;
   if (call->principal != nullptr) {
-    if (call->principal->provisional() && rights_->IsRefused(call->caller->credential_id)) {
+    if (call->principal->provisional() && permissions_->IsRefused(call->caller->credential_id)) {
       status = KeyIsRefused();
     }
   } else if (route.rule.demand == Demand::kAdmin || route.rule.demand == Demand::kUser) {
@@ -213,7 +213,7 @@ bool CallDispatch::IsReadyFor(const ServerCall* call) const {
   // An operator needs the status to find out why the rights do not come.
   if (routes_[call->method].rpc == Rpc::kClusterGetStatus) return true;
   // The copy may have come only since RefuseCaller.
-  return rights_->generation() != 0 && !rights_->IsRefused(call->caller->credential_id);
+  return permissions_->generation() != 0 && !permissions_->IsRefused(call->caller->credential_id);
 }
 
 void CallDispatch::Dispatch(ServerCall* call) {
@@ -313,7 +313,7 @@ void CallDispatch::StartWaiting() {
 }
 
 CallResult CallDispatch::WhyNoStore() const {
-  if (loop_->attached()) return ToRefusal(NoCopyOfRights());
+  if (loop_->attached()) return ToRefusal(NoCopyOfPermissions());
   if (store_expected_) return Starting(lost_);
   return NoMember(lost_.empty() ? awaited_ : lost_);
 }

@@ -69,7 +69,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   // A port with a guard admits root and nodes before the node has a copy of the rights. Their calls
   // are held until it has one, because their keys may be refused. Set this before the first call,
   // and call ReconsiderHeld when the copy has come.
-  void SetRights(const RightsHolder* rights) { rights_ = rights; }
+  void SetPermissions(const PermissionsHolder* permissions) { permissions_ = permissions; }
   // Sets the limits of call_bounds.h, before the first call. Calls beyond them are refused unread,
   // but those of etcd's API wait, since its clients do not repeat them. The limits for one range or
   // collection are far lower (server/front/admission/fair_queue.h).
@@ -145,7 +145,7 @@ class CallDispatch final : public CallSink, private PipelineCall::Observer {
   EventLoop* const loop_;
   const StartInit start_init_;
   const Principal anonymous_;
-  const RightsHolder* rights_ = nullptr;
+  const PermissionsHolder* permissions_ = nullptr;
   CallBounds bounds_;  // Counts the calls that are held or at the front end.
   Counter* const refused_calls_;
   Counter* const refused_followers_;

@@ -128,8 +128,8 @@ TEST_F(HeldCallsTest, ACallWaitsForTheStoreForHalfOfItsTimeAndForAllOfItIfNobody
 }
 
 TEST_F(HeldCallsTest, AHeldCallEndsWhenItsRightIsGoneOrItsKeyTurnsOutToBeRefused) {
-  RightsHolder rights;
-  dispatch_.SetRights(&rights);
+  PermissionsHolder permissions;
+  dispatch_.SetPermissions(&permissions);
   dispatch_.ExpectStore(/*alone=*/false);
   AnyCall withdrawn(kGet, kTime);
   AnyCall stolen(kGet, kTime);
@@ -143,7 +143,7 @@ TEST_F(HeldCallsTest, AHeldCallEndsWhenItsRightIsGoneOrItsKeyTurnsOutToBeRefused
   EXPECT_FALSE(stolen.result.has_value());
   storage::v1::AccessBook book;
   book.add_refused()->set_key_id("key");
-  rights.Set(book);
+  permissions.Set(book);
   dispatch_.ReconsiderHeld();
   EXPECT_EQ(stolen.result.value().code, absl::StatusCode::kUnauthenticated);
 }

@@ -119,12 +119,12 @@ DiskSpace ReadDiskSpace(const std::string& path) {
   return space;
 }
 
-void SetRights(const Flags& flags, FrontOptions* front) {
+void SetPermissions(const Flags& flags, FrontOptions* front) {
   // A node in plaintext keeps its copy only for the day on which it is secured.
-  if (!flags.is_secured()) front->rights_period = std::chrono::minutes(1);
-  if (flags.rights_age_max_seconds > 0) {
-    const std::chrono::seconds age_max(std::min<uint64_t>(flags.rights_age_max_seconds, 3600));
-    front->rights_period = std::min(front->rights_period, Duration(age_max) / 4);
+  if (!flags.is_secured()) front->permissions_period = std::chrono::minutes(1);
+  if (flags.permissions_age_max_seconds > 0) {
+    const std::chrono::seconds age_max(std::min<uint64_t>(flags.permissions_age_max_seconds, 3600));
+    front->permissions_period = std::min(front->permissions_period, Duration(age_max) / 4);
   }
   front->secret_number = [] {
     uint64_t number = 0;
@@ -158,13 +158,13 @@ kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_pat
   return rocks;
 }
 
-kv::BulkOptions BulkOptionsOf(const Flags& flags) {
-  kv::BulkOptions bulk;
+kv::BlobOptions BlobOptionsOf(const Flags& flags) {
+  kv::BlobOptions blob;
   if (flags.bulk_free_bytes_min != Flags().bulk_free_bytes_min)
-    bulk.free_bytes_min = flags.bulk_free_bytes_min;
-  bulk.reserve_bytes_max = flags.bulk_reserve_bytes;
-  FitToMemory(flags.memory_bytes, &bulk);
-  return bulk;
+    blob.free_bytes_min = flags.bulk_free_bytes_min;
+  blob.reserve_bytes_max = flags.bulk_reserve_bytes;
+  FitToMemory(flags.memory_bytes, &blob);
+  return blob;
 }
 
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed) {
@@ -212,7 +212,7 @@ FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed) {
   front.objects.memory_bytes = flags.object_memory_bytes;
   front.objects.keep_free_bytes_min = 2 * flags.bulk_free_bytes_min + flags.bulk_reserve_bytes;
   SetClusterOptions(flags, &front);
-  SetRights(flags, &front);
+  SetPermissions(flags, &front);
   FitToMemory(flags.memory_bytes, &front);
   front.disk_space = [path = flags.storage_dir] { return ReadDiskSpace(path); };
   front.processor_load = [gauge = ProcessorGauge()](consensus::Instant now) mutable {

@@ -19,7 +19,7 @@ namespace rasputin::server {
 
 kv::RocksOptions RocksOptionsOf(const Flags& flags, const std::string& state_path);
 // The caller still has to fill in `store_id`.
-kv::BulkOptions BulkOptionsOf(const Flags& flags);
+kv::BlobOptions BlobOptionsOf(const Flags& flags);
 range::StoreOptions StoreOptionsOf(const Flags& flags, uint64_t seed);
 // The caller still has to fill in `own_store` and `book`.
 FrontOptions FrontOptionsOf(const Flags& flags, uint64_t seed);

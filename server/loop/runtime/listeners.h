@@ -42,7 +42,7 @@ class Listeners {
     const Catalog* catalog = nullptr;
     CallSink* client_calls = nullptr;
     DirectServerFactory direct_servers;   // It may be empty.
-    std::optional<GuardOptions> guard;    // Without it, no rights are checked.
+    std::optional<GuardOptions> guard;    // Without it, no permissions are checked.
     TroubleTally* troubles = nullptr;     // It may be null.
     std::function<bool()> is_sick;        // See PortOptions.
     KeyspaceTls* keyspace_tls = nullptr;  // See PortOptions.

@@ -41,9 +41,9 @@ uint64_t MemtableBytes(const Flags& flags) {
                                std::clamp(disk_bytes / kMemtablesPerDisk, usual, kBytesMax));
 }
 
-void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk) {
-  LowerToShare(memory_bytes, {64, 4}, &bulk->sample_bytes_max);
-  LowerToShare(memory_bytes, {64, 8}, &bulk->queue_bytes);
+void FitToMemory(uint64_t memory_bytes, kv::BlobOptions* blob) {
+  LowerToShare(memory_bytes, {64, 4}, &blob->sample_bytes_max);
+  LowerToShare(memory_bytes, {64, 8}, &blob->queue_bytes);
 }
 
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store) {

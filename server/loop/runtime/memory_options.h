@@ -18,7 +18,7 @@
 namespace rasputin::server {
 
 // Each fits the defaults in the options. A `memory_bytes` of 0 is unknown, and lowers none.
-void FitToMemory(uint64_t memory_bytes, kv::BulkOptions* bulk);
+void FitToMemory(uint64_t memory_bytes, kv::BlobOptions* blob);
 void FitToMemory(uint64_t memory_bytes, range::StoreOptions* store);
 void FitToMemory(uint64_t memory_bytes, FrontOptions* front);
 

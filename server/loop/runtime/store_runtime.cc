@@ -97,13 +97,13 @@ void StoreRuntime::StartThreads(const std::vector<EventQueue*>& client_queues,
 }
 
 absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
-    const kv::RocksOptions& rocks, const kv::BulkOptions& bulk, const range::StoreOptions& options,
+    const kv::RocksOptions& rocks, const kv::BlobOptions& blob, const range::StoreOptions& options,
     consensus::log::SegmentDirectory* log, range::CrashJournal* crashes) {
   kv::RocksOptions timed = rocks;
   timed.on_written = [this](std::chrono::nanoseconds took) { engine_writes_.Record(took); };
-  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(timed, bulk);
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(timed, blob);
   while (absl::IsResourceExhausted(disk.status()) && GiveUpSpare(log)) {
-    disk = OpenDiskEngine(timed, bulk);
+    disk = OpenDiskEngine(timed, blob);
   }
   if (!disk.ok()) return disk.status();
   disk_ = *std::move(disk);
@@ -121,11 +121,11 @@ absl::StatusOr<std::unique_ptr<range::Store>> StoreRuntime::Open(
       range::Store::Open(options, ports, ReadClocks());
   if (opened.ok()) return opened;
   if (absl::IsResourceExhausted(opened.status()) && disk_->files->ReserveBytes() > 0) {
-    kv::BulkOptions spent = bulk;
+    kv::BlobOptions spent = blob;
     spent.reserve_spent_bytes = disk_->files->ReserveBytes();
     disk_->files->SetReserve(0, 0);
     disk_.reset();
-    if (bulk.reserve_spent_bytes == 0) return Open(rocks, spent, options, log, crashes);
+    if (blob.reserve_spent_bytes == 0) return Open(rocks, spent, options, log, crashes);
   }
   // The engine holds the lock of its folder, which the next attempt needs.
   disk_.reset();

@@ -53,7 +53,7 @@ class StoreRuntime {
   void StartThreads(const std::vector<EventQueue*>& client_queues, EventQueue* peer_queue);
   // Opens the engine and recovers the store from `log`. After an error it may be called again.
   absl::StatusOr<std::unique_ptr<range::Store>> Open(const kv::RocksOptions& rocks,
-                                                     const kv::BulkOptions& bulk,
+                                                     const kv::BlobOptions& blob,
                                                      const range::StoreOptions& options,
                                                      consensus::log::SegmentDirectory* log,
                                                      range::CrashJournal* crashes = nullptr);

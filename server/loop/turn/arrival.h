@@ -46,7 +46,7 @@ class Arrival {
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);
   // A look stops asking after this time, so that other tasks get the thread.
   static constexpr consensus::Duration kLookMax = std::chrono::seconds(1);
-  // A look first asks about so many ranges at once. It doubles that up to the second number while
+  // A look first asks about this many ranges at once. It doubles that up to the second number while
   // most answers bring news, and stops otherwise, so that leaders are not asked in vain.
   static constexpr size_t kAskedAtFirst = 32;
   static constexpr size_t kAskedAtOnceMax = 256;
@@ -111,7 +111,7 @@ class Arrival {
   std::set<uint64_t> caught_up_;  // Ranges.
   // A round asks once about each range that is left, and may last for many looks.
   std::deque<type::v1::RangeDescriptor> unasked_;
-  size_t lagging_ = 0;              // So many ranges of this round have not caught up when asked.
+  size_t lagging_ = 0;              // This many ranges of this round have not caught up when asked.
   consensus::Instant rests_until_;  // If some lag, the next round does not begin earlier.
 
   mutable std::mutex mutex_;

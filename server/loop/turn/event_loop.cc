@@ -189,7 +189,7 @@ void EventLoop::StartCalls(const ClockReading& now) {
     client_call.caller = call->caller;
     client_call.keyspace = call->keyspace;
     client_call.needs_leader = call->needs_leader;
-    client_call.visitor = call->visitor.get();
+    client_call.etcd_user = call->etcd_user.get();
     call->tag = front_->Start(now, std::move(client_call));
   }
   calls_.clear();
@@ -266,7 +266,7 @@ void EventLoop::Attach(std::unique_ptr<range::Store> store, const FrontOptions& 
   ports.versions = hooks_.versions;
   ports.stores = this;
   ports.decisions = this;
-  ports.rights = hooks_.rights;
+  ports.permissions = hooks_.permissions;
   ports.workers = hooks_.workers;
   front_ = std::make_unique<FrontEnd>(front_options, ports);
   for (const range::RangeDescriptor& descriptor : early_descriptors_) {
@@ -413,7 +413,7 @@ void EventLoop::OnInstalled(RangeId range, consensus::LogPosition position) {
           << " index=" << position.index.value() << ") event=snapshot-installed";
 }
 
-void EventLoop::OnEarlyLoss(const range::EarlyLoss& loss) {
+void EventLoop::OnLeaderOnlyLoss(const range::LeaderOnlyLoss& loss) {
   if (Now().boot >= early_losses_.shown_until) early_losses_ = {};
   (loss.certain ? early_losses_.lost : early_losses_.unknown) += loss.writes;
   early_losses_.shown_until = Now().boot + kEarlyLossShown;

@@ -99,8 +99,8 @@ class EventLoop final : public range::Transport,
     // A known store, or one that shares a range with this one, opened a stream, and says that it
     // is reached at this address.
     std::function<void(StoreId store, const std::string& peer_address)> greeted;
-    RightsPort* rights = nullptr;   // It may be null.
-    WorkerPort* workers = nullptr;  // It may be null.
+    PermissionsPort* permissions = nullptr;  // It may be null.
+    WorkerPort* workers = nullptr;           // It may be null.
   };
 
   // ---- Inside only.
@@ -120,13 +120,13 @@ class EventLoop final : public range::Transport,
   range::Store* store() { return store_.get(); }
   FrontEnd* front() { return front_.get(); }
   // Each loss comes less than kEarlyLossShown after the one before.
-  struct EarlyLosses {
+  struct LeaderOnlyLosses {
     uint64_t lost = 0;
     uint64_t unknown = 0;
     Instant shown_until = Instant::min();
   };
   static constexpr std::chrono::hours kEarlyLossShown{1};
-  const EarlyLosses& early_losses() const { return early_losses_; }
+  const LeaderOnlyLosses& early_losses() const { return early_losses_; }
   PermitExchange* permits() { return &permits_; }
   // The front end starts it in the next turn, after the messages of peers. A write may wait for
   // a later turn; see write_gate.h.
@@ -150,7 +150,7 @@ class EventLoop final : public range::Transport,
   void OnLeader(RangeId range, StoreId leader) override;
   void OnRemoved(RangeId range) override;
   void OnInstalled(RangeId range, consensus::LogPosition position) override;
-  void OnEarlyLoss(const range::EarlyLoss& loss) override;
+  void OnLeaderOnlyLoss(const range::LeaderOnlyLoss& loss) override;
   void OnHalt(const range::Halt& halt) override;
   void OnHealth(const range::Health& health) override { health_watch_.OnHealth(health); }
   void OnCompared(RangeId range, const type::v1::RangeComparison& verdict) override;
@@ -187,7 +187,7 @@ class EventLoop final : public range::Transport,
   Counter* const snapshots_;
   Counter* const comparisons_;
   Counter* const halts_;
-  EarlyLosses early_losses_;
+  LeaderOnlyLosses early_losses_;
   HealthWatch health_watch_;
   MetricsRegistry* const registry_;
   FrontMetrics front_metrics_;

@@ -20,7 +20,7 @@ class WriteGate {
  public:
   // The gate opens this long after it last did, so a slow range or follower holds nobody up.
   static constexpr consensus::Duration kClosedMax = std::chrono::milliseconds(1);
-  // So many writes are worth a sync of their own.
+  // This many writes are worth a sync of their own.
   static constexpr uint64_t kWritesMax = 32;
 
   void OnCall(Rpc method) {

@@ -1,4 +1,4 @@
-// The loop, and the doors that it keeps; see the header.
+// The loop, and the listeners that it keeps; see the header.
 
 #include "server/net/accept/accept_loop.h"
 
@@ -28,11 +28,11 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kPortsMax = 8;
-// A flood at one port keeps the others waiting for so many at most.
+// A flood at one port keeps the others waiting for this many at most.
 constexpr int kAcceptedPerRound = 16;
 constexpr size_t kSweptAtOnce = 256;  // While calls wait for the mutex.
 constexpr consensus::Duration kSweepInterval = std::chrono::seconds(1);
-constexpr int kSweepShare = 200;  // Of the time: one part in so many.
+constexpr int kSweepShare = 200;  // Of the time: one part in this many.
 constexpr int kWaitMs = 1000;
 constexpr int kWaitForEndsMs = 5;
 constexpr consensus::Duration kPauseWithoutDescriptors = std::chrono::milliseconds(5);
@@ -69,14 +69,14 @@ bool IsNoDescriptors(int error) {
 
 }  // namespace
 
-struct AcceptLoop::Door {
+struct AcceptLoop::Listener {
   struct Side {
     int port = 0;
     HandOver hand_over;
   };
 
-  Door(const Port& port, std::vector<int> sockets)
-      : about(port), listeners(std::move(sockets)), places(port.places) {}
+  Listener(const Port& port, std::vector<int> sockets)
+      : about(port), listen_fds(std::move(sockets)), places(port.places) {}
 
   std::string Text(const char* article = "the") const {
     return absl::StrCat(article, " port for ", about.name, " (", about.port_flag, "=", about.port,
@@ -84,7 +84,7 @@ struct AcceptLoop::Door {
   }
   void Count() {
     open = places.open();
-    strangers = places.strangers();
+    unauthenticated = places.unauthenticated();
   }
   void CloseSide(int port) {
     for (auto side = sides.begin(); side != sides.end();) {
@@ -96,15 +96,15 @@ struct AcceptLoop::Door {
 
   Port about;
   std::atomic<uint64_t> open{0};
-  std::atomic<uint64_t> strangers{0};
+  std::atomic<uint64_t> unauthenticated{0};
   Counter* accepted = nullptr;
   Counter* ended = nullptr;
   Counter* refused = nullptr;
   std::unique_ptr<LimitTally> tally;
 
   // Guarded by the loop's mutex.
-  std::vector<int> listeners;  // Empty: closed, or to be opened again.
-  HandOver hand_over;          // Empty: does not serve.
+  std::vector<int> listen_fds;  // Empty: closed, or to be opened again.
+  HandOver hand_over;           // Empty: does not serve.
   Places places;
   std::string failure;           // Why it could not be opened again.
   consensus::Instant full_at{};  // When a newcomer was refused last.
@@ -125,7 +125,7 @@ AcceptLoop::AcceptLoop(MetricsRegistry* registry)
     : registry_(registry),
       wake_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       spare_fd_(OpenSpare()) {
-  doors_.reserve(kPortsMax);
+  listeners_.reserve(kPortsMax);
   thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "accept");
     Run();
@@ -133,7 +133,7 @@ AcceptLoop::AcceptLoop(MetricsRegistry* registry)
 }
 
 AcceptLoop::~AcceptLoop() {
-  for (size_t i = 0; i < doors_.size(); ++i) Close(static_cast<int>(i));
+  for (size_t i = 0; i < listeners_.size(); ++i) Close(static_cast<int>(i));
   stopping_ = true;
   eventfd_write(wake_fd_, 1);
   thread_.join();
@@ -142,38 +142,39 @@ AcceptLoop::~AcceptLoop() {
 }
 
 absl::StatusOr<int> AcceptLoop::Open(const Port& port) {
-  absl::StatusOr<std::vector<int>> listeners = ListenOn(port.host, port.port, port.port_flag);
-  if (!listeners.ok()) return listeners.status();
-  auto door = std::make_unique<Door>(port, *std::move(listeners));
-  door->about.port = PortOf(door->listeners.front());
+  absl::StatusOr<std::vector<int>> listen_fds = ListenOn(port.host, port.port, port.port_flag);
+  if (!listen_fds.ok()) return listen_fds.status();
+  auto listener = std::make_unique<Listener>(port, *std::move(listen_fds));
+  listener->about.port = PortOf(listener->listen_fds.front());
   const std::string label = absl::StrCat("port=\"", port.name, "\"");
-  door->accepted = registry_->AddCounter("rasputin_connections_accepted_total",
-                                         "Connections that were accepted.", label);
-  door->ended = registry_->AddCounter(
+  listener->accepted = registry_->AddCounter("rasputin_connections_accepted_total",
+                                             "Connections that were accepted.", label);
+  listener->ended = registry_->AddCounter(
       "rasputin_connections_ended_total",
       "Connections without a call that were ended to make room for others.", label);
-  door->refused = registry_->AddCounter("rasputin_connections_refused_total",
-                                        "New connections for which there was no room.", label);
+  listener->refused = registry_->AddCounter("rasputin_connections_refused_total",
+                                            "New connections for which there was no room.", label);
   registry_->AddGauge(
       "rasputin_connections", "Open connections.",
-      [door = door.get()] { return static_cast<double>(door->open.load()); }, label);
+      [listener = listener.get()] { return static_cast<double>(listener->open.load()); }, label);
   registry_->AddGauge(
       "rasputin_connections_max", "Connections that may be open at a time.",
       [places = port.places] { return static_cast<double>(places); }, label);
   registry_->AddGauge(
       "rasputin_strangers", "Open connections on which no call has passed the access check yet.",
-      [door = door.get()] { return static_cast<double>(door->strangers.load()); }, label);
-  door->tally = std::make_unique<LimitTally>(registry_, label);
+      [listener = listener.get()] { return static_cast<double>(listener->unauthenticated.load()); },
+      label);
+  listener->tally = std::make_unique<LimitTally>(registry_, label);
   std::lock_guard<std::mutex> lock(mutex_);
-  CHECK_LT(doors_.size(), kPortsMax);
-  doors_.push_back(std::move(door));
-  return static_cast<int>(doors_.size()) - 1;
+  CHECK_LT(listeners_.size(), kPortsMax);
+  listeners_.push_back(std::move(listener));
+  return static_cast<int>(listeners_.size()) - 1;
 }
 
 void AcceptLoop::Serve(int number, HandOver hand_over) {
   {
     std::lock_guard<std::mutex> lock(mutex_);
-    doors_[number]->hand_over = std::move(hand_over);
+    listeners_[number]->hand_over = std::move(hand_over);
   }
   eventfd_write(wake_fd_, 1);
 }
@@ -181,34 +182,34 @@ void AcceptLoop::Serve(int number, HandOver hand_over) {
 void AcceptLoop::Close(int number) {
   const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
   const std::lock_guard<std::mutex> lock(mutex_);
-  Door* door = doors_[number].get();
-  for (const int fd : door->listeners) CloseListener(fd);
-  for (const auto& [fd, side] : door->sides) CloseListener(fd);
-  door->listeners.clear();
-  door->sides.clear();
-  door->hand_over = nullptr;
+  Listener* listener = listeners_[number].get();
+  for (const int fd : listener->listen_fds) CloseListener(fd);
+  for (const auto& [fd, side] : listener->sides) CloseListener(fd);
+  listener->listen_fds.clear();
+  listener->sides.clear();
+  listener->hand_over = nullptr;
 }
 
 absl::Status AcceptLoop::OpenSide(int number, int side_port, const std::string& port_flag,
                                   HandOver hand_over) {
   CHECK_GT(side_port, 0);
-  Door* door = doors_[number].get();
+  Listener* listener = listeners_[number].get();
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    for (const auto& [fd, side] : door->sides) {
+    for (const auto& [fd, side] : listener->sides) {
       if (side.port == side_port) return absl::OkStatus();
     }
   }
-  const absl::StatusOr<std::vector<int>> listeners =
-      ListenOn(door->about.host, side_port, port_flag);
-  if (!listeners.ok()) return listeners.status();
+  const absl::StatusOr<std::vector<int>> listen_fds =
+      ListenOn(listener->about.host, side_port, port_flag);
+  if (!listen_fds.ok()) return listen_fds.status();
   const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!door->hand_over) {
-    for (const int fd : *listeners) close(fd);
+  if (!listener->hand_over) {
+    for (const int fd : *listen_fds) close(fd);
     return absl::UnavailableError("the node stops; use another one");
   }
-  for (const int fd : *listeners) door->sides[fd] = {side_port, hand_over};
+  for (const int fd : *listen_fds) listener->sides[fd] = {side_port, hand_over};
   eventfd_write(wake_fd_, 1);
   return absl::OkStatus();
 }
@@ -216,24 +217,24 @@ absl::Status AcceptLoop::OpenSide(int number, int side_port, const std::string& 
 void AcceptLoop::CloseSide(int number, int side_port) {
   const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
   const std::lock_guard<std::mutex> lock(mutex_);
-  doors_[number]->CloseSide(side_port);
+  listeners_[number]->CloseSide(side_port);
   eventfd_write(wake_fd_, 1);
 }
 
-int AcceptLoop::PortNumber(int number) const { return doors_[number]->about.port; }
+int AcceptLoop::PortNumber(int number) const { return listeners_[number]->about.port; }
 
-bool AcceptLoop::HasStrangers(int number) const {
-  return doors_[number]->strangers.load(std::memory_order_relaxed) > 0;
+bool AcceptLoop::HasUnauthenticated(int number) const {
+  return listeners_[number]->unauthenticated.load(std::memory_order_relaxed) > 0;
 }
 
 void AcceptLoop::OnCall(int number, const Origin& from) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  Door* door = doors_[number].get();
-  door->places.OnCall(from);
-  door->Count();
+  Listener* listener = listeners_[number].get();
+  listener->places.OnCall(from);
+  listener->Count();
 }
 
-LimitTally* AcceptLoop::TallyOf(int number) const { return doors_[number]->tally.get(); }
+LimitTally* AcceptLoop::TallyOf(int number) const { return listeners_[number]->tally.get(); }
 
 std::string AcceptLoop::Trouble(consensus::Instant now) const {
   const int64_t began_ns = round_began_ns_.load();
@@ -246,13 +247,13 @@ std::string AcceptLoop::Trouble(consensus::Instant now) const {
                         " ms; restart the node if this does not end");
   }
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (const auto& door : doors_) {
-    if (!door->failure.empty()) {
-      return absl::StrCat(door->Text(), " accepts no connections: ", door->failure);
+  for (const auto& listener : listeners_) {
+    if (!listener->failure.empty()) {
+      return absl::StrCat(listener->Text(), " accepts no connections: ", listener->failure);
     }
-    if (door->full_at != consensus::Instant() && now - door->full_at < kRefusalLasts) {
-      return absl::StrCat(door->Text(), " refuses new connections: all ", door->places.places_max(),
-                          " are taken; ", door->about.advice);
+    if (listener->full_at != consensus::Instant() && now - listener->full_at < kRefusalLasts) {
+      return absl::StrCat(listener->Text(), " refuses new connections: all ",
+                          listener->places.places_max(), " are taken; ", listener->about.advice);
     }
   }
   return "";
@@ -260,113 +261,114 @@ std::string AcceptLoop::Trouble(consensus::Instant now) const {
 
 void AcceptLoop::Run() {
   while (!stopping_) {
-    const std::vector<std::pair<Door*, int>> ready = Await();
+    const std::vector<std::pair<Listener*, int>> ready = Await();
     const consensus::Instant now = Now();
     round_began_ns_ = now.time_since_epoch().count();
-    for (const auto& [door, listener] : ready) AcceptSome(door, listener);
-    size_t doors = 0;
+    for (const auto& [listener, listen_fd] : ready) AcceptSome(listener, listen_fd);
+    size_t listeners = 0;
     {
       const std::lock_guard<std::mutex> lock(mutex_);
-      doors = doors_.size();
+      listeners = listeners_.size();
     }
-    for (size_t i = 0; i < doors; ++i) {
-      Door* door = doors_[i].get();
-      if (now >= door->reopen_at && !door->failure.empty()) Reopen(door, door->failure);
-      SweepIfDue(door, now);
-      Report(door, now);
+    for (size_t i = 0; i < listeners; ++i) {
+      Listener* listener = listeners_[i].get();
+      if (now >= listener->reopen_at && !listener->failure.empty())
+        Reopen(listener, listener->failure);
+      SweepIfDue(listener, now);
+      Report(listener, now);
     }
     round_began_ns_ = 0;
   }
 }
 
-std::vector<std::pair<AcceptLoop::Door*, int>> AcceptLoop::Await() {
+std::vector<std::pair<AcceptLoop::Listener*, int>> AcceptLoop::Await() {
   std::vector<pollfd> fds = {{wake_fd_, POLLIN, 0}};
-  std::vector<std::pair<Door*, int>> waiting;
+  std::vector<std::pair<Listener*, int>> waiting;
   int wait_ms = kWaitMs;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     const bool accepts = Now() >= no_descriptors_until_;
-    for (const auto& door : doors_) {
-      if (door->places.ending() > 0 || !accepts) wait_ms = kWaitForEndsMs;
-      if (!door->hand_over || !accepts || door->places.EndingIsFull()) continue;
-      for (const int listener : door->listeners) {
-        fds.push_back({listener, POLLIN, 0});
-        waiting.emplace_back(door.get(), listener);
+    for (const auto& listener : listeners_) {
+      if (listener->places.ending() > 0 || !accepts) wait_ms = kWaitForEndsMs;
+      if (!listener->hand_over || !accepts || listener->places.EndingIsFull()) continue;
+      for (const int listen_fd : listener->listen_fds) {
+        fds.push_back({listen_fd, POLLIN, 0});
+        waiting.emplace_back(listener.get(), listen_fd);
       }
-      for (const auto& [listener, side] : door->sides) {
-        fds.push_back({listener, POLLIN, 0});
-        waiting.emplace_back(door.get(), listener);
+      for (const auto& [listen_fd, side] : listener->sides) {
+        fds.push_back({listen_fd, POLLIN, 0});
+        waiting.emplace_back(listener.get(), listen_fd);
       }
     }
   }
   poll(fds.data(), fds.size(), wait_ms);
   eventfd_t woken = 0;
   if (fds[0].revents != 0) eventfd_read(wake_fd_, &woken);
-  std::vector<std::pair<Door*, int>> ready;
+  std::vector<std::pair<Listener*, int>> ready;
   for (size_t i = 0; i < waiting.size(); ++i) {
     if (fds[i + 1].revents != 0) ready.push_back(waiting[i]);
   }
   return ready;
 }
 
-void AcceptLoop::AcceptSome(Door* door, int listener) {
+void AcceptLoop::AcceptSome(Listener* listener, int listen_fd) {
   const std::lock_guard<std::mutex> hand_over_lock(hand_over_mutex_);
-  for (int n = 0; n < kAcceptedPerRound && MayAccept(door, listener); ++n) {
-    const int error = AcceptOne(door, listener);
+  for (int n = 0; n < kAcceptedPerRound && MayAccept(listener, listen_fd); ++n) {
+    const int error = AcceptOne(listener, listen_fd);
     if (error == EAGAIN) return;
-    if (IsOfListener(error)) return OnListenerFailed(door, listener, strerror(error));
-    if (IsNoDescriptors(error)) return OnNoDescriptors(door, listener);
+    if (IsOfListener(error)) return OnListenerFailed(listener, listen_fd, strerror(error));
+    if (IsNoDescriptors(error)) return OnNoDescriptors(listener, listen_fd);
   }
 }
 
-bool AcceptLoop::MayAccept(Door* door, int listener) {
+bool AcceptLoop::MayAccept(Listener* listener, int listen_fd) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (door->places.EndingIsFull()) door->places.SweepEnding(IsOpen);
-  const auto& listeners = door->listeners;
-  return !door->places.EndingIsFull() &&
-         (door->sides.count(listener) != 0 ||
-          std::find(listeners.begin(), listeners.end(), listener) != listeners.end());
+  if (listener->places.EndingIsFull()) listener->places.SweepEnding(IsOpen);
+  const auto& listen_fds = listener->listen_fds;
+  return !listener->places.EndingIsFull() &&
+         (listener->sides.count(listen_fd) != 0 ||
+          std::find(listen_fds.begin(), listen_fds.end(), listen_fd) != listen_fds.end());
 }
 
-int AcceptLoop::AcceptOne(Door* door, int listener) {
+int AcceptLoop::AcceptOne(Listener* listener, int listen_fd) {
   sockaddr_storage address{};
   socklen_t size = sizeof(address);
   auto* plain = reinterpret_cast<sockaddr*>(&address);
-  const int fd = accept4(listener, plain, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  const int fd = accept4(listen_fd, plain, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
   if (fd < 0) return errno;
-  const auto side = door->sides.find(listener);
-  const bool at_side = side != door->sides.end();
+  const auto side = listener->sides.find(listen_fd);
+  const bool at_side = side != listener->sides.end();
   Origin from = OriginOf(plain);
   if (at_side) from.side_port = static_cast<uint16_t>(side->second.port);
-  if (Admit(door, fd, from)) {
-    door->accepted->Increment();
-    (at_side ? side->second.hand_over : door->hand_over)(fd);
+  if (Admit(listener, fd, from)) {
+    listener->accepted->Increment();
+    (at_side ? side->second.hand_over : listener->hand_over)(fd);
   } else {
-    door->refused->Increment();
+    listener->refused->Increment();
     close(fd);
   }
   return 0;
 }
 
-bool AcceptLoop::Admit(Door* door, int fd, const Origin& from) {
+bool AcceptLoop::Admit(Listener* listener, int fd, const Origin& from) {
   std::unique_lock<std::mutex> lock(mutex_);
   // Whoever had the number before is closed.
-  for (const auto& other : doors_) other->places.Remove(fd);
-  if (door->places.open() >= door->places.places_max() / 2 &&
-      Now() - door->swept_at > kSweepShare / 8 * door->sweep_took) {
+  for (const auto& other : listeners_) other->places.Remove(fd);
+  if (listener->places.open() >= listener->places.places_max() / 2 &&
+      Now() - listener->swept_at > kSweepShare / 8 * listener->sweep_took) {
     // Perhaps some have gone that nobody has missed.
     lock.unlock();
-    Sweep(door);
+    Sweep(listener);
     lock.lock();
   }
-  const Places::Room room = door->places.MakeRoom(from);
+  const Places::Room room = listener->places.MakeRoom(from);
   if (room.end >= 0) {
-    EndConnection(room.end, door->places.IdOf(room.end));
-    door->ended->Increment();
+    EndConnection(room.end, listener->places.IdOf(room.end));
+    listener->ended->Increment();
   }
-  if (room.admitted) door->places.Add(fd, InodeOf(fd), from);
-  if (!room.admitted && room.limit == Places::Limit::kPlaces) door->full_at = Now();
-  door->Count();
+  if (room.admitted) listener->places.Add(fd, InodeOf(fd), from);
+  if (!room.admitted && room.limit == Places::Limit::kPlaces) listener->full_at = Now();
+  listener->Count();
   return room.admitted;
 }
 
@@ -385,17 +387,17 @@ void AcceptLoop::EndConnection(int fd, uint64_t id) {
   if (use_spare) spare_fd_ = OpenSpare();
 }
 
-void AcceptLoop::OnNoDescriptors(Door* door, int listener) {
+void AcceptLoop::OnNoDescriptors(Listener* listener, int listen_fd) {
   const std::lock_guard<std::mutex> lock(mutex_);
   no_descriptors_until_ = Now() + kPauseWithoutDescriptors;
   LOG_EVERY_N(ERROR, 1000)
-      << "No descriptor is left for a new connection to " << door->Text()
+      << "No descriptor is left for a new connection to " << listener->Text()
       << ". Raise the limit of the process (ulimit -n). event=descriptors-exhausted";
-  for (const auto& other : doors_) {
+  for (const auto& other : listeners_) {
     if (other->places.ending() > 0) return;  // Room is being made.
   }
-  for (const auto& other : doors_) {
-    const int fd = other->places.EndOldestStranger();
+  for (const auto& other : listeners_) {
+    const int fd = other->places.EndOldestUnauthenticated();
     if (fd < 0) continue;
     EndConnection(fd, other->places.IdOf(fd));
     other->ended->Increment();
@@ -403,89 +405,89 @@ void AcceptLoop::OnNoDescriptors(Door* door, int listener) {
   }
   // Who waits first is told at once, instead of never.
   close(spare_fd_);
-  const int fd = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC);
+  const int fd = accept4(listen_fd, nullptr, nullptr, SOCK_CLOEXEC);
   if (fd >= 0) close(fd);
   spare_fd_ = OpenSpare();
-  door->refused->Increment();
-  door->full_at = Now();
+  listener->refused->Increment();
+  listener->full_at = Now();
 }
 
-void AcceptLoop::OnListenerFailed(Door* door, int listener, const std::string& cause) {
-  const auto side = door->sides.find(listener);
-  if (side == door->sides.end()) return Reopen(door, cause);
+void AcceptLoop::OnListenerFailed(Listener* listener, int listen_fd, const std::string& cause) {
+  const auto side = listener->sides.find(listen_fd);
+  if (side == listener->sides.end()) return Reopen(listener, cause);
   LOG(ERROR) << "The port " << side->second.port << " is opened again: " << cause
              << ". event=port-reopened";
   const std::lock_guard<std::mutex> lock(mutex_);
-  door->CloseSide(side->second.port);
+  listener->CloseSide(side->second.port);
 }
 
-void AcceptLoop::Reopen(Door* door, const std::string& cause) {
-  LOG(ERROR) << door->Text("The") << " is opened again: " << cause << ". event=port-reopened";
+void AcceptLoop::Reopen(Listener* listener, const std::string& cause) {
+  LOG(ERROR) << listener->Text("The") << " is opened again: " << cause << ". event=port-reopened";
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (!door->hand_over) return;
-    for (const int fd : door->listeners) close(fd);
-    door->listeners.clear();
+    if (!listener->hand_over) return;
+    for (const int fd : listener->listen_fds) close(fd);
+    listener->listen_fds.clear();
   }
   // Looking up a name may take long, and every call of a new client needs the mutex.
-  const Port& port = door->about;
-  absl::StatusOr<std::vector<int>> listeners = ListenOn(port.host, port.port, port.port_flag);
+  const Port& port = listener->about;
+  absl::StatusOr<std::vector<int>> listen_fds = ListenOn(port.host, port.port, port.port_flag);
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!door->hand_over) {
-    for (const int fd : listeners.value_or(std::vector<int>())) close(fd);
+  if (!listener->hand_over) {
+    for (const int fd : listen_fds.value_or(std::vector<int>())) close(fd);
     return;
   }
-  door->failure = std::string(listeners.status().message());
-  door->listeners = listeners.ok() ? *std::move(listeners) : std::vector<int>();
-  door->reopen_at = Now() + kReopenInterval;
+  listener->failure = std::string(listen_fds.status().message());
+  listener->listen_fds = listen_fds.ok() ? *std::move(listen_fds) : std::vector<int>();
+  listener->reopen_at = Now() + kReopenInterval;
 }
 
-void AcceptLoop::Sweep(Door* door) {
+void AcceptLoop::Sweep(Listener* listener) {
   const consensus::Instant began = Now();
   for (int next = 0; next >= 0;) {
     const std::lock_guard<std::mutex> lock(mutex_);
-    next = door->places.Sweep(next, kSweptAtOnce, IsOpen);
-    door->Count();
+    next = listener->places.Sweep(next, kSweptAtOnce, IsOpen);
+    listener->Count();
   }
-  door->swept_at = Now();
-  door->sweep_took = door->swept_at - began;
+  listener->swept_at = Now();
+  listener->sweep_took = listener->swept_at - began;
 }
 
-void AcceptLoop::SweepIfDue(Door* door, consensus::Instant now) {
+void AcceptLoop::SweepIfDue(Listener* listener, consensus::Instant now) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    if (door->places.ending() > 0) door->places.SweepEnding(IsOpen);
-    door->Count();
+    if (listener->places.ending() > 0) listener->places.SweepEnding(IsOpen);
+    listener->Count();
   }
-  const consensus::Duration pause = std::max(kSweepInterval, kSweepShare * door->sweep_took);
-  if (door->open > 0 && now - door->swept_at >= pause) Sweep(door);
+  const consensus::Duration pause = std::max(kSweepInterval, kSweepShare * listener->sweep_took);
+  if (listener->open > 0 && now - listener->swept_at >= pause) Sweep(listener);
 }
 
-void AcceptLoop::Report(Door* door, consensus::Instant now) {
-  const std::string limited = door->tally->TakeReport(now);
+void AcceptLoop::Report(Listener* listener, consensus::Instant now) {
+  const std::string limited = listener->tally->TakeReport(now);
   LOG_IF(WARNING, !limited.empty())
-      << "At " << door->Text() << ", " << limited
+      << "At " << listener->Text() << ", " << limited
       << ". Correct those programs, or block their addresses."
       << (absl::StrContains(limited, "to free memory")
               ? " If they are many sound clients, raise --client-memory-bytes."
               : "")
       << " event=connections-limited";
-  const uint64_t ended = door->ended->value() - door->ended_reported;
-  const uint64_t refused = door->refused->value() - door->refused_reported;
-  if (ended + refused == 0 || now - door->reported_at < kReportInterval) return;
+  const uint64_t ended = listener->ended->value() - listener->ended_reported;
+  const uint64_t refused = listener->refused->value() - listener->refused_reported;
+  if (ended + refused == 0 || now - listener->reported_at < kReportInterval) return;
   std::string greatest;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
-    greatest = door->places.Greatest();
+    greatest = listener->places.Greatest();
   }
-  LOG(WARNING) << door->Text("The") << " has no room for more connections: " << ended
+  LOG(WARNING) << listener->Text("The") << " has no room for more connections: " << ended
                << " without a call were ended for new ones, " << refused
-               << " new ones were refused since this was last said; of " << door->about.places
+               << " new ones were refused since this was last said; of " << listener->about.places
                << " places, half of them for one address, " << greatest << "; "
-               << door->about.advice << ". event=port-full";
-  door->ended_reported += ended;
-  door->refused_reported += refused;
-  door->reported_at = now;
+               << listener->about.advice << ". event=port-full";
+  listener->ended_reported += ended;
+  listener->refused_reported += refused;
+  listener->reported_at = now;
 }
 
 }  // namespace rasputin::server

@@ -61,7 +61,7 @@ class AcceptLoop {
   int PortNumber(int number) const;
 
   // Whether the port has connections without an admitted call so far.
-  bool HasStrangers(int number) const;
+  bool HasUnauthenticated(int number) const;
   // The port has admitted a call from there.
   void OnCall(int number, const Origin& from);
   // The port counts there what its own limits do, and the loop logs it.
@@ -71,35 +71,37 @@ class AcceptLoop {
   std::string Trouble(consensus::Instant now) const;
 
  private:
-  struct Door;
+  struct Listener;
 
   void Run();
   // Waits for connections, for the end of those that were told to end, or for a while.
-  std::vector<std::pair<Door*, int>> Await();
-  void AcceptSome(Door* door, int listener);
-  // Whether the listener is still the door's and somebody may come in; who cannot waits outside.
-  bool MayAccept(Door* door, int listener);
+  std::vector<std::pair<Listener*, int>> Await();
+  void AcceptSome(Listener* listener, int listen_fd);
+  // Whether the listener is still the listener's and somebody may come in; who cannot waits
+  // outside.
+  bool MayAccept(Listener* listener, int listen_fd);
   // The errno of accepting one, 0 if there was one.
-  int AcceptOne(Door* door, int listener);
+  int AcceptOne(Listener* listener, int listen_fd);
   // False: it was refused and must be closed.
-  bool Admit(Door* door, int fd, const Origin& from);
-  // No descriptor is left: a stranger goes, or who waits is refused.
-  void OnNoDescriptors(Door* door, int listener);
-  void OnListenerFailed(Door* door, int listener, const std::string& cause);
-  void Reopen(Door* door, const std::string& cause);
+  bool Admit(Listener* listener, int fd, const Origin& from);
+  // No descriptor is left: an unauthenticated connection goes, or who waits is refused.
+  void OnNoDescriptors(Listener* listener, int listen_fd);
+  void OnListenerFailed(Listener* listener, int listen_fd, const std::string& cause);
+  void Reopen(Listener* listener, const std::string& cause);
   // Forgets all connections that were closed.
-  void Sweep(Door* door);
-  void SweepIfDue(Door* door, consensus::Instant now);
+  void Sweep(Listener* listener);
+  void SweepIfDue(Listener* listener, consensus::Instant now);
   void EndConnection(int fd, uint64_t id);
-  void Report(Door* door, consensus::Instant now);
+  void Report(Listener* listener, consensus::Instant now);
 
   MetricsRegistry* const registry_;
   const int wake_fd_;
-  int spare_fd_;                              // Given up for a moment when no descriptor is left.
-  std::atomic<int64_t> round_began_ns_{0};    // 0: the thread waits.
-  std::mutex hand_over_mutex_;                // Held while sockets are handed over; taken first.
-  mutable std::mutex mutex_;                  // Guards what the doors have that is not atomic.
-  std::vector<std::unique_ptr<Door>> doors_;  // Grows, within its capacity, and never shrinks.
+  int spare_fd_;                            // Given up for a moment when no descriptor is left.
+  std::atomic<int64_t> round_began_ns_{0};  // 0: the thread waits.
+  std::mutex hand_over_mutex_;              // Held while sockets are handed over; taken first.
+  mutable std::mutex mutex_;                // Guards what the listeners have that is not atomic.
+  std::vector<std::unique_ptr<Listener>>
+      listeners_;  // Grows, within its capacity, and never shrinks.
   consensus::Instant no_descriptors_until_{};
   std::atomic<bool> stopping_{false};
   std::thread thread_;

@@ -65,7 +65,7 @@ class AcceptLoopTest : public ::testing::Test {
     clients_.push_back(fd);
     return fd;
   }
-  // Waits until so many were handed over since the start.
+  // Waits until this many were handed over since the start.
   bool AwaitGiven(size_t count) {
     std::unique_lock<std::mutex> lock(mutex_);
     return changed_.wait_for(lock, kPatience, [&] { return given_in_all_ >= count; });
@@ -140,7 +140,7 @@ TEST_F(AcceptLoopTest, WhereAllPlacesAreUsedNewcomersAreRefusedAndTheLimitIsName
   const int caller = Connect();
   ASSERT_TRUE(AwaitGiven(1));
   Call(caller);
-  EXPECT_FALSE(loop_->HasStrangers(number_));
+  EXPECT_FALSE(loop_->HasUnauthenticated(number_));
   EXPECT_TRUE(Ends(Connect()));
   EXPECT_TRUE(IsOpen(caller));
   EXPECT_THAT(registry_.Render(),

@@ -20,7 +20,7 @@ LimitTally::LimitTally(MetricsRegistry* registry, std::string label)
   registry_->AddGauge(
       "rasputin_stranger_bytes",
       "Memory of the connections on which no call has passed the access check yet.",
-      [this] { return static_cast<double>(stranger_bytes_.load()); }, label_);
+      [this] { return static_cast<double>(unauthenticated_bytes_.load()); }, label_);
 }
 
 void LimitTally::AddLimit(const std::string& name, std::string text) {

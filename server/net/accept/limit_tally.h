@@ -28,7 +28,7 @@ class LimitTally {
   void AddLimit(const std::string& name, std::string text);
   void Count(size_t limit, const std::string& address);
   // The memory of a connection without an admitted call has changed.
-  void OnStrangerBytes(size_t before, size_t now) { stranger_bytes_ += now - before; }
+  void OnUnauthenticatedBytes(size_t before, size_t now) { unauthenticated_bytes_ += now - before; }
 
   // Returns what was counted since the last report. It is empty within 10 s of that one.
   std::string TakeReport(consensus::Instant now);
@@ -43,7 +43,7 @@ class LimitTally {
 
   MetricsRegistry* const registry_;
   const std::string label_;
-  std::atomic<size_t> stranger_bytes_{0};
+  std::atomic<size_t> unauthenticated_bytes_{0};
   std::mutex mutex_;  // Guards the rest.
   std::vector<Limit> limits_;
   consensus::Instant quiet_until_ = consensus::Instant::min();

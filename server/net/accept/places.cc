@@ -68,20 +68,20 @@ Places::Room Places::MakeRoom(const Origin& from) {
   Room room;
   const auto network = networks_.find(NetworkOf(from));
   const uint64_t live = connections_.size() - ending_.size();
-  const std::map<uint64_t, int>* strangers = nullptr;
+  const std::map<uint64_t, int>* unauthenticated = nullptr;
   if (network != networks_.end() &&
       network->second.count >= std::max<uint64_t>(1, places_max_ / 2)) {
     room.limit = Limit::kAddress;
-    strangers = &network->second.strangers;
+    unauthenticated = &network->second.unauthenticated;
   } else if (live >= places_max_) {
     room.limit = Limit::kPlaces;
-    strangers = &strangers_;
+    unauthenticated = &unauthenticated_;
   }
   if (room.limit == Limit::kNone) {
     room.admitted = true;
-  } else if (!strangers->empty()) {
+  } else if (!unauthenticated->empty()) {
     room.admitted = true;
-    room.end = strangers->begin()->second;
+    room.end = unauthenticated->begin()->second;
     End(room.end);
   }
   return room;
@@ -95,23 +95,23 @@ void Places::Add(int fd, uint64_t id, const Origin& from) {
   connection.age = ++last_age_;
   connections_.emplace(fd, connection);
   by_origin_[from] = fd;
-  strangers_.emplace(connection.age, fd);
+  unauthenticated_.emplace(connection.age, fd);
   Neighbours& neighbours = networks_[NetworkOf(from)];
   ++neighbours.count;
-  neighbours.strangers.emplace(connection.age, fd);
+  neighbours.unauthenticated.emplace(connection.age, fd);
 }
 
-void Places::NoStranger(Connection* connection) {
-  if (!connection->stranger) return;
-  connection->stranger = false;
-  strangers_.erase(connection->age);
-  networks_[NetworkOf(connection->from)].strangers.erase(connection->age);
+void Places::NoUnauthenticated(Connection* connection) {
+  if (!connection->unauthenticated) return;
+  connection->unauthenticated = false;
+  unauthenticated_.erase(connection->age);
+  networks_[NetworkOf(connection->from)].unauthenticated.erase(connection->age);
 }
 
 // From here on it counts among nobody's connections, only among those that end.
 void Places::End(int fd) {
   Connection& connection = connections_.at(fd);
-  NoStranger(&connection);
+  NoUnauthenticated(&connection);
   connection.ending = true;
   ending_.emplace(fd, connection.id);
   const auto network = networks_.find(NetworkOf(connection.from));
@@ -128,16 +128,16 @@ void Places::Remove(int fd) {
   connections_.erase(found);
 }
 
-int Places::EndOldestStranger() {
-  if (strangers_.empty()) return -1;
-  const int fd = strangers_.begin()->second;
+int Places::EndOldestUnauthenticated() {
+  if (unauthenticated_.empty()) return -1;
+  const int fd = unauthenticated_.begin()->second;
   End(fd);
   return fd;
 }
 
 void Places::OnCall(const Origin& from) {
   const auto found = by_origin_.find(from);
-  if (found != by_origin_.end()) NoStranger(&connections_.at(found->second));
+  if (found != by_origin_.end()) NoUnauthenticated(&connections_.at(found->second));
 }
 
 int Places::Sweep(int fd, size_t count, const std::function<bool(int fd, uint64_t id)>& is_open) {

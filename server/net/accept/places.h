@@ -1,10 +1,11 @@
 // Who has a place at one port, and who goes when there is none for a newcomer.
 //
-// A *stranger* is a connection without an admitted call. When all places are taken the oldest
-// stranger goes, and where there is none, the newcomer. One address has at most half of all places:
-// beyond that the same rule holds among its own connections. So idle connections, however many,
-// keep nobody out, and a connection that is used is never ended for another one's sake. Pure: knows
-// connections by their descriptor and closes nothing. Not thread-safe.
+// An *unauthenticated connection* is a connection without an admitted call. When all places are
+// taken the oldest stranger goes, and where there is none, the newcomer. One address has at most
+// half of all places: beyond that the same rule holds among its own connections. So idle
+// connections, however many, keep nobody out, and a connection that is used is never ended for
+// another one's sake. Pure: knows connections by their descriptor and closes nothing. Not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
 #define RASPUTIN_SERVER_NET_ACCEPT_PLACES_H_
@@ -68,8 +69,8 @@ class Places {
   // The connection is closed. Nothing happens if it is not known.
   void Remove(int fd);
   // The oldest stranger, which then counts as ended; -1: there is none.
-  int EndOldestStranger();
-  // A call from there was admitted: no stranger from now on.
+  int EndOldestUnauthenticated();
+  // A call from there was admitted: no unauthenticated connection from now on.
   void OnCall(const Origin& from);
   // Forgets the connections that are closed among `count` from descriptor `fd` on; returns where to
   // go on, -1 at the end.
@@ -80,7 +81,7 @@ class Places {
   uint64_t IdOf(int fd) const;  // 0: not known.
   uint64_t places_max() const { return places_max_; }
   size_t open() const { return connections_.size(); }
-  size_t strangers() const { return strangers_.size(); }
+  size_t unauthenticated() const { return unauthenticated_.size(); }
   size_t ending() const { return ending_.size(); }
   // Who has the most connections, like "10.0.0.7 has 812", or that there are none.
   std::string Greatest() const;
@@ -92,23 +93,23 @@ class Places {
     uint64_t id = 0;
     Origin from;
     uint64_t age = 0;  // Grows from one to the next.
-    bool stranger = true;
+    bool unauthenticated = true;
     bool ending = false;
   };
   struct Neighbours {
     size_t count = 0;
-    std::map<uint64_t, int> strangers;
+    std::map<uint64_t, int> unauthenticated;
   };
 
   static Network NetworkOf(const Origin& from);
-  void NoStranger(Connection* connection);
+  void NoUnauthenticated(Connection* connection);
   void End(int fd);
 
   const uint64_t places_max_;
   uint64_t last_age_ = 0;
   std::map<int, Connection> connections_;
   std::map<Origin, int> by_origin_;
-  std::map<uint64_t, int> strangers_;  // By age.
+  std::map<uint64_t, int> unauthenticated_;  // By age.
   std::map<Network, Neighbours> networks_;
   std::map<int, uint64_t> ending_;
 };

@@ -48,7 +48,7 @@ TEST(Origin, IsTheSameHoweverItIsWritten) {
   EXPECT_EQ(OriginOf(&local), Origin());
 }
 
-TEST(Places, TheOldestStrangerMakesRoom) {
+TEST(Places, TheOldestUnauthenticatedMakesRoom) {
   Places places(10);
   for (int fd = 0; fd < 10; ++fd) ASSERT_TRUE(Admit(&places, fd, From(fd)).admitted);
   places.OnCall(From(0));
@@ -58,7 +58,7 @@ TEST(Places, TheOldestStrangerMakesRoom) {
   EXPECT_EQ(room.end, 1) << "0 had a call";
 }
 
-TEST(Places, WithoutStrangersTheNewcomerGoesAndNobodyElse) {
+TEST(Places, WithoutUnauthenticatedTheNewcomerGoesAndNobodyElse) {
   Places places(10);
   for (int fd = 0; fd < 10; ++fd) {
     ASSERT_TRUE(Admit(&places, fd, From(fd)).admitted);
@@ -113,9 +113,9 @@ TEST(Places, ADescriptorThatIsUsedAgainIsAnotherConnection) {
   places.OnCall(From(1));
   ASSERT_TRUE(Admit(&places, 5, From(2)).admitted);
   EXPECT_EQ(places.open(), 1u);
-  EXPECT_EQ(places.strangers(), 1u);
-  EXPECT_EQ(places.EndOldestStranger(), 5);
-  EXPECT_EQ(places.EndOldestStranger(), -1);
+  EXPECT_EQ(places.unauthenticated(), 1u);
+  EXPECT_EQ(places.EndOldestUnauthenticated(), 5);
+  EXPECT_EQ(places.EndOldestUnauthenticated(), -1);
 }
 
 TEST(Places, ASweepForgetsWhatIsClosedPieceByPiece) {

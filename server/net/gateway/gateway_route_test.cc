@@ -146,7 +146,7 @@ TEST(GatewayRoute, ALargeLineIsWrittenInStepsAndStaysOneChunkWhileThereIsRoom) {
   const std::string line = absl::StrCat(R"({"result":{"events":[{"kv":{"value":")",
                                         std::string(400'000, 'A'), "\"}}]}}\n");
   for (const size_t room_bytes : {1 << 20, 1 << 10}) {
-    RoomLine room(room_bytes);
+    ByteQueue room(room_bytes);
     TranslatedOutput output(Routed("POST", "/v3/watch?rasputin-chunks").translation.encoder);
     output.Announce(message.size(), &room);
     output.Add(message.Subcord(0, 100'000));

@@ -23,8 +23,8 @@ class JsonDecoder final : public BodyDecoder {
  public:
   // Newer versions of protobuf read no deeper. A level of a transaction takes three.
   static constexpr int kDepthMax = 100;
-  // A request may have one value for so many bytes of the largest message, which bounds the time of
-  // Convert. A transaction needs about 4 values for each operation.
+  // A request may have one value for this many bytes of the largest message, which bounds the time
+  // of Convert. A transaction needs about 4 values for each operation.
   static constexpr size_t kMessageBytesPerValue = 4;
 
   // Without `many`, the first object is the request, and an empty body stands for an empty one.

@@ -29,7 +29,7 @@ class MetricsEncoder final : public ResponseEncoder {
   // OTLP has its errors as google.rpc.Status, and Prometheus as plain text.
   enum class Dialect : uint8_t { kOtlp, kOtlpJson, kRemoteWrite, kRemoteRead };
 
-  // A refusal is the response, unless the caller's rights are refused before.
+  // A refusal is the response, unless the caller's permissions are refused before.
   MetricsEncoder(Dialect dialect, std::optional<HttpRefusal> refusal)
       : dialect_(dialect), refusal_(std::move(refusal)) {}
 

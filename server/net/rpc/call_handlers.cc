@@ -83,11 +83,11 @@ bool IsRetriedByEtcd(const MethodTraits& method) {
 // [C-64] Senders of metrics drop their data after most codes, but keep it and try again after
 // UNAVAILABLE. So that stands for all that time or an operator can mend, such as a missing
 // collection.
-CallResult WordForSender(CallResult result, bool awaits_rights) {
+CallResult WordForSender(CallResult result, bool awaits_permissions) {
   using Code = absl::StatusCode;
   const bool is_final = result.code == Code::kInvalidArgument ||
                         result.code == Code::kPermissionDenied ||
-                        (result.code == Code::kUnauthenticated && !awaits_rights);
+                        (result.code == Code::kUnauthenticated && !awaits_permissions);
   const bool is_repeated =
       result.code == Code::kUnavailable || result.code == Code::kDeadlineExceeded;
   if (result.code == Code::kOk || is_final || is_repeated) return result;
@@ -180,9 +180,10 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     ReviewCaller();
     if (refused() && !stream_->finished()) stream_->ReviewEverySecond();
   }
-  // While the rights stay the same, only time can end them, and it does so for the whole group.
+  // While the permissions stay the same, only time can end them, and it does so for the whole
+  // group.
   std::optional<uint64_t> OnGroupReview() final {
-    const uint64_t generation = guard_->rights_generation();
+    const uint64_t generation = guard_->permissions_generation();
     OnReview();
     return refused() ? std::nullopt : std::optional(generation);
   }
@@ -195,7 +196,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   // Authenticates the caller. Returns false if that has finished the stream.
   bool Admit(ExecutorGuard* executor) {
     refusal_ = guard_.emplace(executor, stream_, *method_.rpc).Review();
-    visitor_ = guard_->visitor();
+    etcd_user_ = guard_->visitor();
     if (refused()) {
       Refuse();
     } else if (method_.of_etcd && method_.endless) {
@@ -206,7 +207,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     return !refused();
   }
   // Replaces Admit at the port of a keyspace that has no guard.
-  void MeetVisitor() { visitor_ = VisitorAtOpenPort(*stream_); }
+  void MeetEtcdUser() { etcd_user_ = EtcdUserAtOpenPort(*stream_); }
 
  protected:
   // Ends the stream if its caller has lost his right, and keeps it alive otherwise.
@@ -274,11 +275,11 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     if (!method_.watched.waits_on_purpose()) stream_->ReviewEverySecond();
     call->cluster_id = stream_->headers().cluster_id;
     if (method_.of_etcd) {
-      watch_.SetCollection(stream_->remote().door->name);
-      call->keyspace = stream_->remote().door->keyspace;
+      watch_.SetCollection(stream_->remote().etcd_port->name);
+      call->keyspace = stream_->remote().etcd_port->keyspace;
       call->needs_leader = stream_->headers().needs_leader;
-      call->visitor = visitor_;
-      call->SetDoorBudget(stream_->door_budget());
+      call->etcd_user = etcd_user_;
+      call->SetEtcdPortBudget(stream_->etcd_port_budget());
     }
     call->Start(std::move(request), stream_->deadline(), this);
   }
@@ -307,13 +308,13 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
     const uint64_t bound_to = stream_->headers().cluster_id;
     if (bound_to != 0 && bound_to != direct_->cluster_id()) return false;
     if (!method_.of_etcd) return direct_->Serve(method_.path, request, response);
-    if (guard_.has_value() && guard_->is_stranger()) return false;
-    const KeyspaceDoor& door = *stream_->remote().door;
-    const auto may_read = [this, &door](absl::string_view key) {
-      return !guard_.has_value() || guard_->MayRead(door.name, key);
+    if (guard_.has_value() && guard_->is_unauthenticated()) return false;
+    const EtcdPort& etcd_port = *stream_->remote().etcd_port;
+    const auto may_read = [this, &etcd_port](absl::string_view key) {
+      return !guard_.has_value() || guard_->MayRead(etcd_port.name, key);
     };
-    return direct_->ServeKeyspace(method_.path, door.keyspace, visitor_.get(), may_read, request,
-                                  response);
+    return direct_->ServeKeyspace(method_.path, etcd_port.keyspace, etcd_user_.get(), may_read,
+                                  request, response);
   }
   std::shared_ptr<RelayedCall> NewCall(uint64_t stream_number = 0) {
     return std::make_shared<RelayedCall>(calls_, stream_->queue(), method_.path, shape_,
@@ -325,7 +326,7 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   }
   void End(CallResult result) {
     if (WritesMetrics(method_))
-      result = WordForSender(std::move(result), guard_.has_value() && guard_->AwaitsRights());
+      result = WordForSender(std::move(result), guard_.has_value() && guard_->AwaitsPermissions());
     if (method_.of_etcd && IsRetriedByEtcd(method_))
       result = ToRetriedEtcdResult(std::move(result));
     stream_->Finish(absl::Status(result.code, result.message), std::move(result.details));
@@ -335,8 +336,8 @@ class CallHandler : public StreamHandler, public RelayedCall::Receiver {
   const MethodTraits& method_;
   CallWatch watch_{method_.watched};
   std::optional<StreamGuard> guard_;
-  std::shared_ptr<const Visitor> visitor_;  // It is null for a user of the cluster.
-  absl::Status refusal_;                    // Once it is an error, no further request is taken.
+  std::shared_ptr<const EtcdUser> etcd_user_;  // It is null for a user of the cluster.
+  absl::Status refusal_;                       // Once it is an error, no further request is taken.
   bool withdrawn_ = false;  // The calls under way have until the next review to end.
   int silent_seconds_ = 0;
   const CallShape shape_;
@@ -385,7 +386,7 @@ class OneRequestHandler final : public CallHandler, private CallWindow::Waiter {
     if (guard_->effect() == Effect::kNone) return CutOff(Refusal());
     if (!std::exchange(withdrawn_, true)) return call_->Withdraw(Refusal());
     // Whoever revokes his own token or role must still learn that he has done so.
-    if (guard_->effect() != Effect::kRights) CutOff(LostOutcome());
+    if (guard_->effect() != Effect::kPermissions) CutOff(LostOutcome());
   }
   void Abandon() override {
     if (guard_.has_value()) guard_->OnEnded();
@@ -768,7 +769,7 @@ std::unique_ptr<StreamHandler> MakeCallHandler(ServerStream* stream, const Metho
     handler = std::make_unique<ManyRequestsHandler>(stream, method, calls, direct);
   }
   if (guard == nullptr) {
-    if (method.of_etcd) handler->MeetVisitor();
+    if (method.of_etcd) handler->MeetEtcdUser();
   } else if (IsProbe(*stream, *method.rpc)) {
     stream->MarkAsProbe(kProbeBytesMax);
   } else if (!handler->Admit(guard)) {

@@ -31,7 +31,7 @@ namespace {
 constexpr size_t kEtcdOverheadBytes = 512 << 10;
 
 bool IsServedAt(const MethodTraits& method, const Remote& remote) {
-  if (remote.door == nullptr) return !method.of_etcd;
+  if (remote.etcd_port == nullptr) return !method.of_etcd;
   return method.of_etcd || absl::StartsWith(method.path, "/grpc.health.");
 }
 
@@ -88,10 +88,10 @@ class Port final : public ClientPort, public ServerPort::Service {
   }
   void Serve() override { port_.Serve(); }
   absl::Status OpenKeyspace(const KeyspaceSlot& slot, int port) override {
-    return port_.OpenDoor(slot.keyspace, slot.name, port,
-                          slot.request_bytes_max + kEtcdOverheadBytes);
+    return port_.OpenEtcdPort(slot.keyspace, slot.name, port,
+                              slot.request_bytes_max + kEtcdOverheadBytes);
   }
-  void CloseKeyspace(uint64_t keyspace) override { port_.CloseDoor(keyspace); }
+  void CloseKeyspace(uint64_t keyspace) override { port_.CloseEtcdPort(keyspace); }
   std::vector<ClientTally::Group> ListClients(consensus::Duration wait) override {
     return port_.ListClients(wait);
   }
@@ -106,7 +106,7 @@ class Port final : public ClientPort, public ServerPort::Service {
       ExecutorGuard* const guard = guards_[lane].get();
       return MakeScrapeHandler(stream, guard == nullptr || guard->MayScrape(*stream));
     }
-    const bool of_keyspace = stream->remote().door != nullptr;
+    const bool of_keyspace = stream->remote().etcd_port != nullptr;
     if (!of_keyspace && methods_.contains(headers.path)) {
       stream->RefuseHeaders(headers.Check());
       return nullptr;
@@ -129,9 +129,9 @@ class Port final : public ClientPort, public ServerPort::Service {
                                           ExecutorGuard* guard) {
     const auto method = methods_.find(path);
     if (method != methods_.end() && IsServedAt(method->second, stream->remote())) {
-      const KeyspaceDoor* door = stream->remote().door.get();
-      if (method->second.of_etcd && door->meter != nullptr && !stream->is_probe()) {
-        stream->CountIn(door->meter->Begin(*method->second.rpc));
+      const EtcdPort* etcd_port = stream->remote().etcd_port.get();
+      if (method->second.of_etcd && etcd_port->meter != nullptr && !stream->is_probe()) {
+        stream->CountIn(etcd_port->meter->Begin(*method->second.rpc));
       }
       return MakeCallHandler(stream, method->second, &calls_, direct_[lane].get(), guard);
     }

@@ -56,7 +56,7 @@ class ClientPort {
 
   virtual std::vector<EventQueue*> queues() = 0;
   virtual void Serve() = 0;
-  // See ServerPort::OpenDoor and CloseDoor.
+  // See ServerPort::OpenEtcdPort and CloseEtcdPort.
   virtual absl::Status OpenKeyspace(const KeyspaceSlot& slot, int port) = 0;
   virtual void CloseKeyspace(uint64_t keyspace) = 0;
   // See ServerPort::ListClients. It must not be called by an executor.

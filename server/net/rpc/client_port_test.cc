@@ -197,10 +197,10 @@ TEST_F(ClientPortTest, ConnectionsAreDividedAndServedDirectlyWhileTheLoopIsTaken
   const std::lock_guard<std::mutex> loop(mutex_);
   RawClient first(port());
   RawClient second(port());
-  EXPECT_TRUE(accept_loop_.HasStrangers(0));
+  EXPECT_TRUE(accept_loop_.HasUnauthenticated(0));
   EXPECT_EQ(first.AwaitEnd(first.Call("/get", "who")).messages, Messages{"0"});
   EXPECT_EQ(second.AwaitEnd(second.Call("/pipe", "who")).messages, Messages{"1"});
-  EXPECT_FALSE(accept_loop_.HasStrangers(0));
+  EXPECT_FALSE(accept_loop_.HasUnauthenticated(0));
 }
 
 TEST_F(ClientPortTest, ABadCallIsRefusedAndTheConnectionGoesOn) {

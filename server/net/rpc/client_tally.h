@@ -31,7 +31,7 @@ class ClientTally {
     consensus::Duration age{};
   };
 
-  // The tally is complete after so many calls of Add.
+  // The tally is complete after this many calls of Add.
   explicit ClientTally(size_t parts) : parts_left_(parts) {}
 
   void Add(const std::vector<Group>& connections);

@@ -11,22 +11,22 @@ namespace rasputin::server {
 namespace {
 
 // The result owns nothing, so its copies count no references.
-std::shared_ptr<const Visitor> NamelessVisitor(bool is_probe, bool over_tls) {
-  static const Visitor* const kVisitors = [] {
-    auto* visitors = new Visitor[4];
+std::shared_ptr<const EtcdUser> NamelessEtcdUser(bool is_probe, bool over_tls) {
+  static const EtcdUser* const kEtcdUsers = [] {
+    auto* etcd_users = new EtcdUser[4];
     for (int i = 0; i < 4; ++i) {
-      visitors[i].is_probe = i / 2 == 1;
-      visitors[i].over_tls = i % 2 == 1;
+      etcd_users[i].is_probe = i / 2 == 1;
+      etcd_users[i].over_tls = i % 2 == 1;
     }
-    return visitors;
+    return etcd_users;
   }();
-  return {std::shared_ptr<void>(), &kVisitors[(is_probe ? 2 : 0) + (over_tls ? 1 : 0)]};
+  return {std::shared_ptr<void>(), &kEtcdUsers[(is_probe ? 2 : 0) + (over_tls ? 1 : 0)]};
 }
 
-void DescribeVisitor(const ServerStream& stream, Visitor* visitor) {
-  visitor->token = std::string(TokenTextOf(CredentialsOf(stream)));
-  visitor->common_name = stream.remote().common_name.value_or("");
-  visitor->over_tls = stream.remote().encrypted;
+void DescribeEtcdUser(const ServerStream& stream, EtcdUser* etcd_user) {
+  etcd_user->token = std::string(TokenTextOf(CredentialsOf(stream)));
+  etcd_user->common_name = stream.remote().common_name.value_or("");
+  etcd_user->over_tls = stream.remote().encrypted;
 }
 
 }  // namespace
@@ -35,13 +35,13 @@ CallCredentials CredentialsOf(const Remote& remote) {
   CallCredentials credentials;
   credentials.encrypted = remote.encrypted;
   if (remote.identity.has_value()) credentials.certificate = &*remote.identity;
-  credentials.scheme_optional = remote.door != nullptr;
+  credentials.scheme_optional = remote.etcd_port != nullptr;
   return credentials;
 }
 
 CallCredentials CredentialsOf(const ServerStream& stream) {
   CallCredentials credentials = CredentialsOf(stream.remote());
-  if (stream.remote().door != nullptr && !stream.headers().etcd_token.empty()) {
+  if (stream.remote().etcd_port != nullptr && !stream.headers().etcd_token.empty()) {
     credentials.authorization = stream.headers().etcd_token;
     return credentials;
   }
@@ -50,40 +50,40 @@ CallCredentials CredentialsOf(const ServerStream& stream) {
   return credentials;
 }
 
-std::shared_ptr<const Visitor> VisitorAtOpenPort(const ServerStream& stream) {
+std::shared_ptr<const EtcdUser> EtcdUserAtOpenPort(const ServerStream& stream) {
   const bool shows_nothing = stream.headers().etcd_token.empty() &&
                              !stream.headers().authorization.has_value() &&
                              !stream.remote().common_name.has_value();
   if (shows_nothing || stream.is_probe()) {
-    return NamelessVisitor(stream.is_probe(), stream.remote().encrypted);
+    return NamelessEtcdUser(stream.is_probe(), stream.remote().encrypted);
   }
-  auto visitor = std::make_shared<Visitor>();
-  DescribeVisitor(stream, visitor.get());
-  return visitor;
+  auto etcd_user = std::make_shared<EtcdUser>();
+  DescribeEtcdUser(stream, etcd_user.get());
+  return etcd_user;
 }
 
-GuardedVisitor::GuardedVisitor(ServerStream* stream) : queue_(stream->queue()), stream_(stream) {
-  DescribeVisitor(*stream, this);
+GuardedEtcdUser::GuardedEtcdUser(ServerStream* stream) : queue_(stream->queue()), stream_(stream) {
+  DescribeEtcdUser(*stream, this);
   on_recognized = [this](const std::string& user) { Recognize(user); };
 }
 
-std::string GuardedVisitor::ShownName() const {
+std::string GuardedEtcdUser::ShownName() const {
   const std::string& name = recognized_ ? user_ : common_name;
   return name.empty() ? "" : absl::StrCat("keyspace:", name);
 }
 
-void GuardedVisitor::TakeTurn(TurnLine* line, size_t cost) {
+void GuardedEtcdUser::TakeTurn(LoginQueue* line, size_t cost) {
   line_ = line;
   cost_ = cost;
   line->Enter(cost);
 }
 
-void GuardedVisitor::EndTurn() {
+void GuardedEtcdUser::EndTurn() {
   if (line_ == nullptr) return;
   queue_->Post([line = std::exchange(line_, nullptr), cost = cost_] { line->Leave(cost); });
 }
 
-void GuardedVisitor::Recognize(const std::string& user) {
+void GuardedEtcdUser::Recognize(const std::string& user) {
   if (recognized_) return;
   user_ = user;
   recognized_ = true;

@@ -1,6 +1,6 @@
 // Describes the callers at the port of a keyspace who are no users of the cluster.
 //
-// Nothing here checks a token or a name, because the keyspace's own users judge a visitor. The
+// Nothing here checks a token or a name, because the keyspace's own users judge an etcd user. The
 // functions belong to the socket side of the stream's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_ETCD_USERS_H_
@@ -26,14 +26,15 @@ CallCredentials CredentialsOf(const ServerStream& stream);
 
 // Returns the caller of a stream that passes no guard, because the node has none or because the
 // stream is a probe of health. It allocates only for a token or a name.
-std::shared_ptr<const Visitor> VisitorAtOpenPort(const ServerStream& stream);
+std::shared_ptr<const EtcdUser> EtcdUserAtOpenPort(const ServerStream& stream);
 
-// The visitor of one call in a secured cluster. It learns whom the front end has recognized, and
+// The etcd user of one call in a secured cluster. It learns whom the front end has recognized, and
 // then admits his connection. The socket side and the event loop share it.
-class GuardedVisitor final : public Visitor, public std::enable_shared_from_this<GuardedVisitor> {
+class GuardedEtcdUser final : public EtcdUser,
+                              public std::enable_shared_from_this<GuardedEtcdUser> {
  public:
-  explicit GuardedVisitor(ServerStream* stream);
-  GuardedVisitor(const GuardedVisitor&) = delete;
+  explicit GuardedEtcdUser(ServerStream* stream);
+  GuardedEtcdUser(const GuardedEtcdUser&) = delete;
 
   // Any thread may call these two.
   bool recognized() const { return recognized_; }
@@ -41,7 +42,7 @@ class GuardedVisitor final : public Visitor, public std::enable_shared_from_this
   std::string ShownName() const;
 
   // These two belong to the socket side. A turn must be taken before the call starts.
-  void TakeTurn(TurnLine* line, size_t cost);
+  void TakeTurn(LoginQueue* line, size_t cost);
   void ForgetStream() { stream_ = nullptr; }
 
   // Gives the turn back, if it is still held. It is called inside the event loop.
@@ -52,7 +53,7 @@ class GuardedVisitor final : public Visitor, public std::enable_shared_from_this
 
   EventQueue* const queue_;
   ServerStream* stream_;
-  TurnLine* line_ = nullptr;  // It is set while the turn is held.
+  LoginQueue* line_ = nullptr;  // It is set while the turn is held.
   size_t cost_ = 0;
   std::string user_;  // It is written once, before `recognized_`.
   std::atomic<bool> recognized_{false};

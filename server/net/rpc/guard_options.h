@@ -1,4 +1,4 @@
-// What the client port needs to check the rights of its callers.
+// What the client port needs to check the permissions of its callers.
 //
 // The objects must outlive the port. Only `audit` and `token_uses` may be null.
 
@@ -11,15 +11,15 @@ namespace rasputin::server {
 
 class Audit;
 class MetricsRegistry;
-class RightsHolder;
+class PermissionsHolder;
 class TokenUses;
 
 struct GuardOptions {
-  const RightsHolder* rights = nullptr;
+  const PermissionsHolder* permissions = nullptr;
   Audit* audit = nullptr;
   MetricsRegistry* registry = nullptr;
   bool admits_plaintext = false;
-  uint64_t rights_age_max_seconds = 0;
+  uint64_t permissions_age_max_seconds = 0;
   TokenUses* token_uses = nullptr;
 };
 

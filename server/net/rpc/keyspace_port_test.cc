@@ -59,10 +59,10 @@ class KeyspacePortTest : public ::testing::Test, public CallSink {
     KeyspaceSlot slot;
     slot.keyspace = 7;
     slot.request_bytes_max = kLargeBytes;
-    for (int tries = 0; door_ == 0 || !port_->OpenKeyspace(slot, door_).ok(); ++tries) {
+    for (int tries = 0; etcd_port_ == 0 || !port_->OpenKeyspace(slot, etcd_port_).ok(); ++tries) {
       CHECK_LT(tries, 100);
       const int probe = ListenOn(options.host, 0, "").value().front();
-      door_ = PortOf(probe);
+      etcd_port_ = PortOf(probe);
       close(probe);
       port_->CloseKeyspace(slot.keyspace);
     }
@@ -129,7 +129,7 @@ class KeyspacePortTest : public ::testing::Test, public CallSink {
   AcceptLoop accept_loop_{&registry_};
   std::unique_ptr<ClientPort> port_;
   EventQueue* queue_ = nullptr;
-  int door_ = 0;
+  int etcd_port_ = 0;
   std::atomic<bool> stopping_{false};
   std::thread thread_;
   std::mutex mutex_;  // Guards the rest.
@@ -140,7 +140,7 @@ class KeyspacePortTest : public ::testing::Test, public CallSink {
 
 TEST_F(KeyspacePortTest, PartsMakeOneMessageThatExceedsThePortsMemoryAtTheClientsPace) {
   const std::string part(2 * kMemoryBytes, 'p');
-  RawClient client(door_, /*window=*/100);
+  RawClient client(etcd_port_, /*window=*/100);
   const uint32_t id = client.Call(kRange, "hold");
   ServerCall* call = AwaitHeld(1);
   InLoop([&] {
@@ -164,7 +164,7 @@ TEST_F(KeyspacePortTest, AFailureAfterTheAnnouncementIsNeverASuccess) {
     absl::StatusCode code;
     std::string outcome;
   };
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   for (const Case& one : {Case{kRange, "", absl::StatusCode::kOutOfRange, "status 11"},
                           Case{kRange, "half", absl::StatusCode::kOutOfRange, "reset 7"},
                           Case{kWatch, "half", absl::StatusCode::kUnavailable, "reset 7"},
@@ -189,7 +189,7 @@ TEST_F(KeyspacePortTest, AFailureAfterTheAnnouncementIsNeverASuccess) {
 }
 
 TEST_F(KeyspacePortTest, JsonFollowsThePartsAndBreaksOffAtAFailure) {
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   const uint32_t id = client.Open("/v3/kv/range", {{"content-type", "application/json"}});
   client.Data(id, R"({"key":"aG9sZA=="})", /*end=*/true);
   ServerCall* call = AwaitHeld(1);
@@ -206,7 +206,7 @@ TEST_F(KeyspacePortTest, JsonFollowsThePartsAndBreaksOffAtAFailure) {
 }
 
 TEST_F(KeyspacePortTest, LargeRequestsWaitForRoomWhileSmallOnesPass) {
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   std::vector<uint32_t> ids;
   for (int i = 0; i < 12; ++i) ids.push_back(BeginLargePut(&client));
   Sync(&client);
@@ -214,7 +214,7 @@ TEST_F(KeyspacePortTest, LargeRequestsWaitForRoomWhileSmallOnesPass) {
   for (const uint32_t id : ids) {
     EndLargePut(&client, id);
     ServerCall* call = AwaitHeld(1);
-    RawClient other(door_);
+    RawClient other(etcd_port_);
     EXPECT_EQ(other.AwaitStatus(other.Call(kPut, std::string(kFirstWindowBytes - 9, 'x'))), "0");
     EXPECT_EQ(client.AwaitStatus(client.Call(kPut, "small")), "0");
     EXPECT_TRUE(id == ids.back() || client.streams[ids.back()].granted_bytes == 0);
@@ -224,8 +224,8 @@ TEST_F(KeyspacePortTest, LargeRequestsWaitForRoomWhileSmallOnesPass) {
 }
 
 TEST_F(KeyspacePortTest, ASenderThatStopsLetsOthersPassAndGoesOnLater) {
-  RawClient stopped(door_);
-  RawClient waiting(door_);
+  RawClient stopped(etcd_port_);
+  RawClient waiting(etcd_port_);
   const uint32_t first = BeginLargePut(&stopped);
   const uint32_t second = BeginLargePut(&stopped);
   Sync(&stopped);
@@ -242,7 +242,7 @@ TEST_F(KeyspacePortTest, ASenderThatStopsLetsOthersPassAndGoesOnLater) {
 }
 
 TEST_F(KeyspacePortTest, CallsBeyondTheLimitOfAConnectionWaitInTheServer) {
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   std::vector<uint32_t> ids;
   for (size_t i = 0; i < 3 * kTurns; ++i) ids.push_back(client.Call(kPut, "hold"));
   client.Frame(NGHTTP2_RST_STREAM, 0, ids.back(), RawClient::Number(NGHTTP2_CANCEL));
@@ -256,7 +256,7 @@ TEST_F(KeyspacePortTest, CallsBeyondTheLimitOfAConnectionWaitInTheServer) {
 }
 
 TEST_F(KeyspacePortTest, ACancelledPutStaysWithTheSinkOnlyIfTheFrontEndHasIt) {
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   const std::vector<uint32_t> ids = {client.Call(kPut, "hold"), client.Call(kPut, "hold")};
   ServerCall* begun = AwaitHeld(2);
   InLoop([&] { begun->at_front = true; });
@@ -268,7 +268,7 @@ TEST_F(KeyspacePortTest, ACancelledPutStaysWithTheSinkOnlyIfTheFrontEndHasIt) {
 }
 
 TEST_F(KeyspacePortTest, AnOverloadedNodeTellsAReaderToTryAgainAndAWriterThatNothingHappened) {
-  RawClient client(door_);
+  RawClient client(etcd_port_);
   for (const auto& [path, code] : {std::pair(kRange, "14"), std::pair(kPut, "8")}) {
     const uint32_t id = client.Call(path, "hold");
     ServerCall* const call = AwaitHeld(1);
@@ -278,8 +278,8 @@ TEST_F(KeyspacePortTest, AnOverloadedNodeTellsAReaderToTryAgainAndAWriterThatNot
 }
 
 TEST_F(KeyspacePortTest, WatchesFillThePortUpToARefusalAndLeavePlacesForPuts) {
-  const size_t count = DoorBudget(kMemoryBytes).streams_max / 8 * 7;
-  RawClient client(door_);
+  const size_t count = EtcdPortBudget(kMemoryBytes).streams_max / 8 * 7;
+  RawClient client(etcd_port_);
   std::vector<uint32_t> ids;
   for (size_t i = 0; i < count; ++i) ids.push_back(client.Call(kWatch, "hold"));
   AwaitHeld(count);
@@ -295,10 +295,10 @@ TEST_F(KeyspacePortTest, WatchesFillThePortUpToARefusalAndLeavePlacesForPuts) {
 }
 
 TEST_F(KeyspacePortTest, WhileMuchIsUnreadAWatchGetsOnePageAtATimeAndNobodyEnds) {
-  RawClient slow(door_, /*window=*/100);
+  RawClient slow(etcd_port_, /*window=*/100);
   const uint32_t slow_id = slow.Call(kWatch, "hold");
   ServerCall* slow_call = AwaitHeld(1);
-  RawClient quick(door_);
+  RawClient quick(etcd_port_);
   quick.Call(kWatch, "hold");
   AwaitHeld(2);
   InLoop([&] {

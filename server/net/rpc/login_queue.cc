@@ -8,19 +8,19 @@
 
 namespace rasputin::server {
 
-uint64_t TurnLine::Wait(const std::string& address, std::function<void()> begin) {
+uint64_t LoginQueue::Wait(const std::string& address, std::function<void()> begin) {
   CHECK(!HasRoom());
   order_.Add(++last_ticket_, address);
   waiting_.emplace(last_ticket_, std::move(begin));
   return last_ticket_;
 }
 
-void TurnLine::Forget(uint64_t ticket) {
+void LoginQueue::Forget(uint64_t ticket) {
   order_.Remove(ticket);
   waiting_.erase(ticket);
 }
 
-void TurnLine::Leave(size_t cost) {
+void LoginQueue::Leave(size_t cost) {
   CHECK_GE(cost_, cost);
   cost_ -= cost;
   while (HasRoom() && !order_.empty()) waiting_.extract(order_.Take()).mapped()();

@@ -1,7 +1,8 @@
 // Bounds the calls that the event loop has from callers whom nobody knows yet.
 //
-// Further calls wait at the port, where they count as the memory of their strangers. Addresses take
-// turns, so a flood keeps nobody out. The class is pure, and not thread-safe.
+// Further calls wait at the port, where they count as the memory of their unauthenticated
+// connections. Addresses take turns, so a flood keeps nobody out. The class is pure, and not
+// thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_LOGIN_QUEUE_H_
 #define RASPUTIN_SERVER_NET_RPC_LOGIN_QUEUE_H_
@@ -16,10 +17,10 @@
 
 namespace rasputin::server {
 
-class TurnLine {
+class LoginQueue {
  public:
   // A call may begin while those under way cost less than `cost_max`.
-  explicit TurnLine(size_t cost_max) : cost_max_(cost_max) {}
+  explicit LoginQueue(size_t cost_max) : cost_max_(cost_max) {}
 
   bool HasRoom() const { return cost_ < cost_max_; }
   // Must follow HasRoom() == false, and returns a ticket that is not 0. A later Leave calls `begin`
@@ -35,7 +36,7 @@ class TurnLine {
   const size_t cost_max_;
   size_t cost_ = 0;
   uint64_t last_ticket_ = 0;
-  FairLine order_;
+  AddressQueue order_;
   std::map<uint64_t, std::function<void()>> waiting_;
 };
 

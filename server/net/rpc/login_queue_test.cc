@@ -9,7 +9,7 @@
 namespace rasputin::server {
 namespace {
 
-class TurnLineTest : public ::testing::Test {
+class LoginQueueTest : public ::testing::Test {
  protected:
   // Adds a call that writes `name` when it begins, and then costs so much.
   uint64_t Add(const std::string& address, char name, size_t cost) {
@@ -19,11 +19,11 @@ class TurnLineTest : public ::testing::Test {
     });
   }
 
-  TurnLine line_{2};
+  LoginQueue line_{2};
   std::string begun_;
 };
 
-TEST_F(TurnLineTest, ACallThatIsRefusedOrGoneHoldsNobodyUp) {
+TEST_F(LoginQueueTest, ACallThatIsRefusedOrGoneHoldsNobodyUp) {
   line_.Enter(5);
   EXPECT_FALSE(line_.HasRoom());
   Add("10.0.0.1", 'a', 2);
@@ -38,7 +38,7 @@ TEST_F(TurnLineTest, ACallThatIsRefusedOrGoneHoldsNobodyUp) {
   EXPECT_TRUE(line_.HasRoom());
 }
 
-TEST_F(TurnLineTest, AFloodFromOneAddressDelaysAnotherByAFewTurns) {
+TEST_F(LoginQueueTest, AFloodFromOneAddressDelaysAnotherByAFewTurns) {
   line_.Enter(2);
   for (int i = 0; i < 200; ++i) i == 100 ? Add("10.0.0.2", 'u', 2) : Add("10.0.0.1", 'x', 2);
   for (int i = 0; i < 4; ++i) line_.Leave(2);

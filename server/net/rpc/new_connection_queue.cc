@@ -21,14 +21,14 @@ size_t BytesWhileWaiting(const Socket& socket) {
 
 }  // namespace
 
-void NewcomerLine::Add(Socket socket) {
+void NewConnectionQueue::Add(Socket socket) {
   const consensus::Instant now = Now();
   bytes_ += BytesWhileWaiting(socket);
   waiting_.push_back({std::move(socket), now});
   OnTimer(now);
 }
 
-void NewcomerLine::OnTimer(consensus::Instant now) {
+void NewConnectionQueue::OnTimer(consensus::Instant now) {
   for (int n = 0; n < kEnteringAtOnceMax && !waiting_.empty() && MayFirstEnter(now); ++n) {
     Socket socket = std::move(waiting_.front().socket);
     waiting_.pop_front();
@@ -38,7 +38,7 @@ void NewcomerLine::OnTimer(consensus::Instant now) {
   if (!waiting_.empty()) WakeAt(now + kLinePollInterval);
 }
 
-bool NewcomerLine::MayFirstEnter(consensus::Instant now) {
+bool NewConnectionQueue::MayFirstEnter(consensus::Instant now) {
   if (now - waiting_.front().since >= wait_max_) return true;
   if (!hooks_.has_room() && now >= makes_room_at_) {
     makes_room_at_ = now + kMakeRoomInterval;

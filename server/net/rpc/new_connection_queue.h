@@ -1,8 +1,9 @@
-// Lets new connections wait while the memory for strangers is taken.
+// Lets new connections wait while the memory for unauthenticated connections is taken.
 //
-// In a burst of sound clients, each stranger soon makes its first call and so frees its room. The
-// line then keeps moving, and nobody is ended. In a flood it stands still. Newcomers then enter at
-// once and displace the oldest strangers, so that a flood keeps no client out.
+// In a burst of sound clients, each unauthenticated connection soon makes its first call and so
+// frees its room. The line then keeps moving, and nobody is ended. In a flood it stands still.
+// Newcomers then enter at once and displace the oldest unauthenticated connections, so that a flood
+// keeps no client out.
 //
 // The line belongs to the socket side of its queue.
 
@@ -21,18 +22,19 @@
 
 namespace rasputin::server {
 
-class NewcomerLine final : public Watcher {
+class NewConnectionQueue final : public Watcher {
  public:
   struct Hooks {
     std::function<bool()> has_room;
-    // Ends the strangers that are too old or too large to be about to call. It may take a while.
+    // Ends the unauthenticated connections that are too old or too large to be about to call. It
+    // may take a while.
     std::function<void()> make_room;
     std::function<void(Socket)> enter;
   };
 
   // Nobody waits for longer than `wait_max`, nor at all once the line has stood still for a third
   // of that. The waiting sockets hold about `bytes_max` at most.
-  NewcomerLine(consensus::Duration wait_max, size_t bytes_max, Hooks hooks)
+  NewConnectionQueue(consensus::Duration wait_max, size_t bytes_max, Hooks hooks)
       : Watcher(/*urgent=*/false),
         wait_max_(wait_max),
         bytes_max_(bytes_max),

@@ -38,7 +38,7 @@ struct PortOptions {
   // These two concern the ports of keyspaces, and may be null. The first outlives the port.
   KeyspaceTls* keyspace_tls = nullptr;
   std::function<std::shared_ptr<KeyspaceMeter>(uint64_t keyspace)> meter_of;
-  // A client's new connection waits at most so long for memory; see NewcomerLine.
+  // A client's new connection waits at most so long for memory; see NewConnectionQueue.
   std::chrono::milliseconds newcomer_wait_max = std::chrono::seconds(10);
 };
 

@@ -147,7 +147,7 @@ bool RelayedCall::Page(absl::Cord page) {
   bool takes_more = shape_ == CallShape::kPipeline;
   if (shape_ == CallShape::kDuplex) {
     unwritten_cost_ += CostOfPage(page);
-    const bool is_crowded = door_budget_ != nullptr && door_budget_->IsCrowded();
+    const bool is_crowded = etcd_port_budget_ != nullptr && etcd_port_budget_->IsCrowded();
     takes_more = unwritten_cost_ < kDuplexCostMax && !is_crowded;
     page_waiting_ = !takes_more;
   }

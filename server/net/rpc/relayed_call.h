@@ -77,7 +77,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   // event loop. Call this before Start.
   void SetWitness(std::function<void(const CallResult&)> witness) { witness_ = std::move(witness); }
   // Names the budget of the stream's port, or null. Call this before Start.
-  void SetDoorBudget(const DoorBudget* budget) { door_budget_ = budget; }
+  void SetEtcdPortBudget(const EtcdPortBudget* budget) { etcd_port_budget_ = budget; }
   void Start(absl::Cord request, consensus::Instant deadline, Receiver* receiver);
   // Replaces Start for a call that the port has refused, so that the sink counts it.
   void ReportRefusal(absl::StatusCode code);
@@ -114,7 +114,7 @@ class RelayedCall final : public ServerCall, public std::enable_shared_from_this
   OpenCalls* const calls_;
   EventQueue* const queue_;
   const uint64_t stream_number_;
-  const DoorBudget* door_budget_ = nullptr;
+  const EtcdPortBudget* etcd_port_budget_ = nullptr;
   std::atomic<bool> has_failed_operations_{false};
   std::atomic<bool> page_waiting_{false};
   Receiver* receiver_ = nullptr;  // It belongs to the socket side.

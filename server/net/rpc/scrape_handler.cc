@@ -40,7 +40,7 @@ class ScrapeHandler final : public StreamHandler {
       queue->Post([stream, page = std::move(page)] { Answer(*stream, page); });
       queue->Interrupt();
     };
-    (*stream_)->remote().door->meter->Scrape(take);
+    (*stream_)->remote().etcd_port->meter->Scrape(take);
     return false;
   }
   void OnGone() override { *stream_ = nullptr; }
@@ -61,9 +61,9 @@ class ScrapeHandler final : public StreamHandler {
 
 bool IsScrape(const ServerStream& stream) {
   const RequestHeaders& headers = stream.headers();
-  const KeyspaceDoor* const door = stream.remote().door.get();
-  return door != nullptr && door->meter != nullptr && (headers.is_get || headers.is_head) &&
-         !headers.has_origin &&
+  const EtcdPort* const etcd_port = stream.remote().etcd_port.get();
+  return etcd_port != nullptr && etcd_port->meter != nullptr &&
+         (headers.is_get || headers.is_head) && !headers.has_origin &&
          (headers.path == "/metrics" || absl::StartsWith(headers.path, "/metrics?"));
 }
 

@@ -1,7 +1,7 @@
 // Serves GET /metrics at the port of a keyspace.
 //
 // Another thread makes the page, so the executor does not wait for it. The caller judges the
-// rights. The handler belongs to the socket side of the stream's queue.
+// permissions. The handler belongs to the socket side of the stream's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_SCRAPE_HANDLER_H_
 #define RASPUTIN_SERVER_NET_RPC_SCRAPE_HANDLER_H_

@@ -56,7 +56,7 @@ class ServerCall : public CallCompletion {
   // These are set for the calls of etcd's API; see ClientCall.
   uint64_t keyspace = 0;
   bool needs_leader = false;
-  std::shared_ptr<const Visitor> visitor;
+  std::shared_ptr<const EtcdUser> etcd_user;
 
   // For the sink's use.
   uint64_t tag = 0;
@@ -110,7 +110,7 @@ class DirectServer {
   // Does the same for a kUnary request at the port of a keyspace, whose keys nobody has judged yet.
   // The visitor is null exactly for a user of the cluster.
   using MayRead = absl::FunctionRef<bool(absl::string_view key)>;
-  virtual bool ServeKeyspace(absl::string_view /*path*/, uint64_t /*keyspace*/, const Visitor*,
+  virtual bool ServeKeyspace(absl::string_view /*path*/, uint64_t /*keyspace*/, const EtcdUser*,
                              MayRead, absl::Cord* /*request*/, absl::Cord* /*response*/) {
     return false;
   }

@@ -31,18 +31,19 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kShownPathBytesMax = 64;
-constexpr size_t kLaneStrangerBytesMin = 1 << 20;
+constexpr size_t kLaneUnauthenticatedBytesMin = 1 << 20;
 constexpr int64_t kSimilarBytes = 160 << 10;
 // No client needs so much before its first call.
-constexpr int64_t kGreedyStrangerBytes = 192 << 10;
+constexpr int64_t kGreedyUnauthenticatedBytes = 192 << 10;
 // This is less than Session::kDistrustGrace, after which the socket fails.
 constexpr consensus::Duration kDistrustedDrainTime = std::chrono::seconds(12);
-// The calls at a door that closes have so long to end. A keyspace that has only moved answers them.
-constexpr consensus::Duration kDoorDrainTime = std::chrono::seconds(8);
+// The calls at an etcd port that closes have so long to end. A keyspace that has only moved answers
+// them.
+constexpr consensus::Duration kEtcdPortDrainTime = std::chrono::seconds(8);
 
-void DrainIfDoorIsClosed(ServerConnection* connection) {
-  const KeyspaceDoor* door = connection->remote().door.get();
-  if (door != nullptr && door->closed) connection->Drain(Now() + kDoorDrainTime);
+void DrainIfEtcdPortIsClosed(ServerConnection* connection) {
+  const EtcdPort* etcd_port = connection->remote().etcd_port.get();
+  if (etcd_port != nullptr && etcd_port->closed) connection->Drain(Now() + kEtcdPortDrainTime);
 }
 
 Handshaker::Port KindOf(bool between_nodes) {
@@ -78,10 +79,10 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   void Take(Socket socket) {
     if (port_->between_nodes_) return Enter(std::move(socket));
     if (line_ == nullptr) {
-      auto line = std::make_unique<NewcomerLine>(
-          port_->options_.newcomer_wait_max, StrangerBytesMax(),
-          NewcomerLine::Hooks{[this] { return HasRoom(); }, [this] { MakeRoom(); },
-                              [this](Socket next) { Enter(std::move(next)); }});
+      auto line = std::make_unique<NewConnectionQueue>(
+          port_->options_.newcomer_wait_max, UnauthenticatedBytesMax(),
+          NewConnectionQueue::Hooks{[this] { return HasRoom(); }, [this] { MakeRoom(); },
+                                    [this](Socket next) { Enter(std::move(next)); }});
       line_ = line.get();
       queue_.Add(std::move(line));
     }
@@ -92,7 +93,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   void OnAdded(ServerConnection* connection) override {
     const consensus::Instant closes_at = port_->closes_at_;
     if (closes_at != consensus::Instant::max()) connection->Drain(closes_at);
-    DrainIfDoorIsClosed(connection);
+    DrainIfEtcdPortIsClosed(connection);
   }
   EventQueue* HomeOf(const std::string& path) override { return port_->service_->HomeOf(path); }
   std::unique_ptr<StreamHandler> Open(ServerStream* stream) override {
@@ -124,15 +125,17 @@ class ServerPort::Lane final : public ServerConnection::Owner {
     path = path.substr(0, path.find('?'));
     Trouble trouble{"limit", std::string(text),
                     std::string(path.substr(path.rfind('.') + 1, kShownPathBytesMax))};
-    if (remote.door != nullptr) trouble.collection = remote.door->name;
+    if (remote.etcd_port != nullptr) trouble.collection = remote.etcd_port->name;
     port_->options_.troubles->Note(Now(), std::move(trouble), count);
   }
-  void OnStrangerBytes(size_t before, size_t now) override {
-    port_->tally_->OnStrangerBytes(before, now);
-    stranger_bytes_ += now - before;
-    if (stranger_bytes_ <= StrangerBytesMax() || std::exchange(expulsion_posted_, true)) return;
+  void OnUnauthenticatedBytes(size_t before, size_t now) override {
+    port_->tally_->OnUnauthenticatedBytes(before, now);
+    unauthenticated_bytes_ += now - before;
+    if (unauthenticated_bytes_ <= UnauthenticatedBytesMax() ||
+        std::exchange(expulsion_posted_, true))
+      return;
     queue_.Post([this] {
-      ExpelStrangers(StrangerBytesMax(), consensus::Instant::max());
+      ExpelUnauthenticated(UnauthenticatedBytesMax(), consensus::Instant::max());
       expulsion_posted_ = false;
     });
     queue_.Interrupt();
@@ -144,52 +147,57 @@ class ServerPort::Lane final : public ServerConnection::Owner {
   }
 
  private:
-  size_t StrangerBytesMax() const {
+  size_t UnauthenticatedBytesMax() const {
     return std::max<size_t>(port_->options_.memory_bytes / 2 / port_->lanes_.size(),
-                            kLaneStrangerBytesMin);
+                            kLaneUnauthenticatedBytesMin);
   }
 
   // The rest is left for those who have entered, which grow when their first call arrives.
-  size_t EntryBytesMax() const { return StrangerBytesMax() - StrangerBytesMax() / 8; }
+  size_t EntryBytesMax() const { return UnauthenticatedBytesMax() - UnauthenticatedBytesMax() / 8; }
   bool HasRoom() const {
-    return stranger_bytes_ < EntryBytesMax() ||
+    return unauthenticated_bytes_ < EntryBytesMax() ||
            port_->closes_at_.load() != consensus::Instant::max();
   }
-  void MakeRoom() { ExpelStrangers(EntryBytesMax(), Now() - port_->options_.newcomer_wait_max); }
+  void MakeRoom() {
+    ExpelUnauthenticated(EntryBytesMax(), Now() - port_->options_.newcomer_wait_max);
+  }
   void Enter(Socket socket) {
     const PortOptions& limits = port_->options_;
     const ServerConnection::Options options{/*is_server=*/true, port_->between_nodes_,
                                             static_cast<uint32_t>(limits.streams_max)};
     auto connection = std::make_unique<ServerConnection>(
-        std::move(socket), options, limits.message_bytes_max, this, &port_->door_budget_);
+        std::move(socket), options, limits.message_bytes_max, this, &port_->etcd_port_budget_);
     if (!port_->between_nodes_ && connection->remote().encrypted) {
       LimitAge(limits.tls_age_max, connection.get());
     }
     queue_.Add(std::move(connection));
   }
 
-  // Ends the largest strangers, and among similar ones the oldest. It frees a little more than it
-  // must, so that one pass over the connections serves many newcomers. Those of a usual size
-  // stay if they came after `spared_since`.
-  void ExpelStrangers(size_t bytes_max, consensus::Instant spared_since) {
-    std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> strangers;
+  // Ends the largest unauthenticated connections, and among similar ones the oldest. It frees a
+  // little more than it must, so that one pass over the connections serves many newcomers. Those of
+  // a usual size stay if they came after `spared_since`.
+  void ExpelUnauthenticated(size_t bytes_max, consensus::Instant spared_since) {
+    std::vector<std::tuple<int64_t, uint64_t, ServerConnection*>> unauthenticated;
     for (ServerConnection* connection : port_->ConnectionsOf(&queue_)) {
-      const auto bytes = static_cast<int64_t>(connection->stranger_bytes());
-      if (bytes < kGreedyStrangerBytes && connection->visitor().since > spared_since) continue;
-      if (bytes > 0) strangers.emplace_back(-bytes / kSimilarBytes, connection->id(), connection);
+      const auto bytes = static_cast<int64_t>(connection->unauthenticated_bytes());
+      if (bytes < kGreedyUnauthenticatedBytes && connection->visitor().since > spared_since)
+        continue;
+      if (bytes > 0)
+        unauthenticated.emplace_back(-bytes / kSimilarBytes, connection->id(), connection);
     }
-    std::sort(strangers.begin(), strangers.end());
-    for (const auto& [size, id, connection] : strangers) {
-      if (stranger_bytes_ <= bytes_max - bytes_max / 32) break;
-      connection->Expel(ConnectionLimit::kStrangerMemory);
+    std::sort(unauthenticated.begin(), unauthenticated.end());
+    for (const auto& [size, id, connection] : unauthenticated) {
+      if (unauthenticated_bytes_ <= bytes_max - bytes_max / 32) break;
+      connection->Expel(ConnectionLimit::kUnauthenticatedMemory);
     }
   }
 
   ServerPort* const port_;
   const size_t index_;
-  // These three belong to the socket side of `queue_`, which a stranger never leaves.
-  NewcomerLine* line_ = nullptr;  // The queue owns it.
-  size_t stranger_bytes_ = 0;
+  // These three belong to the socket side of `queue_`, which an unauthenticated connection never
+  // leaves.
+  NewConnectionQueue* line_ = nullptr;  // The queue owns it.
+  size_t unauthenticated_bytes_ = 0;
   bool expulsion_posted_ = false;
   EventQueue queue_;
 };
@@ -197,7 +205,7 @@ class ServerPort::Lane final : public ServerConnection::Owner {
 ServerPort::ServerPort(PortOptions options, bool between_nodes, size_t lanes,
                        std::vector<EventQueue*> homes, Service* service)
     : options_(std::move(options)),
-      door_budget_(options_.memory_bytes),
+      etcd_port_budget_(options_.memory_bytes),
       between_nodes_(between_nodes),
       service_(service),
       queues_(std::move(homes)),
@@ -242,42 +250,42 @@ void ServerPort::Serve() {
 }
 
 void ServerPort::Greet(Socket socket) {
-  const KeyspaceDoor* door = socket.remote().door.get();
-  Handshaker* const handshaker = door != nullptr && door->trust != nullptr
+  const EtcdPort* etcd_port = socket.remote().etcd_port.get();
+  Handshaker* const handshaker = etcd_port != nullptr && etcd_port->trust != nullptr
                                      ? options_.keyspace_tls->handshaker()
                                      : options_.handshaker;
   if (handshaker == nullptr) return Accept(std::move(socket));
   handshaker->Accept(KindOf(between_nodes_), std::move(socket));
 }
 
-absl::Status ServerPort::OpenDoor(uint64_t keyspace, const std::string& name, int port,
-                                  size_t message_bytes_max) {
-  std::shared_ptr<KeyspaceDoor>& door = doors_[keyspace];
-  if (door == nullptr) {
-    door = std::make_shared<KeyspaceDoor>();
-    door->keyspace = keyspace;
-    door->name = name;
-    door->port = port;
-    if (options_.keyspace_tls != nullptr) door->trust = options_.keyspace_tls->Find(name);
-    if (options_.meter_of) door->meter = options_.meter_of(keyspace);
+absl::Status ServerPort::OpenEtcdPort(uint64_t keyspace, const std::string& name, int port,
+                                      size_t message_bytes_max) {
+  std::shared_ptr<EtcdPort>& etcd_port = etcd_ports_[keyspace];
+  if (etcd_port == nullptr) {
+    etcd_port = std::make_shared<EtcdPort>();
+    etcd_port->keyspace = keyspace;
+    etcd_port->name = name;
+    etcd_port->port = port;
+    if (options_.keyspace_tls != nullptr) etcd_port->trust = options_.keyspace_tls->Find(name);
+    if (options_.meter_of) etcd_port->meter = options_.meter_of(keyspace);
   }
-  CHECK_EQ(door->port, port);
-  door->message_bytes_max = message_bytes_max;
-  return options_.accept_loop->OpenSide(number_, port, "--etcd-ports", [this, door](int fd) {
+  CHECK_EQ(etcd_port->port, port);
+  etcd_port->message_bytes_max = message_bytes_max;
+  return options_.accept_loop->OpenSide(number_, port, "--etcd-ports", [this, etcd_port](int fd) {
     Socket socket(fd);
-    socket.SetDoor(door);
+    socket.SetEtcdPort(etcd_port);
     Greet(std::move(socket));
   });
 }
 
-void ServerPort::CloseDoor(uint64_t keyspace) {
-  const auto entry = doors_.extract(keyspace);
+void ServerPort::CloseEtcdPort(uint64_t keyspace) {
+  const auto entry = etcd_ports_.extract(keyspace);
   if (entry.empty()) return;
   options_.accept_loop->CloseSide(number_, entry.mapped()->port);
   entry.mapped()->closed = true;
   for (EventQueue* queue : queues_) {
     queue->Post([this, queue] {
-      for (ServerConnection* connection : ConnectionsOf(queue)) DrainIfDoorIsClosed(connection);
+      for (ServerConnection* connection : ConnectionsOf(queue)) DrainIfEtcdPortIsClosed(connection);
     });
     queue->Interrupt();
   }
@@ -333,9 +341,10 @@ std::vector<ClientTally::Group> ServerPort::ListClients(consensus::Duration wait
       const consensus::Instant now = Now();
       std::vector<ClientTally::Group> connections;
       for (const ServerConnection* connection : ConnectionsOf(queue)) {
-        const ClientFacts& visitor = connection->visitor();
-        connections.push_back({connection->remote().address, visitor.user, visitor.user_agent, 1,
-                               connection->open_calls(), visitor.calls, now - visitor.since});
+        const ClientFacts& etcd_user = connection->visitor();
+        connections.push_back({connection->remote().address, etcd_user.user, etcd_user.user_agent,
+                               1, connection->open_calls(), etcd_user.calls,
+                               now - etcd_user.since});
       }
       tally->Add(connections);
     });

@@ -55,13 +55,13 @@ class ServerPort {
   // An error names the address, the cause and the flag to change. Connections wait until Serve.
   absl::Status Listen();
   void Serve();
-  // Also listens at `port` for a keyspace, whose connections then have its door in their Remote. A
-  // repeat with the same port only sets the limit, and opens a listener again that has failed.
-  // These two methods may be called by any one thread at a time, after Serve.
-  absl::Status OpenDoor(uint64_t keyspace, const std::string& name, int port,
-                        size_t message_bytes_max);
+  // Also listens at `port` for a keyspace, whose connections then have its etcd port in their
+  // Remote. A repeat with the same port only sets the limit, and opens a listener again that has
+  // failed. These two methods may be called by any one thread at a time, after Serve.
+  absl::Status OpenEtcdPort(uint64_t keyspace, const std::string& name, int port,
+                            size_t message_bytes_max);
   // Stops listening for the keyspace, and drains its connections.
-  void CloseDoor(uint64_t keyspace);
+  void CloseEtcdPort(uint64_t keyspace);
   // Serves a socket that is ready for HTTP/2. Any thread may call it after Listen. Every connection
   // passes here once, after TLS and before any byte of its protocol is read or written.
   void Accept(Socket socket);
@@ -86,7 +86,7 @@ class ServerPort {
   void Reclaim(EventQueue* queue);
 
   PortOptions options_;
-  DoorBudget door_budget_;  // It must outlive the lanes.
+  EtcdPortBudget etcd_port_budget_;  // It must outlive the lanes.
   const bool between_nodes_;
   Service* const service_;
   std::vector<std::unique_ptr<Lane>> lanes_;
@@ -95,7 +95,7 @@ class ServerPort {
   std::unique_ptr<AcceptLoop> own_loop_;
   int number_ = -1;  // The port's number in the accept loop.
   LimitTally* tally_ = nullptr;
-  std::map<uint64_t, std::shared_ptr<KeyspaceDoor>> doors_;  // The key is the keyspace.
+  std::map<uint64_t, std::shared_ptr<EtcdPort>> etcd_ports_;  // The key is the keyspace.
 
   std::atomic<size_t> buffered_bytes_{0};
   std::atomic<size_t> buffering_connections_{0};

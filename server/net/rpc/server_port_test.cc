@@ -1,4 +1,5 @@
-// Tests how a port treats strangers, floods and old connections, with raw HTTP/2 frames.
+// Tests how a port treats unauthenticated connections, floods and old connections, with raw HTTP/2
+// frames.
 
 #include "server/net/rpc/server_port.h"
 
@@ -116,22 +117,23 @@ class ServerPortTest : public ::testing::Test, public ServerPort::Service {
   std::vector<std::thread> threads_;
 };
 
-TEST_F(ServerPortTest, ARefusedCallGetsNoWindowAndLeavesAStrangerWhereItIs) {
+TEST_F(ServerPortTest, ARefusedCallGetsNoWindowAndLeavesAUnauthenticatedWhereItIs) {
   RawClient client(port());
   const uint32_t id = client.Open("/refused");
   for (int i = 0; i < 3; ++i) client.Data(id, RawClient::Message(std::string(1 << 20, 'x')));
   EXPECT_EQ(client.AwaitStatus(id), "16");
   EXPECT_EQ(Ask(&client, "/refused"), "16");
   EXPECT_EQ(client.streams[id].granted_bytes, 0u);
-  EXPECT_TRUE(accept_loop_.HasStrangers(0));
+  EXPECT_TRUE(accept_loop_.HasUnauthenticated(0));
   Run(&home_);
   EXPECT_EQ(Ask(&client, "/echo"), "0");
-  EXPECT_FALSE(accept_loop_.HasStrangers(0));
+  EXPECT_FALSE(accept_loop_.HasUnauthenticated(0));
 }
 
-TEST_F(ServerPortTest, AStrangerGetsEveryRefusalBeforeItIsEnded) {
+TEST_F(ServerPortTest, AUnauthenticatedGetsEveryRefusalBeforeItIsEnded) {
   RawClient client(port());
-  for (int i = 0; i < Conduct::kStrangerRefusalsMax; ++i) ASSERT_EQ(Ask(&client, "/refused"), "16");
+  for (int i = 0; i < FloodLimits::kUnauthenticatedRefusalsMax; ++i)
+    ASSERT_EQ(Ask(&client, "/refused"), "16");
   EXPECT_EQ(AwaitExpulsion(&client), "too_many_refusals");
 }
 
@@ -161,7 +163,7 @@ TEST_F(ServerPortTest, ResetsThatTheClientProvokesCountAsItsOwn) {
   }
 }
 
-TEST_F(ServerPortTest, BeyondTheirMemoryTheLargestStrangerEndsAndThenTheOldest) {
+TEST_F(ServerPortTest, BeyondTheirMemoryTheLargestUnauthenticatedEndsAndThenTheOldest) {
   Run(&home_);
   RawClient admitted(port());
   EXPECT_EQ(Ask(&admitted, "/echo"), "0");
@@ -187,7 +189,7 @@ class PatientPortTest : public ServerPortTest {
   PatientPortTest() : ServerPortTest(std::chrono::hours(1)) {}
 };
 
-TEST_F(PatientPortTest, ABurstBeyondTheMemoryForStrangersWaitsAndLosesNobody) {
+TEST_F(PatientPortTest, ABurstBeyondTheMemoryForUnauthenticatedWaitsAndLosesNobody) {
   Run(&home_);
   std::promise<void> all_have_come;
   std::vector<std::thread> burst(200);
@@ -210,7 +212,7 @@ class HastyPortTest : public ServerPortTest {
   HastyPortTest() : ServerPortTest(std::chrono::seconds(1)) {}
 };
 
-TEST_F(HastyPortTest, StrangersThatNeverCallKeepNoClientOut) {
+TEST_F(HastyPortTest, UnauthenticatedThatNeverCallKeepNoClientOut) {
   Run(&home_);
   std::list<RawClient> idle;
   for (int i = 0; i < 120; ++i) idle.emplace_back(port());
@@ -228,15 +230,15 @@ TEST_F(ServerPortTest, AnIdleStreamIsReviewedAgainAndAgain) {
 TEST_F(ServerPortTest, AnOldEncryptedConnectionFinishesItsCallsAndTakesNoNewOnes) {
   Run(&home_);
   RawClient plain(port());
-  const int door = accept_loop_.Open({"127.0.0.1", 0, "", "encrypted", 10, ""}).value();
-  accept_loop_.Serve(door, [this](int fd) {
+  const int etcd_port = accept_loop_.Open({"127.0.0.1", 0, "", "encrypted", 10, ""}).value();
+  accept_loop_.Serve(etcd_port, [this](int fd) {
     Socket socket(fd);
     socket.Encrypt(std::make_unique<NullCipher>(fd), std::nullopt);
     port_->Accept(std::move(socket));
   });
-  RawClient client(accept_loop_.PortNumber(door));
+  RawClient client(accept_loop_.PortNumber(etcd_port));
   const uint32_t open = client.Open("/echo");
-  accept_loop_.Close(door);
+  accept_loop_.Close(etcd_port);
   ASSERT_TRUE(client.ReadUntil([&] { return client.goaways.size() == 2; }));
   EXPECT_EQ(client.goaways[0].last_stream, 0x7fffffffu);
   EXPECT_EQ(client.goaways[1].last_stream, open);
@@ -270,13 +272,13 @@ class Greedy final : public Watcher {
 
 TEST(Yielding, AllWatchersThatYieldShareOneTurnAndNoneStarves) {
   EventQueue queue;
-  std::vector<int> strangers(20);
+  std::vector<int> unauthenticated(20);
   int admitted = 0;
-  for (int& turns : strangers) queue.Add(std::make_unique<Greedy>(/*yields=*/true, &turns));
+  for (int& turns : unauthenticated) queue.Add(std::make_unique<Greedy>(/*yields=*/true, &turns));
   queue.Add(std::make_unique<Greedy>(/*yields=*/false, &admitted));
   for (int round = 0; round < 20; ++round) queue.RunRound();
   EXPECT_EQ(admitted, 20);
-  EXPECT_EQ(strangers, std::vector<int>(20, 1));
+  EXPECT_EQ(unauthenticated, std::vector<int>(20, 1));
 }
 
 TEST(LimitTally, ReportsAtMostEveryTenSecondsAndLosesNoCount) {

@@ -25,11 +25,12 @@ namespace rasputin::server {
 namespace {
 
 constexpr size_t kLoginBytesMax = 4 << 10;
-// An executor has at most so many logins in the event loop.
+// An executor has at most this many logins in the event loop.
 constexpr size_t kLoginsMax = 8;
-// The other calls of its strangers cost their bytes and a surcharge, and together at most so much.
-constexpr size_t kStrangerCostMax = 4 << 20;
-constexpr size_t kCostPerStrangerCall = 16 << 10;
+// The other calls of its unauthenticated connections cost their bytes and a surcharge, and together
+// at most so much.
+constexpr size_t kUnauthenticatedCostMax = 4 << 20;
+constexpr size_t kCostPerUnauthenticatedCall = 16 << 10;
 
 Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
   return registry->AddCounter(
@@ -38,10 +39,10 @@ Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
       absl::StrCat("reason=\"", reason, "\""));
 }
 
-// The token of a visitor is the keyspace's business.
-CallCredentials CredentialsToCheck(const ServerStream& stream, bool of_visitor, Rpc rpc) {
-  return of_visitor || rpc == Rpc::kEtcdAuthenticate ? CredentialsOf(stream.remote())
-                                                     : CredentialsOf(stream);
+// The token of an etcd user is the keyspace's business.
+CallCredentials CredentialsToCheck(const ServerStream& stream, bool of_etcd_user, Rpc rpc) {
+  return of_etcd_user || rpc == Rpc::kEtcdAuthenticate ? CredentialsOf(stream.remote())
+                                                       : CredentialsOf(stream);
 }
 
 bool IsClusterToken(absl::string_view text) {
@@ -51,7 +52,7 @@ bool IsClusterToken(absl::string_view text) {
   return !TokenIdOf(credentials).empty();
 }
 
-// The header is empty, because a stranger learns nothing of the keyspace.
+// The header is empty, because an unauthenticated connection learns nothing of the keyspace.
 template <typename Response>
 CallResult AnswerStranger(Response response) {
   response.mutable_header();
@@ -68,14 +69,15 @@ absl::StatusCode AuditedOutcome(const CallResult& result) {
 
 ExecutorGuard::ExecutorGuard(const GuardOptions& options)
     : admits_plaintext_(options.admits_plaintext),
-      authenticator_({options.admits_plaintext, options.rights_age_max_seconds}, options.rights),
+      authenticator_({options.admits_plaintext, options.permissions_age_max_seconds},
+                     options.permissions),
       audit_(options.audit),
       unauthenticated_(AddRefusals(options.registry, "unauthenticated")),
       denied_(AddRefusals(options.registry, "denied")),
       unavailable_(AddRefusals(options.registry, "unavailable")),
       token_uses_(options.token_uses),
       logins_(kLoginsMax),
-      strangers_(kStrangerCostMax) {}
+      waiting_logins_(kUnauthenticatedCostMax) {}
 
 bool ExecutorGuard::MayScrape(const ServerStream& stream) {
   if (Trusts(stream.remote())) return true;
@@ -83,7 +85,7 @@ bool ExecutorGuard::MayScrape(const ServerStream& stream) {
       authenticator_.Authenticate(CredentialsOf(stream), std::time(nullptr));
   if (!found.ok() || (*found)->provisional()) return false;
   const Grants& grants = (*found)->grants();
-  return grants.Has(type::v1::ACTION_INSPECT) || grants.Names(stream.remote().door->name);
+  return grants.Has(type::v1::ACTION_INSPECT) || grants.Names(stream.remote().etcd_port->name);
 }
 
 void ExecutorGuard::NoteToken(absl::string_view id, int64_t now_seconds) {
@@ -107,16 +109,16 @@ absl::Status ExecutorGuard::LogIn(const Remote& remote, const std::string& user,
   unauthenticated_->Increment();
   if (audit_ != nullptr) {
     audit_->OnRefusal({"", std::string(TokenIdOf(credentials)), remote.address,
-                       PathOf(Rpc::kEtcdAuthenticate), remote.door->name},
+                       PathOf(Rpc::kEtcdAuthenticate), remote.etcd_port->name},
                       status.code());
   }
   return status;
 }
 
-std::shared_ptr<GuardedVisitor> StreamGuard::FindVisitor(const ExecutorGuard& executor,
-                                                         ServerStream* stream, Rpc rpc) {
+std::shared_ptr<GuardedEtcdUser> StreamGuard::FindEtcdUser(const ExecutorGuard& executor,
+                                                           ServerStream* stream, Rpc rpc) {
   const Remote& remote = stream->remote();
-  if (remote.door == nullptr || absl::StartsWith(PathOf(rpc), "/grpc.health.")) return nullptr;
+  if (remote.etcd_port == nullptr || absl::StartsWith(PathOf(rpc), "/grpc.health.")) return nullptr;
   const bool trusted = executor.Trusts(remote);
   if (!trusted && !remote.encrypted) return nullptr;
   const bool logs_in = rpc == Rpc::kEtcdAuthenticate;
@@ -127,36 +129,36 @@ std::shared_ptr<GuardedVisitor> StreamGuard::FindVisitor(const ExecutorGuard& ex
         trusted ? !IsClusterToken(token) : absl::StartsWith(token, kKeyspaceTokenPrefix);
     if (!visits || credentials.authorization_repeated) return nullptr;
   }
-  auto visitor = std::make_shared<GuardedVisitor>(stream);
-  visitor->needs_user = !trusted;
+  auto etcd_user = std::make_shared<GuardedEtcdUser>(stream);
+  etcd_user->needs_user = !trusted;
   // Clients send their old token along when they ask for a new one.
-  if (logs_in) visitor->token.clear();
-  return visitor;
+  if (logs_in) etcd_user->token.clear();
+  return etcd_user;
 }
 
 StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
     : executor_(executor),
       stream_(stream),
       rpc_(rpc),
-      visitor_(FindVisitor(*executor, stream, rpc)),
-      check_(&executor->authenticator_, CredentialsToCheck(*stream, visitor_ != nullptr, rpc), rpc,
-             RowOf(rpc).rule) {
+      etcd_user_(FindEtcdUser(*executor, stream, rpc)),
+      check_(&executor->authenticator_, CredentialsToCheck(*stream, etcd_user_ != nullptr, rpc),
+             rpc, RowOf(rpc).rule) {
   const bool logs_in = rpc == Rpc::kEtcdAuthenticate;
-  if (logs_in || (rpc == Rpc::kEtcdAuthStatus && visitor_ == nullptr)) {
+  if (logs_in || (rpc == Rpc::kEtcdAuthStatus && etcd_user_ == nullptr)) {
     checks_ = false;
     stream->MarkAsProbe(kLoginBytesMax);
     if (logs_in) line_ = &executor->logins_;
     return;
   }
-  if (visitor_ == nullptr) return;
+  if (etcd_user_ == nullptr) return;
   checks_ = check_.credentials().certificate != nullptr;
-  if (checks_ || !stream->of_stranger()) return;
-  if (!visitor_->needs_user) {
-    stream->SetUser(visitor_->ShownName());
+  if (checks_ || !stream->of_unauthenticated()) return;
+  if (!etcd_user_->needs_user) {
+    stream->SetUser(etcd_user_->ShownName());
     return;
   }
-  stream->MarkAsProbe(stream->remote().door->message_bytes_max);
-  line_ = &executor->strangers_;
+  stream->MarkAsProbe(stream->remote().etcd_port->message_bytes_max);
+  line_ = &executor->waiting_logins_;
 }
 
 absl::Status StreamGuard::Review() {
@@ -165,10 +167,10 @@ absl::Status StreamGuard::Review() {
   if (!checks_) return absl::OkStatus();
   Denials denials;
   absl::Status status = check_.Review(now_seconds, &denials);
-  // The event loop holds such a call of a user until it knows the refused keys, but not a
-  // visitor's.
-  if (status.ok() && visitor_ != nullptr && check_.principal()->provisional()) {
-    status = NoCopyOfRights();
+  // The event loop holds such a call of a user until it knows the refused keys, but not an
+  // etcd user's.
+  if (status.ok() && etcd_user_ != nullptr && check_.principal()->provisional()) {
+    status = NoCopyOfPermissions();
   }
   if (!status.ok()) {
     Report(status, denials);
@@ -184,7 +186,7 @@ absl::Status StreamGuard::Review() {
 
 absl::Status StreamGuard::Check(absl::Cord* request, absl::Cord* results) {
   if (!checks_) return absl::OkStatus();
-  if (visitor_ != nullptr) return Review();
+  if (etcd_user_ != nullptr) return Review();
   Denials denials;
   absl::Status status = check_.Check(std::time(nullptr), request, results, &denials);
   if (!status.ok() || denials.count > 0) Report(status, denials);
@@ -202,7 +204,7 @@ bool StreamGuard::AwaitTurn(StreamHandler* handler) {
 }
 
 std::optional<CallResult> StreamGuard::AnswerAtPort(const absl::Cord& request) {
-  if (rpc_ == Rpc::kEtcdAuthStatus && visitor_ == nullptr) {
+  if (rpc_ == Rpc::kEtcdAuthStatus && etcd_user_ == nullptr) {
     etcdserverpb::AuthStatusResponse response;
     response.set_enabled(true);
     response.set_authrevision(1);
@@ -211,7 +213,7 @@ std::optional<CallResult> StreamGuard::AnswerAtPort(const absl::Cord& request) {
   if (rpc_ != Rpc::kEtcdAuthenticate) return std::nullopt;
   etcdserverpb::AuthenticateRequest login;
   if (!login.ParseFromString(std::string(request))) return EtcdMalformed("it does not parse");
-  if (visitor_ == nullptr || IsClusterToken(login.password())) {
+  if (etcd_user_ == nullptr || IsClusterToken(login.password())) {
     return Authenticate(login.name(), login.password());
   }
   checks_ = check_.credentials().certificate != nullptr;
@@ -232,7 +234,7 @@ CallResult StreamGuard::Authenticate(const std::string& user, const std::string&
 }
 
 void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
-  if (visitor_ == nullptr) {
+  if (etcd_user_ == nullptr) {
     call->principal = check_.principal();
     if (call->principal->proof() != Principal::Proof::kNone)
       call->caller = &call->principal->caller();
@@ -240,22 +242,23 @@ void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
       check_.KeepRequest(request);
     }
   } else if (line_ != nullptr) {
-    visitor_->TakeTurn(line_,
-                       line_ == &executor_->logins_ ? 1 : kCostPerStrangerCall + request.size());
+    etcd_user_->TakeTurn(
+        line_, line_ == &executor_->logins_ ? 1 : kCostPerUnauthenticatedCall + request.size());
   }
   Audit* const audit = check_.rule().audited() ? executor_->audit_ : nullptr;
   if (audit == nullptr && line_ == nullptr) return;
   // A turn lasts as long as the event loop has the call, so that cancelling is no way around it.
-  call->SetWitness([audit, visitor = visitor_, who = Describe(), request,
-                    at_door = stream_->remote().door != nullptr](const CallResult& result) mutable {
-    if (visitor != nullptr) {
-      visitor->EndTurn();
-      if (visitor->recognized()) who.principal = visitor->ShownName();
+  call->SetWitness([audit, etcd_user = etcd_user_, who = Describe(), request,
+                    at_etcd_port =
+                        stream_->remote().etcd_port != nullptr](const CallResult& result) mutable {
+    if (etcd_user != nullptr) {
+      etcd_user->EndTurn();
+      if (etcd_user->recognized()) who.principal = etcd_user->ShownName();
       // Such a call has changed nothing, and its line could push those of changes out of the log.
-      if (visitor->needs_user && !visitor->recognized()) return;
+      if (etcd_user->needs_user && !etcd_user->recognized()) return;
     }
     const bool refused = result.code == absl::StatusCode::kPermissionDenied || ProvesNoUser(result);
-    if (audit == nullptr || (at_door && refused)) return;  // OnResult reports a refusal.
+    if (audit == nullptr || (at_etcd_port && refused)) return;  // OnResult reports a refusal.
     audit->OnChange(who, request, AuditedOutcome(result), result.body);
   });
 }
@@ -268,16 +271,16 @@ void StreamGuard::OnDenied() {
 
 void StreamGuard::OnResult(const CallResult& result) {
   OnEnded();
-  if (stream_->remote().door == nullptr) return;
+  if (stream_->remote().etcd_port == nullptr) return;
   if (result.code == absl::StatusCode::kPermissionDenied) return OnDenied();
-  if (visitor_ == nullptr || !ProvesNoUser(result)) return;
+  if (etcd_user_ == nullptr || !ProvesNoUser(result)) return;
   Report(absl::UnauthenticatedError(""), Denials());
-  if (is_stranger()) stream_->CountRefusal();
+  if (is_unauthenticated()) stream_->CountRefusal();
 }
 
 void StreamGuard::OnEnded() {
   check_.ForgetRequest();
-  if (visitor_ != nullptr) visitor_->ForgetStream();
+  if (etcd_user_ != nullptr) etcd_user_->ForgetStream();
   if (ticket_ != 0) line_->Forget(std::exchange(ticket_, 0));
 }
 
@@ -285,7 +288,7 @@ AuditedCall StreamGuard::Describe() const {
   AuditedCall call;
   call.address = stream_->remote().address;
   call.path = PathOf(rpc_);
-  if (stream_->remote().door != nullptr) call.collection = stream_->remote().door->name;
+  if (stream_->remote().etcd_port != nullptr) call.collection = stream_->remote().etcd_port->name;
   const Principal* principal = check_.principal().get();
   if (principal != nullptr && principal->is_user()) {
     call.principal = principal->caller().user;
@@ -296,8 +299,8 @@ AuditedCall StreamGuard::Describe() const {
   } else {
     call.credential_id = std::string(TokenIdOf(check_.credentials()));
   }
-  if (visitor_ != nullptr && (visitor_->recognized() || call.principal.empty())) {
-    call.principal = visitor_->ShownName();
+  if (etcd_user_ != nullptr && (etcd_user_->recognized() || call.principal.empty())) {
+    call.principal = etcd_user_->ShownName();
   }
   return call;
 }
@@ -312,7 +315,7 @@ void StreamGuard::Report(const absl::Status& status, const Denials& denials) {
   if (executor_->audit_ == nullptr || (denials.count == 0 && !absl::IsUnauthenticated(status)))
     return;
   AuditedCall call = Describe();
-  if (stream_->remote().door == nullptr) call.collection = denials.collection;
+  if (stream_->remote().etcd_port == nullptr) call.collection = denials.collection;
   executor_->audit_->OnRefusal(
       call, denials.count > 0 ? absl::StatusCode::kPermissionDenied : status.code());
 }

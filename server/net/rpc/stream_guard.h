@@ -1,8 +1,8 @@
 // Applies the checks of server/front/access to the streams of the client port.
 //
 // It gives them the time and the credentials, and reports to the access log and the metrics. At the
-// port of a keyspace, it also decides who goes on as a visitor; see server/front/access/README.md.
-// Both classes belong to the socket side of one executor's queue.
+// port of a keyspace, it also decides who goes on as an etcd user; see
+// server/front/access/README.md. Both classes belong to the socket side of one executor's queue.
 
 #ifndef RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
 #define RASPUTIN_SERVER_NET_RPC_STREAM_GUARD_H_
@@ -62,8 +62,8 @@ class ExecutorGuard {
   int64_t noted_at_seconds_ = 0;
   absl::flat_hash_set<std::string> noted_tokens_;  // These were used in that second.
   // Passwords take long to check, so they must not delay the calls that have a token.
-  TurnLine logins_;
-  TurnLine strangers_;
+  LoginQueue logins_;
+  LoginQueue waiting_logins_;
 };
 
 class StreamGuard {
@@ -75,14 +75,16 @@ class StreamGuard {
 
   Effect effect() const { return check_.rule().effect; }
   const CallCredentials& credentials() const { return check_.credentials(); }
-  // See RightsHolder::generation.
-  uint64_t rights_generation() const { return executor_->authenticator_.generation(); }
-  // See Authenticator::AwaitsRights.
-  bool AwaitsRights() const { return executor_->authenticator_.AwaitsRights(credentials()); }
+  // See PermissionsHolder::generation.
+  uint64_t permissions_generation() const { return executor_->authenticator_.generation(); }
+  // See Authenticator::AwaitsPermissions.
+  bool AwaitsPermissions() const {
+    return executor_->authenticator_.AwaitsPermissions(credentials());
+  }
   // Returns null unless the keyspace's own users are to judge the caller.
-  std::shared_ptr<const Visitor> visitor() const { return visitor_; }
+  std::shared_ptr<const EtcdUser> visitor() const { return etcd_user_; }
   // Returns whether the call began before anybody knew its caller. Only the front end may serve it.
-  bool is_stranger() const { return line_ != nullptr; }
+  bool is_unauthenticated() const { return line_ != nullptr; }
 
   // See CallCheck. Neither may be called again after an error.
   absl::Status Review();
@@ -92,9 +94,9 @@ class StreamGuard {
   bool AwaitTurn(StreamHandler* handler);
   // Returns the result of an Authenticate or AuthStatus that does not concern the keyspace's users.
   std::optional<CallResult> AnswerAtPort(const absl::Cord& request);
-  // Judges one key for the caller of a request that has passed Check. A visitor has no grants.
+  // Judges one key for the caller of a request that has passed Check. An etcd user has no grants.
   bool MayRead(absl::string_view collection, absl::string_view key) const {
-    return visitor_ == nullptr &&
+    return etcd_user_ == nullptr &&
            check_.principal()->grants().CoversKey(type::v1::ACTION_READ, collection, key);
   }
   // Tells a call who makes it, before it starts with a request that has passed Check.
@@ -107,8 +109,8 @@ class StreamGuard {
   void OnEnded();
 
  private:
-  static std::shared_ptr<GuardedVisitor> FindVisitor(const ExecutorGuard& executor,
-                                                     ServerStream* stream, Rpc rpc);
+  static std::shared_ptr<GuardedEtcdUser> FindEtcdUser(const ExecutorGuard& executor,
+                                                       ServerStream* stream, Rpc rpc);
   CallResult Authenticate(const std::string& user, const std::string& password);
   AuditedCall Describe() const;
   void Report(const absl::Status& status, const Denials& denials);
@@ -117,11 +119,12 @@ class StreamGuard {
   ExecutorGuard* const executor_;
   ServerStream* const stream_;
   const Rpc rpc_;
-  const std::shared_ptr<GuardedVisitor> visitor_;
-  CallCheck check_;  // Of a visitor, it sees only the certificate of the cluster that he may have.
-  bool checks_ = true;        // The call has credentials for `check_`, or needs some.
-  TurnLine* line_ = nullptr;  // The call needs a turn there.
-  uint64_t ticket_ = 0;       // It is not 0 while the call waits for that.
+  const std::shared_ptr<GuardedEtcdUser> etcd_user_;
+  CallCheck
+      check_;  // Of an etcd user, it sees only the certificate of the cluster that he may have.
+  bool checks_ = true;          // The call has credentials for `check_`, or needs some.
+  LoginQueue* line_ = nullptr;  // The call needs a turn there.
+  uint64_t ticket_ = 0;         // It is not 0 while the call waits for that.
 };
 
 }  // namespace rasputin::server

@@ -50,8 +50,8 @@ std::string Sets(const Lines& keys) {
 class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, DirectServer, Audit {
  protected:
   StreamGuardTest() {
-    rights_.Set(BookOf({Allow(kRead, "default", "m"), Allow(kWrite, "default", "m"),
-                        Allow(type::v1::ACTION_OPERATE)}));
+    permissions_.Set(BookOf({Allow(kRead, "default", "m"), Allow(kWrite, "default", "m"),
+                             Allow(type::v1::ACTION_OPERATE)}));
     for (const char* path : kRpcPaths) methods_[path] = {path, FindRpc(path)};
     methods_[PathOf(Rpc::kKvScan)].shape = CallShape::kServerStream;
     methods_[PathOf(Rpc::kHealthWatch)].shape = CallShape::kServerStream;
@@ -59,8 +59,8 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
     methods_[PathOf(Rpc::kObjectPut)].shape = CallShape::kClientStream;
     methods_[PathOf(Rpc::kEtcdRange)].of_etcd = true;
     methods_[PathOf(Rpc::kEtcdAuthenticate)].of_etcd = true;
-    door_->name = "k8s";
-    door_->message_bytes_max = 1 << 20;
+    etcd_port_->name = "k8s";
+    etcd_port_->message_bytes_max = 1 << 20;
     PortOptions options;
     options.host = "127.0.0.1";
     options.accept_loop = &accept_loop_;
@@ -119,8 +119,8 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
   std::unique_ptr<StreamHandler> Open(size_t, ServerStream* stream) override {
     const_cast<Remote&>(stream->remote()).encrypted = encrypted_;  // The raw client has no TLS.
     const MethodTraits& method = methods_.at(stream->headers().path);
-    if (method.of_etcd) const_cast<Remote&>(stream->remote()).door = door_;
-    Note(&standings_, stream->of_stranger() ? "stranger" : "admitted");
+    if (method.of_etcd) const_cast<Remote&>(stream->remote()).etcd_port = etcd_port_;
+    Note(&standings_, stream->of_unauthenticated() ? "stranger" : "admitted");
     return MakeCallHandler(stream, method, &open_, this, &guard_);
   }
   void BeginRound() override {}
@@ -156,10 +156,10 @@ class StreamGuardTest : public ::testing::Test, ServerPort::Service, CallSink, D
 
   MetricsRegistry registry_;
   AcceptLoop accept_loop_{&registry_};
-  RightsHolder rights_;
-  ExecutorGuard guard_{{&rights_, this, &registry_, /*admits_plaintext=*/true, 0}};
+  PermissionsHolder permissions_;
+  ExecutorGuard guard_{{&permissions_, this, &registry_, /*admits_plaintext=*/true, 0}};
   std::map<std::string, MethodTraits> methods_;
-  const std::shared_ptr<KeyspaceDoor> door_ = std::make_shared<KeyspaceDoor>();
+  const std::shared_ptr<EtcdPort> etcd_port_ = std::make_shared<EtcdPort>();
   OpenCalls open_{this};
   std::atomic<bool> encrypted_{true};
   std::atomic<bool> stopping_{false};
@@ -216,7 +216,7 @@ TEST_F(StreamGuardTest, AClientStreamIsReadOnDemandAndOnlyAnOrderlyEndReachesThe
   AwaitCalls(0);
 
   const uint32_t revoked = open();
-  rights_.Set(BookOf({Allow(kWrite, "default", "x")}));
+  permissions_.Set(BookOf({Allow(kWrite, "default", "x")}));
   client_->Data(revoked, "", true);
   EXPECT_EQ(client_->AwaitStatus(revoked), "7");
   AwaitCalls(0);
@@ -236,7 +236,7 @@ TEST_F(StreamGuardTest, AfterARevocationEachCallEndsWithWhatIsKnownOfIt) {
       {Send(Rpc::kKvSet, Keyed("running")), "2"},
       {Send(Rpc::kKvPipeline, Sets({"running"})), "2"}};
   AwaitCalls(7);
-  rights_.Set({});
+  permissions_.Set({});
   client_->Data(quick, RawClient::Message(Sets({"too late"})));
   for (const auto& [id, code] : expected) EXPECT_EQ(client_->AwaitStatus(id), code) << id;
   EXPECT_EQ(client_->streams[quick].messages, Lines{"result"});
@@ -248,7 +248,7 @@ TEST_F(StreamGuardTest, NoPageFollowsTheLossOfARight) {
   const uint32_t scan = Send(Rpc::kKvScan, Keyed("n"));
   AwaitCalls(1);
   InLoop([this] {
-    rights_.Set(BookOf({}));
+    permissions_.Set(BookOf({}));
     calls_[0]->Page(absl::Cord("rows"));
   });
   EXPECT_EQ(client_->AwaitStatus(scan), "7");
@@ -267,7 +267,7 @@ TEST_F(StreamGuardTest, ACallThatLosesItsRightWhileItWaitsInTheWindowIsRefused) 
   // This call is answered after that one was read.
   EXPECT_EQ(client_->AwaitStatus(Send(Rpc::kKvGet, Keyed("a"))), "7");
   InLoop([this] {
-    rights_.Set(BookOf({Allow(kWrite, "default", "x")}));
+    permissions_.Set(BookOf({Allow(kWrite, "default", "x")}));
     calls_[0]->Done({});
   });
   EXPECT_EQ(client_->AwaitStatus(waiting), "7");
@@ -294,11 +294,11 @@ TEST_F(StreamGuardTest, AKeyspacesTokenAdmitsAConnectionOnlyOnceItIsRecognized) 
     const uint32_t id = range("rsk_claim");
     AwaitCalls(1);
     InLoop([&] {
-      const Visitor& visitor = *calls_[0]->visitor;
+      const EtcdUser& etcd_user = *calls_[0]->etcd_user;
       EXPECT_EQ(calls_[0]->caller, nullptr);
-      EXPECT_EQ(visitor.token, "rsk_claim");
-      EXPECT_TRUE(visitor.needs_user);
-      if (recognizes) visitor.on_recognized("root");
+      EXPECT_EQ(etcd_user.token, "rsk_claim");
+      EXPECT_TRUE(etcd_user.needs_user);
+      if (recognizes) etcd_user.on_recognized("root");
       calls_[0]->at_front = true;
       calls_[0]->Done({absl::StatusCode::kPermissionDenied, "", {}, {}});
     });
@@ -323,7 +323,7 @@ TEST_F(StreamGuardTest, OnlyAFewLoginsReachTheSinkAtOnceAndTheOthersWait) {
   }
 }
 
-TEST_F(StreamGuardTest, APlaintextCallerIsReportedAndMayNotChangeRights) {
+TEST_F(StreamGuardTest, APlaintextCallerIsReportedAndMayNotChangePermissions) {
   encrypted_ = false;
   EXPECT_EQ(client_->AwaitStatus(client_->Call(PathOf(Rpc::kAuthPutUser), "")), "7");
   client_->Call(PathOf(Rpc::kKvSet), Keyed("a"));

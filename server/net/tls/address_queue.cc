@@ -15,14 +15,14 @@ std::string NetworkOf(const std::string& address) {
 
 }  // namespace
 
-void FairLine::Add(uint64_t id, const std::string& address) {
+void AddressQueue::Add(uint64_t id, const std::string& address) {
   const auto [network, is_new] = networks_.try_emplace(NetworkOf(address));
   if (is_new) network->second = round_.insert(round_.end(), Network{network->first, {}});
   network->second->ids.insert(id);
   waiting_.emplace(id, network->second);
 }
 
-void FairLine::Remove(uint64_t id) {
+void AddressQueue::Remove(uint64_t id) {
   const auto found = waiting_.find(id);
   if (found == waiting_.end()) return;
   const Round::iterator network = found->second;
@@ -33,7 +33,7 @@ void FairLine::Remove(uint64_t id) {
   round_.erase(network);
 }
 
-uint64_t FairLine::Take() {
+uint64_t AddressQueue::Take() {
   took_newest_ = !took_newest_;
   const uint64_t id = took_newest_ ? waiting_.rbegin()->first : *round_.front().ids.begin();
   if (!took_newest_) round_.splice(round_.end(), round_, round_.begin());

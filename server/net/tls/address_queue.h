@@ -15,7 +15,7 @@
 
 namespace rasputin::server {
 
-class FairLine {
+class AddressQueue {
  public:
   // A newer one has a higher id. Of an IPv6 `address`, only the first 64 bits count.
   void Add(uint64_t id, const std::string& address);

@@ -21,7 +21,7 @@ namespace rasputin::server {
 
 class AskedNames {
  public:
-  // So many certificates are kept. The port's budget of handshakes bounds the work for others.
+  // This many certificates are kept. The port's budget of handshakes bounds the work for others.
   static constexpr size_t kKeptMax = 256;
 
   // `node` and `key` are those of the node's usual certificate.

@@ -1,7 +1,7 @@
 // Counts the handshakes of one port, and logs why some fail.
 //
-// It writes at most one line in ten seconds for each reason, so a stranger cannot fill the log. The
-// class is thread-safe.
+// It writes at most one line in ten seconds for each reason, so an unauthenticated connection
+// cannot fill the log. The class is thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TLS_HANDSHAKE_LOG_H_
 #define RASPUTIN_SERVER_NET_TLS_HANDSHAKE_LOG_H_

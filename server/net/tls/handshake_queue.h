@@ -1,6 +1,6 @@
 // Decides when the waiting handshakes of one port begin.
 //
-// They begin at a fixed rate, in the order of FairLine. The class is pure, and not thread-safe.
+// They begin at a fixed rate, in the order of AddressQueue. The class is pure, and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TLS_HANDSHAKE_QUEUE_H_
 #define RASPUTIN_SERVER_NET_TLS_HANDSHAKE_QUEUE_H_
@@ -16,15 +16,15 @@
 
 namespace rasputin::server {
 
-class HandshakeLine {
+class HandshakeQueue {
  public:
   static constexpr consensus::Duration kShortBurst = std::chrono::milliseconds(100);
 
   // After a pause, the handshakes of the time `burst` may begin at once.
-  explicit HandshakeLine(int per_second, consensus::Duration burst = kShortBurst)
+  explicit HandshakeQueue(int per_second, consensus::Duration burst = kShortBurst)
       : interval_(consensus::Duration(std::chrono::seconds(1)) / per_second), burst_(burst) {}
 
-  // See FairLine.
+  // See AddressQueue.
   void Add(uint64_t id, const std::string& address) { order_.Add(id, address); }
   void Remove(uint64_t id) { order_.Remove(id); }
   // Removes and returns the handshake that may begin now, if there is one.
@@ -38,7 +38,7 @@ class HandshakeLine {
   const consensus::Duration interval_;
   const consensus::Duration burst_;
   consensus::Instant next_at_ = consensus::Instant::min();
-  FairLine order_;
+  AddressQueue order_;
 };
 
 }  // namespace rasputin::server

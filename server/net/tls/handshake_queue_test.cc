@@ -12,8 +12,8 @@ using std::chrono::milliseconds;
 
 constexpr consensus::Instant kStart(std::chrono::hours(1));
 
-TEST(HandshakeLine, BeginsItsRateAndOneBurstInASecond) {
-  HandshakeLine line(500);
+TEST(HandshakeQueue, BeginsItsRateAndOneBurstInASecond) {
+  HandshakeQueue line(500);
   for (uint64_t id = 1; id <= 16000; ++id) line.Add(id, "192.0.2.1");
   int begun = 0;
   for (int ms = 0; ms <= 1000; ms += 25) {
@@ -23,8 +23,8 @@ TEST(HandshakeLine, BeginsItsRateAndOneBurstInASecond) {
   EXPECT_EQ(line.due(), kStart + milliseconds(1002));
 }
 
-TEST(HandshakeLine, ALongBurstBeginsAtOnceUnlessItIsEnded) {
-  HandshakeLine line(500, std::chrono::seconds(20));
+TEST(HandshakeQueue, ALongBurstBeginsAtOnceUnlessItIsEnded) {
+  HandshakeQueue line(500, std::chrono::seconds(20));
   for (uint64_t id = 1; id <= 16000; ++id) line.Add(id, "192.0.2.1");
   for (int i = 0; i < 5000; ++i) ASSERT_TRUE(line.Take(kStart).has_value());
   line.EndBurst(kStart);
@@ -33,24 +33,24 @@ TEST(HandshakeLine, ALongBurstBeginsAtOnceUnlessItIsEnded) {
   EXPECT_EQ(begun, 51);
 }
 
-TEST(HandshakeLine, NobodyWaitsAtTheFullRate) {
-  HandshakeLine line(500);
+TEST(HandshakeQueue, NobodyWaitsAtTheFullRate) {
+  HandshakeQueue line(500);
   for (uint64_t id = 1; id <= 5000; ++id) {
     line.Add(id, "192.0.2.1");
     ASSERT_EQ(line.Take(kStart + milliseconds(2 * id)), id);
   }
 }
 
-TEST(HandshakeLine, ANewClientPassesWhatAFloodHasLeft) {
-  HandshakeLine line(500);
+TEST(HandshakeQueue, ANewClientPassesWhatAFloodHasLeft) {
+  HandshakeQueue line(500);
   for (uint64_t id = 1; id < 16000; ++id)
     line.Add(id, absl::StrCat("127.0.", id / 256, ".", id % 256));
   line.Add(16000, "127.0.0.1");
   EXPECT_TRUE(line.Take(kStart) == 16000u || line.Take(kStart) == 16000u);
 }
 
-TEST(HandshakeLine, OneNetworkStarvesNoOther) {
-  HandshakeLine line(500);
+TEST(HandshakeQueue, OneNetworkStarvesNoOther) {
+  HandshakeQueue line(500);
   for (uint64_t id = 1; id < 2000; ++id)
     line.Add(id, id == 1000 ? "192.0.2.1" : absl::StrCat("2001:db8::", id));
   std::set<uint64_t> first;
@@ -58,8 +58,8 @@ TEST(HandshakeLine, OneNetworkStarvesNoOther) {
   EXPECT_EQ(first.count(1000), 1u);
 }
 
-TEST(HandshakeLine, ForgetsWhoHasLeft) {
-  HandshakeLine line(500);
+TEST(HandshakeQueue, ForgetsWhoHasLeft) {
+  HandshakeQueue line(500);
   line.Add(1, "::1");
   line.Remove(1);
   line.Remove(1);

@@ -53,17 +53,18 @@ struct Handshaker::Rules {
   absl::Status plaintext_status;
 };
 
-class Handshaker::Door final : public Watcher {
+class Handshaker::Listener final : public Watcher {
  public:
-  Door(const std::string& name, Rules rules, const Trust* trust, MetricsRegistry* registry,
-       std::function<void(Socket)> hand_over, std::function<void(const std::string&)> on_refusal)
+  Listener(const std::string& name, Rules rules, const Trust* trust, MetricsRegistry* registry,
+           std::function<void(Socket)> hand_over,
+           std::function<void(const std::string&)> on_refusal)
       : Watcher(/*urgent=*/rules.proof == Session::Proof::kNode),
         rules_(std::move(rules)),
         trust_(trust),
         hand_over_(std::move(hand_over)),
         on_refusal_(std::move(on_refusal)),
         log_(registry, name, absl::StrCat("The port for ", name, " refused a connection from")),
-        line_(kHandshakesPerSecond, urgent() ? HandshakeLine::kShortBurst : kBurstOfClients) {}
+        line_(kHandshakesPerSecond, urgent() ? HandshakeQueue::kShortBurst : kBurstOfClients) {}
 
   void Accept(Socket socket) {
     Session::Options options;
@@ -84,7 +85,7 @@ class Handshaker::Door final : public Watcher {
       running_.erase(std::remove(running_.begin(), running_.end(), id), running_.end());
       OnDone(std::move(done), status);
     };
-    const Trust* trust = trust_ != nullptr ? trust_ : socket.remote().door->trust;
+    const Trust* trust = trust_ != nullptr ? trust_ : socket.remote().etcd_port->trust;
     queue()->Add(std::make_unique<Handshake>(std::move(socket), trust, std::move(options),
                                              std::move(hooks)));
   }
@@ -137,7 +138,7 @@ class Handshaker::Door final : public Watcher {
   const std::function<void(Socket)> hand_over_;
   const std::function<void(const std::string&)> on_refusal_;
   HandshakeLog log_;
-  HandshakeLine line_;
+  HandshakeQueue line_;
   std::vector<uint64_t> running_;  // The handshakes that have begun, in that order.
   consensus::Instant stuck_since_ = consensus::Instant::max();
 };
@@ -148,34 +149,36 @@ Handshaker::Handshaker(const Trust* trust, const Options& options, MetricsRegist
       outgoing_log_(std::in_place, registry, "outgoing", "no TLS with") {
   thread_.Run(InterruptNobody);
   const bool strict = options.client_certificate_required;
-  AddDoor(Port::kClients, "clients",
-          {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing,
-           options.takes_plaintext, strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
-           absl::UnauthenticatedError(
-               "this port takes only TLS; give the client a credential from `rasputin credential "
-               "create` (--certs-dir and --token-file) or the cluster's --secret-file; on a node "
-               "of the Debian package, use sudo")},
-          registry);
-  AddDoor(Port::kPeers, "peers",
-          {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
-           absl::UnavailableError("this port takes only TLS; start the calling node with the "
-                                  "cluster's --secret-file or --certs-dir, "
-                                  "or the called one with --tls=optional")},
-          registry);
+  AddListener(
+      Port::kClients, "clients",
+      {strict ? Session::Proof::kAnyCertificate : Session::Proof::kNothing, options.takes_plaintext,
+       strict ? Farewell::Notice::kGoaway : Farewell::Notice::kAnswer,
+       absl::UnauthenticatedError(
+           "this port takes only TLS; give the client a credential from `rasputin credential "
+           "create` (--certs-dir and --token-file) or the cluster's --secret-file; on a node "
+           "of the Debian package, use sudo")},
+      registry);
+  AddListener(Port::kPeers, "peers",
+              {Session::Proof::kNode, options.takes_plaintext, Farewell::Notice::kAnswer,
+               absl::UnavailableError("this port takes only TLS; start the calling node with the "
+                                      "cluster's --secret-file or --certs-dir, "
+                                      "or the called one with --tls=optional")},
+              registry);
 }
 
 Handshaker::Handshaker(MetricsRegistry* registry) : trust_(nullptr), options_() {
   thread_.Run(InterruptNobody);
-  AddDoor(Port::kClients, "keyspaces",
-          {Session::Proof::kOfKeyspace, /*takes_plaintext=*/false, Farewell::Notice::kAnswer,
-           absl::UnauthenticatedError("this port takes only TLS; connect with https://, and give "
-                                      "the client the keyspace's certificates")},
-          registry);
+  AddListener(
+      Port::kClients, "keyspaces",
+      {Session::Proof::kOfKeyspace, /*takes_plaintext=*/false, Farewell::Notice::kAnswer,
+       absl::UnauthenticatedError("this port takes only TLS; connect with https://, and give "
+                                  "the client the keyspace's certificates")},
+      registry);
 }
 
-void Handshaker::AddDoor(Port port, const std::string& name, const Rules& rules,
-                         MetricsRegistry* registry) {
-  auto door = std::make_unique<Door>(
+void Handshaker::AddListener(Port port, const std::string& name, const Rules& rules,
+                             MetricsRegistry* registry) {
+  auto listener = std::make_unique<Listener>(
       name, rules, trust_, registry,
       [this, port](Socket socket) { HandOver(port, std::move(socket)); },
       [this, port](const std::string& address) {
@@ -184,9 +187,9 @@ void Handshaker::AddDoor(Port port, const std::string& name, const Rules& rules,
         refused_peer_ = address;
         refused_peer_until_ = Now() + kRefusalMemory;
       });
-  doors_[port] = door.get();
+  listeners_[port] = listener.get();
   thread_.Run(
-      [this, added = std::move(door)]() mutable { thread_.queue()->Add(std::move(added)); });
+      [this, added = std::move(listener)]() mutable { thread_.queue()->Add(std::move(added)); });
 }
 
 void Handshaker::SetReceiver(Port port, Receiver receiver) {
@@ -206,8 +209,8 @@ void Handshaker::HandOver(Port port, Socket socket) {
 }
 
 void Handshaker::Accept(Port port, Socket socket) {
-  thread_.Run([door = doors_.at(port), accepted = std::move(socket)]() mutable {
-    door->Accept(std::move(accepted));
+  thread_.Run([listener = listeners_.at(port), accepted = std::move(socket)]() mutable {
+    listener->Accept(std::move(accepted));
   });
 }
 

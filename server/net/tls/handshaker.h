@@ -40,7 +40,7 @@ class Handshaker {
 
   // The trust and the registry must outlive this object.
   Handshaker(const Trust* trust, const Options& options, MetricsRegistry* registry);
-  // Makes one that only accepts clients of keyspaces. The door of each socket has its trust.
+  // Makes one that only accepts clients of keyspaces. The listener of each socket has its trust.
   explicit Handshaker(MetricsRegistry* registry);
 
   const Trust& trust() const { return *trust_; }
@@ -63,16 +63,17 @@ class Handshaker {
   void Stop() { thread_.Stop(); }
 
  private:
-  class Door;
+  class Listener;
   struct Rules;
 
-  void AddDoor(Port port, const std::string& name, const Rules& rules, MetricsRegistry* registry);
+  void AddListener(Port port, const std::string& name, const Rules& rules,
+                   MetricsRegistry* registry);
   void HandOver(Port port, Socket socket);
 
   const Trust* const trust_;
   const Options options_;
   std::optional<HandshakeLog> outgoing_log_;
-  std::map<Port, Door*> doors_;  // The thread's queue owns them.
+  std::map<Port, Listener*> listeners_;  // The thread's queue owns them.
   // It guards the receivers and the refused peer, and is held while a receiver is called.
   mutable std::mutex mutex_;
   std::map<Port, Receiver> receivers_;

@@ -40,7 +40,7 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
     Proof proof = Proof::kNode;
     // It is set on the side that connects. The other side's certificate must name this host.
     std::optional<std::string> called_host;
-    // TLS 1.3 takes a new key after so many bytes. RFC 8446, section 5.5, allows about 360 GiB.
+    // TLS 1.3 takes a new key after this many bytes. RFC 8446, section 5.5, allows about 360 GiB.
     uint64_t key_bytes_max = uint64_t{64} << 30;
     consensus::Duration distrust_grace = kDistrustGrace;
     bool takes_http1 = false;  // It is true at the ports for clients.
@@ -109,8 +109,8 @@ class Session final : public Socket::Cipher, private CertificateVerifier {
 
   std::string unsent_;              // Records that the network has not taken yet.
   std::string* output_ = &unsent_;  // OpenSSL writes here.
-  // So many of the caller's bytes are in `unsent_`. He keeps them until they are sent, and so knows
-  // that the socket is full.
+  // This many of the caller's bytes are in `unsent_`. He keeps them until they are sent, and so
+  // knows that the socket is full.
   size_t encrypted_bytes_ = 0;
   uint64_t key_bytes_ = 0;
 };

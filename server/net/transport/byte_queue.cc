@@ -9,7 +9,7 @@
 
 namespace rasputin::server {
 
-RoomLine::Claim::~Claim() {
+ByteQueue::Claim::~Claim() {
   const std::lock_guard<std::mutex> lock(line_->mutex_);
   if (granted_) {
     line_->used_bytes_ -= bytes_;
@@ -19,12 +19,12 @@ RoomLine::Claim::~Claim() {
   line_->GrantWaiting();
 }
 
-bool RoomLine::Claim::IsInDemand() const {
+bool ByteQueue::Claim::IsInDemand() const {
   const std::lock_guard<std::mutex> lock(line_->mutex_);
   return !line_->waiting_.empty();
 }
 
-void RoomLine::Claim::Lower(size_t bytes) {
+void ByteQueue::Claim::Lower(size_t bytes) {
   CHECK(granted_);
   if (bytes >= bytes_) return;
   const std::lock_guard<std::mutex> lock(line_->mutex_);
@@ -32,8 +32,8 @@ void RoomLine::Claim::Lower(size_t bytes) {
   line_->GrantWaiting();
 }
 
-std::unique_ptr<RoomLine::Claim> RoomLine::Ask(size_t bytes, uint64_t* turn,
-                                               std::function<void()> on_granted) {
+std::unique_ptr<ByteQueue::Claim> ByteQueue::Ask(size_t bytes, uint64_t* turn,
+                                                 std::function<void()> on_granted) {
   auto claim = std::make_unique<Claim>(this, bytes);
   const std::lock_guard<std::mutex> lock(mutex_);
   if (waiting_.empty() && Fits(bytes)) {
@@ -52,7 +52,7 @@ std::unique_ptr<RoomLine::Claim> RoomLine::Ask(size_t bytes, uint64_t* turn,
   return claim;
 }
 
-std::unique_ptr<RoomLine::Claim> RoomLine::TryToTake(size_t bytes) {
+std::unique_ptr<ByteQueue::Claim> ByteQueue::TryToTake(size_t bytes) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!waiting_.empty() || used_bytes_ + bytes > bytes_max_) return nullptr;
   auto claim = std::make_unique<Claim>(this, bytes);
@@ -61,7 +61,7 @@ std::unique_ptr<RoomLine::Claim> RoomLine::TryToTake(size_t bytes) {
   return claim;
 }
 
-void RoomLine::GrantWaiting() {
+void ByteQueue::GrantWaiting() {
   while (!waiting_.empty() && Fits(waiting_.begin()->second->bytes_)) {
     Claim* const claim = waiting_.begin()->second;
     turn_ = waiting_.begin()->first;

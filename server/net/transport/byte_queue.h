@@ -19,12 +19,12 @@
 
 namespace rasputin::server {
 
-class RoomLine {
+class ByteQueue {
  public:
   // It gives its bytes back, or leaves the line, when it is destroyed.
   class Claim {
    public:
-    Claim(RoomLine* line, size_t bytes) : line_(line), bytes_(bytes) {}
+    Claim(ByteQueue* line, size_t bytes) : line_(line), bytes_(bytes) {}
     Claim(const Claim&) = delete;
     ~Claim();
 
@@ -36,9 +36,9 @@ class RoomLine {
     void Lower(size_t bytes);
 
    private:
-    friend class RoomLine;
+    friend class ByteQueue;
 
-    RoomLine* const line_;
+    ByteQueue* const line_;
     size_t bytes_;
     std::atomic<bool> granted_{false};
     // These two are valid while the claim waits.
@@ -46,7 +46,7 @@ class RoomLine {
     std::function<void()> on_granted_;
   };
 
-  explicit RoomLine(size_t bytes_max) : bytes_max_(bytes_max) {}
+  explicit ByteQueue(size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // If the claim is not granted at once, `on_granted` runs when it is. That happens on any thread,
   // and it must not use the line. Each connection keeps its own `turn`, which is 0 at first.

@@ -13,20 +13,20 @@ namespace rasputin::server {
 namespace {
 
 // The first letter of a claim's name stands for its connection.
-class RoomLineTest : public ::testing::Test {
+class ByteQueueTest : public ::testing::Test {
  protected:
   bool Ask(const std::string& name, size_t bytes) {
     claims_[name] = line_.Ask(bytes, &turns_[name[0]], [this, name] { granted_ += name; });
     return claims_[name]->granted();
   }
 
-  RoomLine line_{100};
+  ByteQueue line_{100};
   std::string granted_;
   std::map<char, uint64_t> turns_;
-  std::map<std::string, std::unique_ptr<RoomLine::Claim>> claims_;
+  std::map<std::string, std::unique_ptr<ByteQueue::Claim>> claims_;
 };
 
-TEST_F(RoomLineTest, AClaimWaitsUntilAllOfItFits) {
+TEST_F(ByteQueueTest, AClaimWaitsUntilAllOfItFits) {
   EXPECT_TRUE(Ask("a1", 60));
   EXPECT_FALSE(claims_["a1"]->IsInDemand());
   EXPECT_FALSE(Ask("a2", 60));
@@ -39,7 +39,7 @@ TEST_F(RoomLineTest, AClaimWaitsUntilAllOfItFits) {
   EXPECT_EQ(granted_, "a2a3");
 }
 
-TEST_F(RoomLineTest, AClaimBeyondTheWholeRoomIsGrantedAlone) {
+TEST_F(ByteQueueTest, AClaimBeyondTheWholeRoomIsGrantedAlone) {
   EXPECT_EQ(line_.TryToTake(500), nullptr);
   EXPECT_TRUE(Ask("a1", 1));
   EXPECT_FALSE(Ask("b1", 500));
@@ -50,14 +50,14 @@ TEST_F(RoomLineTest, AClaimBeyondTheWholeRoomIsGrantedAlone) {
   EXPECT_EQ(granted_, "b1c1");
 }
 
-TEST_F(RoomLineTest, AConnectionDoesNotWaitForTheWholeBurstOfAnother) {
+TEST_F(ByteQueueTest, AConnectionDoesNotWaitForTheWholeBurstOfAnother) {
   for (const char* name : {"a1", "a2", "a3", "a4", "a5", "b1"}) Ask(name, 100);
   claims_.erase("a3");
   for (const char* name : {"a1", "a2", "b1", "a4"}) claims_.erase(name);
   EXPECT_EQ(granted_, "a2b1a4a5");
 }
 
-TEST_F(RoomLineTest, AConnectionIsNotChargedForClaimsThatGaveUp) {
+TEST_F(ByteQueueTest, AConnectionIsNotChargedForClaimsThatGaveUp) {
   for (const char* name : {"b1", "b2", "a1", "a2", "a3", "a4"}) Ask(name, 100);
   for (const char* name : {"a1", "a2", "a3", "a4"}) claims_.erase(name);
   for (const char* name : {"a5", "b3", "b4"}) Ask(name, 100);

@@ -35,11 +35,11 @@ constexpr Duration kReassureInterval = std::chrono::seconds(3);
 constexpr uint32_t kClientWindowBytes = 4 << 20;
 constexpr uint32_t kNodeWindowBytes = 16 << 20;
 constexpr int32_t kConnectionWindowBytes = 64 << 20;
-// These bound what a client at a door sends of requests that have no room yet. The narrow window
-// holds a free request with its prefix, and is still open for the end of the stream.
+// These bound what a client at an etcd port sends of requests that have no room yet. The narrow
+// window holds a free request with its prefix, and is still open for the end of the stream.
 constexpr uint32_t kWideWindowBytes = NGHTTP2_INITIAL_WINDOW_SIZE;
 constexpr uint32_t kNarrowWindowBytes = kFreeRequestBytes + 64;
-constexpr int32_t kDoorWindowBytes = 1 << 20;
+constexpr int32_t kEtcdPortWindowBytes = 1 << 20;
 // Less is not worth reporting to nghttp2.
 constexpr size_t kReopenedBytesMin = 4 << 10;
 
@@ -57,17 +57,17 @@ constexpr size_t kTurnBytes = 64 << 10;
 
 // These bound what one connection does in a round.
 constexpr int kNodeReadsMax = 16;
-// A connection that yields looks at the clock after so many bytes, which can be a hundred calls.
+// A connection that yields looks at the clock after this many bytes, which can be a hundred calls.
 constexpr size_t kYieldingSliceBytes = 1 << 10;
 constexpr int kWritesMax = 4;
 constexpr size_t kGatheredBytes = 512 << 10;
-// A door may have thousands of slow clients. Each of them keeps so much waiting here, and so much
-// in the kernel.
-constexpr size_t kDoorGatheredBytes = 128 << 10;
+// An etcd port may have thousands of slow clients. Each of them keeps so much waiting here, and so
+// much in the kernel.
+constexpr size_t kEtcdPortGatheredBytes = 128 << 10;
 constexpr size_t kCopiedGatheredBytes = 32 << 10;
-constexpr int kDoorKernelBytes = 256 << 10;
-// A door has no limit for streams, so it reads no further while so many frames are queued.
-constexpr size_t kDoorQueuedFramesMax = 4096;
+constexpr int kEtcdPortKernelBytes = 256 << 10;
+// An etcd port has no limit for streams, so it reads no further while so many frames are queued.
+constexpr size_t kEtcdPortQueuedFramesMax = 4096;
 // Only a sender that provokes frames and never reads them exceeds its streams' needs by this much.
 constexpr size_t kSpareQueuedFrames = 16384;
 
@@ -126,10 +126,10 @@ struct Connection::Callbacks {
     stream->data_bytes += size;
     if (stream->refused) return 0;
     stream->reader.Append(View(bytes, size), &ThreadBlock());
-    if (!self->at_door_) stream->withheld_bytes += size;
+    if (!self->at_etcd_port_) stream->withheld_bytes += size;
     self->Recount(stream);
     self->ReopenWindow(stream);
-    if (self->at_door_ || stream->reader.HasMessage() || stream->reader.AtEnd()) {
+    if (self->at_etcd_port_ || stream->reader.HasMessage() || stream->reader.AtEnd()) {
       self->OnInput(stream);
     }
     return 0;
@@ -261,8 +261,8 @@ Connection::Connection(Socket socket, const Options& options)
     : Watcher(/*urgent=*/options.between_nodes),
       socket_(std::move(socket)),
       options_(options),
-      at_door_(socket_.remote().door != nullptr),
-      gathered_bytes_max_(at_door_ ? kDoorGatheredBytes : kGatheredBytes),
+      at_etcd_port_(socket_.remote().etcd_port != nullptr),
+      gathered_bytes_max_(at_etcd_port_ ? kEtcdPortGatheredBytes : kGatheredBytes),
       session_(Callbacks::NewSession(this)),
       heard_at_(Now()),
       reassured_at_(heard_at_),
@@ -270,16 +270,16 @@ Connection::Connection(Socket socket, const Options& options)
   const uint32_t usual_window = options.between_nodes ? kNodeWindowBytes : kClientWindowBytes;
   const nghttp2_settings_entry settings[] = {
       // Some clients assume 100 streams unless a number is named.
-      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, at_door_ ? INT32_MAX : options.streams_max},
-      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, at_door_ ? kWideWindowBytes : usual_window},
+      {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, at_etcd_port_ ? INT32_MAX : options.streams_max},
+      {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, at_etcd_port_ ? kWideWindowBytes : usual_window},
       {NGHTTP2_SETTINGS_MAX_FRAME_SIZE, kReceivedFrameBytesMax},
       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, kMetadataBytesMax},
       options.is_server ? nghttp2_settings_entry{NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1}
                         : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}};
   CHECK_EQ(nghttp2_submit_settings(session_, 0, settings, std::size(settings)), 0);
-  const int32_t window = at_door_ ? kDoorWindowBytes : kConnectionWindowBytes;
+  const int32_t window = at_etcd_port_ ? kEtcdPortWindowBytes : kConnectionWindowBytes;
   CHECK_EQ(nghttp2_session_set_local_window_size(session_, 0, 0, window), 0);
-  if (at_door_) socket_.LimitUnsentBytes(kDoorKernelBytes);
+  if (at_etcd_port_) socket_.LimitUnsentBytes(kEtcdPortKernelBytes);
   if (options.between_nodes) socket_.LimitUnacknowledgedTime(kPingTimeout);
 }
 
@@ -350,7 +350,7 @@ void Connection::ReopenWindow(StreamState* stream) {
 }
 
 void Connection::GrantWindow(StreamState* stream) {
-  if (at_door_) return OpenWindow(stream, 0);
+  if (at_etcd_port_) return OpenWindow(stream, 0);
   nghttp2_session_consume_stream(session_, stream->id, std::exchange(stream->withheld_bytes, 0));
 }
 
@@ -377,12 +377,12 @@ void Connection::SetNarrowWindows(bool narrow) {
 }
 
 void Connection::GatherLittle() {
-  if (at_door_) gathered_bytes_max_ = kCopiedGatheredBytes;
+  if (at_etcd_port_) gathered_bytes_max_ = kCopiedGatheredBytes;
 }
 
 bool Connection::IsSwamped() const {
-  return at_door_ && !ended() && !hung_up_ &&
-         nghttp2_session_get_outbound_queue_size(session_) > kDoorQueuedFramesMax;
+  return at_etcd_port_ && !ended() && !hung_up_ &&
+         nghttp2_session_get_outbound_queue_size(session_) > kEtcdPortQueuedFramesMax;
 }
 
 void Connection::Close(const std::string& reason) {
@@ -532,7 +532,7 @@ void Connection::OnFlush() {
   if (swamped_ && !IsSwamped()) Schedule();
   if (!writable_) {
     const size_t queued_max = size_t{4} * options_.streams_max + kSpareQueuedFrames;
-    if (!at_door_ && nghttp2_session_get_outbound_queue_size(session_) > queued_max) {
+    if (!at_etcd_port_ && nghttp2_session_get_outbound_queue_size(session_) > queued_max) {
       OnBreach(ConnectionLimit::kUnread);
       Close("the other side sends but does not read");
     }

@@ -3,7 +3,7 @@
 //
 // Output is gathered and written when the queue flushes. A stream's window reopens only when its
 // messages have been taken, so a sender is slowed down without holding up other streams. At the
-// port of a keyspace, a *door*, windows are small and open only by OpenWindow.
+// port of a keyspace, an *etcd port*, windows are small and open only by OpenWindow.
 //
 // Streams send in laps, in which each has one turn. The incremental priorities of nghttp2 would put
 // every new stream before one that has sent a frame, so many short calls would starve a long one.
@@ -75,7 +75,7 @@ class Connection : public Watcher {
     // A connection between nodes is urgent, has larger windows, and ends when the other side has
     // been silent for 15 s although it was pinged.
     bool between_nodes = false;
-    uint32_t streams_max = 0;  // The other side may open so many at a time, except at a door.
+    uint32_t streams_max = 0;  // The other side may open so many at a time, except at an etcd port.
   };
 
   Connection(Socket socket, const Options& options);
@@ -85,9 +85,11 @@ class Connection : public Watcher {
   void Close(const std::string& reason);
   bool ended() const { return state_ != State::kOpen; }
   bool IsDistrusted() const { return socket_.IsDistrusted(); }
-  // Returns the size of the messages that have not been taken or written yet. At a door, it leaves
-  // out all that has a bound of its own.
-  size_t buffered_bytes() const { return ended() ? 0 : at_door_ ? stream_bytes_ : held_bytes(); }
+  // Returns the size of the messages that have not been taken or written yet. At an etcd port, it
+  // leaves out all that has a bound of its own.
+  size_t buffered_bytes() const {
+    return ended() ? 0 : at_etcd_port_ ? stream_bytes_ : held_bytes();
+  }
 
  protected:
   // nghttp2 copies the name and value of a Header, but not those of a LiteralHeader.
@@ -98,7 +100,7 @@ class Connection : public Watcher {
 
   nghttp2_session* session() const { return session_; }
   bool between_nodes() const { return options_.between_nodes; }
-  bool at_door() const { return at_door_; }
+  bool at_etcd_port() const { return at_etcd_port_; }
   size_t held_bytes() const { return stream_bytes_ + output_.size() + unparsed_.size(); }
   bool HasOutput() const { return unsent_bytes_ > 0 || !output_.empty(); }
   // These two are sums over the streams. The second includes those that have closed.
@@ -120,11 +122,11 @@ class Connection : public Watcher {
   bool UnpackMessage(StreamState* stream, Encoding encoding);
   // Lets the sender go on although a message has not been taken.
   void GrantWindow(StreamState* stream);
-  // Lets the sender at a door send about `missing_bytes`, and the beginning of what follows.
+  // Lets the sender at an etcd port send about `missing_bytes`, and the beginning of what follows.
   void OpenWindow(StreamState* stream, size_t missing_bytes);
-  // Sets the window with which the streams at a door begin.
+  // Sets the window with which the streams at an etcd port begin.
   void SetNarrowWindows(bool narrow);
-  // Says that the output is copied on its way, so that a door should gather little of it.
+  // Says that the output is copied on its way, so that an etcd port should gather little of it.
   void GatherLittle();
   // Must follow each change of a stream's writer.
   void NoteOutput(StreamState* stream);
@@ -188,7 +190,7 @@ class Connection : public Watcher {
 
   Socket socket_;
   const Options options_;
-  const bool at_door_;
+  const bool at_etcd_port_;
   size_t gathered_bytes_max_;
   SessionMemory session_memory_;
   nghttp2_session* session_ = nullptr;  // It is null while the connection lingers.

@@ -21,8 +21,8 @@ enum class ConnectionLimit : uint8_t {
   kResets,
   kRefusedCalls,
   kUnread,
-  kStrangerBytes,
-  kStrangerMemory,
+  kUnauthenticatedBytes,
+  kUnauthenticatedMemory,
   kWastedCalls,
   kAge,
 };

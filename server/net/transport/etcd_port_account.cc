@@ -13,7 +13,7 @@
 namespace rasputin::server {
 namespace {
 
-// So many streams of a connection may always make short calls, whatever other connections hold.
+// This many streams of a connection may always make short calls, whatever other connections hold.
 constexpr size_t kAssuredStreams = 128;
 
 // These count reviews, so a pause of this process is not held against a client.
@@ -34,33 +34,33 @@ void ReplacePart(size_t present, size_t* part, std::atomic<size_t>* sum) {
 
 }  // namespace
 
-void DoorAccount::Report(size_t streams, size_t unsent_bytes) {
-  ReplacePart(streams, &reported_streams_, &door_->streams);
-  ReplacePart(unsent_bytes, &reported_unsent_bytes_, &door_->unsent_bytes);
+void EtcdPortAccount::Report(size_t streams, size_t unsent_bytes) {
+  ReplacePart(streams, &reported_streams_, &etcd_port_->streams);
+  ReplacePart(unsent_bytes, &reported_unsent_bytes_, &etcd_port_->unsent_bytes);
 }
 
 // Endless streams leave an eighth of the places to the others, so that puts pass beside watches.
-absl::Status DoorAccount::CheckPlace(bool endless, size_t streams) const {
+absl::Status EtcdPortAccount::CheckPlace(bool endless, size_t streams) const {
   if (!endless && streams <= kAssuredStreams) return absl::OkStatus();
-  const size_t streams_max = door_->streams_max - (endless ? door_->streams_max / 8 : 0);
-  if (door_->streams + streams - reported_streams_ <= streams_max) return absl::OkStatus();
+  const size_t streams_max = etcd_port_->streams_max - (endless ? etcd_port_->streams_max / 8 : 0);
+  if (etcd_port_->streams + streams - reported_streams_ <= streams_max) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
       "the ports of keyspaces have ", streams_max,
       " streams open, all that this node takes: put several watches on one stream, use other "
       "nodes as well, or raise --client-memory-bytes"));
 }
 
-bool DoorAccount::ReviewReader(DoorStream* stream, uint64_t mark, consensus::Instant now) {
+bool EtcdPortAccount::ReviewReader(EtcdPortStream* stream, uint64_t mark, consensus::Instant now) {
   const bool has_moved = std::exchange(stream->output_mark, mark) != mark;
   if (has_moved || !NeedsReview(*stream)) {
     stream->output_reviews = 0;
     return false;
   }
-  const bool is_hasty = now < door_->last_eviction.load() + kHasteAfterEviction;
+  const bool is_hasty = now < etcd_port_->last_eviction.load() + kHasteAfterEviction;
   const uint32_t of_readers = is_hasty ? kHastyReaderReviews : kStoppedReaderReviews;
   const uint32_t reviews_max = stream->endless ? kStoppedWatcherReviews : of_readers;
-  if (++stream->output_reviews < reviews_max || !door_->IsCrowded()) return false;
-  door_->last_eviction = now;
+  if (++stream->output_reviews < reviews_max || !etcd_port_->IsCrowded()) return false;
+  etcd_port_->last_eviction = now;
   return true;
 }
 

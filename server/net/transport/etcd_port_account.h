@@ -1,4 +1,4 @@
-// One connection's share of the streams and the unread answers that a door's budget limits.
+// One connection's share of the streams and the unread answers that an etcd port's budget limits.
 //
 // The account adds the connection's changes to the budget. It decides whether another stream has a
 // place, and whether a stream whose client has stopped reading must give way. It ends no stream
@@ -17,30 +17,30 @@
 
 namespace rasputin::server {
 
-class DoorAccount {
+class EtcdPortAccount {
  public:
   // `door` must outlive the account. If it is null, no method may be called.
-  explicit DoorAccount(DoorBudget* door) : door_(door) {}
+  explicit EtcdPortAccount(EtcdPortBudget* etcd_port) : etcd_port_(etcd_port) {}
 
   // Takes the connection's present numbers. The last report must have 0 for both.
   void Report(size_t streams, size_t unsent_bytes);
-  // Returns UNAVAILABLE [C-64] if the door has no place for a new stream. `streams` counts those of
-  // the connection, including the new one.
+  // Returns UNAVAILABLE [C-64] if the etcd port has no place for a new stream. `streams` counts
+  // those of the connection, including the new one.
   absl::Status CheckPlace(bool endless, size_t streams) const;
 
   // Returns whether the stream has so much unread output that it must be reviewed.
-  static bool NeedsReview(const DoorStream& stream) {
+  static bool NeedsReview(const EtcdPortStream& stream) {
     return stream.unsent_bytes() > kUnwatchedOutputBytes;
   }
   // It is called once a second. `mark` changes whenever the client reads. Returns true if the
   // stream must end, because its client has stopped reading and others need its memory.
-  bool ReviewReader(DoorStream* stream, uint64_t mark, consensus::Instant now);
+  bool ReviewReader(EtcdPortStream* stream, uint64_t mark, consensus::Instant now);
 
  private:
   // A stream may leave so much unread for ever.
   static constexpr size_t kUnwatchedOutputBytes = 4 << 10;
 
-  DoorBudget* const door_;
+  EtcdPortBudget* const etcd_port_;
   size_t reported_streams_ = 0;
   size_t reported_unsent_bytes_ = 0;
 };

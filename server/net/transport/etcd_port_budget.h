@@ -17,16 +17,16 @@ namespace rasputin::server {
 // A request up to this size needs no room. It counts as a part of its stream.
 inline constexpr size_t kFreeRequestBytes = 2 << 10;
 
-struct DoorBudget {
+struct EtcdPortBudget {
   // Larger requests have a line of their own, so that a burst of them delays no usual one.
   static constexpr size_t kUsualRequestBytes = 64 << 10;
 
-  explicit DoorBudget(size_t memory_bytes)
+  explicit EtcdPortBudget(size_t memory_bytes)
       : streams_max(memory_bytes / 512),
         unsent_bytes_max(memory_bytes / 8),
         usual_requests(memory_bytes / 8),
         large_requests(memory_bytes / 4),
-        requests_of_strangers(memory_bytes / 8),
+        requests_of_unauthenticated(memory_bytes / 8),
         whole_responses(memory_bytes / 2) {}
 
   // Returns whether much waits for clients to read it.
@@ -34,10 +34,10 @@ struct DoorBudget {
 
   const size_t streams_max;
   const size_t unsent_bytes_max;
-  RoomLine usual_requests;
-  RoomLine large_requests;
-  RoomLine requests_of_strangers;
-  RoomLine whole_responses;  // See ResponseEncoder::wants_whole_messages.
+  ByteQueue usual_requests;
+  ByteQueue large_requests;
+  ByteQueue requests_of_unauthenticated;
+  ByteQueue whole_responses;  // See ResponseEncoder::wants_whole_messages.
   // Each connection adds its changes to these two when it has written.
   std::atomic<size_t> streams{0};
   std::atomic<size_t> unsent_bytes{0};

@@ -1,6 +1,6 @@
-// What a stream at the port of a keyspace, a *door*, needs besides the state of every stream.
+// What a stream at the port of a keyspace, an *etcd port*, needs besides the state of every stream.
 //
-// InputPacer and DoorAccount work on this record. It belongs to the socket side of its queue.
+// InputPacer and EtcdPortAccount work on this record. It belongs to the socket side of its queue.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_ETCD_PORT_STREAM_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_ETCD_PORT_STREAM_H_
@@ -13,13 +13,13 @@
 
 namespace rasputin::server {
 
-struct DoorStream : StreamState {
+struct EtcdPortStream : StreamState {
   using StreamState::StreamState;
 
   bool WaitsForRoom() const { return room != nullptr && !room->granted(); }
 
-  std::unique_ptr<RoomLine::Claim> room;       // It is for the next request, and may still wait.
-  std::unique_ptr<RoomLine::Claim> call_room;  // It is for the request that is being executed.
+  std::unique_ptr<ByteQueue::Claim> room;       // It is for the next request, and may still wait.
+  std::unique_ptr<ByteQueue::Claim> call_room;  // It is for the request that is being executed.
   // These four tell how far each direction had come at a review, and how many have followed.
   uint64_t input_mark = 0;
   uint64_t output_mark = 0;

@@ -22,8 +22,8 @@ using consensus::Instant;
 constexpr Duration kRoundTime = std::chrono::milliseconds(1);
 constexpr Duration kYieldingTime = kRoundTime / 4;
 constexpr int kEventsPerPoll = 256;
-// Another thread runs at most so many tasks for the owner. More are worth a wake-up, and would keep
-// that thread from its own work.
+// Another thread runs at most this many tasks for the owner. More are worth a wake-up, and would
+// keep that thread from its own work.
 constexpr size_t kForeignTasksMax = 32;
 // This is about what a call takes besides its request.
 constexpr size_t kDeliveryOverheadBytes = 512;

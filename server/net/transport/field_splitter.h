@@ -32,7 +32,7 @@ class FieldSplitter {
   Part NextPart() const;
 
   Part part_ = Part::kField;
-  int texts_left_ = 0;  // So many of the field's name and value have not begun.
+  int texts_left_ = 0;  // This many of the field's name and value have not begun.
   bool huffman_ = false;
   int shift_ = 0;  // The weight of the length's next byte.
   size_t text_left_ = 0;

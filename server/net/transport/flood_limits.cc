@@ -39,7 +39,7 @@ constexpr size_t kHeaderBytesMax = 128 << 10;
 // A call that lasts longer has occupied one of the connection's streams, as an answered one does.
 constexpr Duration kRapidResetTime = std::chrono::milliseconds(10);
 constexpr Duration kSecond = std::chrono::seconds(1);
-constexpr Duration kTimePerWastedCall = kSecond / Conduct::kWastedCallsPerSecond;
+constexpr Duration kTimePerWastedCall = kSecond / FloodLimits::kWastedCallsPerSecond;
 
 // Clients behind balancers ping every 1 to 30 s, with calls or without. Only the average counts,
 // because a ping that was delayed on its way makes the next one early. So a client that pings as it
@@ -49,22 +49,25 @@ constexpr int kEarlyPingsMax = 100;
 
 }  // namespace
 
-bool Conduct::Excess::Add(Instant now, int limit) {
+bool FloodLimits::Excess::Add(Instant now, int limit) {
   const Instant full = now + limit * kTimePerWastedCall;
   paid_at_ = std::clamp(paid_at_, now, full) + kTimePerWastedCall;
   return paid_at_ > full;
 }
 
-void Conduct::Excess::Forgive() { paid_at_ = std::max(paid_at_ - kTimePerWastedCall, Instant()); }
+void FloodLimits::Excess::Forgive() {
+  paid_at_ = std::max(paid_at_ - kTimePerWastedCall, Instant());
+}
 
-Conduct::Conduct(size_t message_bytes_max, Instant now)
-    : stranger_bytes_left_(2 * std::max(message_bytes_max, kHeaderBytesMax)),
+FloodLimits::FloodLimits(size_t message_bytes_max, Instant now)
+    : unauthenticated_bytes_left_(2 * std::max(message_bytes_max, kHeaderBytesMax)),
       payload_left_(NGHTTP2_CLIENT_MAGIC_LEN),
       credit_(kBaseCredit),
       credited_at_(now) {}
 
-size_t Conduct::Screen(absl::string_view bytes, Instant now) {
-  if (stranger_ && bytes.size() > stranger_bytes_left_) Breach(ConnectionLimit::kStrangerBytes);
+size_t FloodLimits::Screen(absl::string_view bytes, Instant now) {
+  if (unauthenticated_ && bytes.size() > unauthenticated_bytes_left_)
+    Breach(ConnectionLimit::kUnauthenticatedBytes);
   if (breach_.has_value()) return 0;
   const int64_t earned = (now - credited_at_) / kTimePerCredit;
   credited_at_ += earned * kTimePerCredit;
@@ -85,18 +88,18 @@ size_t Conduct::Screen(absl::string_view bytes, Instant now) {
     }
     at += taken;
   }
-  if (stranger_) stranger_bytes_left_ -= at;
+  if (unauthenticated_) unauthenticated_bytes_left_ -= at;
   return at;
 }
 
-std::optional<ConnectionLimit> Conduct::BeginFrame() {
+std::optional<ConnectionLimit> FloodLimits::BeginFrame() {
   const size_t length = size_t{header_[0]} << 16 | size_t{header_[1]} << 8 | header_[2];
   const uint8_t type = header_[3];
   size_t cost = 1 + length / kBytesPerCredit;
   size_t block_bytes = 0;
   if (type == NGHTTP2_DATA) {
-    // Data is bounded by the windows, and for a stranger by its bytes in all.
-    cost = length < (stranger_ ? kBytesPerCredit : 1) ? 1 : 0;
+    // Data is bounded by the windows, and for an unauthenticated connection by its bytes in all.
+    cost = length < (unauthenticated_ ? kBytesPerCredit : 1) ? 1 : 0;
   } else if (type == NGHTTP2_HEADERS || type == NGHTTP2_CONTINUATION) {
     block_bytes = length + (type == NGHTTP2_CONTINUATION ? block_bytes_ : 0);
   } else if (type == NGHTTP2_PING || type == NGHTTP2_SETTINGS) {
@@ -112,62 +115,64 @@ std::optional<ConnectionLimit> Conduct::BeginFrame() {
   return std::nullopt;
 }
 
-void Conduct::Earn(size_t credit) { credit_ = std::min(kCreditMax, credit_ + credit); }
+void FloodLimits::Earn(size_t credit) { credit_ = std::min(kCreditMax, credit_ + credit); }
 
-void Conduct::Waste(Instant now) {
+void FloodLimits::Waste(Instant now) {
   if (wasted_.Add(now, kWastedCallsPerSecond)) wasteful_until_ = now + kSecond;
 }
 
 // The headers of a call have served it, so they get back what they have cost.
-void Conduct::EarnForCall(size_t block_bytes) {
+void FloodLimits::EarnForCall(size_t block_bytes) {
   Earn(kCreditPerCall + block_bytes / kBytesPerCredit);
 }
 
-void Conduct::OnAdmitted(size_t block_bytes) {
-  if (std::exchange(stranger_, false)) credit_ = std::max(credit_, kBaseCredit);
-  // This call has come in one piece with a stranger's last refusal, and must not end with it.
+void FloodLimits::OnAdmitted(size_t block_bytes) {
+  if (std::exchange(unauthenticated_, false)) credit_ = std::max(credit_, kBaseCredit);
+  // This call has come in one piece with an unauthenticated connection's last refusal, and must not
+  // end with it.
   if (breach_ == ConnectionLimit::kRefusedCalls) breach_.reset();
   EarnForCall(block_bytes);
 }
 
-void Conduct::OnProbe(size_t block_bytes) { EarnForCall(block_bytes); }
+void FloodLimits::OnProbe(size_t block_bytes) { EarnForCall(block_bytes); }
 
 // Refusals never end an admitted connection, since a proxy sends the calls of many users over one.
-void Conduct::OnRefused(size_t block_bytes, Instant now) {
+void FloodLimits::OnRefused(size_t block_bytes, Instant now) {
   EarnForCall(block_bytes);
-  if (!stranger_) return Waste(now);
-  if (++stranger_refusals_ >= kStrangerRefusalsMax) Breach(ConnectionLimit::kRefusedCalls);
+  if (!unauthenticated_) return Waste(now);
+  if (++unauthenticated_refusals_ >= kUnauthenticatedRefusalsMax)
+    Breach(ConnectionLimit::kRefusedCalls);
 }
 
-void Conduct::OnAnswered() {
+void FloodLimits::OnAnswered() {
   wasted_.Forgive();
   resets_.Forgive();
 }
 
-void Conduct::OnAbandoned(Instant began, Instant now) {
+void FloodLimits::OnAbandoned(Instant began, Instant now) {
   if (now - began >= kRapidResetTime) return;
   Waste(now);
   if (resets_.Add(now, kExcessResetsMax)) Breach(ConnectionLimit::kResets);
 }
 
-void Conduct::OnLeft() {
+void FloodLimits::OnLeft() {
   Earn(kCreditPerLeftCall);
   OnAnswered();
 }
 
-void Conduct::OnPing(Instant now) {
+void FloodLimits::OnPing(Instant now) {
   pings_paid_at_ = std::max(pings_paid_at_, now);
   if (pings_paid_at_ - now > kEarlyPingsMax * kTimePerPing) Breach(ConnectionLimit::kPings);
   pings_paid_at_ += kTimePerPing;
 }
 
-void Conduct::OnSent(size_t bytes) {
+void FloodLimits::OnSent(size_t bytes) {
   Earn(kCreditPerSentFrame + bytes / kBytesPerCredit);
   // Clients measure the bandwidth with a ping whenever they get data.
   pings_paid_at_ = Instant();
 }
 
-void Conduct::OnHeaderBytes(size_t bytes) {
+void FloodLimits::OnHeaderBytes(size_t bytes) {
   if (bytes > kHeaderBytesMax) Breach(ConnectionLimit::kHeaders);
 }
 

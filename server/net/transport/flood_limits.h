@@ -4,8 +4,8 @@
 // of frame, and it grows with the useful traffic. The class reads the frames' headers itself,
 // because nghttp2 has no callback for the frames that it ignores.
 //
-// A *stranger* is a connection without an admitted call. server/README.md lists the limits. The
-// class has no clock and closes nothing. It is not thread-safe.
+// An *unauthenticated connection* is a connection without an admitted call. server/README.md lists
+// the limits. The class has no clock and closes nothing. It is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_NET_TRANSPORT_FLOOD_LIMITS_H_
 #define RASPUTIN_SERVER_NET_TRANSPORT_FLOOD_LIMITS_H_
@@ -21,17 +21,17 @@
 
 namespace rasputin::server {
 
-class Conduct {
+class FloodLimits {
  public:
-  // A stranger may have so many calls refused in all.
-  static constexpr int kStrangerRefusalsMax = 1000;
+  // An unauthenticated connection may have this many calls refused in all.
+  static constexpr int kUnauthenticatedRefusalsMax = 1000;
   // A client may waste so many calls in a second, and one more for each that is answered.
   static constexpr int kWastedCallsPerSecond = 1000;
   // A connection ends when its rapid resets are so far ahead of that rate. It only yields until
   // then, because a stall of the server makes a busy client cancel thousands of calls at once.
   static constexpr int kExcessResetsMax = 50000;
 
-  Conduct(size_t message_bytes_max, consensus::Instant now);
+  FloodLimits(size_t message_bytes_max, consensus::Instant now);
 
   // Returns how many of the next `bytes` may be parsed. The caller parses those, which may earn
   // credit, and offers the rest again. After 0, breach() is set.
@@ -40,7 +40,8 @@ class Conduct {
   // Each call has one of these three fates. `block_bytes` is the size of its encoded headers.
   void OnAdmitted(size_t block_bytes);
   void OnRefused(size_t block_bytes, consensus::Instant now);
-  // The call is served although nobody knows its caller, so a stranger stays one.
+  // The call is served although nobody knows its caller, so an unauthenticated connection stays
+  // one.
   void OnProbe(size_t block_bytes);
   void OnAnswered();
   // A call has ended without an answer, by whichever side's reset or by its deadline.
@@ -56,7 +57,7 @@ class Conduct {
   // Tells how many streams are open. nghttp2 visits them all for each new setting.
   void set_streams(size_t count) { streams_ = count; }
 
-  bool stranger() const { return stranger_; }
+  bool unauthenticated() const { return unauthenticated_; }
   // Returns whether an admitted client wastes so many calls that others should be served first.
   bool IsWasteful(consensus::Instant now) const { return now < wasteful_until_; }
   // Returns why the connection must end, if it must.
@@ -81,12 +82,12 @@ class Conduct {
   void Waste(consensus::Instant now);
   void Breach(ConnectionLimit limit) { breach_ = breach_.value_or(limit); }
 
-  bool stranger_ = true;
+  bool unauthenticated_ = true;
   std::optional<ConnectionLimit> breach_;
-  size_t stranger_bytes_left_;
-  int stranger_refusals_ = 0;
+  size_t unauthenticated_bytes_left_;
+  int unauthenticated_refusals_ = 0;
 
-  size_t payload_left_;  // So many bytes come before the next frame.
+  size_t payload_left_;  // This many bytes come before the next frame.
   std::array<uint8_t, 9> header_{};
   size_t header_size_ = 0;
   size_t block_bytes_ = 0;  // The last HEADERS frame and its continuations have this size.

@@ -39,10 +39,10 @@ struct Client {
   }
 
   consensus::Instant now{seconds(1000)};
-  Conduct conduct{1 << 20, now};
+  FloodLimits conduct{1 << 20, now};
 };
 
-TEST(Conduct, AFloodOfAnyTypeOfFrameEndsWhereverItsBytesAreCut) {
+TEST(FloodLimits, AFloodOfAnyTypeOfFrameEndsWhereverItsBytesAreCut) {
   for (uint8_t type = 0; type < 20; ++type) {
     for (const size_t piece : {1, 4, 100}) {
       Client client(/*admitted=*/true);
@@ -55,7 +55,7 @@ TEST(Conduct, AFloodOfAnyTypeOfFrameEndsWhereverItsBytesAreCut) {
   }
 }
 
-TEST(Conduct, ASettingCostsMoreWithManyStreamsAndLeavingThemCostsNothing) {
+TEST(FloodLimits, ASettingCostsMoreWithManyStreamsAndLeavingThemCostsNothing) {
   Client leaving(/*admitted=*/true);
   for (int i = 0; i < 100'000; ++i) {
     ASSERT_TRUE(leaving.Send(Frame(NGHTTP2_DATA, 0) + Frame(NGHTTP2_RST_STREAM, 4), 100));
@@ -66,7 +66,7 @@ TEST(Conduct, ASettingCostsMoreWithManyStreamsAndLeavingThemCostsNothing) {
   EXPECT_EQ(setting.Repeat(Frame(NGHTTP2_SETTINGS, 6)), 9);
 }
 
-TEST(Conduct, TimeAndAnswersPayForTheFramesOfAnOrdinaryClient) {
+TEST(FloodLimits, TimeAndAnswersPayForTheFramesOfAnOrdinaryClient) {
   Client client(/*admitted=*/true);
   for (int i = 0; i < 5000; ++i) {
     client.conduct.OnPing(client.now += seconds(1));
@@ -78,7 +78,7 @@ TEST(Conduct, TimeAndAnswersPayForTheFramesOfAnOrdinaryClient) {
             5000);
 }
 
-TEST(Conduct, OnlyTheAverageRateOfPingsCounts) {
+TEST(FloodLimits, OnlyTheAverageRateOfPingsCounts) {
   Client client(/*admitted=*/true);
   for (int i = 0; i < 10000; ++i) {
     client.conduct.OnPing(client.now += microseconds(i % 2 == 0 ? 2'000'000 : 20'000));
@@ -88,7 +88,7 @@ TEST(Conduct, OnlyTheAverageRateOfPingsCounts) {
   EXPECT_EQ(client.conduct.breach(), ConnectionLimit::kPings);
 }
 
-TEST(Conduct, ARefusedCallPaysForItsHeaders) {
+TEST(FloodLimits, ARefusedCallPaysForItsHeaders) {
   Client proxy(/*admitted=*/true);
   for (int i = 0; i < 300; ++i) {
     ASSERT_TRUE(proxy.Send(Frame(NGHTTP2_HEADERS, 100'000))) << i;
@@ -96,43 +96,44 @@ TEST(Conduct, ARefusedCallPaysForItsHeaders) {
   }
 }
 
-TEST(Conduct, ACallBehindAStrangersLastRefusalSavesTheConnection) {
+TEST(FloodLimits, ACallBehindAUnauthenticatedLastRefusalSavesTheConnection) {
   Client proxy(/*admitted=*/false);
-  for (int i = 0; i < Conduct::kStrangerRefusalsMax; ++i) proxy.conduct.OnRefused(0, proxy.now);
+  for (int i = 0; i < FloodLimits::kUnauthenticatedRefusalsMax; ++i)
+    proxy.conduct.OnRefused(0, proxy.now);
   proxy.conduct.OnProbe(0);
   EXPECT_EQ(proxy.conduct.breach(), ConnectionLimit::kRefusedCalls);
   proxy.conduct.OnAdmitted(0);
   EXPECT_FALSE(proxy.conduct.breach().has_value());
 }
 
-TEST(Conduct, OnlyAStrangersDataIsBounded) {
-  Client stranger(/*admitted=*/false);
-  EXPECT_EQ(stranger.Repeat(Frame(NGHTTP2_DATA, 16 << 10)), 127);
-  EXPECT_EQ(stranger.conduct.breach(), ConnectionLimit::kStrangerBytes);
+TEST(FloodLimits, OnlyAUnauthenticatedDataIsBounded) {
+  Client unauthenticated(/*admitted=*/false);
+  EXPECT_EQ(unauthenticated.Repeat(Frame(NGHTTP2_DATA, 16 << 10)), 127);
+  EXPECT_EQ(unauthenticated.conduct.breach(), ConnectionLimit::kUnauthenticatedBytes);
   EXPECT_EQ(Client(/*admitted=*/false).Repeat(Frame(NGHTTP2_DATA, 1)), 1000);
   for (const uint32_t length : {1, 16 << 10}) {
     EXPECT_EQ(Client(/*admitted=*/true).Repeat(Frame(NGHTTP2_DATA, length)), 5000);
   }
 }
 
-TEST(Conduct, ContinuationsAddUp) {
+TEST(FloodLimits, ContinuationsAddUp) {
   Client client(/*admitted=*/true);
   client.Send(Frame(NGHTTP2_HEADERS, 16 << 10));
   EXPECT_EQ(client.Repeat(Frame(NGHTTP2_CONTINUATION, 16 << 10)), 7);
   EXPECT_EQ(client.conduct.breach(), ConnectionLimit::kHeaders);
 }
 
-TEST(Conduct, RapidResetsFirstMakeAConnectionYieldAndThenEndIt) {
+TEST(FloodLimits, RapidResetsFirstMakeAConnectionYieldAndThenEndIt) {
   Client client(/*admitted=*/true);
-  for (int count = 1; count <= Conduct::kExcessResetsMax + 1; ++count) {
+  for (int count = 1; count <= FloodLimits::kExcessResetsMax + 1; ++count) {
     ASSERT_FALSE(client.conduct.breach().has_value());
     client.conduct.OnAbandoned(client.now, client.now);
-    ASSERT_EQ(client.conduct.IsWasteful(client.now), count > Conduct::kWastedCallsPerSecond);
+    ASSERT_EQ(client.conduct.IsWasteful(client.now), count > FloodLimits::kWastedCallsPerSecond);
   }
   EXPECT_EQ(client.conduct.breach(), ConnectionLimit::kResets);
 }
 
-TEST(Conduct, TimeoutsHedgedCallsAndAThousandResetsASecondAreHarmless) {
+TEST(FloodLimits, TimeoutsHedgedCallsAndAThousandResetsASecondAreHarmless) {
   Client client(/*admitted=*/true);
   for (int i = 0; i < 100000; ++i) {
     client.now += microseconds(1000);
@@ -144,7 +145,7 @@ TEST(Conduct, TimeoutsHedgedCallsAndAThousandResetsASecondAreHarmless) {
   EXPECT_FALSE(client.conduct.IsWasteful(client.now) || client.conduct.breach().has_value());
 }
 
-TEST(Conduct, RefusalsMakeAnAdmittedConnectionYieldOnlyWhileTheyLast) {
+TEST(FloodLimits, RefusalsMakeAnAdmittedConnectionYieldOnlyWhileTheyLast) {
   Client proxy(/*admitted=*/true);
   for (int i = 0; i < 100000; ++i) proxy.conduct.OnRefused(0, proxy.now);
   EXPECT_TRUE(proxy.conduct.IsWasteful(proxy.now));

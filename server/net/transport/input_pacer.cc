@@ -33,20 +33,20 @@ bool HasUnreadBytes(int fd) {
 
 }  // namespace
 
-void InputPacer::AskForRoom(DoorStream* stream, size_t bytes, bool is_stranger,
+void InputPacer::AskForRoom(EtcdPortStream* stream, size_t bytes, bool is_unauthenticated,
                             std::function<void()> on_granted) {
-  CHECK(door_ != nullptr);
+  CHECK(etcd_port_ != nullptr);
   CHECK(stream->room == nullptr) << "a stream stands in one line at a time";
-  RoomLine* const lines[] = {&door_->usual_requests, &door_->large_requests,
-                             &door_->requests_of_strangers};
-  const size_t line = is_stranger ? 2 : bytes > DoorBudget::kUsualRequestBytes ? 1 : 0;
+  ByteQueue* const lines[] = {&etcd_port_->usual_requests, &etcd_port_->large_requests,
+                              &etcd_port_->requests_of_unauthenticated};
+  const size_t line = is_unauthenticated ? 2 : bytes > EtcdPortBudget::kUsualRequestBytes ? 1 : 0;
   stream->room = lines[line]->Ask(bytes, &line_positions_[line], std::move(on_granted));
   stream->input_reviews = 0;
 }
 
-bool InputPacer::Cover(DoorStream* stream, size_t bytes) {
+bool InputPacer::Cover(EtcdPortStream* stream, size_t bytes) {
   CHECK(!stream->WaitsForRoom());
-  RoomLine::Claim* const room = stream->room.get();
+  ByteQueue::Claim* const room = stream->room.get();
   if (room != nullptr) room->Lower(bytes);
   const size_t covered_bytes = room == nullptr ? 0 : room->bytes();
   const size_t before = std::exchange(stream->covered_bytes, covered_bytes);
@@ -55,12 +55,12 @@ bool InputPacer::Cover(DoorStream* stream, size_t bytes) {
   return true;
 }
 
-void InputPacer::TakeRoomFrom(DoorStream* stream) {
+void InputPacer::TakeRoomFrom(EtcdPortStream* stream) {
   stream->room.reset();
   stream->covered_bytes = 0;
 }
 
-InputPacer::Finding InputPacer::Review(DoorStream* stream, consensus::Instant now,
+InputPacer::Finding InputPacer::Review(EtcdPortStream* stream, consensus::Instant now,
                                        consensus::Instant heard_at) {
   CHECK(stream->room != nullptr);
   const uint32_t reviews = ++stream->input_reviews;
@@ -84,7 +84,7 @@ InputPacer::Finding InputPacer::Review(DoorStream* stream, consensus::Instant no
   return Finding::kClientStopped;
 }
 
-void InputPacer::ParkStream(DoorStream* stream) {
+void InputPacer::ParkStream(EtcdPortStream* stream) {
   if (stream->room == nullptr || stream->covered_bytes > 0 || stream->input_ended) return;
   stream->room.reset();
   stream->parked = true;

@@ -1,4 +1,5 @@
-// Makes the large requests of one connection at a door wait for room in the door's budget.
+// Makes the large requests of one connection at an etcd port wait for room in the etcd port's
+// budget.
 //
 // A stream's window opens only when it has room, so a request that waits takes little memory. A
 // request that stops arriving loses its room to others. The class decides, and the connection sends
@@ -30,30 +31,30 @@ class InputPacer {
     kClientStopped,  // The same is true, and the connection has been parked just now.
   };
 
-  // `door` must outlive the pacer, and `fd` is the connection's socket. Without a door, nothing may
-  // ask for room.
-  InputPacer(DoorBudget* door, int fd) : door_(door), fd_(fd) {}
+  // `door` must outlive the pacer, and `fd` is the connection's socket. Without an etcd port,
+  // nothing may ask for room.
+  InputPacer(EtcdPortBudget* etcd_port, int fd) : etcd_port_(etcd_port), fd_(fd) {}
 
   // Returns whether the stream's next request of `bytes` needs room.
-  static bool NeedsRoom(const DoorStream& stream, size_t bytes) {
+  static bool NeedsRoom(const EtcdPortStream& stream, size_t bytes) {
     // An endless stream takes its next message when it likes, so that must not keep others waiting.
     return bytes > kFreeRequestBytes && !(stream.endless && stream.reader.HasMessage());
   }
-  // Sets the stream's `room`. For `on_granted`, see RoomLine::Ask.
-  void AskForRoom(DoorStream* stream, size_t bytes, bool is_stranger,
+  // Sets the stream's `room`. For `on_granted`, see ByteQueue::Ask.
+  void AskForRoom(EtcdPortStream* stream, size_t bytes, bool is_unauthenticated,
                   std::function<void()> on_granted);
   // Lets the stream's room, if it has any, cover at most `bytes` of its input. The stream must not
   // wait for room. Returns true if its `covered_bytes` have changed.
-  static bool Cover(DoorStream* stream, size_t bytes);
+  static bool Cover(EtcdPortStream* stream, size_t bytes);
   // The stream asks again when more arrives. Until then, its bytes count against the port.
-  static void TakeRoomFrom(DoorStream* stream);
+  static void TakeRoomFrom(EtcdPortStream* stream);
   // It is called once a second for each stream that has asked for room. `heard_at` is when the
   // connection last read any byte.
-  Finding Review(DoorStream* stream, consensus::Instant now, consensus::Instant heard_at);
+  Finding Review(EtcdPortStream* stream, consensus::Instant now, consensus::Instant heard_at);
 
   // Takes an incomplete request of a silent client out of its line. Each such request would
   // otherwise get room, one after the other, and leave it unused for seconds.
-  static void ParkStream(DoorStream* stream);
+  static void ParkStream(EtcdPortStream* stream);
   // Returns true, once, if the client of a parked connection has been heard again.
   bool Unpark(consensus::Instant heard_at) {
     if (heard_at <= parked_at_) return false;
@@ -69,10 +70,10 @@ class InputPacer {
   bool ReviewNarrowWindows();
 
  private:
-  DoorBudget* const door_;
+  EtcdPortBudget* const etcd_port_;
   const int fd_;
-  int narrow_reviews_ = 0;                    // The windows stay narrow for so many more reviews.
-  std::array<uint64_t, 3> line_positions_{};  // See RoomLine::Ask.
+  int narrow_reviews_ = 0;                    // The windows stay narrow for this many more reviews.
+  std::array<uint64_t, 3> line_positions_{};  // See ByteQueue::Ask.
   consensus::Instant parked_at_ = consensus::Instant::max();
 };
 

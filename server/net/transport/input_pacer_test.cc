@@ -1,4 +1,4 @@
-// Tests how large requests at a door get room, and how they lose it.
+// Tests how large requests at an etcd port get room, and how they lose it.
 
 #include "server/net/transport/input_pacer.h"
 
@@ -36,7 +36,7 @@ class InputPacerTest : public testing::Test {
     InputPacer::Cover(&first_, kRequestBytes);
   }
   // Lets the seconds pass, and returns what the last review has found.
-  Finding ReviewFor(int count, DoorStream* stream) {
+  Finding ReviewFor(int count, EtcdPortStream* stream) {
     Finding finding = Finding::kNothing;
     for (int i = 0; i < count; ++i) finding = pacer_.Review(stream, now_ += seconds(1), heard_at_);
     return finding;
@@ -46,10 +46,10 @@ class InputPacerTest : public testing::Test {
   int grants_ = 0;
   consensus::Instant now_{};
   consensus::Instant heard_at_{};
-  DoorBudget door_{8 * kRequestBytes};
-  InputPacer pacer_{&door_, socket_.ends[0]};
-  DoorStream first_{1 << 20};
-  DoorStream second_{1 << 20};
+  EtcdPortBudget etcd_port_{8 * kRequestBytes};
+  InputPacer pacer_{&etcd_port_, socket_.ends[0]};
+  EtcdPortStream first_{1 << 20};
+  EtcdPortStream second_{1 << 20};
 };
 
 TEST_F(InputPacerTest, OnlyALargeRequestNeedsRoom) {
@@ -66,10 +66,10 @@ TEST_F(InputPacerTest, ARequestWaitsUntilAnotherGivesItsRoomBack) {
   EXPECT_EQ(second_.covered_bytes, kRequestBytes);
 }
 
-TEST_F(InputPacerTest, StrangersAndVeryLargeRequestsHaveLinesOfTheirOwn) {
-  DoorStream strange(1 << 20), large(1 << 20);
+TEST_F(InputPacerTest, UnauthenticatedAndVeryLargeRequestsHaveLinesOfTheirOwn) {
+  EtcdPortStream strange(1 << 20), large(1 << 20);
   pacer_.AskForRoom(&strange, kRequestBytes, /*is_stranger=*/true, [] {});
-  pacer_.AskForRoom(&large, DoorBudget::kUsualRequestBytes + 1, /*is_stranger=*/false, [] {});
+  pacer_.AskForRoom(&large, EtcdPortBudget::kUsualRequestBytes + 1, /*is_stranger=*/false, [] {});
   EXPECT_FALSE(strange.WaitsForRoom());
   EXPECT_FALSE(large.WaitsForRoom());
 }

@@ -21,7 +21,7 @@ class Trust;
 
 // What the connections share that came in at the port of one keyspace of etcd. Any thread may read
 // it.
-struct KeyspaceDoor {
+struct EtcdPort {
   uint64_t keyspace = 0;  // This is the id of the collection.
   std::string name;
   int port = 0;
@@ -37,9 +37,9 @@ struct Remote {
   // It is set if the other side has proved that it holds a certificate of this cluster, signed by
   // an authority that the port trusts. The certificate may since have expired or been refused.
   std::optional<api::Identity> identity;
-  // It is set instead if the certificate comes from the door's own authority. It may be empty.
+  // It is set instead if the certificate comes from the etcd port's own authority. It may be empty.
   std::optional<std::string> common_name;
-  std::shared_ptr<const KeyspaceDoor> door;  // It is null at the ports of Rasputin's own API.
+  std::shared_ptr<const EtcdPort> etcd_port;  // It is null at the ports of Rasputin's own API.
 };
 
 }  // namespace rasputin::server

@@ -33,7 +33,7 @@ using consensus::Duration;
 using consensus::Instant;
 
 // These estimates are on the high side. A cipher has its state, the other side's certificates and a
-// record in each direction. A stranger's stream has the text of its refusal.
+// record in each direction. An unauthenticated connection's stream has the text of its refusal.
 constexpr size_t kCipherBytes = 96 << 10;
 constexpr size_t kRefusalBytes = 512;
 // A client with a valid certificate may connect long before its first call, as pools do. As with an
@@ -66,31 +66,32 @@ constexpr absl::string_view kStoppedReading =
 }  // namespace
 
 ServerConnection::ServerConnection(Socket socket, const Options& options, size_t message_bytes_max,
-                                   Owner* owner, DoorBudget* door_budget)
+                                   Owner* owner, EtcdPortBudget* etcd_port_budget)
     : Connection(std::move(socket), options),
       message_bytes_max_(message_bytes_max),
       streams_max_(options.streams_max),
       owner_(owner),
-      door_(at_door() ? door_budget : nullptr),
+      etcd_port_(at_etcd_port() ? etcd_port_budget : nullptr),
       streams_(streams_max_),
-      conduct_(std::max(message_bytes_max, at_door() ? remote().door->message_bytes_max.load() : 0),
-               heard_at()),
-      pacer_(door_, fd()),
-      account_(door_) {
+      flood_limits_(std::max(message_bytes_max,
+                             at_etcd_port() ? remote().etcd_port->message_bytes_max.load() : 0),
+                    heard_at()),
+      pacer_(etcd_port_, fd()),
+      account_(etcd_port_) {
   set_yields(true);
 }
 
 void ServerConnection::OnAdded() {
   Connection::OnAdded();
-  visitor_.since = Now();
+  etcd_user_.since = Now();
   ReportBufferedBytes();
   owner_->OnAdded(this);
 }
 
 size_t ServerConnection::Screen(absl::Span<char> bytes) {
-  if (conduct_.IsWasteful(heard_at())) set_yields(true);
-  conduct_.set_streams(at_door() ? open_calls() : 0);
-  const size_t size = conduct_.Screen({bytes.data(), bytes.size()}, heard_at());
+  if (flood_limits_.IsWasteful(heard_at())) set_yields(true);
+  flood_limits_.set_streams(at_etcd_port() ? open_calls() : 0);
+  const size_t size = flood_limits_.Screen({bytes.data(), bytes.size()}, heard_at());
   mender_.Mend(bytes.first(size));
   return size;
 }
@@ -98,11 +99,11 @@ size_t ServerConnection::Screen(absl::Span<char> bytes) {
 void ServerConnection::OnRequestBegins(int32_t id) {
   // The last GOAWAY, even if it is still queued, promises that this call is not executed.
   if (!closing_.takes_calls()) return;
-  ServerStream& stream =
-      streams_.Add(this, at_door() ? remote().door->message_bytes_max.load() : message_bytes_max_);
+  ServerStream& stream = streams_.Add(
+      this, at_etcd_port() ? remote().etcd_port->message_bytes_max.load() : message_bytes_max_);
   stream.id = id;
-  if (at_door()) stream.reader.UseWordsOfGo();
-  stream.counts_output = !at_door();
+  if (at_etcd_port()) stream.reader.UseWordsOfGo();
+  stream.counts_output = !at_etcd_port();
   stream.began_ = heard_at();
   nghttp2_session_set_stream_user_data(session(), id, static_cast<StreamState*>(&stream));
 }
@@ -111,8 +112,8 @@ void ServerConnection::OnHeader(StreamState* stream, absl::string_view name,
                                 absl::string_view value) {
   RequestHeaders& headers = static_cast<ServerStream*>(stream)->headers_;
   headers.Add(name, value);
-  if (visitor_.calls == 0 && name == "user-agent") visitor_.user_agent = ShownUserAgent(value);
-  if (headers.bytes > kMetadataBytesMax) conduct_.OnHeaderBytes(headers.bytes);
+  if (etcd_user_.calls == 0 && name == "user-agent") etcd_user_.user_agent = ShownUserAgent(value);
+  if (headers.bytes > kMetadataBytesMax) flood_limits_.OnHeaderBytes(headers.bytes);
 }
 
 void ServerConnection::OnInput(StreamState* state) {
@@ -129,9 +130,9 @@ void ServerConnection::OnInput(StreamState* state) {
 void ServerConnection::ResetMalformed(ServerStream* stream) {
   if (stream->reset_) return;
   if (!std::exchange(stream->has_headers_, true)) {
-    conduct_.OnRefused(stream->block_bytes, heard_at());
+    flood_limits_.OnRefused(stream->block_bytes, heard_at());
   } else if (!stream->finished_) {
-    conduct_.OnAbandoned(stream->began_, heard_at());
+    flood_limits_.OnAbandoned(stream->began_, heard_at());
   }
   stream->refused = true;
   stream->TellGone();
@@ -140,8 +141,8 @@ void ServerConnection::ResetMalformed(ServerStream* stream) {
 
 void ServerConnection::Open(ServerStream* stream) {
   RequestHeaders& headers = stream->headers_;
-  const bool was_stranger = conduct_.stranger();
-  if (was_stranger) home_ = owner_->HomeOf(headers.path);
+  const bool was_unauthenticated = flood_limits_.unauthenticated();
+  if (was_unauthenticated) home_ = owner_->HomeOf(headers.path);
   if (headers.timeout.has_value()) stream->SetDeadline(heard_at());
   const bool is_for_gateway =
       !headers.is_grpc && !between_nodes() && headers.bytes <= kMetadataBytesMax;
@@ -152,25 +153,25 @@ void ServerConnection::Open(ServerStream* stream) {
     stream->RefuseHeaders(std::move(status));
   }
   if (stream->handler_ == nullptr) {
-    if (was_stranger) home_ = nullptr;
+    if (was_unauthenticated) home_ = nullptr;
     stream->refused = true;
     std::string().swap(headers.path);
     headers.authorization.reset();
     std::string().swap(headers.etcd_token);
-    return conduct_.OnRefused(stream->block_bytes, heard_at());
+    return flood_limits_.OnRefused(stream->block_bytes, heard_at());
   }
-  stream->probe_ ? conduct_.OnProbe(stream->block_bytes) : Admit(stream->block_bytes);
+  stream->probe_ ? flood_limits_.OnProbe(stream->block_bytes) : Admit(stream->block_bytes);
 }
 
 void ServerConnection::Admit(size_t block_bytes) {
-  const bool was_stranger = conduct_.stranger();
-  conduct_.OnAdmitted(block_bytes);
-  ++visitor_.calls;
-  if (!at_door()) {
+  const bool was_unauthenticated = flood_limits_.unauthenticated();
+  flood_limits_.OnAdmitted(block_bytes);
+  ++etcd_user_.calls;
+  if (!at_etcd_port()) {
     full_reviews_ = 0;
     if (open_calls() >= streams_max_) ReviewSoon();
   }
-  if (!was_stranger) return;
+  if (!was_unauthenticated) return;
   set_yields(false);
   session_memory().StopCounting();
   ReportBufferedBytes();
@@ -192,7 +193,7 @@ void ServerConnection::OnFrame(const nghttp2_frame& frame) {
     closing_.OnPingAnswered(now);
     return WakeAt(now);
   }
-  conduct_.OnPing(heard_at());
+  flood_limits_.OnPing(heard_at());
 }
 
 void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
@@ -208,10 +209,10 @@ void ServerConnection::OnFrameSent(const nghttp2_frame& frame) {
   if (frame.hd.type == NGHTTP2_RST_STREAM &&
       frame.rst_stream.error_code == NGHTTP2_REFUSED_STREAM &&
       FindStream(frame.hd.stream_id) == nullptr) {
-    conduct_.OnRefused(/*block_bytes=*/0, heard_at());
+    flood_limits_.OnRefused(/*block_bytes=*/0, heard_at());
   }
   if (frame.hd.type != NGHTTP2_HEADERS && frame.hd.type != NGHTTP2_DATA) return;
-  conduct_.OnSent(frame.hd.length);
+  flood_limits_.OnSent(frame.hd.length);
   const int32_t id = frame.hd.stream_id;
   if (!EndsStream(frame) || nghttp2_session_get_stream_remote_close(session(), id) != 0) return;
   auto* stream = static_cast<ServerStream*>(FindStream(id));
@@ -242,8 +243,8 @@ void ServerConnection::OnStreamClosed(StreamState* state, uint32_t) {
   auto* stream = static_cast<ServerStream*>(state);
   if (!stream->finished_) {
     // A watch has no other end than a reset, however soon its client has what it wanted.
-    const bool has_served = at_door() && stream->endless && stream->served_;
-    has_served ? conduct_.OnLeft() : conduct_.OnAbandoned(stream->began_, heard_at());
+    const bool has_served = at_etcd_port() && stream->endless && stream->served_;
+    has_served ? flood_limits_.OnLeft() : flood_limits_.OnAbandoned(stream->began_, heard_at());
   }
   stream->TellGone();
   CHECK_GE(final_bytes_, stream->final_bytes_);
@@ -263,7 +264,7 @@ bool ServerConnection::CanAdvance() const {
 }
 
 void ServerConnection::Dispatch() {
-  if (conduct_.breach().has_value()) return Expel(*conduct_.breach());
+  if (flood_limits_.breach().has_value()) return Expel(*flood_limits_.breach());
   EventQueue* home = std::exchange(home_, nullptr);
   if (home != nullptr && home != queue()) {
     Unwatch(fd());
@@ -279,13 +280,13 @@ void ServerConnection::Dispatch() {
     AdvanceFirst();
     if (Now() >= queue()->round_ends()) break;
   }
-  if (door_ != nullptr && streams_.first_ready() != nullptr && !CanAdvance()) NarrowWindows();
+  if (etcd_port_ != nullptr && streams_.first_ready() != nullptr && !CanAdvance()) NarrowWindows();
   DecideWhetherToYield();
 }
 
 void ServerConnection::AdvanceFirst() {
   ServerStream* stream = streams_.first_ready();
-  if (door_ != nullptr && !stream->finished_) {
+  if (etcd_port_ != nullptr && !stream->finished_) {
     if (!FindRoom(stream)) return streams_.MakeWaiting(stream);
     const bool needs_slot =
         !stream->endless && stream->room == nullptr && stream->reader.HasMessage();
@@ -300,17 +301,17 @@ void ServerConnection::AdvanceFirst() {
   streams_.MakeWaiting(stream);
   if (!stream->finished_ && stream->handler_->Advance()) MakeReady(stream);
   // The handler may have taken a message, behind which the next one is arriving.
-  if (door_ != nullptr && !stream->reader.ended()) FindRoom(stream);
+  if (etcd_port_ != nullptr && !stream->reader.ended()) FindRoom(stream);
 }
 
 void ServerConnection::DecideWhetherToYield() {
-  const bool wasteful = conduct_.IsWasteful(heard_at());
+  const bool wasteful = flood_limits_.IsWasteful(heard_at());
   if (wasteful && !std::exchange(waste_reported_, true)) {
     owner_->OnLimit(ConnectionLimit::kWastedCalls, remote());
   }
   const ServerStream* first = streams_.first_ready();
   const bool unpacks_much = first != nullptr && first->reader.grows_unusually();
-  set_yields(conduct_.stranger() || wasteful || unpacks_much);
+  set_yields(flood_limits_.unauthenticated() || wasteful || unpacks_much);
 }
 
 void ServerConnection::Expel(ConnectionLimit limit) {
@@ -319,14 +320,14 @@ void ServerConnection::Expel(ConnectionLimit limit) {
   SubmitGoaway(NGHTTP2_ENHANCE_YOUR_CALM, NameOf(limit));
   OnFlush();
   // A connection that lingers would keep its cipher.
-  if (limit == ConnectionLimit::kStrangerMemory) return Close(NameOf(limit));
+  if (limit == ConnectionLimit::kUnauthenticatedMemory) return Close(NameOf(limit));
   Linger(NameOf(limit));
 }
 
 void ServerConnection::OnBreach(ConnectionLimit limit) {
   StopReading();
   if (std::exchange(breach_reported_, true)) return;
-  owner_->OnLimit(conduct_.breach().value_or(limit), remote());
+  owner_->OnLimit(flood_limits_.breach().value_or(limit), remote());
 }
 
 void ServerConnection::OnFlush() {
@@ -336,18 +337,19 @@ void ServerConnection::OnFlush() {
 }
 
 void ServerConnection::ReportBufferedBytes() {
-  if (door_ != nullptr) account_.Report(open_calls(), ended() ? 0 : unsent_bytes());
-  if (conduct_.stranger() || stranger_bytes_ > 0) {
-    const size_t held = std::exchange(stranger_bytes_, MeasureStranger());
-    if (held != stranger_bytes_) owner_->OnStrangerBytes(held, stranger_bytes_);
-    if (conduct_.stranger()) return;
+  if (etcd_port_ != nullptr) account_.Report(open_calls(), ended() ? 0 : unsent_bytes());
+  if (flood_limits_.unauthenticated() || unauthenticated_bytes_ > 0) {
+    const size_t held = std::exchange(unauthenticated_bytes_, MeasureUnauthenticated());
+    if (held != unauthenticated_bytes_)
+      owner_->OnUnauthenticatedBytes(held, unauthenticated_bytes_);
+    if (flood_limits_.unauthenticated()) return;
   }
   const size_t before = std::exchange(reported_bytes_, buffered_bytes());
   if (before != reported_bytes_) owner_->OnBufferedBytes(before, reported_bytes_);
 }
 
-size_t ServerConnection::MeasureStranger() {
-  if (ended() || !conduct_.stranger()) return 0;
+size_t ServerConnection::MeasureUnauthenticated() {
+  if (ended() || !flood_limits_.unauthenticated()) return 0;
   const size_t streams = open_calls();
   // Only one stream at a time can be receiving its headers.
   const size_t metadata_bytes = streams > 0 ? kMetadataBytesMax : 0;
@@ -388,7 +390,7 @@ void ServerConnection::RunStreamTimers(Instant now) {
       ScheduleFlush();
     } else if (stream->deadline_ <= now) {
       const bool was_finished = stream->finished_;
-      if (!was_finished) conduct_.OnAbandoned(stream->began_, stream->deadline_);
+      if (!was_finished) flood_limits_.OnAbandoned(stream->began_, stream->deadline_);
       stream->Abort(absl::DeadlineExceededError("Deadline Exceeded"), NGHTTP2_CANCEL);
       // The client may not even read the error.
       stream->deadline_ = was_finished ? Instant::max() : now + kResetDelay;
@@ -406,14 +408,14 @@ Instant ServerConnection::ReviewSoon() {
 }
 
 void ServerConnection::ReviewStreamLimit() {
-  const bool is_full = at_door() ? streams_.HasQueued() : open_calls() >= streams_max_;
-  if (!is_full || conduct_.stranger()) return;
+  const bool is_full = at_etcd_port() ? streams_.HasQueued() : open_calls() >= streams_max_;
+  if (!is_full || flood_limits_.unauthenticated()) return;
   ReviewSoon();
   if (++full_reviews_ < 2) return;
   owner_->OnTrouble(
       remote(), "",
       absl::StrCat("a connection from ", remote().address, " has all its ", streams_max_,
-                   " streams open, so further calls wait", at_door() ? "" : " in the client",
+                   " streams open, so further calls wait", at_etcd_port() ? "" : " in the client",
                    ": use more connections, or raise --connection-streams-max"),
       full_reviews_ == 2 ? 1 : 0);
 }
@@ -447,7 +449,7 @@ void ServerConnection::ReviewStream(ServerStream* stream, Instant now) {
   const bool is_wanted = std::exchange(stream->reviewed_once_, false) || stream->reviewed_;
   if (is_wanted && !stream->finished_) stream->handler_->OnReview();
   if (stream->reviewed_ && !stream->finished_) stream->ReviewSoon();
-  if (door_ == nullptr) return;
+  if (etcd_port_ == nullptr) return;
   ReviewInput(stream, now);
   ReviewOutput(stream, now);
 }
@@ -552,7 +554,7 @@ void ServerConnection::AskForRoom(ServerStream* stream, size_t bytes) {
     });
     events->Interrupt();
   };
-  pacer_.AskForRoom(stream, bytes, conduct_.stranger(), on_granted);
+  pacer_.AskForRoom(stream, bytes, flood_limits_.unauthenticated(), on_granted);
   stream->ReviewSoon();
 }
 
@@ -598,7 +600,7 @@ void ServerConnection::ReviewInput(ServerStream* stream, Instant now) {
 }
 
 void ServerConnection::ReviewOutput(ServerStream* stream, Instant now) {
-  if (DoorAccount::NeedsReview(*stream)) stream->ReviewSoon();
+  if (EtcdPortAccount::NeedsReview(*stream)) stream->ReviewSoon();
   // While its window is open, a stream waits only for the others of its connection.
   const bool is_open = nghttp2_session_get_stream_remote_window_size(session(), stream->id) > 0;
   const uint64_t mark = stream->sent_bytes + (is_open ? sent_bytes() : 0);

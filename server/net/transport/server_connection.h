@@ -3,11 +3,12 @@
 // The connection checks headers, enforces deadlines and the rules of flood_limits.h, and lets the
 // streams that have input advance in turn. What a stream means is up to its handler. A call is
 // admitted or refused as soon as its headers are read, so nothing of a refused message is kept.
-// Until a call is admitted, the connection is a *stranger* and yields to all others.
+// Until a call is admitted, the connection is an *unauthenticated connection* and yields to all
+// others.
 //
-// At the port of a keyspace, a *door*, a request goes to its handler once it has room, if it is
-// large (input_pacer.h), or else a slot (stream_lists.h). No work of a round or a second grows with
-// the number of idle streams.
+// At the port of a keyspace, an *etcd port*, a request goes to its handler once it has room, if it
+// is large (input_pacer.h), or else a slot (stream_lists.h). No work of a round or a second grows
+// with the number of idle streams.
 //
 // Everything here belongs to the socket side of the connection's queue.
 
@@ -61,7 +62,7 @@ class ServerConnection final : public Connection {
     // Admits the call and returns its handler, or finishes the stream and returns null. No message
     // of the call has been read yet.
     virtual std::unique_ptr<StreamHandler> Open(ServerStream* stream) = 0;
-    // The connection is no longer a stranger.
+    // The connection is no longer an unauthenticated connection.
     virtual void OnAdmitted(int fd) = 0;
     // A connection reports each limit at most once.
     virtual void OnLimit(ConnectionLimit limit, const Remote& remote) = 0;
@@ -69,8 +70,9 @@ class ServerConnection final : public Connection {
     // whole connection. `count` is 0 if the trouble was reported before, and goes on.
     virtual void OnTrouble(const Remote& remote, absl::string_view path, absl::string_view text,
                            uint64_t count) = 0;
-    // A stranger reports all of its memory, and any other connection the size of its messages.
-    virtual void OnStrangerBytes(size_t before, size_t now) = 0;
+    // An unauthenticated connection reports all of its memory, and any other connection the size of
+    // its messages.
+    virtual void OnUnauthenticatedBytes(size_t before, size_t now) = 0;
     virtual void OnBufferedBytes(size_t before, size_t now) = 0;
     virtual void OnEnd() = 0;
 
@@ -78,13 +80,13 @@ class ServerConnection final : public Connection {
     ~Owner() = default;
   };
 
-  // A socket with a door has that door's limit for messages, and needs `door_budget`.
+  // A socket with an etcd port has that etcd port's limit for messages, and needs `door_budget`.
   ServerConnection(Socket socket, const Options& options, size_t message_bytes_max, Owner* owner,
-                   DoorBudget* door_budget);
+                   EtcdPortBudget* etcd_port_budget);
 
   const Owner* owner() const { return owner_; }
   const Remote& remote() const { return socket().remote(); }
-  const ClientFacts& visitor() const { return visitor_; }
+  const ClientFacts& visitor() const { return etcd_user_; }
   size_t open_calls() const { return streams_.size(); }
   // Tells the client to begin no more calls. The connection ends with its last stream, or at
   // the earliest `closes_at` that it was given.
@@ -94,8 +96,9 @@ class ServerConnection final : public Connection {
   // Asks the client at `at` to use a new connection, and takes no call after `grace` more. Open
   // streams go on. It must be called before the connection is added to a queue.
   void RetireAt(consensus::Instant at, consensus::Duration grace) { closing_.RetireAt(at, grace); }
-  // Returns the memory that the connection holds if it is a stranger, and else 0.
-  size_t stranger_bytes() const { return stranger_bytes_; }
+  // Returns the memory that the connection holds if it is an unauthenticated connection, and else
+  // 0.
+  size_t unauthenticated_bytes() const { return unauthenticated_bytes_; }
   // Ends the connection, and tells the client which limit it has met.
   void Expel(ConnectionLimit limit);
 
@@ -142,9 +145,9 @@ class ServerConnection final : public Connection {
   // A client whose streams are all taken queues further calls, and the server never sees them.
   void ReviewStreamLimit();
   void ReportBufferedBytes();
-  size_t MeasureStranger();
+  size_t MeasureUnauthenticated();
 
-  // The following methods are for doors. They carry out what `pacer_` and `account_` decide.
+  // The following methods are for etcd ports. They carry out what `pacer_` and `account_` decide.
   // Opens the stream's window, or returns false if the stream must wait for room.
   bool FindRoom(ServerStream* stream);
   void AskForRoom(ServerStream* stream, size_t bytes);
@@ -157,26 +160,26 @@ class ServerConnection final : public Connection {
   const size_t message_bytes_max_;
   const size_t streams_max_;
   Owner* const owner_;
-  DoorBudget* const door_;  // It is null unless the connection has a door.
+  EtcdPortBudget* const etcd_port_;  // It is null unless the connection has an etcd port.
   std::unique_ptr<ConnectionMemo> memo_;
-  ClientFacts visitor_;
+  ClientFacts etcd_user_;
   StreamLists<ServerStream> streams_;
   TimerHeap timers_;
   std::map<std::string, ServerStream::ReviewGroup> groups_;  // A review removes the empty ones.
   size_t final_bytes_ = 0;                                   // The sum over all streams.
   size_t reported_bytes_ = 0;
-  size_t stranger_bytes_ = 0;
-  Conduct conduct_;
+  size_t unauthenticated_bytes_ = 0;
+  FloodLimits flood_limits_;
   InputMender mender_;
   bool encodings_told_ = false;
   bool breach_reported_ = false;
   bool waste_reported_ = false;
   EventQueue* home_ = nullptr;  // The connection is about to move there.
   consensus::Instant reviews_at_ = consensus::Instant::max();
-  int full_reviews_ = 0;  // So many in a row have found all streams taken, and no new call.
+  int full_reviews_ = 0;  // This many in a row have found all streams taken, and no new call.
   ClosingSchedule closing_;
   InputPacer pacer_;
-  DoorAccount account_;
+  EtcdPortAccount account_;
 };
 
 }  // namespace rasputin::server

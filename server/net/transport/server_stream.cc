@@ -34,16 +34,18 @@ EventQueue* ServerStream::queue() const {
 
 const Remote& ServerStream::remote() const { return connection_->remote(); }
 
-const DoorBudget* ServerStream::door_budget() const { return connection_->door_; }
+const EtcdPortBudget* ServerStream::etcd_port_budget() const { return connection_->etcd_port_; }
 
 std::unique_ptr<ConnectionMemo>& ServerStream::connection_memo() { return connection_->memo_; }
 
-bool ServerStream::of_stranger() const { return connection_->conduct_.stranger(); }
+bool ServerStream::of_unauthenticated() const {
+  return connection_->flood_limits_.unauthenticated();
+}
 
 bool ServerStream::draining() const { return connection_->closing_.draining(); }
 
 void ServerStream::SetUser(const std::string& user) {
-  if (connection_->visitor_.user != user) connection_->visitor_.user = user;
+  if (connection_->etcd_user_.user != user) connection_->etcd_user_.user = user;
 }
 
 void ServerStream::MarkAsProbe(size_t message_bytes_max) {
@@ -53,7 +55,7 @@ void ServerStream::MarkAsProbe(size_t message_bytes_max) {
 
 bool ServerStream::TakePlace(bool is_endless) {
   endless = is_endless;
-  if (connection_->door_ == nullptr) return true;
+  if (connection_->etcd_port_ == nullptr) return true;
   const absl::Status place = connection_->account_.CheckPlace(endless, connection_->open_calls());
   if (place.ok()) return true;
   connection_->owner_->OnTrouble(remote(), headers_.path, place.message(), 1);
@@ -95,7 +97,9 @@ void ServerStream::Admit() {
   connection_->Admit(/*block_bytes=*/0);
 }
 
-void ServerStream::CountRefusal() { connection_->conduct_.OnRefused(/*block_bytes=*/0, Now()); }
+void ServerStream::CountRefusal() {
+  connection_->flood_limits_.OnRefused(/*block_bytes=*/0, Now());
+}
 
 bool ServerStream::IsMalformed() const {
   if (headers_.IsMalformed() || bad_trailers) return true;
@@ -215,8 +219,9 @@ void ServerStream::Announce(uint64_t bytes, bool is_only) {
   }
   missing_bytes_ = bytes;
   only_message_ = is_only;
-  DoorBudget* const door = connection_->door_;
-  if (translated) translation_->Announce(bytes, door == nullptr ? nullptr : &door->whole_responses);
+  EtcdPortBudget* const etcd_port = connection_->etcd_port_;
+  if (translated)
+    translation_->Announce(bytes, etcd_port == nullptr ? nullptr : &etcd_port->whole_responses);
 }
 
 void ServerStream::SendPart(absl::Cord part) {
@@ -248,7 +253,7 @@ void ServerStream::NoteOutput() {
   call_room.reset();
   if (translated) WriteTranslation();
   connection_->NoteOutput(this);
-  if (connection_->door_ != nullptr && DoorAccount::NeedsReview(*this)) ReviewSoon();
+  if (connection_->etcd_port_ != nullptr && EtcdPortAccount::NeedsReview(*this)) ReviewSoon();
 }
 
 void ServerStream::WriteTranslation() {
@@ -280,7 +285,7 @@ void ServerStream::SubmitTranslatedHeaders(const ResponsePart& part) {
 void ServerStream::Finish(absl::Status status, std::string details) {
   if (reset_) return;
   if (status.ok() && is_inside_message()) status = NotAsAnnounced();
-  if (MarkAsFinished(status.code()) && handler_ != nullptr) connection_->conduct_.OnAnswered();
+  if (MarkAsFinished(status.code()) && handler_ != nullptr) connection_->flood_limits_.OnAnswered();
   status_ = std::move(status);
   details_ = std::move(details);
   reader.Discard();
@@ -332,7 +337,7 @@ bool ServerStream::MarkAsFinished(absl::StatusCode code) {
   if (std::exchange(finished_, true)) return false;
   if (tally_ != nullptr) std::exchange(tally_, nullptr)->OnEnded(code, Now() - began_);
   if (group_ != nullptr) std::exchange(group_, nullptr)->members.erase(place_in_group_);
-  if (connection_->door_ != nullptr) connection_->GiveBack(this);
+  if (connection_->etcd_port_ != nullptr) connection_->GiveBack(this);
   return true;
 }
 

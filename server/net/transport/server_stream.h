@@ -69,11 +69,11 @@ class StreamHandler {
 };
 
 class ServerStream : public ListedStream<ServerStream>,
-                     private DoorStream,
+                     private EtcdPortStream,
                      private TimerHeap::Timer {
  public:
   ServerStream(ServerConnection* connection, size_t message_bytes_max)
-      : DoorStream(message_bytes_max), connection_(connection) {}
+      : EtcdPortStream(message_bytes_max), connection_(connection) {}
 
   const RequestHeaders& headers() const { return headers_; }
   consensus::Instant deadline() const { return deadline_; }
@@ -81,19 +81,19 @@ class ServerStream : public ListedStream<ServerStream>,
   EventQueue* queue() const;
   const Remote& remote() const;
   // Returns null unless the stream is at the port of a keyspace.
-  const DoorBudget* door_budget() const;
+  const EtcdPortBudget* etcd_port_budget() const;
   // All streams of a connection share this slot. It is null at first, and outlives their handlers.
   std::unique_ptr<ConnectionMemo>& connection_memo();
   // Returns whether no call of the connection was admitted so far.
-  bool of_stranger() const;
+  bool of_unauthenticated() const;
   // Returns whether the port closes, and only waits for its streams to end.
   bool draining() const;
   // Notes who makes the calls of the connection.
   void SetUser(const std::string& user);
 
   // The following methods are for the time in which the stream is opened.
-  // Says that it is served although nobody knows its caller. A stranger then stays one, and a
-  // message may have at most `message_bytes_max`.
+  // Says that it is served although nobody knows its caller. An unauthenticated connection then
+  // stays one, and a message may have at most `message_bytes_max`.
   void MarkAsProbe(size_t message_bytes_max);
   bool is_probe() const { return probe_; }
   // Raises the limit for the stream's messages to at least `bytes`.
@@ -113,7 +113,8 @@ class ServerStream : public ListedStream<ServerStream>,
   void RefuseHeaders(absl::Status status);
 
   // These two tell, at any later time, what became of a stream that began as a probe. Its caller
-  // has proved who he is, so that the connection is no stranger any more, or he was refused.
+  // has proved who he is, so that the connection is no unauthenticated connection any more, or he
+  // was refused.
   void Admit();
   void CountRefusal();
 

@@ -51,7 +51,9 @@ class Socket {
 
   int fd() const { return fd_; }
   const Remote& remote() const { return remote_; }
-  void SetDoor(std::shared_ptr<const KeyspaceDoor> door) { remote_.door = std::move(door); }
+  void SetEtcdPort(std::shared_ptr<const EtcdPort> etcd_port) {
+    remote_.etcd_port = std::move(etcd_port);
+  }
   void SetCommonName(std::string name) { remote_.common_name = std::move(name); }
   // Passes all further bytes through `cipher`. The other side has proved `identity`, if it is set.
   void Encrypt(std::unique_ptr<Cipher> cipher, std::optional<api::Identity> identity);

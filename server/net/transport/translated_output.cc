@@ -4,7 +4,7 @@
 
 namespace rasputin::server {
 
-void TranslatedOutput::Announce(uint64_t bytes, RoomLine* line) {
+void TranslatedOutput::Announce(uint64_t bytes, ByteQueue* line) {
   if (line != nullptr && encoder_->wants_whole_messages()) next_.room = line->TryToTake(bytes);
   if (!is_joining()) next_.announced_bytes = bytes;
 }

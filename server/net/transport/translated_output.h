@@ -28,7 +28,7 @@ class TranslatedOutput {
 
   // Says that the next calls of Add bring the parts of one message. If the encoder wants it whole
   // and `line` has room for it, the parts are joined first. `line` may be null.
-  void Announce(uint64_t bytes, RoomLine* line);
+  void Announce(uint64_t bytes, ByteQueue* line);
   bool is_joining() const { return next_.room != nullptr; }
   void Add(absl::Cord bytes);
   // Nothing may be added afterwards. A message that is being joined is dropped.
@@ -44,7 +44,7 @@ class TranslatedOutput {
   struct Piece {
     absl::Cord bytes;
     uint64_t announced_bytes = 0;  // It is set for the first part of a message.
-    std::unique_ptr<RoomLine::Claim> room;
+    std::unique_ptr<ByteQueue::Claim> room;
   };
 
   const std::unique_ptr<ResponseEncoder> encoder_;

@@ -26,7 +26,7 @@
 namespace rasputin::server {
 namespace {
 
-constexpr std::chrono::milliseconds kMarkPollPeriod = std::chrono::seconds(1);
+constexpr std::chrono::milliseconds kMarkerPollPeriod = std::chrono::seconds(1);
 constexpr consensus::Duration kDepartureCallTimeout = std::chrono::seconds(5);
 
 // The meta range answers this call, so the list is never an old copy. It is empty after a failure.
@@ -43,7 +43,7 @@ admin::v1::ListStoresResponse AskSeedsForStores(const NodeInfo& node, const Peer
 // This file in the first store's directory names the directory in which a further store has run,
 // and in a second line the mount point of its disk. So an empty mount point is not taken for a new
 // disk.
-std::string JoinedMarkOf(const NodeInfo& node, uint32_t number = 0) {
+std::string JoinedMarkerOf(const NodeInfo& node, uint32_t number = 0) {
   return absl::StrCat(node.place.node_dir, "/JOINED-", number == 0 ? node.place.number : number);
 }
 
@@ -71,11 +71,11 @@ absl::Status CheckDirectoryIsNew(const NodeInfo& node) {
   if (node.place.number <= 1) return absl::OkStatus();
   const bool misses_one = !HasAllListedStores(node.place.node_dir);
   for (uint32_t number = 2; number <= kStoresMax; ++number) {
-    std::ifstream mark(JoinedMarkOf(node, number));
+    std::ifstream marker(JoinedMarkerOf(node, number));
     std::string directory;
     std::string mount_point;
-    if (!std::getline(mark, directory)) continue;
-    std::getline(mark, mount_point);
+    if (!std::getline(marker, directory)) continue;
+    std::getline(marker, mount_point);
     std::error_code error;
     const bool is_same = std::filesystem::equivalent(directory, node.storage_dir, error);
     const bool is_own = number == node.place.number;
@@ -90,13 +90,13 @@ absl::Status CheckDirectoryIsNew(const NodeInfo& node) {
         node.storage_dir, is_same ? " has held a store" : " stands in the place of a missing store",
         ", and is empty now: mount its disk; if that is lost, ",
         flag_suffices ? "restart with --replace-lost-store or " : "", "delete the file ",
-        JoinedMarkOf(node, number), ", and a new store joins"));
+        JoinedMarkerOf(node, number), ", and a new store joins"));
   }
   return absl::OkStatus();
 }
 
 // A store that was given up makes this file when it learns that it is off the list.
-std::string RetiredMarkOf(const NodeInfo& node) { return node.storage_dir + "/RETIRED"; }
+std::string RetiredMarkerOf(const NodeInfo& node) { return node.storage_dir + "/RETIRED"; }
 
 }  // namespace
 
@@ -105,7 +105,7 @@ Departure::Departure(NodeInfo node, LocalStore* store, WorkScheduler* scheduler,
       store_(store),
       scheduler_(scheduler),
       ports_(std::move(ports)),
-      marks_(node_.storage_dir) {}
+      markers_(node_.storage_dir) {}
 
 absl::StatusOr<LocalStore::Contents> Departure::Inspect() {
   absl::StatusOr<LocalStore::Contents> found = InspectOrDelete();
@@ -116,23 +116,23 @@ absl::StatusOr<LocalStore::Contents> Departure::Inspect() {
 }
 
 absl::StatusOr<LocalStore::Contents> Departure::InspectOrDelete() {
-  if (absl::Status recovered = marks_.Recover(); !recovered.ok()) return recovered;
+  if (absl::Status recovered = markers_.Recover(); !recovered.ok()) return recovered;
   absl::StatusOr<LocalStore::Contents> found = store_->Inspect();
-  if (!found.ok() || !marks_.IsReturning()) return found;
+  if (!found.ok() || !markers_.IsReturning()) return found;
   // A damaged store is replaced anyway, and its successor is active.
   if (!found->manifest.has_value() || found->MustRejoin()) {
-    if (absl::Status ended = marks_.EndReturn(); !ended.ok()) return ended;
+    if (absl::Status ended = markers_.EndReturn(); !ended.ok()) return ended;
     return found;
   }
   // While the cluster is down, asking takes long, and the store's votes may be needed to end that.
-  const bool was_retired = unlink(RetiredMarkOf(node_).c_str()) == 0;
+  const bool was_retired = unlink(RetiredMarkerOf(node_).c_str()) == 0;
   returning_ = (node_.place.is_given_up && !was_retired) || !IsOffTheList(*found->manifest);
   if (returning_) return found;
-  if (node_.place.number > 1) unlink(JoinedMarkOf(node_).c_str());
+  if (node_.place.number > 1) unlink(JoinedMarkerOf(node_).c_str());
   LOG(INFO) << "Store " << found->manifest->store_id() << " has left the cluster. Its files are "
             << "deleted" << (node_.place.is_given_up ? "" : ", and this node joins as a new store")
             << ". event=removed-store-deleted";
-  if (absl::Status deleted = marks_.DeleteStore(); !deleted.ok()) return deleted;
+  if (absl::Status deleted = markers_.DeleteStore(); !deleted.ok()) return deleted;
   return store_->Inspect();
 }
 
@@ -161,13 +161,13 @@ void Departure::Start(uint64_t own_store) {
   if (node_.place.number > 1) {
     // The store must also run while the first one's disk is broken.
     std::ignore = api::ReplaceFileDurably(
-        JoinedMarkOf(node_), node_.storage_dir + "\n" + MountPointOf(node_.storage_dir));
+        JoinedMarkerOf(node_), node_.storage_dir + "\n" + MountPointOf(node_.storage_dir));
   }
   Schedule();
 }
 
 void Departure::Schedule() {
-  scheduler_->AddAfter(kMarkPollPeriod, [this] {
+  scheduler_->AddAfter(kMarkerPollPeriod, [this] {
     if (!scheduler_->shutting_down() && Poll()) Schedule();
   });
 }
@@ -177,7 +177,8 @@ bool Departure::Poll() {
   if (!decommissioning_) Leave();
   if (!node_.place.is_given_up) return !decommissioning_;
   if (!ports_.is_retired()) return true;
-  if (!marks_.MarkLeaving().ok() || api::WriteAndSyncFile(RetiredMarkOf(node_), O_CREAT, "") != 0) {
+  if (!markers_.MarkLeaving().ok() ||
+      api::WriteAndSyncFile(RetiredMarkerOf(node_), O_CREAT, "") != 0) {
     return true;
   }
   ports_.stop_process();
@@ -185,13 +186,13 @@ bool Departure::Poll() {
 }
 
 bool Departure::MustLeave() const {
-  return node_.place.is_given_up || marks_.IsLeaving() ||
-         (node_.place.number > 1 && DepartureMarks(node_.place.node_dir).IsLeaving());
+  return node_.place.is_given_up || markers_.IsLeaving() ||
+         (node_.place.number > 1 && DepartureMarkers(node_.place.node_dir).IsLeaving());
 }
 
 void Departure::Leave() {
-  // A full disk has no room for the mark, and is a good reason to leave all the same.
-  marks_.MarkLeaving().IgnoreError();
+  // A full disk has no room for the marker, and is a good reason to leave all the same.
+  markers_.MarkLeaving().IgnoreError();
   if (ports_.is_retired() || !SetState(type::v1::STORE_STATE_DECOMMISSIONING)) return;
   decommissioning_ = true;
   LOG(INFO) << "Store " << own_store_ << " is being decommissioned, because "
@@ -213,7 +214,7 @@ bool Departure::Return() {
     LOG(INFO) << "Store " << own_store_ << " is active again. event=store-returned";
   }
   if (++polls_since_return_ <= kPollsAfterReturn) return true;
-  returning_ = !marks_.EndReturn().ok();
+  returning_ = !markers_.EndReturn().ok();
   return true;
 }
 

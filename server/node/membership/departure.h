@@ -34,8 +34,8 @@ namespace rasputin::server {
 
 class Departure {
  public:
-  // A store that is active again keeps its mark for so many polls, which are a second apart. The
-  // command that takes it off the list may have been under way already.
+  // A store that is active again keeps its marker for this many polls, which are a second apart.
+  // The command that takes it off the list may have been under way already.
   static constexpr int kPollsAfterReturn = 60;
 
   struct Ports {
@@ -75,7 +75,7 @@ class Departure {
   LocalStore* const store_;
   WorkScheduler* const scheduler_;
   const Ports ports_;
-  const DepartureMarks marks_;
+  const DepartureMarkers markers_;
   uint64_t own_store_ = 0;
   bool returning_ = false;
   bool decommissioning_ = false;

@@ -16,11 +16,12 @@
 namespace rasputin::server {
 namespace {
 
-constexpr char kLeavingMark[] = "/LEAVING";  // client/cli/kubernetes/pod_stop.cc has this name too.
-constexpr char kReturningMark[] = "/RETURNING";
-constexpr char kRemovedMark[] = "/REMOVED";
+constexpr char kLeavingMarker[] =
+    "/LEAVING";  // client/cli/kubernetes/pod_stop.cc has this name too.
+constexpr char kReturningMarker[] = "/RETURNING";
+constexpr char kRemovedMarker[] = "/REMOVED";
 
-absl::Status MarkError(const char* verb, const std::string& path, std::error_code error) {
+absl::Status MarkerError(const char* verb, const std::string& path, std::error_code error) {
   if (!error) return absl::OkStatus();
   return absl::InternalError(absl::StrCat("cannot ", verb, " ", path, ": ", error.message(),
                                           "; check the disk of --storage-dir"));
@@ -28,52 +29,53 @@ absl::Status MarkError(const char* verb, const std::string& path, std::error_cod
 
 }  // namespace
 
-bool DepartureMarks::IsLeaving() const { return Has(kLeavingMark); }
+bool DepartureMarkers::IsLeaving() const { return Has(kLeavingMarker); }
 
-bool DepartureMarks::IsReturning() const { return Has(kReturningMark); }
+bool DepartureMarkers::IsReturning() const { return Has(kReturningMarker); }
 
-absl::Status DepartureMarks::MarkLeaving() const {
+absl::Status DepartureMarkers::MarkLeaving() const {
   if (IsLeaving()) return absl::OkStatus();
-  const int error = api::WriteAndSyncFile(path_ + kLeavingMark, O_CREAT, "");
+  const int error = api::WriteAndSyncFile(path_ + kLeavingMarker, O_CREAT, "");
   if (error == 0) return Sync();
-  return MarkError("write", path_ + kLeavingMark, std::error_code(error, std::generic_category()));
+  return MarkerError("write", path_ + kLeavingMarker,
+                     std::error_code(error, std::generic_category()));
 }
 
-absl::Status DepartureMarks::Recover() const {
-  if (Has(kRemovedMark)) {
+absl::Status DepartureMarkers::Recover() const {
+  if (Has(kRemovedMarker)) {
     if (absl::Status deleted = FinishDeleting(); !deleted.ok()) return deleted;
   }
-  return IsLeaving() ? Rename(kLeavingMark, kReturningMark) : absl::OkStatus();
+  return IsLeaving() ? Rename(kLeavingMarker, kReturningMarker) : absl::OkStatus();
 }
 
-absl::Status DepartureMarks::EndReturn() const { return Remove(kReturningMark); }
+absl::Status DepartureMarkers::EndReturn() const { return Remove(kReturningMarker); }
 
-absl::Status DepartureMarks::DeleteStore() const {
+absl::Status DepartureMarkers::DeleteStore() const {
   if (absl::Status alone = CheckStateIsUnshared(path_); !alone.ok()) return alone;
-  const absl::Status marked = Rename(kReturningMark, kRemovedMark);
+  const absl::Status marked = Rename(kReturningMarker, kRemovedMarker);
   return marked.ok() ? FinishDeleting() : marked;
 }
 
-absl::Status DepartureMarks::FinishDeleting() const {
+absl::Status DepartureMarkers::FinishDeleting() const {
   for (const char* name :
-       {"/log", "/state/bulk", "/state", "/INITIALIZED", "/STORES", "/ACCESS", kRemovedMark}) {
+       {"/log", "/state/bulk", "/state", "/INITIALIZED", "/STORES", "/ACCESS", kRemovedMarker}) {
     if (absl::Status removed = Remove(name); !removed.ok()) return removed;
   }
   return absl::OkStatus();
 }
 
-bool DepartureMarks::Has(const char* name) const {
+bool DepartureMarkers::Has(const char* name) const {
   return access((path_ + name).c_str(), F_OK) == 0;
 }
 
-absl::Status DepartureMarks::Rename(const char* from, const char* to) const {
+absl::Status DepartureMarkers::Rename(const char* from, const char* to) const {
   std::error_code error;
   std::filesystem::rename(path_ + from, path_ + to, error);
-  return error ? MarkError("rename", path_ + from, error) : Sync();
+  return error ? MarkerError("rename", path_ + from, error) : Sync();
 }
 
 // A folder may be a link to another disk, or a mount point. Then only the store's files go.
-absl::Status DepartureMarks::Remove(const char* name) const {
+absl::Status DepartureMarkers::Remove(const char* name) const {
   namespace fs = std::filesystem;
   const std::string path = path_ + name;
   if (!Has(name)) return absl::OkStatus();
@@ -84,18 +86,18 @@ absl::Status DepartureMarks::Remove(const char* name) const {
       if (entry != "bulk" && IsStoreFile(path, entry)) fs::remove_all(it->path(), error);
       if (!error) it.increment(error);
     }
-    if (error) return MarkError("empty", path, error);
-    if (absl::Status synced = DepartureMarks(path).Sync(); !synced.ok()) return synced;
+    if (error) return MarkerError("empty", path, error);
+    if (absl::Status synced = DepartureMarkers(path).Sync(); !synced.ok()) return synced;
     rmdir(path.c_str());
   } else if (!error) {
     fs::remove(path, error);
   }
-  return error ? MarkError("remove", path, error) : Sync();
+  return error ? MarkerError("remove", path, error) : Sync();
 }
 
-absl::Status DepartureMarks::Sync() const {
+absl::Status DepartureMarkers::Sync() const {
   const int error = api::SyncFolder(path_);
-  return MarkError("sync", path_, std::error_code(error, std::generic_category()));
+  return MarkerError("sync", path_, std::error_code(error, std::generic_category()));
 }
 
 }  // namespace rasputin::server

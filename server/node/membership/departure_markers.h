@@ -17,9 +17,9 @@
 
 namespace rasputin::server {
 
-class DepartureMarks {
+class DepartureMarkers {
  public:
-  explicit DepartureMarks(std::string storage_dir) : path_(std::move(storage_dir)) {}
+  explicit DepartureMarkers(std::string storage_dir) : path_(std::move(storage_dir)) {}
 
   bool IsLeaving() const;
   bool IsReturning() const;
@@ -30,7 +30,7 @@ class DepartureMarks {
   absl::Status Recover() const;
   // Removes RETURNING, if it is there.
   absl::Status EndReturn() const;
-  // Deletes the files of a returning store, and its mark last. The audit files stay.
+  // Deletes the files of a returning store, and its marker last. The audit files stay.
   absl::Status DeleteStore() const;
 
  private:

@@ -74,7 +74,7 @@ class DepartureTest : public ::testing::Test, protected TempStore {
   std::unique_ptr<Departure> departure_;
 };
 
-TEST_F(DepartureTest, WithoutAMarkARemovedStoreIsKeptAndNobodyIsAsked) {
+TEST_F(DepartureTest, WithoutAMarkerARemovedStoreIsKeptAndNobodyIsAsked) {
   retired_ = true;
   EXPECT_TRUE(StartNode());
   scheduler_.Advance(5000);
@@ -93,11 +93,11 @@ TEST_F(DepartureTest, AsksToBeDecommissionedUntilTheClusterAgrees) {
   EXPECT_THAT(asked_, ElementsAre(STORE_STATE_DECOMMISSIONING, STORE_STATE_DECOMMISSIONING));
 }
 
-TEST_F(DepartureTest, AFurtherStoreLeavesWithTheFirstAndKeepsAMarkOfItsOwn) {
+TEST_F(DepartureTest, AFurtherStoreLeavesWithTheFirstAndKeepsAMarkerOfItsOwn) {
   place_.number = 2;
   place_.node_dir = MakeTempDir();
   StartNode();
-  ASSERT_TRUE(DepartureMarks(place_.node_dir).MarkLeaving().ok());
+  ASSERT_TRUE(DepartureMarkers(place_.node_dir).MarkLeaving().ok());
   scheduler_.Advance(2000);
   EXPECT_THAT(asked_, ElementsAre(STORE_STATE_DECOMMISSIONING));
   EXPECT_TRUE(Has("LEAVING"));
@@ -181,7 +181,7 @@ TEST_F(DepartureTest, KeepsAStoreWhileANodeThatMayKnowOfItsLossIsSlow) {
   EXPECT_TRUE(StartNode());
 }
 
-TEST_F(DepartureTest, AListedStoreBecomesActiveOnceItIsReadyAndLosesItsMarkLater) {
+TEST_F(DepartureTest, AListedStoreBecomesActiveOnceItIsReadyAndLosesItsMarkerLater) {
   Touch("LEAVING");
   List(1, "n1:1");
   ready_ = false;
@@ -196,7 +196,7 @@ TEST_F(DepartureTest, AListedStoreBecomesActiveOnceItIsReadyAndLosesItsMarkLater
   EXPECT_THAT(asked_, ElementsAre(STORE_STATE_ACTIVE));
 }
 
-TEST_F(DepartureTest, AStoreThatIsRemovedDuringItsReturnEndsTheProcessAndKeepsItsMark) {
+TEST_F(DepartureTest, AStoreThatIsRemovedDuringItsReturnEndsTheProcessAndKeepsItsMarker) {
   Touch("LEAVING");
   List(1, "n1:1");
   StartNode();

@@ -62,7 +62,7 @@ void MembershipWatch::SetRetired(bool retired) {
   // refusal would be final for those that have only the name of the service as their endpoint.
   // A store that its node has given up waits for this news, in order to end.
   const bool is_given_up = node_.place.is_given_up;
-  if (retired && !is_given_up && DepartureMarks(node_.storage_dir).IsLeaving()) return;
+  if (retired && !is_given_up && DepartureMarkers(node_.storage_dir).IsLeaving()) return;
   if (retired_.exchange(retired) == retired) return;
   const std::string text = RetiredText();
   LOG_IF(ERROR, retired && !is_given_up)

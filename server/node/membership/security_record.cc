@@ -12,16 +12,16 @@
 namespace rasputin::server {
 
 void SecurityRecord::Start() {
-  if (auto marked = ReadSecurityMark(storage_dir_); marked.ok()) marked_ = *std::move(marked);
+  if (auto marked = ReadSecurityMarker(storage_dir_); marked.ok()) marked_ = *std::move(marked);
   Update();
 }
 
 void SecurityRecord::Update() {
   if (scheduler_->shutting_down()) return;
   Fingerprints trusted = trusted_();
-  if (trusted.empty()) trusted = {kMarkOfCertificates};
+  if (trusted.empty()) trusted = {kMarkerOfCertificates};
   if (trusted != marked_) {
-    const absl::Status written = WriteSecurityMark(storage_dir_, trusted);
+    const absl::Status written = WriteSecurityMarker(storage_dir_, trusted);
     if (written.ok()) marked_ = std::move(trusted);
     LOG_IF(WARNING, !written.ok() && !has_warned_)
         << "The store cannot note that it is secured (" << written.message()

@@ -1,4 +1,4 @@
-// Keeps the store's mark of security in step with the secrets that the node trusts.
+// Keeps the store's marker of security in step with the secrets that the node trusts.
 //
 // Start is for the thread that opens the store. Later checks run on the scheduler.
 
@@ -23,7 +23,7 @@ class SecurityRecord {
                  std::function<Fingerprints()> trusted)
       : storage_dir_(std::move(storage_dir)), scheduler_(scheduler), trusted_(std::move(trusted)) {}
 
-  // Writes the mark now, and again whenever the secrets change. A full disk only delays that.
+  // Writes the marker now, and again whenever the secrets change. A full disk only delays that.
   void Start();
 
  private:

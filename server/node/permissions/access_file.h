@@ -1,4 +1,4 @@
-// Reads and writes the file ACCESS, in which a node keeps its copy of the rights.
+// Reads and writes the file ACCESS, in which a node keeps its copy of the permissions.
 //
 // The file holds a CRC-32C of four bytes, little-endian, and then a storage.v1.AccessFile. Only its
 // owner can read it. The functions block, and only one thread may use them for a folder at a time.
@@ -23,8 +23,8 @@ struct SavedRights {
 absl::StatusOr<SavedRights> ReadAccessFile(const std::string& folder);
 // Replaces the file atomically and durably.
 absl::Status WriteAccessFile(const std::string& folder, const storage::v1::AccessFile& file);
-// Notes until the next write that newer rights exist. It renames the file to ACCESS.outdated, which
-// works on a full disk too.
+// Notes until the next write that newer permissions exist. It renames the file to ACCESS.outdated,
+// which works on a full disk too.
 absl::Status MarkAccessFileOutdated(const std::string& folder);
 
 }  // namespace rasputin::server

@@ -33,10 +33,11 @@ int64_t RefreshMicros(uint64_t age_max_seconds) {
 
 }  // namespace
 
-RightsKeeper::RightsKeeper(const Flags& flags, RightsHolder* holder, MetricsRegistry* registry)
+PermissionsKeeper::PermissionsKeeper(const Flags& flags, PermissionsHolder* holder,
+                                     MetricsRegistry* registry)
     : folder_(flags.storage_dir),
       is_secured_(flags.is_secured()),
-      refresh_us_(RefreshMicros(flags.rights_age_max_seconds)),
+      refresh_us_(RefreshMicros(flags.permissions_age_max_seconds)),
       holder_(holder),
       save_failures_(registry->AddCounter("rasputin_rights_save_failures_total",
                                           "Failed attempts to write the file ACCESS.")),
@@ -52,12 +53,12 @@ RightsKeeper::RightsKeeper(const Flags& flags, RightsHolder* holder, MetricsRegi
       "Time since this node's copy of the rights was known to be current, or -1 without a copy.",
       [this] {
         const std::lock_guard<std::mutex> lock(mutex_);
-        if (rights_ == nullptr) return -1.0;
+        if (permissions_ == nullptr) return -1.0;
         return static_cast<double>(std::abs(ReadClocks().wall_us - enforced_.read_at_us)) / 1e6;
       });
 }
 
-RightsKeeper::~RightsKeeper() {
+PermissionsKeeper::~PermissionsKeeper() {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     stopping_ = true;
@@ -68,7 +69,7 @@ RightsKeeper::~RightsKeeper() {
   saver_.join();
 }
 
-void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
+void PermissionsKeeper::Load(const storage::v1::StoreManifest& manifest) {
   if (manifest.cluster_id() == cluster_id_ && manifest.store_id() == store_id_) return;
   cluster_id_ = manifest.cluster_id();
   store_id_ = manifest.store_id();
@@ -83,7 +84,7 @@ void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
                             << (saved.ok() ? "the saved rights are outdated"
                                            : saved.status().message())
                             << kOnlyRoot << ". event=rights-unusable";
-  copy_ = whole ? RightsCopy(saved->file) : RightsCopy();
+  copy_ = whole ? PermissionsCopy(saved->file) : PermissionsCopy();
   State state;
   if (whole) {
     // A time in the future shows that the clock was set back, so the age is unknown.
@@ -98,19 +99,19 @@ void RightsKeeper::Load(const storage::v1::StoreManifest& manifest) {
     holder_->Set(std::move(book));
   }
   const std::lock_guard<std::mutex> lock(mutex_);
-  rights_ = whole ? holder_->Get() : nullptr;
+  permissions_ = whole ? holder_->Get() : nullptr;
   enforced_ = saved_ = state;
   needs_file_ = unusable || (!whole && is_secured_);
 }
 
-void RightsKeeper::LoadAtRestart(const storage::v1::StoreManifest& manifest) {
+void PermissionsKeeper::LoadAtRestart(const storage::v1::StoreManifest& manifest) {
   Load(manifest);
   if (holder_->Get() != nullptr) return;
   holder_->Confirm(-1);
   holder_->Set(storage::v1::AccessBook());
 }
 
-void RightsKeeper::OnRights(RightsUpdate update) {
+void PermissionsKeeper::OnPermissions(PermissionsUpdate update) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     updates_.push_back(std::move(update));
@@ -118,69 +119,69 @@ void RightsKeeper::OnRights(RightsUpdate update) {
   wake_enforcer_.notify_one();
 }
 
-storage::v1::AccessPosition RightsKeeper::Confirmed() const {
+storage::v1::AccessPosition PermissionsKeeper::Confirmed() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return saved_.position;
 }
 
-std::string RightsKeeper::Trouble() const {
+std::string PermissionsKeeper::Trouble() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!is_secured_ || rights_ != nullptr) return "";
+  if (!is_secured_ || permissions_ != nullptr) return "";
   return "the node has no copy of the rights yet: it must reach the leader of the meta range";
 }
 
-void RightsKeeper::EnforceUntilStopped() {
+void PermissionsKeeper::EnforceUntilStopped() {
   pthread_setname_np(pthread_self(), "rights");
   while (true) {
     std::unique_lock<std::mutex> lock(mutex_);
     wake_enforcer_.wait(lock, [this] { return stopping_ || !updates_.empty(); });
     if (stopping_) return;
-    std::vector<RightsUpdate> updates = std::exchange(updates_, {});
+    std::vector<PermissionsUpdate> updates = std::exchange(updates_, {});
     lock.unlock();
     Enforce(std::move(updates));
   }
 }
 
 // Only this thread changes `rights_` after Load, so it may read it without the mutex.
-void RightsKeeper::Enforce(std::vector<RightsUpdate> updates) {
+void PermissionsKeeper::Enforce(std::vector<PermissionsUpdate> updates) {
   const storage::v1::AccessPosition before = copy_.position();
   const State state = {updates.back().position, updates.back().read_at.wall_us};
-  for (RightsUpdate& update : updates) copy_.Apply(std::move(update));
+  for (PermissionsUpdate& update : updates) copy_.Apply(std::move(update));
   LOG_IF(WARNING, before.history() != 0 && !range::Includes(state.position, before))
       << "The meta range was recovered, and may have lost changes of the rights up to revision "
       << before.revision()
       << ": check users, roles, tokens and refused keys, and revoke again. "
          "event=rights-rolled-back";
-  if (rights_ == nullptr || !range::IsSame(before, state.position)) {
+  if (permissions_ == nullptr || !range::IsSame(before, state.position)) {
     holder_->Set(copy_.ToBook(cluster_id_));
   }
   holder_->Confirm(state.read_at_us / kMicrosPerSecond);
-  std::shared_ptr<const Rights> rights = holder_->Get();
+  std::shared_ptr<const Permissions> permissions = holder_->Get();
   const std::lock_guard<std::mutex> lock(mutex_);
-  rights_.swap(rights);  // The old table is freed outside the lock.
+  permissions_.swap(permissions);  // The old table is freed outside the lock.
   enforced_ = state;
   if (MustSave()) wake_saver_.notify_one();
 }
 
-// A node in plaintext writes no file as long as the cluster has never had rights.
-bool RightsKeeper::MustSave() const {
-  if (rights_ == nullptr) return false;
+// A node in plaintext writes no file as long as the cluster has never had permissions.
+bool PermissionsKeeper::MustSave() const {
+  if (permissions_ == nullptr) return false;
   if (needs_file_ || !range::IsSame(enforced_.position, saved_.position)) return true;
   return enforced_.position.revision() > 0 &&
          std::abs(enforced_.read_at_us - saved_.read_at_us) >= refresh_us_;
 }
 
-void RightsKeeper::SaveUntilStopped() {
+void PermissionsKeeper::SaveUntilStopped() {
   pthread_setname_np(pthread_self(), "rights-file");
   std::unique_lock<std::mutex> lock(mutex_);
   while (true) {
     wake_saver_.wait(lock, [this] { return stopping_ || MustSave(); });
     if (stopping_) return;
     const State state = enforced_;
-    std::shared_ptr<const Rights> rights = rights_;
+    std::shared_ptr<const Permissions> permissions = permissions_;
     lock.unlock();
-    const bool written = Save(state, *rights);
-    rights.reset();
+    const bool written = Save(state, *permissions);
+    permissions.reset();
     lock.lock();
     if (written) {
       saved_ = state;
@@ -193,9 +194,9 @@ void RightsKeeper::SaveUntilStopped() {
   }
 }
 
-bool RightsKeeper::Save(const State& state, const Rights& rights) {
+bool PermissionsKeeper::Save(const State& state, const Permissions& permissions) {
   storage::v1::AccessFile file;
-  *file.mutable_book() = rights.book();
+  *file.mutable_book() = permissions.book();
   file.set_history(state.position.history());
   file.set_store_id(store_id_);
   file.set_read_at_us(state.read_at_us);
@@ -205,8 +206,8 @@ bool RightsKeeper::Save(const State& state, const Rights& rights) {
     LOG_IF(INFO, failed_before) << "The rights are saved again. event=rights-saved";
     return true;
   }
-  // The old file would bring revoked rights back at the next start. If this fails too, the store
-  // has at least not confirmed the revocation.
+  // The old file would bring revoked permissions back at the next start. If this fails too, the
+  // store has at least not confirmed the revocation.
   if (!range::IsSame(state.position, Confirmed())) MarkAccessFileOutdated(folder_).IgnoreError();
   LOG_IF(WARNING, !failed_before) << "The rights are in force but cannot be saved ("
                                   << status.message()

@@ -26,8 +26,8 @@ struct Process {
   explicit Process(const Flags& flags) : keeper(flags, &holder, &registry) {}
 
   MetricsRegistry registry;
-  RightsHolder holder;
-  RightsKeeper keeper;
+  PermissionsHolder holder;
+  PermissionsKeeper keeper;
 };
 
 // The test's time limit ends a wait that is in vain.
@@ -35,19 +35,19 @@ void Await(const std::function<bool()>& condition) {
   while (!condition()) std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 
-class RightsKeeperTest : public ::testing::Test {
+class PermissionsKeeperTest : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_NE(mkdtemp(folder_.data()), nullptr);
     Restart();
     EXPECT_EQ(node_->holder.Get(), nullptr);
-    RightsUpdate update = Update(1);
+    PermissionsUpdate update = Update(1);
     update.entries.resize(2);
     update.entries[0].set_key("uweb");
     update.entries[0].mutable_user()->mutable_user()->set_name("web");
     update.entries[1].set_key("kstolen");
     update.entries[1].mutable_refused()->set_key_id("stolen");
-    node_->keeper.OnRights(update);
+    node_->keeper.OnPermissions(update);
     AwaitConfirmed(1);
   }
 
@@ -55,7 +55,7 @@ class RightsKeeperTest : public ::testing::Test {
     Flags flags;
     flags.storage_dir = folder_;
     flags.certs_dir = "certs";
-    flags.rights_age_max_seconds = 40;
+    flags.permissions_age_max_seconds = 40;
     node_ = std::make_unique<Process>(flags);
     BecomeStore(store_id, cluster_id);
   }
@@ -65,17 +65,17 @@ class RightsKeeperTest : public ::testing::Test {
     manifest.set_store_id(store_id);
     node_->keeper.Load(manifest);
   }
-  static RightsUpdate Update(uint64_t revision, int64_t at_seconds = 100) {
-    RightsUpdate update;
+  static PermissionsUpdate Update(uint64_t revision, int64_t at_seconds = 100) {
+    PermissionsUpdate update;
     update.position.set_history(5);
     update.position.set_revision(revision);
     update.read_at.wall_us = at_seconds * 1'000'000;
     return update;
   }
   void DeleteWeb() {
-    RightsUpdate update = Update(2);
+    PermissionsUpdate update = Update(2);
     update.entries.emplace_back().set_key("uweb");
-    node_->keeper.OnRights(update);
+    node_->keeper.OnPermissions(update);
   }
   void AwaitConfirmed(uint64_t revision) {
     Await([&] { return node_->keeper.Confirmed().revision() == revision; });
@@ -93,8 +93,8 @@ class RightsKeeperTest : public ::testing::Test {
   std::unique_ptr<Process> node_;
 };
 
-// etcd did not load its rights at a restart (its issue 14355).
-TEST_F(RightsKeeperTest, ARestartKeepsTheRightsAndTheirAge) {
+// etcd did not load its permissions at a restart (its issue 14355).
+TEST_F(PermissionsKeeperTest, ARestartKeepsThePermissionsAndTheirAge) {
   EXPECT_EQ(fs::status(folder_ + "/ACCESS").permissions(),
             fs::perms::owner_read | fs::perms::owner_write);
   Restart();
@@ -109,20 +109,20 @@ TEST_F(RightsKeeperTest, ARestartKeepsTheRightsAndTheirAge) {
   EXPECT_TRUE(node_->holder.IsRefused("stolen"));
 }
 
-TEST_F(RightsKeeperTest, AnUnchangedCopyIsNotBuiltAgainButItsTimeIsSaved) {
-  node_->keeper.OnRights(Update(1, 110));
+TEST_F(PermissionsKeeperTest, AnUnchangedCopyIsNotBuiltAgainButItsTimeIsSaved) {
+  node_->keeper.OnPermissions(Update(1, 110));
   Await([&] { return ReadAccessFile(folder_)->file.read_at_us() == 110'000'000; });
   EXPECT_EQ(node_->holder.generation(), 1u);
 }
 
-TEST_F(RightsKeeperTest, ATimeInTheFutureCountsAsVeryOld) {
-  node_->keeper.OnRights(Update(2, 100'000'000'000));
+TEST_F(PermissionsKeeperTest, ATimeInTheFutureCountsAsVeryOld) {
+  node_->keeper.OnPermissions(Update(2, 100'000'000'000));
   AwaitConfirmed(2);
   Restart();
   EXPECT_EQ(node_->holder.confirmed_at_seconds(), 0);
 }
 
-TEST_F(RightsKeeperTest, ADamagedFileGivesNoRightsAndIsReplaced) {
+TEST_F(PermissionsKeeperTest, ADamagedFileGivesNoPermissionsAndIsReplaced) {
   const std::string path = folder_ + "/ACCESS";
   const auto flip = [&](std::streamoff at) {
     std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
@@ -138,11 +138,11 @@ TEST_F(RightsKeeperTest, ADamagedFileGivesNoRightsAndIsReplaced) {
   Restart();
   EXPECT_FALSE(KnowsWeb());
   EXPECT_LT(node_->holder.confirmed_at_seconds(), 0);
-  node_->keeper.OnRights(RightsUpdate());
+  node_->keeper.OnPermissions(PermissionsUpdate());
   Await([&] { return ReadAccessFile(folder_).ok(); });
 }
 
-TEST_F(RightsKeeperTest, TheFileOfAnotherStoreAdmitsNoUser) {
+TEST_F(PermissionsKeeperTest, TheFileOfAnotherStoreAdmitsNoUser) {
   Restart(1, 8);
   EXPECT_EQ(node_->holder.Get(), nullptr);
   Restart();
@@ -150,7 +150,7 @@ TEST_F(RightsKeeperTest, TheFileOfAnotherStoreAdmitsNoUser) {
   ExpectOnlyRefusedKeys();
 }
 
-TEST_F(RightsKeeperTest, ARevocationThatCannotBeSavedIsEnforcedButNotConfirmed) {
+TEST_F(PermissionsKeeperTest, ARevocationThatCannotBeSavedIsEnforcedButNotConfirmed) {
   fs::create_directory(folder_ + "/ACCESS.new");
   DeleteWeb();
   Await([&] { return fs::exists(folder_ + "/ACCESS.outdated"); });

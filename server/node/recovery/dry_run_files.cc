@@ -78,12 +78,12 @@ class DryLogFolder final : public SegmentDirectory {
   std::map<std::string, uint64_t> made_;  // Holds the sizes of the files that only seem to exist.
 };
 
-class DryBulkFiles final : public kv::BulkFiles {
+class DryBlobFiles final : public kv::BlobFiles {
  public:
-  explicit DryBulkFiles(std::shared_ptr<kv::BulkFiles> real) : real_(std::move(real)) {}
+  explicit DryBlobFiles(std::shared_ptr<kv::BlobFiles> real) : real_(std::move(real)) {}
 
-  absl::StatusOr<std::map<kv::BulkFileId, uint64_t>> List() override { return real_->List(); }
-  absl::Status Append(kv::BulkFileId, uint64_t, absl::string_view, absl::string_view) override {
+  absl::StatusOr<std::map<kv::BlobFileId, uint64_t>> List() override { return real_->List(); }
+  absl::Status Append(kv::BlobFileId, uint64_t, absl::string_view, absl::string_view) override {
     return absl::UnavailableError("the bulk files are read-only");
   }
   absl::StatusOr<std::string> Read(const kv::Extent& extent, Source) override {
@@ -93,14 +93,14 @@ class DryBulkFiles final : public kv::BulkFiles {
   absl::Status Sync() override { return absl::OkStatus(); }
   uint64_t UnsyncedBytes() const override { return 0; }
   void Punch(const kv::Extent&) override {}
-  void Remove(kv::BulkFileId) override {}
+  void Remove(kv::BlobFileId) override {}
   bool IsFreeing() const override { return false; }
   kv::DiskSpace Space() const override { return real_->Space(); }
   void SetReserve(uint64_t, uint64_t) override {}
   uint64_t ReserveBytes() const override { return real_->ReserveBytes(); }
 
  private:
-  const std::shared_ptr<kv::BulkFiles> real_;
+  const std::shared_ptr<kv::BlobFiles> real_;
 };
 
 }  // namespace
@@ -109,8 +109,8 @@ std::unique_ptr<SegmentDirectory> DryRunOf(SegmentDirectory* real) {
   return std::make_unique<DryLogFolder>(real);
 }
 
-std::shared_ptr<kv::BulkFiles> DryRunOf(std::shared_ptr<kv::BulkFiles> real) {
-  return std::make_shared<DryBulkFiles>(std::move(real));
+std::shared_ptr<kv::BlobFiles> DryRunOf(std::shared_ptr<kv::BlobFiles> real) {
+  return std::make_shared<DryBlobFiles>(std::move(real));
 }
 
 }  // namespace rasputin::server

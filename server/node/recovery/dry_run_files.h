@@ -15,7 +15,7 @@ namespace rasputin::server {
 
 // `real` must outlive the result.
 std::unique_ptr<consensus::log::SegmentDirectory> DryRunOf(consensus::log::SegmentDirectory* real);
-std::shared_ptr<kv::BulkFiles> DryRunOf(std::shared_ptr<kv::BulkFiles> real);
+std::shared_ptr<kv::BlobFiles> DryRunOf(std::shared_ptr<kv::BlobFiles> real);
 
 }  // namespace rasputin::server
 

@@ -248,7 +248,7 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   absl::Status there = opened.directory->CheckStateIsThere();
   const auto manifest = range::Store::ReadManifest(opened.log.get());
   there.Update(manifest.ok() ? CheckOwner(*opened.directory, *manifest) : manifest.status());
-  there.Update(CheckMarksAreThere(*opened.directory));
+  there.Update(CheckMarkersAreThere(*opened.directory));
   // Only a node can ask whether the rest of the cluster still runs the older program.
   if (there.ok() && range::IsOlderDirectory(*manifest)) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -261,13 +261,13 @@ absl::StatusOr<Opened> Open(const std::string& path) {
   kv::RocksOptions rocks;
   rocks.path = opened.directory->state_path();
   rocks.blocking = true;
-  kv::BulkOptions bulk;
+  kv::BlobOptions blob;
   // A tool begins no bulk files, and holds back no entry.
-  bulk.may_separate = false;
-  bulk.unsynced_bytes_max = ~uint64_t{0};
-  bulk.queue_bytes = 0;
-  bulk.store_id = StoreOfSegments(opened.directory->log_path());
-  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+  blob.may_separate = false;
+  blob.unsynced_bytes_max = ~uint64_t{0};
+  blob.queue_bytes = 0;
+  blob.store_id = StoreOfSegments(opened.directory->log_path());
+  absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, blob);
   if (!disk.ok()) return disk.status();
   opened.disk = *std::move(disk);
   range::StoreOptions options;

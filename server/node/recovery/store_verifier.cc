@@ -181,16 +181,16 @@ bool StoreVerifier::CheckTables(const kv::Engine& tables) {
 }
 
 std::unique_ptr<kv::Engine> StoreVerifier::CheckValues(uint64_t store, kv::Engine* tables) {
-  kv::BulkOptions options;
+  kv::BlobOptions options;
   options.store_id = store;
   options.may_separate = false;
   options.on_damage = [this](const std::string& where) {
     NoteMinor(kValuesPart, where + "; the running node asks other replicas for it");
   };
-  auto engine = kv::BulkEngine::Open(
-      std::move(options), tables, DryRunOf(PosixBulkFiles::At(directory_->state_path() + "/bulk")));
+  auto engine = kv::BlobEngine::Open(
+      std::move(options), tables, DryRunOf(PosixBlobFiles::At(directory_->state_path() + "/bulk")));
   if (!Passes(kValuesPart, engine.status())) return nullptr;
-  kv::BulkValues* const values = (*engine)->bulk();
+  kv::BlobValues* const values = (*engine)->blob();
   uint64_t bytes = 0;
   std::string last;
   do {

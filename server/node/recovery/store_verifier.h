@@ -1,4 +1,4 @@
-// Verifies a stopped store: its small files, log, tables and bulk files, and that they fit
+// Verifies a stopped store: its small files, log, tables and blob files, and that they fit
 // together.
 //
 // It reads with the code of a starting node, past the page cache, and changes no data. It cannot

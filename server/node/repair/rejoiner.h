@@ -51,7 +51,7 @@ class Rejoiner {
   void AddMetrics(MetricsRegistry* registry) const;
   // Marks the store and begins to ask for a new id. `damage` describes the damage, and is empty if
   // the store has been set aside already. `manifest` is the damaged store's, if it can be read.
-  // Fails if the mark cannot be written. Call it at most once.
+  // Fails if the marker cannot be written. Call it at most once.
   absl::Status Start(const std::string& damage,
                      const std::optional<storage::v1::StoreManifest>& manifest);
   // Tells the user what is damaged and what the node waits for. It is empty if nothing is damaged.

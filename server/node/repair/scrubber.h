@@ -1,4 +1,4 @@
-// Reads all tables and bulk files again and again, to find damage in data that no client reads.
+// Reads all tables and blob files again and again, to find damage in data that no client reads.
 //
 // It reads one file at a time on the scheduler, and pauses to keep to a given rate. The class is
 // thread-safe.
@@ -25,7 +25,7 @@ class Scrubber {
     // Verifies the table after `*last`, stores its name there and returns its size in bytes. It
     // leaves `*last` empty at the end of a pass. See kv::VerifyNextTable.
     std::function<absl::StatusOr<uint64_t>(std::string* last)> verify_next_table;
-    // Does the same for bulk files, whose damage the store repairs [C-6]. See kv::BulkValues.
+    // Does the same for blob files, whose damage the store repairs [C-6]. See kv::BlobValues.
     std::function<absl::StatusOr<uint64_t>(std::string* last)> verify_next_values;
     // Ends the process because a table is damaged.
     std::function<void(const absl::Status&)> fatal;

@@ -20,7 +20,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-// The engine has one table of 3,000 bytes and 500 in bulk files. The rate is 1,000 bytes a second.
+// The engine has one table of 3,000 bytes and 500 in blob files. The rate is 1,000 bytes a second.
 class ScrubberTest : public ::testing::Test {
  protected:
   Scrubber::Ports Ports() {

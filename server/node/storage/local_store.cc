@@ -53,7 +53,7 @@ absl::Status LocalStore::OpenLogDirectory() {
   } else {
     absl::Status status = storage_dir_->CheckManifestIsThere();
     if (status.ok()) status = storage_dir_->CheckStateIsThere();
-    if (status.ok()) status = CheckMarksAreThere(*storage_dir_);
+    if (status.ok()) status = CheckMarkersAreThere(*storage_dir_);
     if (!status.ok()) return status;
   }
   absl::StatusOr<std::unique_ptr<PosixDirectory>> log =

@@ -49,7 +49,7 @@ TEST_F(LocalStoreTest, ShowsTheManifestWhileItIsBeingChecked) {
   EXPECT_EQ(checked.message(), "runs elsewhere");
 }
 
-TEST_F(LocalStoreTest, OnlyDataLossMarksTheStore) {
+TEST_F(LocalStoreTest, OnlyDataLossMarkersTheStore) {
   EXPECT_EQ(store->MarkIfDamaged(absl::InternalError("sync")), absl::InternalError("sync"));
   EXPECT_FALSE(Restart().MustRejoin());
   EXPECT_TRUE(absl::IsDataLoss(store->MarkIfDamaged(absl::DataLossError("bad block"))));

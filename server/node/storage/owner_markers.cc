@@ -31,8 +31,8 @@ constexpr char kBeforeStarts[] = ", starts ";
 constexpr char kNewestMark[] = "/NEWEST";
 constexpr size_t kStartsKept = 32;
 
-struct OwnerMark {
-  std::string owner;             // It is empty if the mark is missing or damaged.
+struct OwnerMarker {
+  std::string owner;             // It is empty if the marker is missing or damaged.
   std::vector<uint64_t> starts;  // They rise by random steps, so those of a clone differ.
 };
 
@@ -44,9 +44,9 @@ std::string OwnerOf(const storage::v1::StoreManifest& manifest) {
   return absl::StrCat("store ", manifest.store_id(), " of cluster ", manifest.cluster_id());
 }
 
-absl::StatusOr<OwnerMark> ReadOwner(const std::string& folder) {
+absl::StatusOr<OwnerMarker> ReadOwner(const std::string& folder) {
   std::ifstream file(folder + "/OWNER");
-  if (!file.is_open() && (errno == ENOENT || errno == ENOTDIR)) return OwnerMark();
+  if (!file.is_open() && (errno == ENOENT || errno == ENOTDIR)) return OwnerMarker();
   std::string line;
   uint32_t checksum = 0;
   std::getline(file, line) >> checksum;
@@ -55,26 +55,26 @@ absl::StatusOr<OwnerMark> ReadOwner(const std::string& folder) {
         absl::StrCat(folder, "/OWNER cannot be read (", strerror(errno),
                      "): check the disk, and that the folder belongs to this user"));
   }
-  if (checksum != api::Crc32c(line)) return OwnerMark();
+  if (checksum != api::Crc32c(line)) return OwnerMarker();
   const std::pair<std::string, std::string> parts = absl::StrSplit(line, kBeforeStarts);
-  OwnerMark mark{parts.first, {}};
+  OwnerMarker marker{parts.first, {}};
   std::istringstream starts(parts.second);
-  for (uint64_t start = 0; starts >> start;) mark.starts.push_back(start);
-  return mark;
+  for (uint64_t start = 0; starts >> start;) marker.starts.push_back(start);
+  return marker;
 }
 
 // A folder that is older than the log is safe: the store replays what it lacks, or notices the gap.
 absl::Status CheckStarts(const StorageDir& directory) {
-  const absl::StatusOr<OwnerMark> log = ReadOwner(directory.log_path());
+  const absl::StatusOr<OwnerMarker> log = ReadOwner(directory.log_path());
   if (!log.ok() || log->starts.empty()) return log.status();
   for (const std::string& folder : OwnedFolders(directory)) {
-    const absl::StatusOr<OwnerMark> mark = ReadOwner(folder);
-    if (!mark.ok()) return mark.status();
-    if (mark->starts.empty() ||
-        std::count(log->starts.begin(), log->starts.end(), mark->starts.back()) > 0)
+    const absl::StatusOr<OwnerMarker> marker = ReadOwner(folder);
+    if (!marker.ok()) return marker.status();
+    if (marker->starts.empty() ||
+        std::count(log->starts.begin(), log->starts.end(), marker->starts.back()) > 0)
       continue;
-    // Bulk files may return after more starts than the log remembers. Their values have checksums.
-    if (mark->starts.back() < log->starts.front() && folder != directory.state_path()) continue;
+    // Blob files may return after more starts than the log remembers. Their values have checksums.
+    if (marker->starts.back() < log->starts.front() && folder != directory.state_path()) continue;
     return absl::DataLossError(absl::StrCat(
         folder, kRanWithoutLog, ": it stems from a clone, or one of the two went back in time",
         folder == directory.state_path() ? "" : "; to use these files anyway, delete log/OWNER"));
@@ -83,10 +83,10 @@ absl::Status CheckStarts(const StorageDir& directory) {
 }
 
 absl::Status CheckNewestSegment(const StorageDir& directory) {
-  const std::string mark = directory.log_path() + kNewestMark;
+  const std::string marker = directory.log_path() + kNewestMark;
   std::string marked;
   uint32_t checksum = 0;
-  std::ifstream(mark) >> marked >> checksum;
+  std::ifstream(marker) >> marked >> checksum;
   if (marked.empty() || checksum != api::Crc32c(marked)) return absl::OkStatus();
   std::error_code error;
   std::filesystem::directory_iterator it(directory.log_path(), error);
@@ -96,36 +96,36 @@ absl::Status CheckNewestSegment(const StorageDir& directory) {
   }
   if (error) return absl::FailedPreconditionError(absl::StrCat("log/: ", error.message()));
   return absl::DataLossError(
-      absl::StrCat("the log is damaged: ", marked, " is missing; put it back, or delete ", mark,
+      absl::StrCat("the log is damaged: ", marked, " is missing; put it back, or delete ", marker,
                    " to go on without its writes; then run `rasputind verify --clear`"));
 }
 
 }  // namespace
 
 absl::Status MarkNewestSegment(const StorageDir& directory, const std::string& name) {
-  const std::string mark = directory.log_path() + kNewestMark;
+  const std::string marker = directory.log_path() + kNewestMark;
   // The segment's name must be durable first.
   int error = api::SyncFolder(directory.log_path());
   if (error == 0)
-    error = api::ReplaceFileDurably(mark, absl::StrCat(name, "\n", api::Crc32c(name), "\n"));
+    error = api::ReplaceFileDurably(marker, absl::StrCat(name, "\n", api::Crc32c(name), "\n"));
   return error == 0 ? absl::OkStatus()
-                    : absl::InternalError(absl::StrCat(mark, ": ", strerror(error)));
+                    : absl::InternalError(absl::StrCat(marker, ": ", strerror(error)));
 }
 
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest) {
   for (const std::string& folder : OwnedFolders(directory)) {
-    const absl::StatusOr<OwnerMark> mark = ReadOwner(folder);
-    if (!mark.ok()) return mark.status();
-    if (mark->owner.empty() || mark->owner == OwnerOf(manifest)) continue;
+    const absl::StatusOr<OwnerMarker> marker = ReadOwner(folder);
+    if (!marker.ok()) return marker.status();
+    if (marker->owner.empty() || marker->owner == OwnerOf(manifest)) continue;
     return absl::FailedPreconditionError(
-        absl::StrCat(folder, " belongs to ", mark->owner, ", but log/ to ", OwnerOf(manifest),
+        absl::StrCat(folder, " belongs to ", marker->owner, ", but log/ to ", OwnerOf(manifest),
                      ": mount this node's own volumes; nothing was changed"));
   }
   const absl::Status status = CheckStarts(directory);
   return status.ok() ? CheckNewestSegment(directory) : status;
 }
 
-absl::Status CheckMarksAreThere(const StorageDir& directory) {
+absl::Status CheckMarkersAreThere(const StorageDir& directory) {
   const auto is_marked = [](const std::string& folder) {
     return access((folder + "/OWNER").c_str(), F_OK) == 0;
   };
@@ -142,11 +142,11 @@ absl::Status CheckMarksAreThere(const StorageDir& directory) {
 }
 
 absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest) {
-  absl::StatusOr<OwnerMark> log = ReadOwner(directory.log_path());
+  absl::StatusOr<OwnerMarker> log = ReadOwner(directory.log_path());
   if (!log.ok()) return log.status();
   std::vector<uint64_t>& starts = log->starts;
   std::vector<std::string> folders = OwnedFolders(directory);
-  // The log gets its first mark last, but each later start first.
+  // The log gets its first marker last, but each later start first.
   if (!starts.empty()) std::reverse(folders.begin(), folders.end());
   starts.push_back((starts.empty() ? 0 : starts.back()) + 1 + std::random_device()());
   if (starts.size() > kStartsKept) starts.erase(starts.begin());

@@ -17,16 +17,17 @@ namespace rasputin::server {
 
 inline constexpr char kRanWithoutLog[] = " has run without this log/";
 
-// Returns FAILED_PRECONDITION if a folder names another owner, or its mark cannot be read. Returns
-// DATA_LOSS, with the words above, if it has had a start that the log does not know, and DATA_LOSS
-// if the log has lost its end. Call it before the engine opens, which deletes unknown bulk files.
+// Returns FAILED_PRECONDITION if a folder names another owner, or its marker cannot be read.
+// Returns DATA_LOSS, with the words above, if it has had a start that the log does not know, and
+// DATA_LOSS if the log has lost its end. Call it before the engine opens, which deletes unknown
+// blob files.
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
 
-// Returns FAILED_PRECONDITION if a folder has lost its mark, as an empty mount point has. What the
-// store wrote there would be hidden by the next mount.
-absl::Status CheckMarksAreThere(const StorageDir& directory);
+// Returns FAILED_PRECONDITION if a folder has lost its marker, as an empty mount point has. What
+// the store wrote there would be hidden by the next mount.
+absl::Status CheckMarkersAreThere(const StorageDir& directory);
 
-// Call it after the store has opened with these folders. It adds a start to each mark.
+// Call it after the store has opened with these folders. It adds a start to each marker.
 absl::Status MarkOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);
 
 // Notes in log/NEWEST that the log has reached this segment. Nothing else would miss the last one.

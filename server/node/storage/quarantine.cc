@@ -151,13 +151,13 @@ absl::Status Quarantine::MarkDamaged(const std::string& reason) const {
   if (earlier.has_value() && (!ChecksumsCanRefute(*earlier) || ChecksumsCanRefute(reason))) {
     return absl::OkStatus();
   }
-  const std::string mark = path_ + kDamaged;
+  const std::string marker = path_ + kDamaged;
   // A crash must not leave the file empty, because that is an operator's order.
-  if (api::ReplaceFileDurably(mark, absl::StrCat(reason, "\n")) == 0) return absl::OkStatus();
-  const int error = api::WriteAndSyncFile(mark, O_CREAT | O_TRUNC, absl::StrCat(reason, "\n"));
+  if (api::ReplaceFileDurably(marker, absl::StrCat(reason, "\n")) == 0) return absl::OkStatus();
+  const int error = api::WriteAndSyncFile(marker, O_CREAT | O_TRUNC, absl::StrCat(reason, "\n"));
   // A hole needs no space, and tells this mark from the empty one of an operator.
-  if (error != 0) std::ignore = truncate(mark.c_str(), 1);
-  if (error != 0 && !Exists(mark)) return Failed(absl::StrCat("write ", mark), error);
+  if (error != 0) std::ignore = truncate(marker.c_str(), 1);
+  if (error != 0 && !Exists(marker)) return Failed(absl::StrCat("write ", marker), error);
   return SyncFolder(path_);
 }
 

@@ -50,7 +50,7 @@ TEST_F(QuarantineTest, AVerdictThatChecksumsCannotRefuteOutranksOneThatTheyCan) 
   EXPECT_EQ(quarantine_.Damage(), "the store went back in time");
 }
 
-TEST_F(QuarantineTest, AMarkThatCannotBeLookedUpStopsTheStart) {
+TEST_F(QuarantineTest, AMarkerThatCannotBeLookedUpStopsTheStart) {
   EXPECT_TRUE(quarantine_.FinishSetAside().ok());
   fs::create_symlink("DAMAGED", path_ + "/DAMAGED");
   EXPECT_FALSE(quarantine_.FinishSetAside().ok());

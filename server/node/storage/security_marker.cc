@@ -18,11 +18,12 @@ constexpr char kSecuredFile[] = "/SECURED";
 
 }  // namespace
 
-absl::StatusOr<std::vector<std::string>> ReadSecurityMark(const std::string& storage_dir) {
+absl::StatusOr<std::vector<std::string>> ReadSecurityMarker(const std::string& storage_dir) {
   const std::string path = storage_dir + kSecuredFile;
   std::vector<std::string> fingerprints;
   if (access(path.c_str(), F_OK) != 0) {
-    // Only the stores of a secured cluster have a copy of the rights, also those without a mark.
+    // Only the stores of a secured cluster have a copy of the permissions, also those without a
+    // marker.
     for (const char* name : {"/ACCESS", "/ACCESS.outdated"}) {
       if (access((storage_dir + name).c_str(), F_OK) == 0) return fingerprints;
     }
@@ -35,8 +36,8 @@ absl::StatusOr<std::vector<std::string>> ReadSecurityMark(const std::string& sto
                                                     "): check its owner and the disk"));
 }
 
-absl::Status WriteSecurityMark(const std::string& storage_dir,
-                               const std::vector<std::string>& fingerprints) {
+absl::Status WriteSecurityMarker(const std::string& storage_dir,
+                                 const std::vector<std::string>& fingerprints) {
   const std::string path = storage_dir + kSecuredFile;
   std::string lines;
   for (const std::string& fingerprint : fingerprints) absl::StrAppend(&lines, fingerprint, "\n");

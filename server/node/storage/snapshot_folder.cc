@@ -12,7 +12,7 @@ namespace {
 
 constexpr char kSnapshotAdvice[] =
     "make room there, ask another node, or use `rasputin etcd export`";
-// A file that is being read looks at the disk again after so many bytes.
+// A file that is being read looks at the disk again after this many bytes.
 constexpr uint64_t kReadBytesPerLook = 1 << 20;
 
 }  // namespace

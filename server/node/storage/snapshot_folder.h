@@ -22,7 +22,7 @@ namespace rasputin::server {
 class SnapshotFolder final : public SnapshotFiles,
                              public std::enable_shared_from_this<SnapshotFolder> {
  public:
-  // `space` measures the folder's disk. `free_bytes_min` is that of kv::BulkOptions.
+  // `space` measures the folder's disk. `free_bytes_min` is that of kv::BlobOptions.
   SnapshotFolder(std::string path, std::function<DiskSpace()> space,
                  std::optional<uint64_t> free_bytes_min);
 

@@ -24,7 +24,7 @@ namespace {
 // `given` has the fingerprints of the node's secrets, and is empty if their file is missing.
 absl::Status CheckSecuredStore(const Flags& store, const std::vector<std::string>& marked,
                                const std::vector<std::string>& given) {
-  const bool had_secret = !marked.empty() && marked.front() != kMarkOfCertificates;
+  const bool had_secret = !marked.empty() && marked.front() != kMarkerOfCertificates;
   const std::string lead = absl::StrCat("the store in ", store.storage_dir, " was secured by ",
                                         had_secret ? "a secret" : "certificates");
   const char* remedy =
@@ -33,7 +33,7 @@ absl::Status CheckSecuredStore(const Flags& store, const std::vector<std::string
     return absl::InvalidArgumentError(absl::StrCat(lead, ", and would now serve anybody: ", remedy,
                                                    ", or say --tls=off if that is meant"));
   }
-  // An open node learns of the rights while the others of its cluster are being secured.
+  // An open node learns of the permissions while the others of its cluster are being secured.
   const bool fits = marked.empty() ? !given.empty()
                                    : std::find_first_of(marked.begin(), marked.end(), given.begin(),
                                                         given.end()) != marked.end();
@@ -47,7 +47,7 @@ absl::Status CheckSecuredStore(const Flags& store, const std::vector<std::string
 absl::Status CheckSecuredStores(const std::vector<Flags>& stores,
                                 const std::vector<std::string>& given) {
   for (const Flags& store : stores) {
-    const auto marked = ReadSecurityMark(store.storage_dir);
+    const auto marked = ReadSecurityMarker(store.storage_dir);
     if (absl::IsNotFound(marked.status()) || !HoldsStore(store.storage_dir)) continue;
     absl::Status status = marked.ok() ? CheckSecuredStore(store, *marked, given) : marked.status();
     if (!status.ok()) return status;

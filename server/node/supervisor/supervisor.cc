@@ -102,8 +102,8 @@ absl::Status Supervisor::Prepare() {
     Say(LogLevel::kWarning, "store-dirs-not-saved",
         absl::StrCat("The node ", recorded.message(), ". Check the disk, and restart the node."));
   }
-  // Otherwise a further store might see the mark of the last run, and leave.
-  DepartureMarks(node_.storage_dir).Recover().IgnoreError();
+  // Otherwise a further store might see the marker of the last run, and leave.
+  DepartureMarkers(node_.storage_dir).Recover().IgnoreError();
   return absl::OkStatus();
 }
 

@@ -1,4 +1,4 @@
-// Owns the descriptor of a bulk file or folder, or knows why there is none.
+// Owns the descriptor of a blob file or folder, or knows why there is none.
 //
 // It is never changed after it is made, so threads may share it.
 

@@ -1,4 +1,4 @@
-// Writes large values to their bulk files in the thread `bulk-write`, with O_DIRECT [C-41].
+// Writes large values to their blob files in the thread `bulk-write`, with O_DIRECT [C-41].
 //
 // A file *streams* from a large value on, until it has had none for a moment. Meanwhile all its
 // appends are queued, and it has space allocated ahead, so that none of them can find the disk
@@ -35,7 +35,7 @@ class DirectWriter {
   static constexpr uint64_t kFreeBytesMin = uint64_t{2} << 30;
 
   struct File {
-    kv::BulkFileId id;
+    kv::BlobFileId id;
     std::string path;
     SharedDescriptor descriptor;
   };
@@ -65,7 +65,7 @@ class DirectWriter {
     uint64_t allocated = 0;
     Clock::time_point ends_at{};
   };
-  using Streams = std::map<kv::BulkFileId, Stream>;
+  using Streams = std::map<kv::BlobFileId, Stream>;
   struct Unmap {
     uint64_t bytes;
     void operator()(char* memory) const;

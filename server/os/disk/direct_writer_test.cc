@@ -1,4 +1,4 @@
-// Tests queued appends to real bulk files, also on file systems that refuse a part of them.
+// Tests queued appends to real blob files, also on file systems that refuse a part of them.
 
 #include "server/os/disk/direct_writer.h"
 
@@ -25,9 +25,9 @@ namespace rasputin::server {
 namespace {
 
 namespace fs = std::filesystem;
-using Source = kv::BulkFiles::Source;
+using Source = kv::BlobFiles::Source;
 
-constexpr kv::BulkFileId kFile = {11, 1};
+constexpr kv::BlobFileId kFile = {11, 1};
 constexpr uint64_t kBlock = 4096;
 constexpr uint64_t kLarge = DirectWriter::kBytesMin + 100;
 
@@ -68,7 +68,7 @@ class DirectWriterTest : public testing::Test {
     ASSERT_EQ(files_->Sync(), absl::OkStatus());
     EXPECT_FALSE(folder_.HasUnsyncedBytes());
     EXPECT_EQ(files_->UnsyncedBytes(), 0u);
-    files_ = PosixBulkFiles::At(root_ + "/bulk");
+    files_ = PosixBlobFiles::At(root_ + "/bulk");
     ExpectValues(Source::kDisk);
     EXPECT_LE(fs::file_size(path_), end_);
   }
@@ -87,7 +87,7 @@ class DirectWriterTest : public testing::Test {
   const std::string root_ = NewRoot();
   const std::string path_ = root_ + "/bulk/11/1";
   FaultyFolder folder_{root_};
-  std::shared_ptr<PosixBulkFiles> files_ = PosixBulkFiles::At(root_ + "/bulk", 1 << 20);
+  std::shared_ptr<PosixBlobFiles> files_ = PosixBlobFiles::At(root_ + "/bulk", 1 << 20);
   uint64_t end_ = kBlock;
   std::vector<kv::Extent> values_;
   std::atomic<int> calls_{0};

@@ -1,7 +1,7 @@
-// Opens the engine of a real store: RocksDB, with the bulk files in its subfolder `bulk`.
+// Opens the engine of a real store: RocksDB, with the blob files in its subfolder `bulk`.
 //
 // The server and the offline tools both open it this way. Whoever moves or copies the engine's
-// folder, as a quarantine does, thus takes the bulk files along.
+// folder, as a quarantine does, thus takes the blob files along.
 
 #ifndef RASPUTIN_SERVER_OS_DISK_DISK_ENGINE_H_
 #define RASPUTIN_SERVER_OS_DISK_DISK_ENGINE_H_
@@ -27,14 +27,14 @@
 namespace rasputin::server {
 
 struct DiskEngine {
-  std::shared_ptr<PosixBulkFiles> files;
+  std::shared_ptr<PosixBlobFiles> files;
   std::unique_ptr<kv::Engine> tables;      // Its rows are places where values are separated.
-  std::unique_ptr<kv::BulkEngine> engine;  // A store uses this one.
+  std::unique_ptr<kv::BlobEngine> engine;  // A store uses this one.
 };
 
 // [C-8] The reserve of a small disk is an eighth of it, and must have room for two flushes and a
 // purge.
-inline void FitToDisk(kv::RocksOptions* rocks, kv::BulkOptions* bulk) {
+inline void FitToDisk(kv::RocksOptions* rocks, kv::BlobOptions* blob) {
   std::error_code error;
   const uint64_t bytes =
       std::filesystem::space(std::filesystem::path(rocks->path).parent_path(), error).capacity;
@@ -43,32 +43,32 @@ inline void FitToDisk(kv::RocksOptions* rocks, kv::BulkOptions* bulk) {
   rocks->memtable_bytes = std::min(rocks->memtable_bytes, part);
   rocks->table_bytes = std::min(rocks->table_bytes, part);
   rocks->staging_leaves_free_bytes = std::min(rocks->staging_leaves_free_bytes, bytes / 16);
-  bulk->staging_leaves_free_bytes = std::min(bulk->staging_leaves_free_bytes, bytes / 16);
+  blob->staging_leaves_free_bytes = std::min(blob->staging_leaves_free_bytes, bytes / 16);
 }
 
 // Errors are those of kv::OpenRocksEngine. The caller holds the lock of the storage directory.
 inline absl::StatusOr<std::unique_ptr<DiskEngine>> OpenDiskEngine(kv::RocksOptions rocks,
-                                                                  kv::BulkOptions bulk) {
+                                                                  kv::BlobOptions blob) {
   kv::ListenToGlitches([](const std::string& path) {
     LOG(WARNING) << "The disk has transferred wrong bytes of " << path
                  << ". Nothing is damaged. Check the disk and the memory. event=disk-glitch";
   });
   auto disk = std::make_unique<DiskEngine>();
-  disk->files = PosixBulkFiles::At(rocks.path + "/bulk", bulk.queue_bytes);
-  FitToDisk(&rocks, &bulk);
+  disk->files = PosixBlobFiles::At(rocks.path + "/bulk", blob.queue_bytes);
+  FitToDisk(&rocks, &blob);
   absl::StatusOr<std::unique_ptr<kv::Engine>> tables = kv::OpenRocksEngine(rocks);
   if (absl::IsResourceExhausted(tables.status()) && disk->files->ReserveBytes() > 0) {
-    bulk.reserve_spent_bytes = disk->files->ReserveBytes();
+    blob.reserve_spent_bytes = disk->files->ReserveBytes();
     disk->files->SetReserve(0, 0);
     tables = kv::OpenRocksEngine(rocks);
   }
   if (!tables.ok()) return tables.status();
   disk->tables = *std::move(tables);
-  bulk.on_damage = [path = rocks.path](const std::string& where) {
+  blob.on_damage = [path = rocks.path](const std::string& where) {
     LOG(WARNING) << "In " << path << ", " << where
                  << "; another member is asked for it. event=bulk-file-damaged";
   };
-  auto engine = kv::BulkEngine::Open(std::move(bulk), disk->tables.get(), disk->files);
+  auto engine = kv::BlobEngine::Open(std::move(blob), disk->tables.get(), disk->files);
   if (!engine.ok()) return engine.status();
   disk->engine = *std::move(engine);
   return disk;

@@ -1,4 +1,4 @@
-// Tests the engine of a real store: RocksDB and bulk files on a real file system.
+// Tests the engine of a real store: RocksDB and blob files on a real file system.
 
 #include "server/os/disk/disk_engine.h"
 
@@ -43,9 +43,9 @@ class DiskEngineTest : public testing::Test {
     kv::RocksOptions rocks;
     rocks.path = path_;
     rocks.flush_on_close = false;
-    kv::BulkOptions bulk;
-    bulk.reserve_bytes_max = 1 << 20;
-    disk_ = OpenDiskEngine(rocks, bulk).value();
+    kv::BlobOptions blob;
+    blob.reserve_bytes_max = 1 << 20;
+    disk_ = OpenDiskEngine(rocks, blob).value();
   }
   void Put(const std::string& key, const std::string& value) {
     kv::EngineBatch batch;
@@ -54,7 +54,7 @@ class DiskEngineTest : public testing::Test {
   }
   void SweepUntil(const std::function<bool()>& done) {
     while (!done() || disk_->files->IsFreeing()) {
-      ASSERT_EQ(disk_->engine->bulk()->Run(now_ += std::chrono::seconds(1)), absl::OkStatus());
+      ASSERT_EQ(disk_->engine->blob()->Run(now_ += std::chrono::seconds(1)), absl::OkStatus());
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }
   }
@@ -76,7 +76,7 @@ class DiskEngineTest : public testing::Test {
   const std::string path_ = testing::TempDir() + "disk_engine";
   const std::string file_ = path_ + "/bulk/11/1";
   std::unique_ptr<DiskEngine> disk_;
-  kv::BulkValues::Time now_{};
+  kv::BlobValues::Time now_{};
 };
 
 TEST_F(DiskEngineTest, ChangesItsFormatWithTheFirstLargeValueAndSyncsBeforeAFlush) {
@@ -106,7 +106,7 @@ TEST_F(DiskEngineTest, GivesBackTheSpaceOfAWornFileAndOfItsLostEnd) {
     ASSERT_EQ(*disk_->engine->Get(Key(i)), Value(i));
     Put(Key(i), "small");
   }
-  SweepUntil([&] { return disk_->engine->bulk()->NextRun() == kv::BulkValues::Time::max(); });
+  SweepUntil([&] { return disk_->engine->blob()->NextRun() == kv::BlobValues::Time::max(); });
   EXPECT_TRUE(fs::is_empty(path_ + "/bulk"));
 }
 
@@ -116,8 +116,8 @@ TEST_F(DiskEngineTest, FindsFlippedCutAndMissingValues) {
   const auto damaged = [&] {
     Restart();
     std::string last;
-    EXPECT_EQ(disk_->engine->bulk()->VerifyNext(&last).value(), 120'000u);
-    return disk_->engine->bulk()->ListDamaged().size();
+    EXPECT_EQ(disk_->engine->blob()->VerifyNext(&last).value(), 120'000u);
+    return disk_->engine->blob()->ListDamaged().size();
   };
   EXPECT_EQ(damaged(), 0u);
   std::fstream(file_).seekp(10'000).put('!');
@@ -126,7 +126,7 @@ TEST_F(DiskEngineTest, FindsFlippedCutAndMissingValues) {
   EXPECT_EQ(damaged(), 2u);
   fs::remove_all(path_ + "/bulk");
   EXPECT_EQ(damaged(), 3u);
-  EXPECT_TRUE(*disk_->engine->bulk()->Rewrite(Key(1), Value(1)));
+  EXPECT_TRUE(*disk_->engine->blob()->Rewrite(Key(1), Value(1)));
   EXPECT_EQ(*disk_->engine->Get(Key(1)), Value(1));
 }
 
@@ -137,7 +137,7 @@ TEST_F(DiskEngineTest, KeepsFewFilesOpenForManyCollections) {
   ASSERT_TRUE(disk_->files->Sync().ok());
   SweepUntil([] { return true; });
   for (int i = 2; i < 100; ++i) ASSERT_EQ(*disk_->engine->Get(kv::DataKey(i, "k")), Value(i));
-  EXPECT_LE(open_files() - before, static_cast<int>(PosixBulkFiles::kOpenFilesMax));
+  EXPECT_LE(open_files() - before, static_cast<int>(PosixBlobFiles::kOpenFilesMax));
 }
 
 TEST_F(DiskEngineTest, ServesOtherThreadsWhileItFreesWhatTheyRead) {
@@ -149,7 +149,7 @@ TEST_F(DiskEngineTest, ServesOtherThreadsWhileItFreesWhatTheyRead) {
       at->Seek("");
       ASSERT_EQ(at->value().size(), 40'000u);
       ASSERT_EQ(disk_->engine->Get(Key(0)).status(), absl::OkStatus());
-      ASSERT_TRUE(disk_->engine->bulk()->VerifyNext(&last).ok());
+      ASSERT_TRUE(disk_->engine->blob()->VerifyNext(&last).ok());
     }
   });
   for (int i = 1; i < 10; ++i) {
@@ -158,20 +158,20 @@ TEST_F(DiskEngineTest, ServesOtherThreadsWhileItFreesWhatTheyRead) {
   }
   done = true;
   reader.join();
-  EXPECT_EQ(disk_->engine->bulk()->damaged_total(), 0u);
+  EXPECT_EQ(disk_->engine->blob()->damaged_total(), 0u);
 }
 
-TEST(PosixBulkFiles, AVanishedFileIsNamedAndItsOpenCopyIsKept) {
+TEST(PosixBlobFiles, AVanishedFileIsNamedAndItsOpenCopyIsKept) {
   const std::string folder = ::testing::TempDir() + "/vanishing";
-  const std::shared_ptr<PosixBulkFiles> files = PosixBulkFiles::At(folder);
-  const kv::BulkFileId kept = {2, 1};
-  const kv::BulkFileId freed = {2, 2};
-  for (const kv::BulkFileId file : {kept, freed})
+  const std::shared_ptr<PosixBlobFiles> files = PosixBlobFiles::At(folder);
+  const kv::BlobFileId kept = {2, 1};
+  const kv::BlobFileId freed = {2, 2};
+  for (const kv::BlobFileId file : {kept, freed})
     ASSERT_TRUE(files->Append(file, 0, "a", "b").ok());
   ASSERT_TRUE(files->Sync().ok());
   files->Remove(freed);
   std::filesystem::remove(folder + "/2/1");
-  const auto read = [&] { return files->Read({kept, 0, 2}, kv::BulkFiles::Source::kDisk); };
+  const auto read = [&] { return files->Read({kept, 0, 2}, kv::BlobFiles::Source::kDisk); };
   EXPECT_EQ(read().value_or(""), "ab");
   EXPECT_EQ(files->ListVanished(), std::vector<std::string>{folder + "/2/1"});
   files->Reopen(kept);

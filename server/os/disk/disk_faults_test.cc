@@ -43,7 +43,7 @@ constexpr uint64_t kTableBytes = 16 << 10;
 // With such tables, level 0 takes all those of a copy, and no compaction begins meanwhile.
 constexpr uint64_t kRoomyTableBytes = 128 << 20;
 constexpr size_t kSmallBytes = 120;
-constexpr size_t kLargeBytes = 33'000;  // Such a value goes to a bulk file.
+constexpr size_t kLargeBytes = 33'000;  // Such a value goes to a blob file.
 
 // Keys are long, so that a record of RocksDB's manifest covers several sectors.
 std::string Key(int number) {
@@ -87,10 +87,10 @@ class Subject {
     rocks.table_bytes = table_bytes;
     rocks.flush_on_close = false;
     rocks.staging_leaves_free_bytes = 0;
-    kv::BulkOptions bulk;
-    bulk.reserve_bytes_max = 0;
-    bulk.staging_leaves_free_bytes = 0;
-    absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, bulk);
+    kv::BlobOptions blob;
+    blob.reserve_bytes_max = 0;
+    blob.staging_leaves_free_bytes = 0;
+    absl::StatusOr<std::unique_ptr<DiskEngine>> disk = OpenDiskEngine(rocks, blob);
     if (!disk.ok()) return disk.status();
     disk_ = *std::move(disk);
     return absl::OkStatus();
@@ -356,7 +356,7 @@ class DiskFaultsTest : public testing::TestWithParam<Work> {
   int cuts_ = 0;
 };
 
-// A failed sync of a folder or a bulk file stops the store, whatever its cause [H-18].
+// A failed sync of a folder or a blob file stops the store, whatever its cause [H-18].
 bool MayWaitForSpace(const FileCall& call) {
   if (call.kind == Kind::kSyncs) {
     return !fs::is_directory(call.path) && !absl::StrContains(call.path, "/bulk/");

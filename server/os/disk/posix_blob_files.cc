@@ -46,13 +46,13 @@
 namespace rasputin::server {
 namespace {
 
-using kv::BulkFileId;
+using kv::BlobFileId;
 using kv::Extent;
 using Lock = std::lock_guard<std::mutex>;
 
 // A sync of the log waits for all that the disk has queued. So bytes go there early, in such steps.
 constexpr uint64_t kWriteBackBytes = 1 << 20;
-// So many unsynced bytes are synced without being asked.
+// This many unsynced bytes are synced without being asked.
 constexpr uint64_t kSyncBytes = 16 << 20;
 // Bytes that come faster than this are a *stream*. Only its newest part stays in the page cache.
 constexpr uint64_t kStreamBytesPerMs = 32 << 10;
@@ -161,7 +161,7 @@ class Worker {
   std::thread thread_;
 };
 
-class Files final : public PosixBulkFiles {
+class Files final : public PosixBlobFiles {
  public:
   Files(std::string folder, uint64_t queue_bytes)
       : folder_(std::move(folder)),
@@ -182,18 +182,18 @@ class Files final : public PosixBulkFiles {
     for (Worker* worker : {&loader_, &freer_, &syncer_}) worker->Stop();
   }
 
-  absl::StatusOr<std::map<BulkFileId, uint64_t>> List() override;
-  absl::Status Append(BulkFileId file, uint64_t offset, absl::string_view header,
+  absl::StatusOr<std::map<BlobFileId, uint64_t>> List() override;
+  absl::Status Append(BlobFileId file, uint64_t offset, absl::string_view header,
                       absl::string_view payload) override {
     return Add(file, offset, header, payload, /*may_queue=*/false);
   }
-  absl::Status Queue(BulkFileId file, uint64_t offset, absl::string_view header,
+  absl::Status Queue(BlobFileId file, uint64_t offset, absl::string_view header,
                      absl::string_view payload) override {
     return Add(file, offset, header, payload, /*may_queue=*/true);
   }
   uint64_t QueuedBytes() const override { return writer_.queue().waiting_bytes(); }
   absl::StatusOr<std::string> Read(const Extent& extent, Source source) override;
-  void Reopen(BulkFileId file) override {
+  void Reopen(BlobFileId file) override {
     kv::Uncache(PathOf(file));  // The cache may hold the result of a wrong read.
     writer_.queue().Forget(file);
     const Lock lock(mutex_);
@@ -203,7 +203,7 @@ class Files final : public PosixBulkFiles {
   absl::Status Sync() override;
   uint64_t UnsyncedBytes() const override { return QueuedBytes() + unsynced_bytes_; }
   void Punch(const Extent& extent) override;
-  void Remove(BulkFileId file) override;
+  void Remove(BlobFileId file) override;
   bool IsFreeing() const override { return freer_.unfinished() > 0; }
   kv::DiskSpace Space() const override;
   void SetReserve(uint64_t bytes, uint64_t margin_bytes) override;
@@ -229,20 +229,20 @@ class Files final : public PosixBulkFiles {
   std::string FolderOf(uint64_t collection_id) const {
     return absl::StrCat(folder_, "/", collection_id);
   }
-  std::string PathOf(BulkFileId file) const {
+  std::string PathOf(BlobFileId file) const {
     return absl::StrCat(FolderOf(file.collection_id), "/", file.number);
   }
-  SharedDescriptor Open(BulkFileId file);
-  void Close(BulkFileId file);
+  SharedDescriptor Open(BlobFileId file);
+  void Close(BlobFileId file);
   // Returns 0 or an errno.
-  int Create(BulkFileId file);
-  absl::Status Add(BulkFileId file, uint64_t offset, absl::string_view header,
+  int Create(BlobFileId file);
+  absl::Status Add(BlobFileId file, uint64_t offset, absl::string_view header,
                    absl::string_view payload, bool may_queue);
   void OnAppended(const std::string& path, const SharedDescriptor& descriptor,
                   const Extent& extent);
   absl::Status Fail(const std::string& path, int cause);
   void UncacheStreams(const std::map<std::string, Unsynced>& synced);
-  void PunchAll(BulkFileId file);
+  void PunchAll(BlobFileId file);
   void CheckHoles();
   void ResizeReserve(uint64_t bytes, uint64_t margin_bytes);
 
@@ -264,15 +264,15 @@ class Files final : public PosixBulkFiles {
   uint64_t streamed_bytes_ = 0;
 
   std::mutex mutex_;  // It guards the fields below, and is taken after the others.
-  std::map<BulkFileId, OpenFile> open_;
-  std::set<BulkFileId> existing_;  // A file leaves this set before it is removed.
-  std::map<BulkFileId, SharedDescriptor> vanished_;
+  std::map<BlobFileId, OpenFile> open_;
+  std::set<BlobFileId> existing_;  // A file leaves this set before it is removed.
+  std::map<BlobFileId, SharedDescriptor> vanished_;
   uint64_t uses_ = 0;
   uint64_t closes_ = 0;
   std::map<std::string, Unsynced> unsynced_;  // The key is the path of a file or a folder.
   uint64_t syncing_bytes_ = 0;  // The running sync has taken this part of the unsynced bytes.
   bool sync_queued_ = false;
-  std::map<BulkFileId, std::vector<Extent>> holes_;
+  std::map<BlobFileId, std::vector<Extent>> holes_;
   absl::Status failure_;
 
   Worker syncer_{"bulk-sync"};
@@ -284,11 +284,11 @@ class Files final : public PosixBulkFiles {
   DirectWriter writer_;
 };
 
-absl::StatusOr<std::map<BulkFileId, uint64_t>> Files::List() {
+absl::StatusOr<std::map<BlobFileId, uint64_t>> Files::List() {
   CheckHoles();
   const absl::StatusOr<std::vector<uint64_t>> collections = ListNumbers(folder_);
   if (!collections.ok()) return collections.status();
-  std::map<BulkFileId, uint64_t> lengths;
+  std::map<BlobFileId, uint64_t> lengths;
   for (const uint64_t collection_id : *collections) {
     const absl::StatusOr<std::vector<uint64_t>> numbers = ListNumbers(FolderOf(collection_id));
     if (!numbers.ok()) return numbers.status();
@@ -309,10 +309,10 @@ absl::StatusOr<std::map<BulkFileId, uint64_t>> Files::List() {
 
 std::vector<std::string> Files::ListVanished() {
   std::unique_lock<std::mutex> lock(mutex_);
-  const std::set<BulkFileId> files = existing_;
+  const std::set<BlobFileId> files = existing_;
   lock.unlock();
   std::vector<std::string> paths;
-  for (const BulkFileId file : files) {
+  for (const BlobFileId file : files) {
     if (access(PathOf(file).c_str(), F_OK) == 0 || errno != ENOENT) continue;
     const Lock again(mutex_);
     if (existing_.count(file) == 0) continue;
@@ -334,7 +334,7 @@ void Files::CheckHoles() {
 }
 
 // Files are opened and closed without the lock, because both may wait for the disk.
-SharedDescriptor Files::Open(BulkFileId file) {
+SharedDescriptor Files::Open(BlobFileId file) {
   SharedDescriptor evicted;
   std::unique_lock<std::mutex> lock(mutex_);
   if (const auto known = open_.find(file); known != open_.end()) {
@@ -359,7 +359,7 @@ SharedDescriptor Files::Open(BulkFileId file) {
 }
 
 // Drops the descriptors of a file that has been unlinked.
-void Files::Close(BulkFileId file) {
+void Files::Close(BlobFileId file) {
   std::unique_lock<std::mutex> lock(mutex_);
   ++closes_;
   const auto open = open_.extract(file);
@@ -369,7 +369,7 @@ void Files::Close(BulkFileId file) {
   lock.unlock();
 }
 
-int Files::Create(BulkFileId file) {
+int Files::Create(BlobFileId file) {
   const Lock folder_lock(folder_mutex_);
   std::map<std::string, SharedDescriptor> folders;
   for (const std::string& path : {parent_, folder_, FolderOf(file.collection_id)}) {
@@ -384,7 +384,7 @@ int Files::Create(BulkFileId file) {
   return made.cause;
 }
 
-absl::Status Files::Add(BulkFileId file, uint64_t offset, absl::string_view header,
+absl::Status Files::Add(BlobFileId file, uint64_t offset, absl::string_view header,
                         absl::string_view payload, bool may_queue) {
   std::unique_lock<std::mutex> lock(mutex_);
   if (!failure_.ok()) return failure_;
@@ -525,7 +525,7 @@ void Files::Punch(const Extent& extent) {
 }
 
 // It has a descriptor of its own, so that its sync hides no failure from Sync.
-void Files::PunchAll(BulkFileId file) {
+void Files::PunchAll(BlobFileId file) {
   const Descriptor descriptor(PathOf(file), O_RDWR);
   std::unique_lock<std::mutex> lock(mutex_);
   const std::vector<Extent> holes = std::move(holes_.extract(file).mapped());
@@ -542,7 +542,7 @@ void Files::PunchAll(BulkFileId file) {
 }
 
 // The removal need not be durable: the next start removes the files that hold no values.
-void Files::Remove(BulkFileId file) {
+void Files::Remove(BlobFileId file) {
   std::unique_lock<std::mutex> lock(mutex_);
   existing_.erase(file);
   lock.unlock();
@@ -596,7 +596,7 @@ void Files::ResizeReserve(uint64_t bytes, uint64_t margin_bytes) {
 
 }  // namespace
 
-std::shared_ptr<PosixBulkFiles> PosixBulkFiles::At(std::string folder, uint64_t queue_bytes) {
+std::shared_ptr<PosixBlobFiles> PosixBlobFiles::At(std::string folder, uint64_t queue_bytes) {
   return std::make_shared<Files>(std::move(folder), queue_bytes);
 }
 

@@ -1,9 +1,9 @@
-// Keeps bulk files on a real disk, as FOLDER/COLLECTION/NUMBER.
+// Keeps blob files on a real disk, as FOLDER/COLLECTION/NUMBER.
 //
 // Four threads do what may take long: `bulk-write` writes queued values, `bulk-sync` makes bytes
 // durable, `bulk-load` reads values into the page cache, and `bulk-free` makes holes and removes
 // files. Each starts when it is first needed, and so does the folder. The threading rules of
-// kv::BulkFiles apply.
+// kv::BlobFiles apply.
 
 #ifndef RASPUTIN_SERVER_OS_DISK_POSIX_BLOB_FILES_H_
 #define RASPUTIN_SERVER_OS_DISK_POSIX_BLOB_FILES_H_
@@ -18,13 +18,13 @@
 
 namespace rasputin::server {
 
-class PosixBulkFiles : public kv::BulkFiles {
+class PosixBlobFiles : public kv::BlobFiles {
  public:
   // About so many files are kept open.
   static constexpr size_t kOpenFilesMax = 64;
 
-  // The parent of the folder must exist before the first append. See kv::BulkOptions::queue_bytes.
-  static std::shared_ptr<PosixBulkFiles> At(std::string folder, uint64_t queue_bytes = 0);
+  // The parent of the folder must exist before the first append. See kv::BlobOptions::queue_bytes.
+  static std::shared_ptr<PosixBlobFiles> At(std::string folder, uint64_t queue_bytes = 0);
 
   // Has `loaded` called in `bulk-load` when IsLoading has become false. Waits for a call of the
   // former function. Null ends the calls.

@@ -399,7 +399,8 @@ std::vector<Flag> SecurityFlags() {
              {{"any", false}, {"certificate", true}},
              "With any, a client shows a certificate or a token (default). With certificate, "
              "nobody connects without a certificate."),
-      Number("rights-age-max-seconds", "SECONDS", &Flags::rights_age_max_seconds, 0, 86400 * 365,
+      Number("rights-age-max-seconds", "SECONDS", &Flags::permissions_age_max_seconds, 0,
+             86400 * 365,
              "If a node cannot refresh its copy of the rights for this long, it admits only root. "
              "With 0, it refuses only stale reads, after a minute."),
   };

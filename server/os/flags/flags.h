@@ -90,7 +90,7 @@ struct Flags {
   TlsMode tls = TlsMode::kUnset;  // After parsing, kRequired is the default of a secured node.
   bool client_certificate_required = false;
   std::map<std::string, KeyspaceTlsPaths> etcd_tls;  // The key is the name of a keyspace.
-  uint64_t rights_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.
+  uint64_t permissions_age_max_seconds = 0;  // With 0, a copy of the rights is never too old.
   // Protocol.
   uint64_t lease_duration_ms = 2000;
   bool is_lease_duration_given = false;

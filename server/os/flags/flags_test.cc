@@ -81,7 +81,7 @@ TEST(Flags, AFolderOfCertificatesRequiresTlsUnlessToldOtherwise) {
   EXPECT_EQ(ParseFlags({"--certs-dir=c", "--tls='Optional'"})->tls, TlsMode::kOptional);
   EXPECT_TRUE(
       ParseFlags({"--certs-dir=c", "--client-auth=certificate"})->client_certificate_required);
-  EXPECT_EQ(ParseFlags({"--rights-age-max-seconds=5m"})->rights_age_max_seconds, 300u);
+  EXPECT_EQ(ParseFlags({"--rights-age-max-seconds=5m"})->permissions_age_max_seconds, 300u);
 }
 
 TEST(Flags, RefusesSecurityThatWouldNotHold) {

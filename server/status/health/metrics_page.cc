@@ -26,7 +26,7 @@ void MetricsPage::AddStoreMetrics() {
   AddReplicaCounters();
   AddDiskSpace();
   AddSicknessAndDebt();
-  AddBulkMetrics(runtime_->disk(), registry_);
+  AddBlobMetrics(runtime_->disk(), registry_);
   changes_.AddTo(registry_);
   client_leases_.AddTo(registry_);
   logs_.AddTo(registry_);
@@ -47,7 +47,7 @@ void MetricsPage::AddStoreMetrics() {
       "rasputin_disk_full",
       "1 while the disk is full. The store then refuses writes that add data.", [this, log] {
         const kv::Engine& engine = *runtime_->engine();
-        const bool spent = engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
+        const bool spent = engine.blob()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull;
         return log->OutOfSpace() || engine.OutOfSpace() || spent ? 1.0 : 0.0;
       });
   registry_->AddGauge("rasputin_disk_stalled",
@@ -110,7 +110,7 @@ void MetricsPage::AddSicknessAndDebt() {
 void MetricsPage::AddDiskSpace() {
   // A file system that tells no size is reported with this one, or a larger one.
   constexpr uint64_t kNoSizeBytes = uint64_t{1} << 60;
-  const kv::BulkFiles* files = runtime_->disk()->files.get();
+  const kv::BlobFiles* files = runtime_->disk()->files.get();
   if (files->Space().total_bytes >= kNoSizeBytes) return;
   registry_->AddGauge("rasputin_disk_free_bytes", "Space that the store's disk has left for it.",
                       [files] { return static_cast<double>(files->Space().free_bytes); });

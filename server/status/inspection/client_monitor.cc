@@ -124,11 +124,11 @@ void ClientMonitor::LogTroubles(consensus::Instant now) {
 }
 
 void ClientMonitor::ReviewTokens(const consensus::ClockReading& now) {
-  const std::shared_ptr<const Rights> rights = rights_->Get();
-  if (rights == nullptr || now.boot < reviews_tokens_at_) return;
+  const std::shared_ptr<const Permissions> permissions = permissions_->Get();
+  if (permissions == nullptr || now.boot < reviews_tokens_at_) return;
   reviews_tokens_at_ = now.boot + kTokenReviewPeriod;
   const auto now_seconds = static_cast<int64_t>(now.wall_us / 1'000'000);
-  std::vector<type::v1::Token> tokens = token_uses_.ListExpiring(*rights, now_seconds);
+  std::vector<type::v1::Token> tokens = token_uses_.ListExpiring(*permissions, now_seconds);
   tokens.resize(std::min(tokens.size(), kReportedTokensMax));
   // The text changes each day, and each hour towards the end.
   auto logged = std::exchange(logged_expiries_, {});

@@ -37,9 +37,9 @@ class ClientMonitor {
   // Updates the values, as far as it can.
   using FindClues = std::function<void(Clues*)>;
 
-  // The registry and the rights must outlive this object.
-  ClientMonitor(const MetricsRegistry* registry, const RightsHolder* rights)
-      : registry_(registry), rights_(rights) {}
+  // The registry and the permissions must outlive this object.
+  ClientMonitor(const MetricsRegistry* registry, const PermissionsHolder* permissions)
+      : registry_(registry), permissions_(permissions) {}
 
   TroubleTally* troubles() { return &troubles_; }
   TokenUses* token_uses() { return &token_uses_; }
@@ -57,7 +57,7 @@ class ClientMonitor {
   void ReviewTokens(const consensus::ClockReading& now);
 
   const MetricsRegistry* const registry_;
-  const RightsHolder* const rights_;
+  const PermissionsHolder* const permissions_;
   TroubleTally troubles_;
   TokenUses token_uses_;
 

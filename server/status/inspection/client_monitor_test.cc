@@ -28,8 +28,8 @@ class ClientMonitorTest : public ::testing::Test {
   }
 
   MetricsRegistry registry_;
-  RightsHolder rights_;
-  ClientMonitor monitor_{&registry_, &rights_};
+  PermissionsHolder permissions_;
+  ClientMonitor monitor_{&registry_, &permissions_};
   consensus::ClockReading now_{};
 };
 

@@ -323,7 +323,8 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_damaged_values(census.damaged_values);
   health.set_lacks_values(store->LacksValues());
   health.set_lost_values(census.lost_values);
-  if (const EventLoop::EarlyLosses& losses = loop->early_losses(); now.boot < losses.shown_until) {
+  if (const EventLoop::LeaderOnlyLosses& losses = loop->early_losses();
+      now.boot < losses.shown_until) {
     health.set_lost_early_writes(losses.lost);
     health.set_unknown_early_writes(losses.unknown);
   }
@@ -335,7 +336,7 @@ inspection::v1::StoreHealth NodeReporter::DescribeStoreHealth(const ClockReading
   health.set_unconfirmed_jump_ms(census.unconfirmed_jump_ms);
   const kv::Engine& engine = *runtime_->engine();
   health.set_disk_full(store->log()->OutOfSpace() || engine.OutOfSpace() ||
-                       engine.bulk()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
+                       engine.blob()->Room(/*for_piece=*/false) == kv::DiskRoom::kFull);
   const DiskSpace disk = disk_space_();
   health.set_disk_bytes(disk.capacity_bytes);
   health.set_disk_free_bytes(disk.available_bytes);

@@ -43,7 +43,7 @@ class AsyncMetrics {
         read(&unknown_));
   }
 
-  void Update(consensus::Instant now, const range::EarlyCounters& counters) {
+  void Update(consensus::Instant now, const range::LeaderOnlyCounters& counters) {
     answered_ = counters.answered;
     waited_ = counters.waited;
     seconds_ = std::chrono::duration<double>(now - std::min(now, counters.window_since)).count();

@@ -26,11 +26,12 @@ void TokenUses::Note(absl::string_view id, int64_t now_seconds) {
   used_at_[std::string(id)] = now_seconds;
 }
 
-std::vector<type::v1::Token> TokenUses::ListExpiring(const Rights& rights, int64_t now_seconds) {
+std::vector<type::v1::Token> TokenUses::ListExpiring(const Permissions& permissions,
+                                                     int64_t now_seconds) {
   std::vector<type::v1::Token> expiring;
   std::unique_lock<std::mutex> lock(mutex_);
   for (auto use = used_at_.begin(); use != used_at_.end();) {
-    const storage::v1::TokenRecord* record = rights.FindToken(use->first);
+    const storage::v1::TokenRecord* record = permissions.FindToken(use->first);
     if (record != nullptr && WillBeMissed(record->token(), use->second, now_seconds)) {
       expiring.push_back(record->token());
     }

@@ -25,7 +25,7 @@ class TokenUses {
   // first. The notice is a tenth of a token's life, and at most 14 days, so a token that is rotated
   // in time never appears. An expired one appears while it is still tried. This also forgets the
   // tokens that `rights` lacks, so it must be called regularly.
-  std::vector<type::v1::Token> ListExpiring(const Rights& rights, int64_t now_seconds);
+  std::vector<type::v1::Token> ListExpiring(const Permissions& permissions, int64_t now_seconds);
 
  private:
   std::mutex mutex_;

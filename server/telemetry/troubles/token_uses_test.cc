@@ -15,7 +15,7 @@ bool Warns(int64_t life_days, int64_t used_on_day, int64_t today, const char* us
   token->set_expires_at_seconds(life_days * kDay);
   TokenUses uses;
   uses.Note(used_id, used_on_day * kDay);
-  return !uses.ListExpiring(Rights(book), today * kDay).empty();
+  return !uses.ListExpiring(Permissions(book), today * kDay).empty();
 }
 
 TEST(TokenUses, WarnsInTheLastTenthOfALifeAndAtMostTwoWeeksAhead) {

@@ -29,7 +29,7 @@ class LoneStore final : private range::Transport,
     size_t ranges = 0;
     size_t keys = 0;
     size_t value_bytes = 0;
-    size_t outstanding = 0;  // So many sets are under way.
+    size_t outstanding = 0;  // This many sets are under way.
   };
 
   // Returns once the store serves all ranges. The engine must outlive the object.

@@ -234,7 +234,7 @@ void AsyncSets::Finish() {
     for (int number = 0; number < stage_->cluster.stores(); ++number) {
       Node& node = stage_->cluster.node(number);
       if (!node.alive()) continue;
-      const range::EarlyCounters counters = node.store()->counters().early;
+      const range::LeaderOnlyCounters counters = node.store()->counters().early;
       if (counters.in_doubt + counters.window_bytes == 0) continue;
       return absl::StrCat("store ", number + 1, " does not learn the fate of its early writes");
     }
@@ -292,7 +292,7 @@ void AsyncSets::JudgeCounters(uint64_t lost) {
     Node& node = stage_->cluster.node(number);
     all_returned &= node.alive();
     if (!node.alive()) continue;
-    const range::EarlyCounters counters = node.store()->counters().early;
+    const range::LeaderOnlyCounters counters = node.store()->counters().early;
     unsaved += node.early_writes_unsaved();
     counted += counters.lost;
     unknown += counters.unknown + counters.in_doubt;

@@ -1,4 +1,5 @@
-// Sets in a kv collection with early answers, and the checker of their rules [C-15] to [C-19].
+// Sets in a kv collection with leader-only acknowledgements, and the checker of their rules [C-15]
+// to [C-19].
 //
 // ../README.md lists what it checks. Not thread-safe.
 

@@ -20,7 +20,7 @@
 namespace rasputin::sim::collections {
 namespace {
 
-constexpr char kBulkCollection[] = "bulk";
+constexpr char kBlobCollection[] = "bulk";
 constexpr char kGuarantee[] = "Large Values";
 constexpr int kKeys = 6;
 constexpr char kUnsyncedLost[] = "bulk: the power fails before a sync";
@@ -33,20 +33,20 @@ constexpr char kOldValueRead[] = "bulk: a replaced value is read at a snapshot";
 
 std::string KeyOf(uint64_t number) { return absl::StrCat("k", number); }
 
-void TuneForBulk(Random* random, ClusterOptions* cluster) {
-  kv::BulkOptions& bulk = cluster->bulk.emplace();
-  bulk.value_bytes_min = 24 << random->Below(3);
-  bulk.block_bytes = 16;
-  bulk.file_bytes = 256 << random->Below(5);
-  bulk.file_age_max = std::chrono::milliseconds(200 << random->Below(5));
-  bulk.unsynced_bytes_max = 1024 << random->Below(7);
-  bulk.sample_bytes_max = random->Chance(0.3) ? 1024 : 1 << 20;
-  bulk.sweep_interval = std::chrono::milliseconds(20 << random->Below(3));
-  bulk.sweep_values = 4 << random->Below(6);
-  bulk.sweep_flush_bytes = 1 << random->Below(13);
-  bulk.sweep_memory_bytes = 2048 << random->Below(6);
-  bulk.reserve_bytes_max = 1024 * random->Below(3);
-  bulk.queue_bytes = random->Chance(0.3) ? 0 : 1024 << random->Below(4);
+void TuneForBlob(Random* random, ClusterOptions* cluster) {
+  kv::BlobOptions& blob = cluster->blob.emplace();
+  blob.value_bytes_min = 24 << random->Below(3);
+  blob.block_bytes = 16;
+  blob.file_bytes = 256 << random->Below(5);
+  blob.file_age_max = std::chrono::milliseconds(200 << random->Below(5));
+  blob.unsynced_bytes_max = 1024 << random->Below(7);
+  blob.sample_bytes_max = random->Chance(0.3) ? 1024 : 1 << 20;
+  blob.sweep_interval = std::chrono::milliseconds(20 << random->Below(3));
+  blob.sweep_values = 4 << random->Below(6);
+  blob.sweep_flush_bytes = 1 << random->Below(13);
+  blob.sweep_memory_bytes = 2048 << random->Below(6);
+  blob.reserve_bytes_max = 1024 * random->Below(3);
+  blob.queue_bytes = random->Chance(0.3) ? 0 : 1024 << random->Below(4);
   cluster->store.repairs_per_day_max = 1'000'000;
 }
 
@@ -55,7 +55,7 @@ class LargeValues final : public Workload {
   explicit LargeValues(Stage* stage) : stage_(stage), random_(stage->random) {}
 
   void Prepare() override {
-    stage_->CreateCollection(kBulkCollection, type::v1::COLLECTION_TYPE_KV);
+    stage_->CreateCollection(kBlobCollection, type::v1::COLLECTION_TYPE_KV);
   }
   void Act(Then done) override;
   void ReadAt(const Snapshot& snapshot, Then done) override { Scan(snapshot.version, done); }
@@ -127,7 +127,7 @@ void LargeValues::Act(Then done) {
 template <typename Request>
 void LargeValues::Send(Rpc method, Request request, Write* write,
                        const std::function<void(const absl::Cord&)>& answered, const Then& done) {
-  request.set_collection(kBulkCollection);
+  request.set_collection(kBlobCollection);
   *request.mutable_request_id() = stage_->NewRequestId();
   stage_->Write(method, request, [=](const Reply& reply) {
     write->unknown = reply.unknown;
@@ -183,7 +183,7 @@ void LargeValues::Delete(const std::string& key, const Then& done) {
 
 void LargeValues::Get(const std::string& key, const Then& done) {
   kv::v1::GetRequest request;
-  request.set_collection(kBulkCollection);
+  request.set_collection(kBlobCollection);
   request.set_key(key);
   const uint64_t known = KnownAt(key).version;
   stage_->Call(Rpc::kKvGet, request, [=, this](const Reply& reply) {
@@ -198,7 +198,7 @@ void LargeValues::Get(const std::string& key, const Then& done) {
 
 void LargeValues::Scan(uint64_t at, const Then& done) {
   kv::v1::ScanRequest request;
-  request.set_collection(kBulkCollection);
+  request.set_collection(kBlobCollection);
   request.set_at(at);
   stage_->Call(Rpc::kKvScan, request, [=, this](const Reply& reply) {
     NoteScan(reply, at);
@@ -222,12 +222,12 @@ void LargeValues::NoteScan(const Reply& reply, uint64_t at) {
 
 void LargeValues::Finish() {
   kv::v1::ScanRequest request;
-  request.set_collection(kBulkCollection);
+  request.set_collection(kBlobCollection);
   NoteScan(stage_->Demand(Rpc::kKvScan, request), ~uint64_t{0});
   for (int number = 0; number < stage_->cluster.stores(); ++number) {
     const Node& node = stage_->cluster.node(number);
     stage_->Await([&]() -> std::string {
-      const BulkDisk::Audit audit = node.bulk_disk().TakeAudit();
+      const BlobDisk::Audit audit = node.blob_disk().TakeAudit();
       const std::string faults =
           absl::StrCat("store ", number + 1, " has ", audit.rows_without_value,
                        " rows that name nothing, ", audit.values_without_row,
@@ -235,10 +235,10 @@ void LargeValues::Finish() {
       if (audit.rows_without_value > 0) stage_->Violate(kGuarantee, faults);
       return node.retired() || audit.values_without_row + audit.damaged_values == 0 ? "" : faults;
     });
-    stage_->Hit(kUnsyncedLost, node.counters().unsynced_bulk_losses);
+    stage_->Hit(kUnsyncedLost, node.counters().unsynced_blob_losses);
     stage_->Hit(kKilledWithDead, node.counters().kills_with_dead_values);
     stage_->Hit(kKilledWithQueued, node.counters().kills_with_queued_values);
-    stage_->Hit(kBacklog, node.counters().bulk_backlogs);
+    stage_->Hit(kBacklog, node.counters().blob_backlogs);
     stage_->Hit(kReserveSpent, node.counters().reserves_spent);
   }
 }
@@ -278,11 +278,11 @@ void LargeValues::Judge(const std::vector<Feed>& feeds) {
 
 }  // namespace
 
-WorkloadKind BulkWorkload() {
+WorkloadKind BlobWorkload() {
   return {"bulk",
           {kUnsyncedLost, kKilledWithDead, kKilledWithQueued, kBacklog, kReserveSpent, kSwapped,
            kOldValueRead},
-          TuneForBulk,
+          TuneForBlob,
           [](Stage* stage) -> std::unique_ptr<Workload> {
             return std::make_unique<LargeValues>(stage);
           }};

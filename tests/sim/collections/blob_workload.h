@@ -1,6 +1,6 @@
 // Sets, swaps, deletes and reads kv values on both sides of the size that is separated [C-1].
 //
-// It also gives all stores of a run their bulk files, and audits those at the end.
+// It also gives all stores of a run their blob files, and audits those at the end.
 
 #ifndef RASPUTIN_TESTS_SIM_COLLECTIONS_BLOB_WORKLOAD_H_
 #define RASPUTIN_TESTS_SIM_COLLECTIONS_BLOB_WORKLOAD_H_
@@ -9,7 +9,7 @@
 
 namespace rasputin::sim::collections {
 
-WorkloadKind BulkWorkload();
+WorkloadKind BlobWorkload();
 
 }  // namespace rasputin::sim::collections
 

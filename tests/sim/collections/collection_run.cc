@@ -43,7 +43,7 @@ std::vector<WorkloadKind> Kinds(bool keyspaces) {
   std::vector<WorkloadKind> kinds;
   kinds.push_back(AsyncWorkload());
   // It comes last, so that its audit also covers what the others delete at their end.
-  kinds.push_back(BulkWorkload());
+  kinds.push_back(BlobWorkload());
   kinds.push_back(ObjectWorkload());
   kinds.push_back(LogWorkload());
   kinds.push_back(TimeseriesWorkload());
@@ -255,7 +255,7 @@ void CollectionRun::PlanFlips() {
   Node* const victim = &cluster_.node(stage_.SomeNode());
   for (int flip = 0; flip < setup_.load.flips; ++flip) {
     stage_.After(stage_.random.Between(0, length_), [this, victim] {
-      if (victim->FlipBulkBit(&stage_.random)) stage_.Hit(kFlipped);
+      if (victim->FlipBlobBit(&stage_.random)) stage_.Hit(kFlipped);
     });
   }
 }
@@ -315,7 +315,7 @@ void CollectionRun::Finish() {
   for (int number = 0; number < cluster_.stores() && setup_.load.flips > 0; ++number) {
     const Node& node = cluster_.node(number);
     stage_.Await([&] {
-      return node.retired() || node.bulk_disk().TakeAudit().damaged_values == 0
+      return node.retired() || node.blob_disk().TakeAudit().damaged_values == 0
                  ? ""
                  : "a damaged value is not repaired";
     });

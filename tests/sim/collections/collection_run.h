@@ -1,5 +1,5 @@
-// One run of large values, logs, objects, time series and early answers under faults, or one of
-// a keyspace.
+// One run of large values, logs, objects, time series and leader-only acknowledgements under
+// faults, or one of a keyspace.
 //
 // ../README.md says what is checked. A run is a function of its options.
 

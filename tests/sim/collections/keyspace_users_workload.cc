@@ -27,7 +27,7 @@ namespace pb = etcdserverpb;
 constexpr char kGuarded[] = "guarded";
 // Root writes a key with this end once its user has lost his right.
 constexpr char kSecret[] = "secret";
-constexpr char kRights[] = "Rights";
+constexpr char kPermissions[] = "Rights";
 constexpr RealTime kNotYet = std::numeric_limits<RealTime>::max();
 
 constexpr char kLetIn[] = "users: a call had to pass by its user's right";
@@ -48,7 +48,7 @@ struct Guest {
   enum class Stage { kBusy, kNew, kGranted, kRevoked };
 
   std::string name;
-  server::Visitor visitor;
+  server::EtcdUser etcd_user;
   Stage stage = Stage::kNew;
   Span granted;
   Span revoked;
@@ -95,7 +95,7 @@ Step StepToRevoke(const Guest& guest, Random* random) {
   pb::AuthRoleRevokePermissionRequest role_and_keys;
   role_and_keys.set_role(guest.name);
   // Each of these requests has the one name in its first field.
-  switch (random->Below(guest.visitor.token.empty() ? 4 : 6)) {
+  switch (random->Below(guest.etcd_user.token.empty() ? 4 : 6)) {
     case 0:
       return {Rpc::kEtcdUserDelete, user_and_role};
     case 1:
@@ -129,7 +129,7 @@ class KeyspaceGuests final : public Workload {
   using Answered = std::function<void(const server::CallResult&)>;
 
   // Answers once. The body of the result also has the pages of the call.
-  void Call(int node, const server::Visitor& visitor, const Step& step, Answered answered);
+  void Call(int node, const server::EtcdUser& etcd_user, const Step& step, Answered answered);
   // Takes the steps as root, and repeats each until it is acknowledged.
   void Change(std::deque<Step> steps, Span* span, Then done);
   void Switch(Rpc method, Span* span, const Then& done);
@@ -147,7 +147,7 @@ class KeyspaceGuests final : public Workload {
   Stage* const stage_;
   Random& random_;
   uint64_t keyspace_ = 0;
-  server::Visitor root_;
+  server::EtcdUser root_;
   std::deque<Guest> guests_;
   Span root_added_;
   Span enabled_;
@@ -165,7 +165,7 @@ void KeyspaceGuests::Prepare() {
   stage_->Await([this] { return root_added_.acknowledged == kNotYet ? "root is not added" : ""; });
 }
 
-void KeyspaceGuests::Call(int node, const server::Visitor& visitor, const Step& step,
+void KeyspaceGuests::Call(int node, const server::EtcdUser& etcd_user, const Step& step,
                           Answered answered) {
   const RealTime patience = random_.Between(100, 2500) * kMillisecond;
   const auto once = std::make_shared<Answered>(std::move(answered));
@@ -174,7 +174,7 @@ void KeyspaceGuests::Call(int node, const server::Visitor& visitor, const Step& 
   };
   const auto pages = std::make_shared<absl::Cord>();
   const auto stream = std::make_shared<FrontStream>();
-  stream->visitor = visitor;
+  stream->etcd_user = etcd_user;
   stream->page = [pages](const absl::Cord& page) {
     pages->Append(page);
     return true;
@@ -204,7 +204,7 @@ void KeyspaceGuests::Change(std::deque<Step> steps, Span* span, Then done) {
          // After an unknown outcome, the keyspace may say that the change has been made already.
          const bool is_repeat = result.code == absl::StatusCode::kFailedPrecondition;
          if (IsDenial(result) || (is_repeat && !span->may_repeat)) {
-           return stage_->Violate(kRights, "a change by root got: " + result.message);
+           return stage_->Violate(kPermissions, "a change by root got: " + result.message);
          }
          if (result.code == absl::StatusCode::kOk || is_repeat) {
            steps.pop_front();
@@ -223,7 +223,7 @@ void KeyspaceGuests::Act(Then done) {
   }
   if (guests_.size() == 1 || random_.Chance(0.15)) {
     Guest& guest = guests_.emplace_back();
-    guest.visitor.common_name = guest.name = absl::StrCat("guest", guests_.size());
+    guest.etcd_user.common_name = guest.name = absl::StrCat("guest", guests_.size());
   }
   Advance(&guests_[guests_.size() - 1 - random_.Below(2)], done);
 }
@@ -280,10 +280,10 @@ void KeyspaceGuests::LogIn(Guest* guest, const Then& done) {
   Call(stage_->SomeNode(), {}, {Rpc::kEtcdAuthenticate, login},
        [this, guest, done](const server::CallResult& result) {
          if (result.code == absl::StatusCode::kOk) {
-           guest->visitor = {};
-           guest->visitor.token = Parse<pb::AuthenticateResponse>(result.body).token();
+           guest->etcd_user = {};
+           guest->etcd_user.token = Parse<pb::AuthenticateResponse>(result.body).token();
          } else if (result.code == absl::StatusCode::kInvalidArgument) {
-           stage_->Violate(kRights, "a login with the right password got: " + result.message);
+           stage_->Violate(kPermissions, "a login with the right password got: " + result.message);
          }
          done();
        });
@@ -299,7 +299,7 @@ void KeyspaceGuests::WriteSecret(const Guest* guest, const Then& done) {
 
 void KeyspaceGuests::JudgeSight(const Guest& guest, const std::string& bytes) {
   if (disabled_.sent == kNotYet && absl::StrContains(bytes, kSecret)) {
-    stage_->Violate(kRights,
+    stage_->Violate(kPermissions,
                     guest.name + " was shown a key that was written after he lost his right");
   }
 }
@@ -307,7 +307,7 @@ void KeyspaceGuests::JudgeSight(const Guest& guest, const std::string& bytes) {
 void KeyspaceGuests::Watch(const Guest* guest) {
   Node* const node = &stage_->cluster.node(stage_->SomeNode());
   const auto stream = std::make_shared<FrontStream>();
-  stream->visitor = guest->visitor;
+  stream->etcd_user = guest->etcd_user;
   stream->page = [this, guest](const absl::Cord& page) {
     JudgeSight(*guest, std::string(page));
     return true;
@@ -352,17 +352,18 @@ void KeyspaceGuests::CallAt(int node, const Guest* guest, const Then& done) {
   if (kind == 0) puts_[put.key()] = Due::kEither;
   const Step step = kind == 0 ? Step(Rpc::kEtcdPut, put) : Step(Rpc::kEtcdRange, range);
   const auto judge = [this, node, guest, kind, done, key = put.key(), began = stage_->now(),
-                      has_token = !guest->visitor.token.empty()](const server::CallResult& result) {
+                      has_token =
+                          !guest->etcd_user.token.empty()](const server::CallResult& result) {
     const Due due = DueOf(*guest, began);
     const bool passed = result.code == absl::StatusCode::kOk;
     // A serializable read is judged by the users of the state that it shows.
     if ((due == Due::kPass && IsDenial(result)) || (due == Due::kFail && passed && kind != 3)) {
-      stage_->Violate(kRights,
+      stage_->Violate(kPermissions,
                       absl::StrCat("a call of kind ", kind, " by ", guest->name, " at store ",
                                    node + 1, passed ? " passed" : " got: ", result.message));
     }
-    // A slow call may still show the certificate, whose rights no change of the password ends.
-    if (has_token || guest->visitor.token.empty()) JudgeSight(*guest, std::string(result.body));
+    // A slow call may still show the certificate, whose permissions no change of the password ends.
+    if (has_token || guest->etcd_user.token.empty()) JudgeSight(*guest, std::string(result.body));
     if (kind == 0 && passed) puts_[key] = Due::kPass;
     if (kind == 0 && IsDenial(result)) puts_[key] = Due::kFail;
     const bool is_guarded = enabled_.acknowledged < began && disabled_.sent == kNotYet;
@@ -371,7 +372,7 @@ void KeyspaceGuests::CallAt(int node, const Guest* guest, const Then& done) {
       stage_->Hit(kKeptOut);
     done();
   };
-  Call(node, guest->visitor, step, judge);
+  Call(node, guest->etcd_user, step, judge);
 }
 
 void KeyspaceGuests::Finish() {
@@ -388,7 +389,7 @@ void KeyspaceGuests::Finish() {
   for (const auto& key : dump.keys()) writes[key.key()] = key.version();
   for (const auto& [key, due] : puts_) {
     if (writes[key] > (due == Due::kFail ? 0 : 1) || (due == Due::kPass && writes[key] == 0)) {
-      stage_->Violate(kRights,
+      stage_->Violate(kPermissions,
                       absl::StrCat("the put of ", key, " took effect ", writes[key], " times"));
     }
   }

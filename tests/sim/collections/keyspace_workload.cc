@@ -514,7 +514,7 @@ void KeyspaceClients::Judge(const std::vector<Feed>&) {
 }
 
 void TuneKeyspaces(Random* random, ClusterOptions* cluster) {
-  BulkWorkload().tune(random, cluster);  // Large values lie in bulk files.
+  BlobWorkload().tune(random, cluster);  // Large values lie in blob files.
   cluster->front.upkeep_period = std::chrono::milliseconds(random->Between(100, 1000));
   // With so short a log, a store that was away needs a snapshot.
   if (random->Chance(0.5)) {

@@ -21,7 +21,7 @@ struct LoadOptions {
   std::map<std::string, int64_t> settings;
   // The clients of each workload come in bursts, so that few operations give many conflicts.
   int clients = 2;
-  int actions = 3;  // So many follow each other for each client of a burst.
+  int actions = 3;  // This many follow each other for each client of a burst.
   RealTime burst_interval_mean = 400 * kMillisecond;
   double subscribers = 0.5;  // This share of the collections has a subscriber.
   double snapshots = 0.2;    // This share of the bursts has a reader of a snapshot.
@@ -32,7 +32,7 @@ struct LoadOptions {
   RealTime held_back_mean = 100 * kMillisecond;
   RealTime clock_offset_max = 0;  // No wall clock is further from the true time.
   bool upgrade = false;  // The cluster has the oldest version until some moment of the faults.
-  int flips = 0;                  // So many bits are flipped in the bulk files of one store.
+  int flips = 0;         // This many bits are flipped in the blob files of one store.
 };
 
 }  // namespace rasputin::sim::collections

@@ -92,7 +92,7 @@ class Objects final : public Workload {
         Parse<storage::v1::CloseCommand>(command.body).has_hold())
       held_ = true;
     if (first && command.operation == kv::Operation::kObjectBegin) OnBegin(command);
-    const bool is_piece = command.operation == kv::Operation::kObjectPiece;
+    const bool is_piece = command.operation == kv::Operation::kObjectChunk;
     if (!first || (!is_piece && command.operation != kv::Operation::kObjectCollect)) return;
     const auto body = Parse<storage::v1::ObjectCommand>(command.body);
     const bool late = command.version > body.upload().until();
@@ -102,7 +102,7 @@ class Objects final : public Workload {
       if (removal.ranges.insert(range).second && removal.ranges.size() == 2) stage_.Hit(kSpread);
       return;
     }
-    last_piece_key_ = kv::ObjectPieceKey(body.name(), body.upload().id(), body.offset());
+    last_piece_key_ = kv::ObjectChunkKey(body.name(), body.upload().id(), body.offset());
     if (late) stage_.Hit(kLatePiece);
     if (!late && !removal.ranges.empty()) stage_.Hit(kPieceAfterCollect);
     if (removal.last) stage_.Hit(kPieceAfterForget);
@@ -110,7 +110,7 @@ class Objects final : public Workload {
 
   RealTime HoldBack(int, const server::ForwardRequest& request) override {
     const kv::Operation operation = request.payload.operation;
-    const bool fits = operation == kv::Operation::kObjectPiece ||
+    const bool fits = operation == kv::Operation::kObjectChunk ||
                       operation == kv::Operation::kObjectPut ||
                       operation == kv::Operation::kObjectCollect;
     return fits && Percent(late_percent_) ? Dawdle() : 0;
@@ -537,7 +537,7 @@ class Objects final : public Workload {
       if (readable && row.expires != 0) continue;
       if (readable && kv::ObjectRowAt(key.position) == kv::ObjectRow::kNote) {
         const uint64_t upload_id = kv::DecodeObjectNote(first.mapped())->head().upload().id();
-        const kv::KeySpan pieces = kv::ObjectPieceKeys(key.name, upload_id);
+        const kv::KeySpan pieces = kv::ObjectChunkKeys(key.name, upload_id);
         rows.erase(rows.lower_bound(pieces.begin), rows.lower_bound(pieces.end));
         continue;
       }
@@ -549,7 +549,7 @@ class Objects final : public Workload {
         continue;
       }
       for (uint64_t offset = 0; offset < head.size(); offset += options().piece_bytes) {
-        Demand(rows.erase(kv::ObjectPieceKey(key.name, head.upload().id(), offset)) == 1,
+        Demand(rows.erase(kv::ObjectChunkKey(key.name, head.upload().id(), offset)) == 1,
                "an object lacks a piece");
       }
     }

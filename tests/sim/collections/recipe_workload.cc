@@ -24,8 +24,8 @@
 namespace rasputin::sim::collections {
 namespace {
 
-constexpr char kDoors[] = "doors";
-constexpr char kDoor[] = "door";
+constexpr char kEtcdPorts[] = "doors";
+constexpr char kEtcdPort[] = "door";
 constexpr char kJobs[] = "jobs";
 constexpr char kJobStream[] = "work";
 constexpr char kJobGroup[] = "workers";
@@ -101,9 +101,9 @@ class LeaseTender {
 };
 
 // Each contender has a lease of its own, and holds the lock at most once.
-class DoorClients {
+class EtcdPortClients {
  public:
-  DoorClients(Stage* stage, LeaseTender* leases) : stage_(stage), leases_(leases) {}
+  EtcdPortClients(Stage* stage, LeaseTender* leases) : stage_(stage), leases_(leases) {}
 
   void Contend(uint64_t lease, bool by_cas, const Then& done) {
     Contender* const own = &contenders_.emplace_back(Contender{lease, by_cas, stage_->now(), done});
@@ -113,7 +113,7 @@ class DoorClients {
 
   void AwaitNoKeys() {
     kv::v1::ScanRequest scan;
-    scan.set_collection(kDoors);
+    scan.set_collection(kEtcdPorts);
     // This end shows the waiters too [T-29].
     scan.set_end(kJobReceipts + std::string("\0queue0", 7));
     stage_->Insist(
@@ -161,8 +161,8 @@ class DoorClients {
   template <typename Request>
   static Request RequestOf(const Contender& own) {
     Request request;
-    request.set_collection(kDoors);
-    request.set_key(kDoor);
+    request.set_collection(kEtcdPorts);
+    request.set_key(kEtcdPort);
     request.set_lease_id(own.lease);
     return request;
   }
@@ -205,10 +205,10 @@ class DoorClients {
     own->held_at = stage_->now();
     txn::v1::CommitRequest work;
     txn::v1::Comparison* guard = work.add_comparisons();
-    guard->set_collection(kDoors);
-    guard->set_key(kDoor);
+    guard->set_collection(kEtcdPorts);
+    guard->set_key(kEtcdPort);
     guard->set_version(token);
-    work.add_operations()->set_collection(kDoors);
+    work.add_operations()->set_collection(kEtcdPorts);
     work.mutable_operations(0)->mutable_set()->set_key("work");
     const auto then = [=, this](const Reply& reply) {
       const auto response = Parse<txn::v1::CommitResponse>(reply.body);
@@ -292,7 +292,7 @@ class JobClients {
   void Finish() {
     for (uint32_t partition = 0; partition < partitions; ++partition) CountCopies(partition);
     kv::v1::ScanRequest scan;
-    scan.set_collection(kDoors);
+    scan.set_collection(kEtcdPorts);
     scan.set_start(kJobReceipts);
     const Reply reply = stage_->Demand(Rpc::kKvScan, scan);
     for (const absl::Cord& bytes : reply.pages) {
@@ -439,7 +439,7 @@ class JobClients {
     position.set_next_offset(progress.next_offset());
     const std::string receipt = absl::StrCat(kJobReceipts, receipts_.size());
     receipts_[receipt] = values;
-    commit.add_operations()->set_collection(kDoors);
+    commit.add_operations()->set_collection(kEtcdPorts);
     commit.mutable_operations(0)->mutable_set()->set_key(receipt);
     stage_->Write(Rpc::kTxnCommit, commit, [this](const Reply& reply) {
       if (!reply.ok()) return;
@@ -485,7 +485,7 @@ class RecipeClients final : public Workload {
         jobs_(stage, &leases_) {}
 
   void Prepare() override {
-    stage_->CreateCollection(kDoors, type::v1::COLLECTION_TYPE_KV);
+    stage_->CreateCollection(kEtcdPorts, type::v1::COLLECTION_TYPE_KV);
     type::v1::CollectionOptions options;
     options.set_partitions(jobs_.partitions);
     stage_->CreateCollection(kJobs, type::v1::COLLECTION_TYPE_LOG, options);
@@ -519,7 +519,7 @@ class RecipeClients final : public Workload {
   const int64_t locks_;
   const int64_t groups_;
   LeaseTender leases_;
-  DoorClients doors_;
+  EtcdPortClients doors_;
   JobClients jobs_;
 };
 

@@ -36,7 +36,7 @@ class SampleLedger {
     // These describe the first write of it that was acknowledged.
     RealTime sent = kNever;
     RealTime acknowledged = kNever;
-    // So many commands have brought it, apart from handovers, and the last one did so then.
+    // This many commands have brought it, apart from handovers, and the last one did so then.
     int commands = 0;
     RealTime applied = 0;
   };

@@ -564,13 +564,13 @@ class Samples final : public Workload {
   Stage* const stage_;
   Random& random_;
   const int hosts_;
-  const int64_t repeats_;    // So many tenths of the samples are earlier ones.
-  const int64_t late_;       // So many tenths of them may be old.
+  const int64_t repeats_;    // This many tenths of the samples are earlier ones.
+  const int64_t late_;       // This many tenths of them may be old.
   const int64_t deletions_;  // These are the weights of three actions.
   const int64_t snapshots_;
   const int64_t backups_;
-  const int64_t kills_;   // So many of 30 steps of handovers are interrupted.
-  const int64_t delays_;  // So many tenths of some requests are held back.
+  const int64_t kills_;   // This many of 30 steps of handovers are interrupted.
+  const int64_t delays_;  // This many tenths of some requests are held back.
   uint64_t id_ = 0;
   SampleLedger ledger_;
   Numbers journaled_;

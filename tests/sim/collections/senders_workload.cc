@@ -252,8 +252,9 @@ class Senders final : public Workload {
     for (const std::vector<size_t>& points : points_of_) {
       if (points.empty()) continue;
       const Instrument instrument = points_[points[0]].instrument;
-      const bool alone = instrument == kGauge || values_[instrument].has_deletions() ||
-                         std::ranges::any_of(points, [this](size_t one) { return MayBeRefused(one); });
+      const bool alone =
+          instrument == kGauge || values_[instrument].has_deletions() ||
+          std::ranges::any_of(points, [this](size_t one) { return MayBeRefused(one); });
       for (size_t i = 0; i < points.size(); i += alone ? 1 : points.size()) {
         stage_->Insist("an export", [&](const Stage::Tried& tried) {
           Send(alone ? std::vector<size_t>{points[i]} : points, tried);
@@ -367,8 +368,7 @@ class Senders final : public Workload {
       if (is_renamed) stage_->Hit(kRenamed);
       has_samples ? AddToWrite(point, &write) : AddToExport(point, is_renamed, &request);
       const auto overtakes = [&point](const SentPoint& other) {
-        return other.acknowledged && other.process == point.process &&
-               other.values > point.values;
+        return other.acknowledged && other.process == point.process && other.values > point.values;
       };
       if (std::any_of(points_.begin(), points_.end(), overtakes)) stage_->Hit(kOvertaken);
     }
@@ -535,12 +535,12 @@ class Senders final : public Workload {
   Stage* const stage_;
   Random& random_;
   const int64_t hosts_;
-  const int64_t repeats_;    // So many tenths of the points are earlier ones.
+  const int64_t repeats_;    // This many tenths of the points are earlier ones.
   const int64_t deletions_;  // This is the weight of an action.
-  const int64_t late_;       // So many tenths of the points may be old.
+  const int64_t late_;       // This many tenths of the points may be old.
   const int64_t renames_;    // So many tenths of the processes pass a Collector that renames them.
-  const int64_t twins_;      // So many tenths of the processes have the start of another.
-  const int64_t forks_;      // So many tenths of the totals come from an idle fork.
+  const int64_t twins_;      // This many tenths of the processes have the start of another.
+  const int64_t forks_;      // This many tenths of the totals come from an idle fork.
   const int64_t set_backs_;  // A clock is set back before so many tenths of the totals.
   std::array<Instrument, 2> instruments_{};
   uint64_t moment_ = 0;
@@ -556,9 +556,10 @@ class Senders final : public Workload {
 
 // It runs with the limits that the workload `timeseries` draws.
 WorkloadKind SendersWorkload() {
-  WorkloadKind kind{"senders",
-                    {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwins, kForked, kSetBack, kFallRefused, kUpgraded, kSeriesDeleted,
-                     kTotalRead, kSamplesRead, kNativesRead}};
+  WorkloadKind kind{
+      "senders",
+      {kRestarted, kOvertaken, kSentAgain, kRenamed, kTwins, kForked, kSetBack, kFallRefused,
+       kUpgraded, kSeriesDeleted, kTotalRead, kSamplesRead, kNativesRead}};
   kind.make = [](Stage* stage) -> std::unique_ptr<Workload> {
     return std::make_unique<Senders>(stage);
   };

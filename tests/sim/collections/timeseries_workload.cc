@@ -406,10 +406,10 @@ class Timeseries final : public Workload {
   Stage* const stage_;
   Random& random_;
   const int64_t hosts_;
-  const int64_t late_;     // So many tenths of the values may be late.
+  const int64_t late_;     // This many tenths of the values may be late.
   const int64_t repeats_;  // These are the weights of two actions.
   const int64_t queries_;
-  const int64_t fills_;  // So many tenths of the requests are those of a fill.
+  const int64_t fills_;  // This many tenths of the requests are those of a fill.
   std::set<std::string> filled_;
   std::array<uint64_t, 3> keep_ms_{};
   uint64_t id_ = 0;

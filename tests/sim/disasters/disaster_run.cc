@@ -106,7 +106,7 @@ class DisasterRun {
     cluster_.Crash(store);
   }
 
-  // The power fails after so many steps, and also at the end.
+  // The power fails after this many steps, and also at the end.
   absl::Status Recover(int store, uint64_t steps) {
     CHECK(range::Store::ForgetStores(&cluster_.directory(store), lost_).ok());
     absl::Status status = range::ExecutePlan(plan_, Open(store).get(), [&steps](const auto&) {

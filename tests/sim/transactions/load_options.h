@@ -35,7 +35,7 @@ struct LoadOptions {
   int groups = 3;  // Each group has one key of each kind, and begins in a range of its own.
   // Clients come in bursts, so that few operations give many conflicts.
   int clients = 3;
-  int actions = 3;  // So many follow each other for each client of a burst.
+  int actions = 3;  // This many follow each other for each client of a burst.
   RealTime burst_interval_mean = 250 * kMillisecond;
   int subscribers = 1;
   double repeated = 0.2;  // This share of the writes goes to two nodes.

@@ -68,8 +68,8 @@ void ProtocolWatch::OnForward(int from, const server::ForwardRequest& request) {
   if (request.payload.operation != kv::Operation::kCheck || request.hops > 1) return;
   Attempt& attempt = Find(Parse<storage::v1::TxnCheck>(request.payload.body).attempt());
   if (from == attempt.coordinator || attempt.resolved) return;
-  if (attempt.finishers.insert(from).second && attempt.finishers.size() == 2)
-    stage_->Hit(Situation::kTwoFinishers);
+  if (attempt.lock_resolvers.insert(from).second && attempt.lock_resolvers.size() == 2)
+    stage_->Hit(Situation::kTwoLockResolvers);
 }
 
 void ProtocolWatch::OnCommand(range::RangeId range, const kv::Command& command) {
@@ -152,7 +152,7 @@ void ProtocolWatch::OnDescriptor(int node, const range::RangeDescriptor& range) 
     if (split && lock.end() == range.end_key()) met.insert(Situation::kSplitOfAnIntervalLock);
     if (merged) met.insert(Situation::kMergeUnderALock);
     if (range.replicas_size() > before.replicas_size()) met.insert(Situation::kMoveUnderALock);
-    if (range.has_frozen_by() && lock.has_outline()) met.insert(Situation::kHomeFrozen);
+    if (range.has_frozen_by() && lock.has_outline()) met.insert(Situation::kPrimaryFrozen);
   }
   for (const Situation situation : met) stage_->Hit(situation);
 }
@@ -164,13 +164,13 @@ void ProtocolWatch::ReadCounters() {
     const server::FrontCounters& front = node.front_desk()->counters();
     const range::StoreCounters store = node.store()->counters();
     const std::pair<Situation, uint64_t> counts[] = {
-        {Situation::kFinisherCommitted, front.transactions.finished_committed},
-        {Situation::kFinisherAborted, front.transactions.finished_aborted},
+        {Situation::kLockResolverCommitted, front.transactions.finished_committed},
+        {Situation::kLockResolverAborted, front.transactions.finished_aborted},
         {Situation::kVoteForgotten, front.transactions.votes_forgotten},
         {Situation::kOrderedAttempt, front.transactions.ordered_attempts},
         {Situation::kLockFreeRead, front.transactions.lock_free_reads},
         {Situation::kLockedRead, front.transactions.locked_reads},
-        {Situation::kAnswerFoundAtTheHome, front.transactions.answers_repeated},
+        {Situation::kAnswerFoundAtThePrimary, front.transactions.answers_repeated},
         {Situation::kClientLeaseExpired, front.client_leases_expired},
         {Situation::kLeasedKeyDeleted, front.client_lease_keys_deleted},
         {Situation::kLockMetWhenApplied, store.locks_met_when_applied},

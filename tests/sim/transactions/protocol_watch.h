@@ -37,12 +37,12 @@ class ProtocolWatch {
   struct Attempt {
     int coordinator = 0;
     uint64_t kills = 0;       // The coordinator's count when the attempt was first seen.
-    size_t participants = 0;  // It is 0 until the home is prepared.
+    size_t participants = 0;  // It is 0 until the primary is prepared.
     std::set<uint32_t> prepared;
     std::map<range::RangeId, uint64_t> leaders;  // The stores that proposed the prepares.
-    std::set<int> finishers;
+    std::set<int> lock_resolvers;
     bool resolved = false;
-    size_t members = 0;              // It is 0 unless the home of a group is prepared.
+    size_t members = 0;              // It is 0 unless the primary of a group is prepared.
     std::set<RequestName> requests;  // These belong to the members of a group.
   };
 

@@ -29,7 +29,7 @@ struct Runs::Run {
     std::vector<Condition> reads;
     Rows rows;
     std::vector<txn::v1::Comparison> summary;
-    size_t summarised = 0;  // The summary stands for so many of the reads.
+    size_t summarised = 0;  // The summary stands for this many of the reads.
     bool lacks_version = false;
   };
 

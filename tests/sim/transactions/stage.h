@@ -62,7 +62,7 @@ struct Stage : FrontStage {
   uint64_t collection_id;
   uint64_t dropped_collection_id = 0;  // It is 0 unless that collection may be used.
   std::vector<std::pair<std::string, uint64_t>> written;  // Lists acknowledged keys and versions.
-  int receipts = 0;                                       // So many are used.
+  int receipts = 0;                                       // This many are used.
   uint64_t newest = 0;  // The highest version that any replica has applied.
 };
 

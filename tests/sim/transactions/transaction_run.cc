@@ -128,7 +128,7 @@ void TransactionRun::Prepare() {
   if (load.drop)
     stage_.dropped_collection_id =
         CreateCollection(kDroppedCollection, type::v1::COLLECTION_TYPE_KV);
-  // The collection that was created first has the homes.
+  // The collection that was created first has the primarys.
   if (load.real_time_order || (load.drop && stage_.random.Chance(0.5))) {
     stage_.collection = "created";
     stage_.collection_id = CreateCollection(stage_.collection, type::v1::COLLECTION_TYPE_KV);

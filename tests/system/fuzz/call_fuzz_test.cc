@@ -54,7 +54,7 @@ server::FrontOptions OptionsWithSecrets() {
 }
 
 // Lets an administrator make all further calls.
-void AllowChangesOfRights(server::FakeCluster* cluster) {
+void AllowChangesOfPermissions(server::FakeCluster* cluster) {
   static const server::Caller root{"root", "", 0, 0, true};
   static const server::Caller admin{"operator", "", 0, 0, true};
   cluster->caller = &root;
@@ -260,10 +260,10 @@ RASPUTIN_ADMIN_CALL(Cluster, SetPlacement)
 RASPUTIN_ADMIN_CALL(Cluster, DrainStore)
 #undef RASPUTIN_ADMIN_CALL
 
-#define RASPUTIN_AUTH_CALL(name)                                                   \
-  TEST(FuzzCalls, name) {                                                          \
-    Fuzz<auth::v1::name##Request, auth::v1::name##Response>(Rpc::kAuth##name,      \
-                                                            AllowChangesOfRights); \
+#define RASPUTIN_AUTH_CALL(name)                                                        \
+  TEST(FuzzCalls, name) {                                                               \
+    Fuzz<auth::v1::name##Request, auth::v1::name##Response>(Rpc::kAuth##name,           \
+                                                            AllowChangesOfPermissions); \
   }
 RASPUTIN_AUTH_CALL(PutRole)
 RASPUTIN_AUTH_CALL(PutUser)

@@ -38,16 +38,16 @@ class GuardedKeyspace {
     user.token = login.Body<etcdserverpb::AuthenticateResponse>().token();
   }
 
-  server::FakeCall Call(const server::Visitor& visitor, Rpc rpc, const std::string& request) {
+  server::FakeCall Call(const server::EtcdUser& etcd_user, Rpc rpc, const std::string& request) {
     server::FakeCall call;
-    cluster_.visitor = &visitor;
+    cluster_.etcd_user = &etcd_user;
     cluster_.Start(1 + ++calls_ % 3, rpc, request, &call);
     cluster_.RunUntilDone(call);
     return call;
   }
 
-  server::Visitor root;
-  server::Visitor user;
+  server::EtcdUser root;
+  server::EtcdUser user;
 
  private:
   static server::FrontOptions Options() {
@@ -124,10 +124,10 @@ TEST(FuzzEtcdUsers, DamagedCallsLeaveRootInCharge) {
 TEST(FuzzEtcdUsers, NoDamagedTokenPasses) {
   GuardedKeyspace keyspace;
   TryInputs({"tokens of a keyspace", 1, 4'000}, [&](Random* random, uint64_t run, bool* accepted) {
-    server::Visitor visitor = keyspace.user;
-    if (run % 10 != 0) visitor.token = Mutated(random, visitor.token);
-    *accepted = keyspace.Call(visitor, Rpc::kEtcdLeaseLeases, "").ok();
-    ASSERT_EQ(*accepted, visitor.token == keyspace.user.token);
+    server::EtcdUser etcd_user = keyspace.user;
+    if (run % 10 != 0) etcd_user.token = Mutated(random, etcd_user.token);
+    *accepted = keyspace.Call(etcd_user, Rpc::kEtcdLeaseLeases, "").ok();
+    ASSERT_EQ(*accepted, etcd_user.token == keyspace.user.token);
   });
 }
 

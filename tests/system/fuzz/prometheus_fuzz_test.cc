@@ -151,12 +151,12 @@ storage::v1::TimeseriesRow AnySeriesRow(Random* random, const kv::CellLevels& le
     cell.Add(static_cast<double>((*random)() % 7) - 3, (*random)() % 2 == 0 ? time_ms : 0);
     if ((*random)() % 8 == 0) cell.AddSample({time_ms, (*random)()});
     if ((*random)() % 4 == 0) {
-      EXPECT_TRUE(cell.AddMark({1, (*random)(), Mutated(random, "")}));
+      EXPECT_TRUE(cell.AddLastPoint({1, (*random)(), Mutated(random, "")}));
     }
     if ((*random)() % 3 == 0) {
       storage::v1::RunningTotal total;
       total.set_native(AnyNative(random).SerializeAsString());
-      EXPECT_TRUE(cell.AddMark({2, time_ms * 1'000'000, total.SerializeAsString()}));
+      EXPECT_TRUE(cell.AddLastPoint({2, time_ms * 1'000'000, total.SerializeAsString()}));
     }
     storage::v1::SeriesCell* const stored = row.add_cells();
     stored->set_level((*random)() % 2);

@@ -28,7 +28,7 @@ struct Faults {
   std::atomic<int64_t> clock_ahead_seconds;
   std::atomic<int64_t> syncs_hang;
   std::atomic<int64_t> reads_hang;
-  // So many times, the process receives "balance=100" as "balance=900".
+  // This many times, the process receives "balance=100" as "balance=900".
   std::atomic<int64_t> flips;
   // The process is killed when it notes in log/APPLYING that it applies this entry.
   std::atomic<int64_t> fatal_range;

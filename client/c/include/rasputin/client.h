@@ -103,7 +103,7 @@ typedef enum rasputin_collection_type {
 // The options of a new collection.
 typedef struct rasputin_collection_options {
   rasputin_call_options call;
-  // Each stream of a log has so many partitions. The default is 1.
+  // Each stream of a log has this many partitions. The default is 1.
   uint32_t partitions;
   // It may be null; see collections.h.
   const struct rasputin_collection_settings* settings;

@@ -58,7 +58,7 @@ typedef struct rasputin_collection_settings {
   // A log trims records at this age, and beyond this size of a partition.
   int64_t retention_ms;
   uint64_t retention_bytes;
-  // Each stream of a log has so many partitions. It cannot change.
+  // Each stream of a log has this many partitions. It cannot change.
   uint32_t partitions;
   // Readers of a replaced or deleted object get so long to finish.
   int64_t keep_ms;

@@ -67,7 +67,7 @@ typedef struct rasputin_write_options {
   int64_t expires_after_ms;
   // The key of a set or a compare-and-set is deleted when this client lease ends.
   rasputin_optional lease;
-  // Rules out an early answer.
+  // Rules out a leader-only acknowledgement.
   bool quorum;
   // With the same key, any process may repeat the call for 24 hours, and gets the first answer
   // [L-33]. It is UTF-8 of 1 to 256 bytes, or null. Only single calls take it.
@@ -184,9 +184,9 @@ typedef struct rasputin_scan rasputin_scan;
 typedef struct rasputin_scan_options {
   rasputin_call_options call;
   const char* collection;
-  // The scan ends after so many keys.
+  // The scan ends after this many keys.
   uint64_t limit;
-  // A page has at most so many keys. The default, which is also the most, is 1,000.
+  // A page has at most this many keys. The default, which is also the most, is 1,000.
   uint32_t page_size;
   // Leaves the values out.
   bool keys_only;

@@ -42,7 +42,7 @@ typedef struct rasputin_append_options {
   rasputin_optional expected_offset;
   // Gives copied records their original time.
   int64_t time_ms;
-  // Rules out an early answer.
+  // Rules out a leader-only acknowledgement.
   bool quorum;
   // Unless this is 0, appends without a key and `expected_offset` take the partitions in turn.
   uint64_t spread;
@@ -90,7 +90,7 @@ typedef struct rasputin_read_options {
   bool follow;
   // Goes on at the oldest record if the next one is trimmed, instead of failing.
   bool skip_trimmed;
-  // Ends after so many offsets.
+  // Ends after this many offsets.
   uint64_t limit;
   // These work as for a get.
   uint64_t at;

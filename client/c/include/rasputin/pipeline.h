@@ -28,7 +28,7 @@ typedef struct rasputin_pipeline_options {
   rasputin_call_options call;
   // Starting an operation waits while so many have no result. The default is 4,096.
   size_t operations_max;
-  // It also waits while those have so many bytes. The default is 16 MiB.
+  // It also waits while those have this many bytes. The default is 16 MiB.
   size_t bytes_max;
   // Unless this is 0, operations on one key do not wait for each other. Otherwise each write of it
   // takes a round trip.

@@ -76,7 +76,7 @@ typedef struct rasputin_record_result {
 // The options of recording.
 typedef struct rasputin_record_options {
   rasputin_call_options call;
-  // Rules out an early answer.
+  // Rules out a leader-only acknowledgement.
   bool quorum;
   uint64_t reserved[4];
 } rasputin_record_options;
@@ -125,7 +125,7 @@ typedef struct rasputin_query_options {
 
 // What a point has no room for.
 typedef struct rasputin_point_details {
-  // The sum of the last values of so many series, which is the figure for a gauge. Counters and
+  // The sum of the last values of this many series, which is the figure for a gauge. Counters and
   // histograms of OpenTelemetry have no series here.
   double total;
   uint64_t total_series;
@@ -159,7 +159,7 @@ typedef struct rasputin_query_result {
   // These are the options after rounding to the stored intervals.
   int64_t from_ms;
   int64_t step_ms;
-  // So many series and cells were added up.
+  // This many series and cells were added up.
   uint64_t series;
   uint64_t cells;
   // Sentences for people about what may surprise, such as a label that no series has.
@@ -215,7 +215,7 @@ typedef struct rasputin_metric_info {
 typedef struct rasputin_metric_list {
   const rasputin_metric_info* metrics;
   size_t count;
-  // So many series were counted.
+  // This many series were counted.
   uint64_t series;
   // There were too many to count or to list. A longer prefix shows the others.
   bool incomplete;

@@ -28,7 +28,7 @@ extern "C" {
 #define RASPUTIN_NOEXCEPT
 #endif
 
-// A wait of so many milliseconds has no end.
+// A wait of this many milliseconds has no end.
 #define RASPUTIN_FOREVER INT64_MAX
 
 // Any bytes. `data` may be null if `size` is 0. Bytes that come from the library are followed by a

@@ -20,7 +20,7 @@ typedef struct rasputin_producer_options {
   // Each batch is repeated through outages until the timeout. That is five minutes, unless these
   // options or those of the client name one.
   rasputin_call_options call;
-  // Rules out early answers.
+  // Rules out leader-only acknowledgements.
   bool quorum;
   uint64_t reserved[4];
 } rasputin_producer_options;
@@ -58,7 +58,7 @@ typedef struct rasputin_member_options {
   int64_t ttl_ms;
   // Goes on at the oldest record if a position is trimmed, instead of failing.
   bool skip_trimmed;
-  // A delivery has at most so many records. The default is 500, which fit into one commit.
+  // A delivery has at most this many records. The default is 500, which fit into one commit.
   uint32_t limit;
   // If a delivery is in hand for longer, the member gives its partitions to the others [L-22]. That
   // delivery's position can no longer be set, and the next call joins again. 0 means no limit.
@@ -73,7 +73,7 @@ typedef struct rasputin_delivery {
   size_t count;
   // The writes of a commit or a transaction that sets this position happen exactly once.
   rasputin_log_position position;
-  // So many members have ended with the first of these records in hand.
+  // This many members have ended with the first of these records in hand.
   uint32_t failures;
 } rasputin_delivery;
 

@@ -35,8 +35,8 @@
 namespace rasputin::client {
 namespace {
 
+using backup::CheckpointText;
 using backup::Manifest;
-using backup::MarkText;
 
 constexpr uint64_t kWindowMsMin = 1000;
 constexpr char kOverdueVariable[] = "RASPUTIN_BACKUP_OVERDUE_AFTER";
@@ -73,7 +73,7 @@ absl::Status ReadBackupOptions(const CommandLine& line, backup::BackupOptions* o
   options->follow = line.Has("follow") || line.Has("window");
   options->window_ms = *window_ms;
   options->shortens_window = line.Has("shorten-window");
-  options->mark_interval = *interval;
+  options->checkpoint_interval = *interval;
   options->hold = *hold;
   options->bytes_per_second_max = *rate;
   return ReadCollectionNames(line, &options->collections);
@@ -175,14 +175,15 @@ int FailUnlessWhole(const Context& context, const Manifest& manifest) {
 int Describe(const Context& context, backup::Archive* archive, const Manifest& manifest,
              backup::Amounts amounts) {
   Json json = {{"encrypted", archive->codec().encrypts()}, {"bases", manifest.bases_size()}};
-  SetMark(&json, "first_", manifest.first_mark());
-  SetMark(&json, "last_", manifest.last_mark());
+  SetLastPoint(&json, "first_", manifest.first_mark());
+  SetLastPoint(&json, "last_", manifest.last_mark());
   std::vector<Columns> rows;
-  std::string marks = absl::StrCat("first restore point ", MarkText(manifest.first_mark()),
-                                   "\nlast restore point  ", MarkText(manifest.last_mark()), "\n");
+  std::string marks =
+      absl::StrCat("first restore point ", CheckpointText(manifest.first_mark()),
+                   "\nlast restore point  ", CheckpointText(manifest.last_mark()), "\n");
   const uint64_t latest = std::max(manifest.last_mark(), manifest.partial_mark());
   if (latest > manifest.last_mark())
-    absl::StrAppend(&marks, "some collections reach to ", MarkText(latest), "\n");
+    absl::StrAppend(&marks, "some collections reach to ", CheckpointText(latest), "\n");
   for (const backup::SavedCollection& saved : manifest.collections()) {
     const uint64_t first =
         std::max({saved.version(), saved.absent_at() + 1, manifest.first_mark()});
@@ -190,32 +191,34 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     if (last < first) continue;
     const std::string& name = saved.collection().name();
     rows.push_back(SavedColumns(saved, amounts[saved.number()]));
-    SetMark(&rows.back().json(), "first_", first);
-    SetMark(&rows.back().json(), "last_", last);
+    SetLastPoint(&rows.back().json(), "first_", first);
+    SetLastPoint(&rows.back().json(), "last_", last);
     if (first > manifest.first_mark())
-      absl::StrAppend(&marks, name, " is saved from ", MarkText(first), "\n");
-    if (saved.dropped()) absl::StrAppend(&marks, name, " was dropped after ", MarkText(last), "\n");
+      absl::StrAppend(&marks, name, " is saved from ", CheckpointText(first), "\n");
+    if (saved.dropped())
+      absl::StrAppend(&marks, name, " was dropped after ", CheckpointText(last), "\n");
     const auto follows_on = [&saved](const backup::SavedCollection& next) {
       return next.collection().id() == saved.collection().id() &&
              next.version() == saved.complete_to() + 1;
     };
     if (saved.interrupted() &&
         std::none_of(manifest.collections().begin(), manifest.collections().end(), follows_on))
-      absl::StrAppend(&marks, name, " has a gap after ", MarkText(last), "\n");
+      absl::StrAppend(&marks, name, " has a gap after ", CheckpointText(last), "\n");
   }
   const Printout table = TableOf(std::move(rows), SavedColumns({}, {}));
   if (!table.json.empty()) json["collections"] = table.json;
   marks += DescribeLacks(manifest, &json);
-  const absl::StatusOr<std::string> rights = DescribeSavedRights(archive, manifest, &json);
-  if (!rights.ok()) return FailOnBackup(context, rights.status());
-  const int code = context.Print({json, table.text + marks + *rights});
+  const absl::StatusOr<std::string> permissions =
+      DescribeSavedPermissions(archive, manifest, &json);
+  if (!permissions.ok()) return FailOnBackup(context, permissions.status());
+  const int code = context.Print({json, table.text + marks + *permissions});
   return code == kDone ? FailUnlessWhole(context, manifest) : code;
 }
 
 // One run of `rasputin backup`.
 class BackupCommand {
  public:
-  explicit BackupCommand(const Context* context) : context_(*context), rights_(context) {}
+  explicit BackupCommand(const Context* context) : context_(*context), permissions_(context) {}
 
   int Run() {
     if (absl::Status usage = ReadFlags(); !usage.ok()) {
@@ -261,11 +264,11 @@ class BackupCommand {
     const bool is_repeated = IsRepeated() && !is_over;
     absl::Status problem = is_repeated ? done.status() : absl::OkStatus();
     if (done.ok()) {
-      reporter_->SetMarks(done->manifest);
+      reporter_->SetCheckpoints(done->manifest);
       // The cluster knows of a damaged collection, but only a backup finds a broken item.
       problem = (is_repeated ? backup::CheckWhole : backup::CheckNoHoles)(done->manifest);
       if (is_repeated) problem.Update(series_problem_);
-      if (is_repeated) problem.Update(rights_.problem());
+      if (is_repeated) problem.Update(permissions_.problem());
     }
     reporter_->End(problem, !is_over);
   }
@@ -314,7 +317,7 @@ class BackupCommand {
   }
 
   absl::StatusOr<backup::BackedUp> Save() {
-    if (absl::Status begun = rights_.Begin(); !begun.ok()) return begun;
+    if (absl::Status begun = permissions_.Begin(); !begun.ok()) return begun;
     if (keep_ == 0) return Copy();
     if (!OverdueText(context_.line).has_value()) InheritOverdueTime();
     backup::Source source(context_.options, &options_);
@@ -362,27 +365,29 @@ class BackupCommand {
       bound.cluster_id = cluster_id;
       reporter_.emplace(bound, report_, options.on_note);
     };
-    options.save_rights = [&](Manifest* manifest) { rights_.Follow(archive(), manifest); };
-    options.on_problem = [&](const absl::Status& problem) {
-      reporter_->SetProblem(problem.ok() ? rights_.problem() : problem);
+    options.save_permissions = [&](Manifest* manifest) {
+      permissions_.Follow(archive(), manifest);
     };
-    options.on_mark = [&](const Manifest& manifest) {
+    options.on_problem = [&](const absl::Status& problem) {
+      reporter_->SetProblem(problem.ok() ? permissions_.problem() : problem);
+    };
+    options.on_checkpoint = [&](const Manifest& manifest) {
       if (!options.follow) return;
-      if (manifest.has_rights()) rights_.KeepUpToDate();
-      reporter_->SetMarks(manifest);
+      if (manifest.has_rights()) permissions_.KeepUpToDate();
+      reporter_->SetCheckpoints(manifest);
       progress.End();
       context_.status_line->ExpectSilence();
       Json json;
-      SetMark(&json, "", manifest.last_mark());
+      SetLastPoint(&json, "", manifest.last_mark());
       *context_.streams.out << (context_.json ? json.dump()
-                                              : "mark " + MarkText(manifest.last_mark()))
+                                              : "mark " + CheckpointText(manifest.last_mark()))
                             << std::endl;
-      rights_.WatchKeyspaces(manifest);
+      permissions_.WatchKeyspaces(manifest);
     };
     absl::StatusOr<backup::BackedUp> done = backup::BackUp(context_.options, options, archive());
     progress.End();
     if (!done.ok()) return done;
-    if (absl::Status saved = rights_.Save(archive(), done->manifest.cluster_id()); !saved.ok())
+    if (absl::Status saved = permissions_.Save(archive(), done->manifest.cluster_id()); !saved.ok())
       return saved;
     return done;
   }
@@ -393,7 +398,7 @@ class BackupCommand {
   absl::Status series_problem_;
   backup::service::Backup report_;
   std::optional<backup::Reporter> reporter_;
-  RightsBackup rights_;
+  PermissionsBackup permissions_;
   std::unique_ptr<backup::Archive> place_;
   std::unique_ptr<backup::Archive> child_;  // With --keep, it holds the backup.
 };

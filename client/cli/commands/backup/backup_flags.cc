@@ -72,7 +72,7 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenForReading(const Context& c
   return OpenArchive(context, options);
 }
 
-void SetMark(Json* json, const std::string& prefix, uint64_t mark) {
+void SetLastPoint(Json* json, const std::string& prefix, uint64_t mark) {
   (*json)[prefix + "mark"] = absl::StrCat(mark);
   (*json)[prefix + "time"] = backup::DateOf(mark);
 }

@@ -27,7 +27,7 @@ void NoteInTurn(const Context& context, const std::string& sentence);
 // Explains an error of the files or of the cluster, and returns its exit code.
 int FailOnBackup(const Context& context, const absl::Status& error);
 // Sets the fields PREFIXmark and PREFIXtime.
-void SetMark(Json* json, const std::string& prefix, uint64_t mark);
+void SetLastPoint(Json* json, const std::string& prefix, uint64_t mark);
 
 }  // namespace rasputin::client
 

@@ -1,4 +1,5 @@
-// The rights in the commands `backup`, `verify-backup` and `restore`: their flags and their words.
+// The permissions in the commands `backup`, `verify-backup` and `restore`: their flags and their
+// words.
 //
 // client/cli/backup/saved_permissions.h does the work. The classes are not thread-safe.
 
@@ -18,35 +19,36 @@
 
 namespace rasputin::client {
 
-class RightsBackup {
+class PermissionsBackup {
  public:
   // The context must outlive the object.
-  explicit RightsBackup(const Context* context);
+  explicit PermissionsBackup(const Context* context);
 
-  // Decides whether rights are saved, and says so if the caller may not. Call it first.
+  // Decides whether permissions are saved, and says so if the caller may not. Call it first.
   absl::Status Begin();
-  // Call it once the backup is known to have rights. They are then kept up to date whatever Begin
-  // has decided, because old ones would revive revoked tokens. With --without-rights it warns.
+  // Call it once the backup is known to have permissions. They are then kept up to date whatever
+  // Begin has decided, because old ones would revive revoked tokens. With --without-rights it
+  // warns.
   void KeepUpToDate();
   // Brings the archive up to date. `cluster_id` is that of the manifest.
   absl::Status Save(backup::Archive* archive, uint64_t cluster_id);
   // Does the same before a manifest is written, but waits only briefly, and notes an error.
-  // The manifest learns which rights are saved.
+  // The manifest learns which permissions are saved.
   void Follow(backup::Archive* archive, backup::Manifest* manifest);
 
   // Looks now and then whether the caller may save the users that the keyspaces need.
   void WatchKeyspaces(const backup::Manifest& manifest);
 
-  // Says why rights, or the users of a keyspace, are not saved until somebody acts.
+  // Says why permissions, or the users of a keyspace, are not saved until somebody acts.
   absl::Status problem() const;
 
  private:
   void Enable();
-  // Reads the rights of a backup that has some, although this command does not save them.
+  // Reads the permissions of a backup that has some, although this command does not save them.
   void CheckKept(backup::Archive* archive, const backup::Manifest& manifest);
 
   const Context& context_;
-  std::optional<Auth> hasty_;  // It is set if rights are saved.
+  std::optional<Auth> hasty_;  // It is set if permissions are saved.
   bool has_warned_ = false;
   std::chrono::steady_clock::time_point paused_until_;
   std::optional<auth::v1::RightsState> saved_;
@@ -56,23 +58,24 @@ class RightsBackup {
   absl::Status keyspace_problem_;
 };
 
-// Returns a line about the rights of a backup, and adds them to `json`. Without any it returns "".
-absl::StatusOr<std::string> DescribeSavedRights(backup::Archive* archive,
-                                                const backup::Manifest& manifest, Json* json);
+// Returns a line about the permissions of a backup, and adds them to `json`. Without any it returns
+// "".
+absl::StatusOr<std::string> DescribeSavedPermissions(backup::Archive* archive,
+                                                     const backup::Manifest& manifest, Json* json);
 
-class RightsRestore {
+class PermissionsRestore {
  public:
   // The context must outlive the object.
-  explicit RightsRestore(const Context* context) : context_(*context) {}
+  explicit PermissionsRestore(const Context* context) : context_(*context) {}
 
-  // Checks that the rights can be restored, if they are asked for. It changes nothing.
+  // Checks that the permissions can be restored, if they are asked for. It changes nothing.
   absl::Status Check(backup::Archive* archive);
-  // Returns a line about the rights that it has restored, or "".
+  // Returns a line about the permissions that it has restored, or "".
   absl::StatusOr<std::string> Run(Json* json);
 
  private:
   const Context& context_;
-  std::optional<auth::v1::SavedRights> rights_;
+  std::optional<auth::v1::SavedRights> permissions_;
   bool has_unwanted_ = false;
 };
 

@@ -28,7 +28,7 @@
 namespace rasputin::client {
 namespace {
 
-using backup::MarkText;
+using backup::CheckpointText;
 
 // Where tenants come and go, a restore would otherwise name thousands.
 constexpr size_t kLeftOutNotesMax = 10;
@@ -92,10 +92,10 @@ std::string DescribeLosses(const backup::RestoredLosses& losses, bool dry_run, J
   for (const backup::RestoredLoss& one : losses.collections) {
     const uint64_t age_ms = MsOfVersion(one.lost_at - std::min(one.mark, one.lost_at));
     Json entry = {{"name", one.name}, {"age_ms", age_ms}, {"set_aside", one.set_aside}};
-    SetMark(&entry, "", one.mark);
+    SetLastPoint(&entry, "", one.mark);
     (*json)["lost"].push_back(std::move(entry));
     absl::StrAppend(&text, dry_run ? "would restore" : "restored", " the lost ranges of ", one.name,
-                    " as of ", MarkText(one.mark), ", ", TimeText(age_ms / 1000),
+                    " as of ", CheckpointText(one.mark), ", ", TimeText(age_ms / 1000),
                     " before the recovery\n");
     if (dry_run || one.set_aside.empty()) continue;
     absl::StrAppend(&text, "  the damaged collection stays until `rasputin collection drop ",
@@ -128,9 +128,9 @@ std::string DescribeRestored(const Context& context, const backup::RestoredLosse
   } else {
     text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
                         absl::StrJoin(restored.collections, ", "), " at restore point ",
-                        MarkText(restored.mark), "\n");
+                        CheckpointText(restored.mark), "\n");
   }
-  SetMark(json, "", restored.mark);
+  SetLastPoint(json, "", restored.mark);
   if (!dry_run) {
     absl::StrAppend(&text, restored.written,
                     " rows and changes written; left out: ", restored.expired, " expired, ",
@@ -179,7 +179,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   }
   if (const uint64_t later = reader->manifest().partial_mark();
       !only_lost && options.at == 0 && options.collections.empty() && later > restored.mark) {
-    context.Note(absl::StrCat("some collections are saved up to ", MarkText(later),
+    context.Note(absl::StrCat("some collections are saved up to ", CheckpointText(later),
                               "; --collection or --at restores them that far"));
   }
   *text = DescribeRestored(context, losses, json);
@@ -188,15 +188,16 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
 
 }  // namespace
 
-// The rights come last, so that no program gets in before its data is there.
+// The permissions come last, so that no program gets in before its data is there.
 int Restore(const Context& context) {
   backup::RestoreOptions options;
   const absl::Status usage = ReadRestoreOptions(context.line, &options);
   if (!usage.ok()) return context.FailUsage(usage);
   const auto archive = OpenForReading(context);
   if (!archive.ok()) return context.FailUsage(archive.status());
-  RightsRestore rights(&context);
-  if (absl::Status fit = rights.Check(archive->get()); !fit.ok()) return FailOnBackup(context, fit);
+  PermissionsRestore permissions(&context);
+  if (absl::Status fit = permissions.Check(archive->get()); !fit.ok())
+    return FailOnBackup(context, fit);
   Json json = Json::object();
   std::string text;
   int code = kDone;
@@ -208,7 +209,7 @@ int Restore(const Context& context) {
              !recent.ok()) {
     return FailOnBackup(context, recent);
   }
-  const absl::StatusOr<std::string> line = rights.Run(&json);
+  const absl::StatusOr<std::string> line = permissions.Run(&json);
   if (!line.ok()) {
     FailOnBackup(context, line.status());
     context.Note("the restore of the rights is unfinished; --only-rights finishes it");

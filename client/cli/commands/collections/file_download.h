@@ -22,7 +22,7 @@ struct FileDownload {
   absl::Status read;                           // This is the error of the cluster.
   absl::Status written;                        // This is the error of the file. It counts first.
   std::optional<object::v1::ObjectInfo> info;  // It is absent if there is no such object.
-  uint64_t bytes = 0;                          // The file has so many.
+  uint64_t bytes = 0;                          // The file has this many.
   bool is_kept = false;                        // After an error, the draft stays for the next run.
 };
 

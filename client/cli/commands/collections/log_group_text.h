@@ -21,7 +21,7 @@ struct GroupStanding {
   uint64_t position = 0;  // 0: it has none, and begins at the oldest record.
   uint64_t lease_id = 0;
   uint64_t unread = 0;    // These records are still there.
-  uint64_t expiring = 0;  // So many of them have used 80% of a retention.
+  uint64_t expiring = 0;  // This many of them have used 80% of a retention.
   uint64_t lost = 0;      // These were owed to the group, and were trimmed unread.
   bool beyond_end = false;
   uint64_t oldest_offset = 0;  // These are the bounds of the partition.

@@ -87,7 +87,7 @@ class TreeUpload {
     above_.pop_back();
   }
 
-  // Returns the object if a put of so many bytes would change at most those bytes. A user who may
+  // Returns the object if a put of this many bytes would change at most those bytes. A user who may
   // only write gets none.
   std::optional<object::v1::ObjectInfo> FindAlike(const std::string& name, uint64_t size,
                                                   absl::Status* outage) {

@@ -40,7 +40,7 @@ void ForEachObjectOf(const Context& context, const std::string& name, uint64_t a
     request.set_name(name);
     request.set_at(at);
     const auto response = objects->Stat(request);
-    // A user's rights may begin within the folder.
+    // A user's permissions may begin within the folder.
     if (!recursive || !absl::IsPermissionDenied(response.status())) status = response.status();
     found = response.ok() && response->has_info();
     if (found) take(response->info());

@@ -1,7 +1,7 @@
 // Puts, gets and removes several objects, and with --recursive whole folders.
 //
 // docs/guide/objects.md has the rules. Each function returns its exit code. `request` has what all
-// objects share, and no name. So many transfers as `parallel` says run side by side.
+// objects share, and no name. This many transfers as `parallel` says run side by side.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMANDS_COLLECTIONS_OBJECT_TREES_H_
 #define RASPUTIN_CLIENT_CLI_COMMANDS_COLLECTIONS_OBJECT_TREES_H_

@@ -140,7 +140,7 @@ absl::Status TargetFile::Open() {
     if (!file_.is_open()) return Check(false);
     draft_ = draft;
   }
-  // The umask may have taken rights away.
+  // The umask may have taken permissions away.
   if (old_.has_value()) fchmod(file_.fd(), old_->st_mode & 0777);
   return absl::OkStatus();
 }
@@ -218,7 +218,7 @@ absl::Status TargetFile::Finish() {
   if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkName().c_str(), 0);
   if (old_.has_value()) {
     const LocalFile old(openat(folder_.fd(), name_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    if (old.is_open() && !api::CopyOwnerAndRights(old.fd(), file_.fd())) return CopyInPlace();
+    if (old.is_open() && !api::CopyOwnerAndPermissions(old.fd(), file_.fd())) return CopyInPlace();
   }
   if (fsync(file_.fd()) != 0) return Check(false);
   if (renameat(folder_.fd(), draft_.c_str(), folder_.fd(), name_.c_str()) != 0) {

@@ -50,7 +50,7 @@ class TargetFile {
   absl::Status Write(absl::string_view bytes);
   // Gives the file the time at which this version was written.
   void SetTime(uint64_t version) const;
-  // An old file keeps its owner and its rights. Where a rename cannot do that, its content is
+  // An old file keeps its owner and its permissions. Where a rename cannot do that, its content is
   // overwritten. Otherwise its hard links, such as those of a snapshot, keep the old content.
   absl::Status Finish();
   // Leaves a marked draft for a later run, and returns whether there is one.

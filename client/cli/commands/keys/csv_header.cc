@@ -114,7 +114,7 @@ std::multiset<std::string> FoldedNames(const CsvHeader& header) {
 // What one separator makes of the first lines.
 struct HeaderSearch {
   absl::StatusOr<CsvHeader> header = absl::NotFoundError("the file has no line that names columns");
-  size_t columns = 0;  // The first line with text has so many.
+  size_t columns = 0;  // The first line with text has this many.
 };
 
 // Passes over at most `titles_max` lines with text.

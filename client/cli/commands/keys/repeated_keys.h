@@ -23,7 +23,7 @@ class RepeatedKeys {
     uint64_t first_line = 0;
     uint64_t last_line = 0;
     uint64_t rows = 0;
-    uint64_t written = 0;  // So many of the rows were written.
+    uint64_t written = 0;  // This many of the rows were written.
     bool last_is_written = false;
   };
 

@@ -1,7 +1,7 @@
 // Shows, for `rasputin doctor`, the keys whose replicas are all on silent stores.
 //
-// The texts of problems carry no keys. So the bounds are read from the directory, with the rights
-// of the caller. The function blocks for a few seconds at most.
+// The texts of problems carry no keys. So the bounds are read from the directory, with the
+// permissions of the caller. The function blocks for a few seconds at most.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMANDS_MONITORING_LOST_KEYS_H_
 #define RASPUTIN_CLIENT_CLI_COMMANDS_MONITORING_LOST_KEYS_H_

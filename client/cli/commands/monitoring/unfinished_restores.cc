@@ -39,15 +39,15 @@ bool AllowsReadingMark(const type::v1::Grant& grant, const std::string& collecti
 }
 
 // What a restore has noted of a collection.
-struct RestoreMark {
+struct RestoreLastPoint {
   std::string collection;
   bool is_in_key = false;  // The note has yet to be read from kUnfinishedKey.
   std::string note;
 };
 
-// Asks for the rights first, because each refused read would be an entry of the audit log.
-absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context,
-                                                          const ClientOptions& options) {
+// Asks for the permissions first, because each refused read would be an entry of the audit log.
+absl::StatusOr<std::vector<RestoreLastPoint>> ListRestoreMarks(const Context& context,
+                                                               const ClientOptions& options) {
   const auto listed = Admin(options).ListCollections();
   if (!listed.ok()) return listed.status();
   std::optional<auth::v1::WhoAmIResponse> me;
@@ -56,7 +56,7 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
     if (!answer.ok()) return answer.status();
     me = *answer;
   }
-  std::vector<RestoreMark> marks;
+  std::vector<RestoreLastPoint> marks;
   size_t unreadable = 0;
   for (const type::v1::Collection& one : listed->collections()) {
     const auto allows = [&](const auto& grant) { return AllowsReadingMark(grant, one.name()); };
@@ -81,11 +81,11 @@ absl::StatusOr<std::vector<RestoreMark>> ListRestoreMarks(const Context& context
   return marks;
 }
 
-absl::Status ReadRestoreMarks(const ClientOptions& options, std::vector<RestoreMark>* marks) {
+absl::Status ReadRestoreMarks(const ClientOptions& options, std::vector<RestoreLastPoint>* marks) {
   Client client(options);
   const size_t threads = std::min(1 + marks->size() / kMarksPerThread, kMarkThreadsMax);
   return backup::InParallel(marks->size(), threads, [&](size_t index) {
-    RestoreMark& mark = (*marks)[index];
+    RestoreLastPoint& mark = (*marks)[index];
     if (!mark.is_in_key) return absl::OkStatus();
     kv::v1::GetRequest get;
     get.set_collection(mark.collection);
@@ -110,7 +110,7 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
   options.look_up_leaders = false;
   options.ends_at =
       std::min(options.ends_at, std::chrono::steady_clock::now() + kRestoreSearchTime);
-  absl::StatusOr<std::vector<RestoreMark>> marks = ListRestoreMarks(context, options);
+  absl::StatusOr<std::vector<RestoreLastPoint>> marks = ListRestoreMarks(context, options);
   const absl::Status status = marks.ok() ? ReadRestoreMarks(options, &*marks) : marks.status();
   if (!status.ok()) {
     context.Note(absl::StrCat("not all collections were checked for unfinished restores (",
@@ -119,7 +119,7 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
   if (!marks.ok()) return;
   admin::v1::Problem problem;
   size_t count = 0;
-  for (const RestoreMark& mark : *marks) {
+  for (const RestoreLastPoint& mark : *marks) {
     if (!absl::StartsWith(mark.note, "restoring ")) continue;
     ++count;
     if (problem.details_size() == kRestoresNamedMax) continue;

@@ -26,7 +26,7 @@ namespace rasputin::client {
 namespace {
 
 constexpr uint64_t kCertificateDaysMax = 36500;
-// A certificate with so many of the longest names still fits into any library's handshake.
+// A certificate with this many of the longest names still fits into any library's handshake.
 constexpr size_t kHostsMax = 100;
 
 struct RotationStep {

@@ -1,4 +1,4 @@
-// Builds rights for tests.
+// Builds permissions for tests.
 //
 // Each user has one role of the same name, and one token. Nothing here is thread-safe.
 
@@ -68,10 +68,10 @@ inline storage::v1::AccessBook BookOf(const std::vector<type::v1::Grant>& grants
 
 // Returns the first user of the book.
 inline std::unique_ptr<Principal> PrincipalOf(const storage::v1::AccessBook& book) {
-  const Rights rights(book);
+  const Permissions permissions(book);
   Caller named;
   named.user = book.users(0).user().name();
-  return std::make_unique<Principal>(Principal::Proof::kToken, named, &rights);
+  return std::make_unique<Principal>(Principal::Proof::kToken, named, &permissions);
 }
 
 }  // namespace rasputin::server

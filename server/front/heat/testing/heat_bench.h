@@ -33,7 +33,8 @@ class HeatBench {
 
   // Returns the id of the right half. A split at the empty key makes a collection.
   uint64_t Split(const std::string& key, uint64_t collection_id = 2);
-  // Cuts collection 2 into so many ranges, at Key(1), Key(2) and so on. Returns them in key order.
+  // Cuts collection 2 into this many ranges, at Key(1), Key(2) and so on. Returns them in key
+  // order.
   std::vector<uint64_t> MakeRanges(size_t count, const std::string& prefix = "");
   static std::string Key(size_t number);
   void Merge(uint64_t left);

@@ -251,7 +251,7 @@ Task<AnswerOr<storage::v1::MetaResult>> CollectionCalls::MarkReady(Collection co
   const auto marked = co_await meta_->Command(command, /*repeatable=*/true, deadline);
   if (!marked.ok() || marked->collection().ready()) co_return marked;
 
-  const auto held = co_await holds_->Poll(collection.id(), 0, 0, lasts, deadline);
+  const auto held = co_await protections_->Poll(collection.id(), 0, 0, lasts, deadline);
   if (!held.ok()) co_return held;
   ready.clear_unless_backup_since_ms();
   ready.set_created_version(held->floor);

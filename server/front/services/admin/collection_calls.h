@@ -23,13 +23,13 @@ namespace rasputin::server {
 class CollectionCalls : public FrontPart {
  public:
   CollectionCalls(const FrontContext& context, CollectionFounder* founder,
-                  CollectionDropper* dropper, RetentionKeeper* retention, Holds* holds,
-                  RealTimeOrder* order)
+                  CollectionDropper* dropper, RetentionKeeper* retention,
+                  ProtectedTimestamps* protections, RealTimeOrder* order)
       : FrontPart(context),
         founder_(founder),
         dropper_(dropper),
         retention_(retention),
-        holds_(holds),
+        protections_(protections),
         order_(order) {}
 
   Task<CallResult> CreateCollection(OpenCall call, admin::v1::CreateCollectionRequest request);
@@ -71,7 +71,7 @@ class CollectionCalls : public FrontPart {
   CollectionFounder* const founder_;
   CollectionDropper* const dropper_;
   RetentionKeeper* const retention_;
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
 };
 

@@ -64,13 +64,15 @@ CallResult ResultWithHolds(const RangeCloser::Result& ranges) {
 
 }  // namespace
 
-Task<CallResult> HoldCalls::ListHolds(OpenCall call, admin::v1::ListHoldsRequest request) {
+Task<CallResult> ProtectedTimestampCalls::ListHolds(OpenCall call,
+                                                    admin::v1::ListHoldsRequest request) {
   const auto found = co_await Find(request.name(), call.deadline);
   if (!found.ok()) co_return ToCallResult(found, *router_);
   co_return ResultWithHolds<admin::v1::ListHoldsResponse>(found->ranges);
 }
 
-Task<CallResult> HoldCalls::EndHolds(OpenCall call, admin::v1::EndHoldsRequest request) {
+Task<CallResult> ProtectedTimestampCalls::EndHolds(OpenCall call,
+                                                   admin::v1::EndHoldsRequest request) {
   const auto found = co_await Find(request.name(), call.deadline);
   if (!found.ok()) co_return ToCallResult(found, *router_);
   // All ranges are closed there, so a command that comes twice ends no later snapshot.
@@ -84,7 +86,8 @@ Task<CallResult> HoldCalls::EndHolds(OpenCall call, admin::v1::EndHoldsRequest r
   co_return ResultWithHolds<admin::v1::EndHoldsResponse>(found->ranges);
 }
 
-Task<AnswerOr<HoldCalls::Found>> HoldCalls::Find(std::string name, Instant deadline) {
+Task<AnswerOr<ProtectedTimestampCalls::Found>> ProtectedTimestampCalls::Find(std::string name,
+                                                                             Instant deadline) {
   const auto collection = co_await meta_->ReadCollection(std::move(name), deadline);
   if (!collection.ok()) co_return collection;
   const RangeCloser::Request only_ask;

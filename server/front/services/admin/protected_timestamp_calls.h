@@ -16,9 +16,9 @@
 
 namespace rasputin::server {
 
-class HoldCalls : public FrontPart {
+class ProtectedTimestampCalls : public FrontPart {
  public:
-  HoldCalls(const FrontContext& context, RangeCloser* closer)
+  ProtectedTimestampCalls(const FrontContext& context, RangeCloser* closer)
       : FrontPart(context), closer_(closer) {}
 
   Task<CallResult> ListHolds(OpenCall call, admin::v1::ListHoldsRequest request);

@@ -75,7 +75,7 @@ bool IsOfBaseline(const change::v1::Change& change) {
 
 Task<CallResult> BackupCalls::ReadChanges(OpenCall call, backup::v1::ReadChangesRequest request) {
   absl::Status valid = CheckPoll(request);
-  valid.Update(holds_->CheckNotAhead(now(), request.until()));
+  valid.Update(protections_->CheckNotAhead(now(), request.until()));
   if (!valid.ok()) co_return RefuseChecked(valid);
 
   const uint64_t clock = store_->ClockVersion(now());
@@ -152,11 +152,12 @@ Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,
   const CollectionInterval all_keys = {id, "", ""};
   const auto kind = co_await CheckCollection(cursor.collection(), id, round->deadline);
   if (!kind.ok()) co_return kind;
-  const RangeAnswer checked = co_await holds_->CheckPosition(all_keys, after, round->deadline);
+  const RangeAnswer checked =
+      co_await protections_->CheckPosition(all_keys, after, round->deadline);
   if (!checked.ok()) co_return checked;
   // A hold that is refused must be taken back from the ranges, even if the client has gone.
   const auto closed = co_await Shield(
-      &tasks_, holds_->Poll(id, after, round->until, round->lasts, round->deadline));
+      &tasks_, protections_->Poll(id, after, round->until, round->lasts, round->deadline));
   if (!closed.ok()) co_return closed;
   result->set_floor(closed->floor);
   result->set_ranges(closed->ranges);
@@ -173,7 +174,7 @@ Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,
   if (wants_changes && closed->ranges <= kPolledRangesMax) {
     const PollReader::Request wanted = {id, after, round->until, round->deadline};
     auto changes = co_await reader_.Read(wanted, &round->budget_bytes);
-    holds_->Explain(now(), nullptr, after, &changes);
+    protections_->Explain(now(), nullptr, after, &changes);
     if (!changes.ok()) co_return changes;
     change::v1::SubscribeResponse parsed;
     result->set_complete(changes->has_value() && parsed.ParseFromString(**changes));
@@ -193,7 +194,7 @@ Task<CallResult> BackupCalls::ReadJournal(OpenCall call, backup::v1::ReadJournal
   read.set_after(request.after());
   read.set_until(request.until());
   read.set_with_series(request.with_series());
-  absl::Status valid = holds_->CheckNotAhead(now(), request.until());
+  absl::Status valid = protections_->CheckNotAhead(now(), request.until());
   if (request.after() == 0 || request.until() < request.after()) {
     valid = absl::InvalidArgumentError(
         "`after` is 0 or lies above `until`: give two versions that ReadChanges has closed");
@@ -211,7 +212,7 @@ Task<CallResult> BackupCalls::ReadJournal(OpenCall call, backup::v1::ReadJournal
   }
   JournalAccess journal(*this, request.collection_id());
   auto page = co_await journal.ReadEntries(std::move(read), call.deadline);
-  holds_->Explain(now(), nullptr, request.after(), &page);
+  protections_->Explain(now(), nullptr, request.after(), &page);
   if (!page.ok()) co_return ToCallResult(page, *router_);
   backup::v1::ReadJournalResponse response;
   response.mutable_entries()->Swap(page->mutable_entries());

@@ -22,8 +22,8 @@ namespace rasputin::server {
 
 class BackupCalls : public FrontPart {
  public:
-  BackupCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order)
-      : FrontPart(context), holds_(holds), order_(order), reader_(context) {}
+  BackupCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
+      : FrontPart(context), protections_(protections), order_(order), reader_(context) {}
 
   Task<CallResult> ReadChanges(OpenCall call, backup::v1::ReadChangesRequest request);
   Task<CallResult> ReadJournal(OpenCall call, backup::v1::ReadJournalRequest request);
@@ -47,7 +47,7 @@ class BackupCalls : public FrontPart {
   Task<AnswerOr<type::v1::CollectionType>> CheckCollection(std::string name, uint64_t id,
                                                            Instant deadline);
 
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
   PollReader reader_;
   uint64_t backups_begun_ = 0;

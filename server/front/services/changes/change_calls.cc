@@ -43,16 +43,17 @@ absl::Status CheckWatchBounds(const change::v1::WatchRequest& request, uint64_t 
 
 }  // namespace
 
-ChangeCalls::ChangeCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order)
+ChangeCalls::ChangeCalls(const FrontContext& context, ProtectedTimestamps* protections,
+                         RealTimeOrder* order)
     : FrontPart(context),
-      holds_(holds),
+      protections_(protections),
       subscriptions_(
-          ChangeContext(context, holds, order),
+          ChangeContext(context, protections, order),
           [this](CallId id, absl::Cord page) { return calls_->Page(id, std::move(page)); },
           [this](CallId id, const RangeAnswer& failure) {
             calls_->Finish(id, ToCallResult(failure, *router_));
           }),
-      watches_(ChangeContext(context, holds, order)) {}
+      watches_(ChangeContext(context, protections, order)) {}
 
 Task<CallResult> ChangeCalls::Subscribe(OpenCall call, change::v1::SubscribeRequest request) {
   const absl::Cleanup leave = [this, id = call.id] { subscriptions_.Remove(id); };
@@ -73,10 +74,11 @@ Task<CallResult> ChangeCalls::BeginSubscription(CallId id, change::v1::Subscribe
   valid.Update(origin.status());
   if (!valid.ok()) co_return RefuseInvalid(valid);
   // The other cluster may lack the collection, which must not look like a drop.
-  if (const auto why = origin->WhyForeignTo(holds_->NameOf(0))) co_return RefuseOtherHistory(*why);
+  if (const auto why = origin->WhyForeignTo(protections_->NameOf(0)))
+    co_return RefuseOtherHistory(*why);
   const auto collection = co_await FindCollection(id, request.collection(), deadline);
   if (!collection.ok()) co_return collection.refusal;
-  const HistoryName present = holds_->NameOf(collection->id());
+  const HistoryName present = protections_->NameOf(collection->id());
   if (const auto why = origin->WhyForeignTo(present)) co_return RefuseOtherHistory(*why);
 
   Subscriptions::Request wanted;
@@ -119,7 +121,7 @@ Task<RefusalOr<ChangeCalls::WatchTarget>> ChangeCalls::FindTarget(CallId id,
   if (!collection.ok()) co_return collection.refusal;
   WatchTarget target;
   target.interval = IntervalOf(*collection, request.key(), request.end());
-  target.is_foreign = origin->WhyForeignTo(holds_->NameOf(collection->id())).has_value();
+  target.is_foreign = origin->WhyForeignTo(protections_->NameOf(collection->id())).has_value();
   if (target.is_foreign) co_return target;
   const RangeAnswer reached = co_await CheckPosition(target.interval, request.after(), deadline);
   if (!reached.ok()) co_return ToCallResult(reached, *router_);
@@ -143,7 +145,7 @@ Task<RefusalOr<Collection>> ChangeCalls::FindCollection(CallId id, std::string n
 Task<RangeAnswer> ChangeCalls::CheckPosition(CollectionInterval interval, uint64_t after,
                                              Instant deadline) {
   deadline = std::min(deadline, now().boot + options_->subscriptions.unavailable_after);
-  return holds_->CheckPosition(std::move(interval), after, deadline);
+  return protections_->CheckPosition(std::move(interval), after, deadline);
 }
 
 }  // namespace rasputin::server

@@ -20,7 +20,7 @@ namespace rasputin::server {
 
 class ChangeCalls : public FrontPart {
  public:
-  ChangeCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order);
+  ChangeCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order);
 
   // The call's deadline limits only the time until the first response.
   Task<CallResult> Subscribe(OpenCall call, change::v1::SubscribeRequest request);
@@ -49,7 +49,7 @@ class ChangeCalls : public FrontPart {
   // Answers kOk if the interval may have given the position `after`.
   Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
 
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   Subscriptions subscriptions_;
   Watches watches_;
 };

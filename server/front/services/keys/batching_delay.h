@@ -23,12 +23,12 @@
 namespace rasputin::server {
 
 template <typename Write>
-class RangeHold {
+class BatchingDelay {
  public:
   using Lane = uint64_t;  // The id of a range.
 
   static constexpr consensus::Duration kHeldMax = std::chrono::milliseconds(5);
-  // So many writes are worth a log entry of their own.
+  // This many writes are worth a log entry of their own.
   static constexpr size_t kWritesMax = 16;
 
   // A write that is sent alone counts as a batch.

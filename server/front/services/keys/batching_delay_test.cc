@@ -10,13 +10,13 @@
 namespace rasputin::server {
 namespace {
 
-class RangeHoldTest : public testing::Test {
+class BatchingDelayTest : public testing::Test {
  protected:
-  using Holder = RangeHold<int>;
+  using Holder = BatchingDelay<int>;
   using Writes = std::vector<int>;
   static constexpr Holder::Lane kBusy = 5;
 
-  RangeHoldTest() { hold_.OnBatchSent(kBusy); }
+  BatchingDelayTest() { hold_.OnBatchSent(kBusy); }
 
   bool Hold(int write, Holder::Lane lane = kBusy, bool may_wait = true) {
     return hold_.Hold(now_, lane, may_wait, &write);
@@ -31,14 +31,14 @@ class RangeHoldTest : public testing::Test {
   Holder hold_;
 };
 
-TEST_F(RangeHoldTest, AWriteThatMeetsNoBatchOfItsLaneNeverWaits) {
+TEST_F(BatchingDelayTest, AWriteThatMeetsNoBatchOfItsLaneNeverWaits) {
   EXPECT_FALSE(Hold(1, 6));
   hold_.OnBatchAnswered(kBusy);
   EXPECT_FALSE(Hold(3));
   EXPECT_EQ(hold_.due(), consensus::Instant::max());
 }
 
-TEST_F(RangeHoldTest, WritesWaitForTheLastBatch) {
+TEST_F(BatchingDelayTest, WritesWaitForTheLastBatch) {
   hold_.OnBatchSent(kBusy);
   EXPECT_TRUE(Hold(1));
   hold_.OnBatchAnswered(kBusy);
@@ -49,7 +49,7 @@ TEST_F(RangeHoldTest, WritesWaitForTheLastBatch) {
   EXPECT_FALSE(Hold(3));
 }
 
-TEST_F(RangeHoldTest, EachLaneWaitsTheLimitFromItsFirstWrite) {
+TEST_F(BatchingDelayTest, EachLaneWaitsTheLimitFromItsFirstWrite) {
   hold_.OnBatchSent(6);
   EXPECT_TRUE(Hold(1));
   now_ += Holder::kHeldMax / 2;
@@ -64,14 +64,14 @@ TEST_F(RangeHoldTest, EachLaneWaitsTheLimitFromItsFirstWrite) {
   EXPECT_EQ(hold_.due(), consensus::Instant::max());
 }
 
-TEST_F(RangeHoldTest, ManyWritesDoNotWait) {
+TEST_F(BatchingDelayTest, ManyWritesDoNotWait) {
   for (size_t i = 1; i < Holder::kWritesMax; ++i) EXPECT_TRUE(Hold(1));
   EXPECT_EQ(Release(), Writes{});
   EXPECT_TRUE(Hold(1));
   EXPECT_EQ(Release().size(), Holder::kWritesMax);
 }
 
-TEST_F(RangeHoldTest, AWriteThatMayNotWaitTakesTheHeldOnesWithIt) {
+TEST_F(BatchingDelayTest, AWriteThatMayNotWaitTakesTheHeldOnesWithIt) {
   EXPECT_FALSE(Hold(1, kBusy, /*may_wait=*/false));
   EXPECT_TRUE(Hold(2));
   EXPECT_TRUE(Hold(3, kBusy, /*may_wait=*/false));

@@ -77,7 +77,7 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
                                                      : txn_calls_->Set(std::move(call), {}));
   }
   if (const uint64_t version = std::max(fields->at, fields->at_least_version); version != 0) {
-    const absl::Status reached = holds_->CheckNotAhead(now, version);
+    const absl::Status reached = protections_->CheckNotAhead(now, version);
     if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
   }
   // Ranges take the id from the header of the command, so the body stays as it is.
@@ -148,7 +148,7 @@ void KvCalls::Begin(const ClockReading& now, OpenCall&& call, kv::RequestFields&
   // A third capture costs an allocation, so only the reads of the past have it.
   if (fields.at != 0) {
     done = [this, id, at = fields.at](const ClockReading& when, RangeAnswer answer) {
-      holds_->Explain(when, nullptr, at, &answer);
+      protections_->Explain(when, nullptr, at, &answer);
       calls_->Finish(id, ToCallResult(answer, *router_));
     };
   }
@@ -170,7 +170,8 @@ void KvCalls::BeginScan(OpenCall call, uint64_t collection, bool read_index) {
 
 Task<CallResult> KvCalls::Scan(OpenCall call, kv::v1::ScanRequest request, uint64_t collection,
                                bool read_index) {
-  KvScan scan(*this, sender_, holds_, inner_, call, std::move(request), collection, read_index);
+  KvScan scan(*this, sender_, protections_, inner_, call, std::move(request), collection,
+              read_index);
   co_return co_await scan.Run();
 }
 

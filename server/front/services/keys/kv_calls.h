@@ -27,12 +27,13 @@ class TxnCalls;
 
 class KvCalls : public FrontPart {
  public:
-  KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner, Holds* holds,
-          InnerCalls* inner, TxnCalls* txn_calls, const ClusterVersion* version)
+  KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner,
+          ProtectedTimestamps* protections, InnerCalls* inner, TxnCalls* txn_calls,
+          const ClusterVersion* version)
       : FrontPart(context),
         sender_(sender),
         combiner_(combiner),
-        holds_(holds),
+        protections_(protections),
         inner_(inner),
         txn_calls_(txn_calls),
         version_(version) {}
@@ -58,7 +59,7 @@ class KvCalls : public FrontPart {
 
   KvSender* const sender_;
   SetCombiner* const combiner_;
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   InnerCalls* const inner_;
   TxnCalls* const txn_calls_;
   const ClusterVersion* const version_;

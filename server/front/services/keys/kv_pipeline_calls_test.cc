@@ -380,7 +380,7 @@ TEST_F(CombinedSetsTest, GatherBehindABatchOfTheirRangeForALimitedTime) {
   second.Read();
   EXPECT_EQ(second.results.size(), 1u) << "the other range does not wait";
   EXPECT_EQ(cluster_.front(2).load().held_requests, 2u);
-  cluster_.Advance(RangeHold<int>::kHeldMax);
+  cluster_.Advance(BatchingDelay<int>::kHeldMax);
   EXPECT_EQ(cluster_.front(2).load().held_requests, 4u);
   Message alone({Set("z")});
   Start(&alone);

@@ -60,12 +60,12 @@ bool AsksForWaiters(const kv::v1::ScanRequest& scan) {
 
 }  // namespace
 
-KvScan::KvScan(const FrontContext& context, KvSender* sender, Holds* holds, InnerCalls* inner,
-               const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection,
-               bool read_index)
+KvScan::KvScan(const FrontContext& context, KvSender* sender, ProtectedTimestamps* protections,
+               InnerCalls* inner, const OpenCall& call, kv::v1::ScanRequest request,
+               uint64_t collection, bool read_index)
     : FrontContext(context),
       sender_(sender),
-      holds_(holds),
+      protections_(protections),
       inner_(inner),
       id_(call.id),
       deadline_(call.deadline),
@@ -118,7 +118,7 @@ Task<RefusalOr<std::optional<absl::Cord>>> KvScan::ReadAtOnce() {
   uint64_t rows = 0;
   uint64_t bytes = 0;
   while (true) {
-    RefusalOr<Piece> read = co_await ReadPiece();
+    RefusalOr<Piece> read = co_await ReadChunk();
     if (!read.ok()) co_return read.refusal;
     if (read->last && pieces.empty()) {
       kv::SetCovered(read->start, read->end, &read->page);
@@ -186,8 +186,8 @@ Task<std::optional<absl::Cord>> KvScan::Confirm(const std::vector<Piece>* pieces
 Task<RangeAnswer> KvScan::TakeSnapshot() {
   if (request_.at_least_version() != 0) {
     CollectionInterval keys = {collection_, request_.start(), request_.end()};
-    const RangeAnswer passed =
-        co_await holds_->Close(std::move(keys), request_.at_least_version(), DeadlineOfStep());
+    const RangeAnswer passed = co_await protections_->Close(
+        std::move(keys), request_.at_least_version(), DeadlineOfStep());
     if (!passed.ok()) co_return passed;
   }
   const AnswerOr<uint64_t> snapshot = co_await hold_->Take(0, DeadlineOfStep());
@@ -203,7 +203,7 @@ Task<RangeAnswer> KvScan::TakeSnapshot() {
 
 Task<CallResult> KvScan::SendPages() {
   while (true) {
-    RefusalOr<Piece> piece = co_await ReadPiece();
+    RefusalOr<Piece> piece = co_await ReadChunk();
     if (!piece.ok()) co_return piece.refusal;
     bool ready = true;
     // Most empty pages are not sent. The next response must not claim to cover their keys, because
@@ -225,7 +225,7 @@ Task<CallResult> KvScan::SendPages() {
   }
 }
 
-Task<RefusalOr<KvScan::Piece>> KvScan::ReadPiece() {
+Task<RefusalOr<KvScan::Piece>> KvScan::ReadChunk() {
   RangeAnswer answer = co_await ReadPage();
   if (!answer.ok()) co_return ToCallResult(answer, *router_);
   Piece piece{
@@ -258,7 +258,7 @@ Task<RangeAnswer> KvScan::ReadPage() {
                                         : request_.start());
   while (true) {
     RangeAnswer answer = co_await sender_->Send(CallForPage(std::move(key)));
-    holds_->Explain(now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(), &answer);
+    protections_->Explain(now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(), &answer);
     if (!answer.ok() || !reverse || !EndsBeforeScan(answer.descriptor, collection_, request_.end()))
       co_return answer;
     key = answer.descriptor.end_key();
@@ -320,7 +320,7 @@ void KvScan::HoldRest(bool is_slow) {
 void KvScan::NewHold() {
   const HistoryOptions& history = options_->history;
   std::vector<CollectionInterval> rest = {{collection_, request_.start(), request_.end()}};
-  hold_.emplace(holds_, HoldFor::kScan, std::move(rest),
+  hold_.emplace(protections_, HoldFor::kScan, std::move(rest),
                 std::max(history.subscription_hold, history.snapshot_hold));
   hold_->LingerFor(history.snapshot_hold);
   holding_.Spawn(PrepareForLateResume());

@@ -26,8 +26,9 @@ namespace rasputin::server {
 class KvScan : public FrontContext {
  public:
   // With the deadline Instant::max(), the scan lasts while pages arrive.
-  KvScan(const FrontContext& context, KvSender* sender, Holds* holds, InnerCalls* inner,
-         const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection, bool read_index);
+  KvScan(const FrontContext& context, KvSender* sender, ProtectedTimestamps* protections,
+         InnerCalls* inner, const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection,
+         bool read_index);
 
   Task<CallResult> Run();
 
@@ -52,7 +53,7 @@ class KvScan : public FrontContext {
   Task<CallResult> SendPages();
 
   // Takes the piece's keys and rows out of the request.
-  Task<RefusalOr<Piece>> ReadPiece();
+  Task<RefusalOr<Piece>> ReadChunk();
   // Reads from the range that has the next keys.
   Task<RangeAnswer> ReadPage();
   RangeCall CallForPage(std::string full_key) const;
@@ -69,7 +70,7 @@ class KvScan : public FrontContext {
   Task<> TakeHoldMeanwhile();
 
   KvSender* const sender_;
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   InnerCalls* const inner_;
   const CallId id_;
   const Instant deadline_;
@@ -79,9 +80,9 @@ class KvScan : public FrontContext {
   kv::v1::ScanRequest request_;  // Its bounds and its limit describe what is left.
   const bool without_waiters_;
   bool read_index_;
-  Instant reports_at_;               // From this time on, a page without rows is sent as well.
-  std::optional<Holds::Hold> hold_;  // It keeps `request_.at` readable.
-  bool hold_refused_ = false;        // Another try would not help.
+  Instant reports_at_;  // From this time on, a page without rows is sent as well.
+  std::optional<ProtectedTimestamps::Hold> hold_;  // It keeps `request_.at` readable.
+  bool hold_refused_ = false;                      // Another try would not help.
   TaskGroup holding_{scheduler_};
 };
 

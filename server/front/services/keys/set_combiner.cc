@@ -96,7 +96,7 @@ struct SetCombiner::Set {
     return request.TryFlat()->substr(span.offset, span.size);
   }
   bool has_id() const { return id.client_id != 0; }
-  RangeHold<Set>::Lane lane() const { return range; }
+  BatchingDelay<Set>::Lane lane() const { return range; }
   // Only sets of one class may share a batch.
   auto Class() const {
     return std::make_tuple(range, collection, has_id(), maybe_executed, ordered, early);
@@ -233,7 +233,7 @@ void SetCombiner::HoldSome(const ClockReading& now) {
   const bool is_spread = std::any_of(added_.begin(), added_.end(), [this](const Set& set) {
     return set.range != added_.front().range;
   });
-  const Instant deadline_min = now.boot + kTimeLostDivisor * RangeHold<Set>::kHeldMax;
+  const Instant deadline_min = now.boot + kTimeLostDivisor * BatchingDelay<Set>::kHeldMax;
   size_t kept = 0;
   for (Set& set : added_) {
     const bool may_wait = is_spread && set.range != 0 && !set.early && set.deadline >= deadline_min;

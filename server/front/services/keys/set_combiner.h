@@ -60,7 +60,7 @@ class SetCombiner : public FrontPart {
   const uint64_t batch_bytes_max_;
   KvSender* const sender_;
   std::vector<Set> added_;
-  RangeHold<Set> hold_;
+  BatchingDelay<Set> hold_;
 };
 
 }  // namespace rasputin::server

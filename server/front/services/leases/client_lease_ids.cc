@@ -16,7 +16,7 @@ namespace {
 constexpr Duration kReservationTime = std::chrono::seconds(5);
 // A range that is silent for this long ends the count, because new leases may not need it.
 constexpr Duration kCountTime = std::chrono::milliseconds(500);
-// So many leases take about 260 MB of their leaders' memory.
+// This many leases take about 260 MB of their leaders' memory.
 constexpr uint64_t kLeasesMax = 2'000'000;
 
 }  // namespace

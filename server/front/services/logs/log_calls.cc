@@ -35,14 +35,14 @@ CallResult TrimResult(const LogHead& head) {
 }  // namespace
 
 LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-                   Coordinator* coordinator, LeaseRanges* leases, Holds* holds)
+                   Coordinator* coordinator, LeaseRanges* leases, ProtectedTimestamps* protections)
     : FrontPart(context),
       items_(items),
-      holds_(holds),
+      protections_(protections),
       ranges_(context),
       appends_(context, items, inner),
       saved_batches_(context, items, &ranges_),
-      readers_(context, items, &ranges_, holds),
+      readers_(context, items, &ranges_, protections),
       groups_(context, items, &ranges_, coordinator, leases),
       polls_(context, {items, inner, &ranges_, &groups_, leases}),
       monitor_(context, &ranges_),
@@ -79,7 +79,7 @@ Task<CallResult> LogCalls::Describe(OpenCall open) {
   log::v1::DescribeRequest request;
   const RefusalOr<LogCall> call = co_await AcceptLogCall(items_, std::move(open), &request);
   if (!call.ok()) co_return call.refusal;
-  const absl::Status in_past = holds_->CheckNotAhead(now(), request.at());
+  const absl::Status in_past = protections_->CheckNotAhead(now(), request.at());
   if (!in_past.ok()) co_return RefuseChecked(in_past);
   const auto limits = RetentionLimits::OfWarnings(call->options, store_->ClockVersion(now()) >> 16);
 

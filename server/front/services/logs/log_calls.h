@@ -29,7 +29,7 @@ namespace rasputin::server {
 class LogCalls : public FrontPart {
  public:
   LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-           Coordinator* coordinator, LeaseRanges* leases, Holds* holds);
+           Coordinator* coordinator, LeaseRanges* leases, ProtectedTimestamps* protections);
 
   Task<CallResult> Trim(OpenCall open);
   Task<CallResult> Describe(OpenCall open);
@@ -46,7 +46,7 @@ class LogCalls : public FrontPart {
   Task<> MarkPartition(LogPartition partition, RetentionLimits limits, log::v1::Partition* marked);
 
   Items* const items_;
-  const Holds* const holds_;
+  const ProtectedTimestamps* const protections_;
   LogRanges ranges_;
   LogAppends appends_;
   SavedBatches saved_batches_;

@@ -23,7 +23,7 @@ namespace {
 using storage::v1::LogHead;
 using storage::v1::LogRead;
 
-// So many partitions are searched for a time side by side.
+// This many partitions are searched for a time side by side.
 constexpr size_t kTimeSearchesAtOnce = 16;
 
 bool IsRefusal(const CallResult& result) { return result.code != absl::StatusCode::kOk; }

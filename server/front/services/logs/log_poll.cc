@@ -32,10 +32,10 @@
 namespace rasputin::server {
 namespace {
 
-// One transaction takes or gives up at most so many claims, and one call makes at most so many.
+// One transaction takes or gives up at most this many claims, and one call makes at most this many.
 constexpr size_t kClaimsAtOnce = 256;
 constexpr int kClaimRoundsMax = 8;
-// A member reads all claims at least once in so many waits for records.
+// A member reads all claims at least once in this many waits for records.
 constexpr int kWaitsPerBalance = 6;
 constexpr size_t kDeliveriesMax = 32;
 // No further partition is read once the records are estimated to have this size.
@@ -75,7 +75,7 @@ struct Backlog {
 
   log::v1::Progress progress;
   uint64_t from = 0;
-  uint64_t records = 0;  // So many are to be read, with about so many bytes.
+  uint64_t records = 0;  // This many are to be read, with about this many bytes.
   uint64_t bytes = 0;
   bool skips_trimmed = false;
   uint32_t failures = 0;

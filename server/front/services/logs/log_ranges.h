@@ -57,7 +57,7 @@ struct LogGroupRows {
 
   // Takes in one page of a description.
   void Add(const log::v1::DescribeResponse& page, const storage::v1::LogResult& result);
-  // Returns whether each of so many partitions has a baseline.
+  // Returns whether each of this many partitions has a baseline.
   bool HasBaselines(uint32_t count) const;
 
   std::map<uint32_t, Partition> partitions;  // Those without rows are left out.

@@ -27,9 +27,9 @@ namespace {
 
 using log::v1::ReadResponse;
 
-// A call has at most so many pages under way. All but the first ask for this part of the size.
+// A call has at most this many pages under way. All but the first ask for this part of the size.
 constexpr uint32_t kLogPagesAtOnce = 8;
-// So many partitions count as one more read against the node's limit.
+// This many partitions count as one more read against the node's limit.
 constexpr size_t kLanesPerRead = 16;
 // The idle partitions of a call are read about so often in each idle period, all together.
 constexpr size_t kIdleReadsPerPeriod = 8;
@@ -130,7 +130,8 @@ class LogReaders::Reader : FrontContext {
     std::vector<CollectionInterval> stream = {
         {collection_, kv::LogPartitionKey(request_.stream(), 0),
          kv::LogPartitionEnd(kv::LogPartitionKey(request_.stream(), count - 1))}};
-    hold_.emplace(all_->holds_, HoldFor::kScan, std::move(stream), options_->history.snapshot_hold);
+    hold_.emplace(all_->protections_, HoldFor::kScan, std::move(stream),
+                  options_->history.snapshot_hold);
     const uint64_t from = resumes ? std::min(history_.version, store_->ClockVersion(now())) : 0;
     const AnswerOr<uint64_t> taken = co_await hold_->Take(from, now().boot + kHoldWaitMax);
     if (!taken.ok()) hold_.reset();
@@ -285,11 +286,11 @@ class LogReaders::Reader : FrontContext {
   const log::v1::ReadRequest request_;
   HistoryName history_;
   LogLanes lanes_;
-  uint64_t left_;  // The call ends after so many more offsets.
+  uint64_t left_;  // The call ends after this many more offsets.
   // A lane that is not finished is in one of these lists, or is watched.
   std::list<Lane*> due_;
   Fetches fetches_;
-  std::optional<Holds::Hold> hold_;
+  std::optional<ProtectedTimestamps::Hold> hold_;
   CallResult failure_;
   Instant sent_at_;
   bool held_ = false;  // The client has not yet taken what was sent.
@@ -303,12 +304,12 @@ Task<CallResult> LogReaders::Read(OpenCall open) {
   if (!call.ok()) co_return call.refusal;
   const absl::StatusOr<HistoryName> origin = HistoryName::Parse(request.history());
   if (!origin.ok()) co_return RefuseInvalid(origin.status());
-  HistoryName history = holds_->NameOf(call->collection);
+  HistoryName history = protections_->NameOf(call->collection);
   if (const auto why = origin->WhyForeignTo(history)) co_return RefuseOtherHistory(*why);
   if (const absl::Status places = CheckLogPlaces(request, call->options.partitions()); !places.ok())
     co_return RefuseInvalid(places);
   const absl::Status in_past =
-      holds_->CheckNotAhead(now(), std::max(request.at(), request.at_least_version()));
+      protections_->CheckNotAhead(now(), std::max(request.at(), request.at_least_version()));
   if (!in_past.ok()) co_return RefuseChecked(in_past);
   if (load_ >= options_->logs.reads_max) {
     co_return RefuseCall(absl::StatusCode::kResourceExhausted,

@@ -14,12 +14,13 @@
 
 namespace rasputin::server {
 
-class Holds;
+class ProtectedTimestamps;
 
 class LogReaders : public FrontPart {
  public:
-  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges, Holds* holds)
-      : FrontPart(context), items_(items), ranges_(ranges), holds_(holds) {}
+  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges,
+             ProtectedTimestamps* protections)
+      : FrontPart(context), items_(items), ranges_(ranges), protections_(protections) {}
 
   // The call need not have a deadline.
   Task<CallResult> Read(OpenCall open);
@@ -31,7 +32,7 @@ class LogReaders : public FrontPart {
 
   Items* const items_;
   LogRanges* const ranges_;
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   std::map<CallId, const Reader*> readers_;
   size_t load_ = 0;  // A read of many partitions counts as several.
 };

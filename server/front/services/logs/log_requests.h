@@ -32,7 +32,7 @@ struct LogCall {
   uint32_t fingerprint = 0;  // [H-26] It goes with the id.
 };
 
-// Each stream of the collection has so many `partitions`.
+// Each stream of the collection has this many `partitions`.
 absl::Status CheckLogRequest(const log::v1::ReadRequest& read, uint32_t partitions);
 absl::Status CheckLogRequest(const log::v1::TrimRequest& trim, uint32_t partitions);
 absl::Status CheckLogRequest(const log::v1::DescribeRequest& describe, uint32_t partitions);

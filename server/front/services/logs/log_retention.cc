@@ -23,18 +23,20 @@ using storage::v1::LogRead;
 constexpr Duration kOnePeriod{1};
 // A rest ends after this long, because the wall clock may have stepped.
 constexpr uint64_t kRestMaxMs = 600'000;
-// A range with many partitions is visited less often. Each period pays for so many pages or trims.
+// A range with many partitions is visited less often. Each period pays for this many pages or
+// trims.
 constexpr int64_t kWorkPerPeriod = 16;
-// So many searches for lagging groups count as one trim, since they write nothing.
+// This many searches for lagging groups count as one trim, since they write nothing.
 constexpr int64_t kSearchesPerWork = 4;
 // Such a search holds up the trims of its range for at most this long.
 constexpr Duration kLagSearchTimeMax = std::chrono::seconds(1);
 // Unread records are looked at so often within their retention, even if nothing is written.
 constexpr uint64_t kLooksPerRetention = 20;
-// One visit gives baselines to at most so many groups, and waits this long for each.
+// One visit gives baselines to at most this many groups, and waits this long for each.
 constexpr size_t kBeginsOfVisitMax = 16;
 constexpr Duration kBeginTimeMax = std::chrono::seconds(2);
-// While the cluster version allows no baselines, a range that needs some rests for so many periods.
+// While the cluster version allows no baselines, a range that needs some rests for this many
+// periods.
 constexpr int kPeriodsPerVersionCheck = 10;
 
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.

@@ -34,7 +34,7 @@ struct PollCursor {
 
   // All claims of the group were read at this wall time. With 0, the next call reads them again.
   uint64_t balanced_at_ms = 0;
-  uint32_t claims = 0;      // The member had so many then.
+  uint32_t claims = 0;      // The member had this many then.
   uint32_t next = 0;        // The deliveries begin at this partition.
   std::vector<Span> spans;  // They ascend and do not overlap.
 };

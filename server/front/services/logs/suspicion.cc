@@ -13,8 +13,8 @@ namespace {
 // This bounds how many records come one at a time because of one bad record.
 constexpr uint64_t kLoneRecordsMax = 500;
 constexpr uint32_t kPauseDoublingsMax = 8;
-// A new member first does its other work for up to so many units. Many bad records could otherwise
-// fill each other's pauses, and end every member at once.
+// A new member first does its other work for up to this many units. Many bad records could
+// otherwise fill each other's pauses, and end every member at once.
 constexpr uint64_t kHeadStartUnitsMax = 16;
 
 // A beginning that lies further ahead than the length stems from a wrong clock.

@@ -39,7 +39,7 @@ class Suspicion {
   // `busy_since_ms` is the time of the claim if the member has other work, and else 0.
   uint64_t PauseLeftMs(uint64_t now_ms, uint64_t busy_since_ms, uint64_t unit_ms) const;
 
-  // A member takes the free partition. Its usual delivery would have so many `records`.
+  // A member takes the free partition. Its usual delivery would have this many `records`.
   void Claim(uint64_t records, uint64_t now_ms, const OtherCauses& others);
   // The member gives the partition up between two deliveries.
   void Release();

@@ -21,7 +21,7 @@ using storage::v1::ObjectNotesDue;
 
 // Upkeep rounds this up to its period.
 constexpr Duration kNextPeriod(1);
-// While a range has notes, the clock and the free space are looked at after so many periods.
+// While a range has notes, the clock and the free space are looked at after this many periods.
 constexpr int kPeriodsWithNotes = 3;
 // In each period a store makes so many full reads that find nothing.
 constexpr uint64_t kVainReadsPerPeriod = 2;
@@ -29,8 +29,8 @@ constexpr uint64_t kVainReadsPerPeriod = 2;
 constexpr Duration kPassAgeMax = std::chrono::hours(24);
 // A range without a leader holds up a visit for this long.
 constexpr Duration kStepTime = std::chrono::seconds(5);
-// No clock that is nearly right makes a piece wait for longer.
-constexpr uint64_t kNewestPieceWaitMs = 600'000;
+// No clock that is nearly right makes a chunk wait for longer.
+constexpr uint64_t kNewestChunkWaitMs = 600'000;
 
 ObjectTarget Step(const ClockReading& now, ObjectTarget target) {
   target.deadline = now.boot + kStepTime;
@@ -41,7 +41,7 @@ ObjectTarget Step(const ClockReading& now, ObjectTarget target) {
 
 // Deleting objects must cure a full disk or quota, even if that cuts off their readers. Ended
 // objects do not count against the quota, but a range keeps no more of them than that.
-uint64_t PieceCollector::KeepMs(const UpkeepRange& range) const {
+uint64_t ChunkCollector::KeepMs(const UpkeepRange& range) const {
   const DiskSpace disk = options_->disk_space ? options_->disk_space() : DiskSpace();
   const uint64_t wanted = std::min(options_->objects.keep_free_bytes_min, disk.capacity_bytes / 5);
   const uint64_t quota = range.collection.options().quota_bytes();
@@ -55,7 +55,7 @@ uint64_t PieceCollector::KeepMs(const UpkeepRange& range) const {
              : range.collection.options().keep_ms();
 }
 
-const PieceCollector::Pass& PieceCollector::PassOf(const UpkeepRange& range, uint64_t keep_ms) {
+const ChunkCollector::Pass& ChunkCollector::PassOf(const UpkeepRange& range, uint64_t keep_ms) {
   if (now().boot - tidied_at_ > kPassAgeMax) {
     for (auto it = passes_.begin(); it != passes_.end();) {
       it = it->second.next_read_at < tidied_at_ ? passes_.erase(it) : std::next(it);
@@ -72,7 +72,7 @@ const PieceCollector::Pass& PieceCollector::PassOf(const UpkeepRange& range, uin
   return pass;
 }
 
-Task<Duration> PieceCollector::Visit(UpkeepRange range) {
+Task<Duration> ChunkCollector::Visit(UpkeepRange range) {
   const uint64_t keep_ms = KeepMs(range);
   const Pass before = PassOf(range, keep_ms);
   if (!before.resume_key.has_value()) {
@@ -110,7 +110,7 @@ Task<Duration> PieceCollector::Visit(UpkeepRange range) {
   co_return due->resume_key().empty() ? kNextPeriod : Duration::zero();
 }
 
-Task<> PieceCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms) {
+Task<> ChunkCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms) {
   ObjectCommand abandon;
   abandon.set_note_id(note_id);
   abandon.set_keep_ms(keep_ms);
@@ -119,7 +119,7 @@ Task<> PieceCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t k
   if (!note.ok() || note.response.body.empty()) co_return;
   if (note->state() == ObjectNote::STATE_OPEN) ++counters_->objects.uploads_timed_out;
 
-  const AnswerOr<uint64_t> collected_at = co_await RemovePieces(target, note->head().upload());
+  const AnswerOr<uint64_t> collected_at = co_await RemoveChunks(target, note->head().upload());
   if (!collected_at.ok()) co_return;
   if (*collected_at >= note->head().upload().until()) ++counters_->objects.uploads_collected;
 
@@ -130,15 +130,15 @@ Task<> PieceCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t k
   co_await dispatcher_->Send(std::move(call));
 }
 
-Task<AnswerOr<uint64_t>> PieceCollector::RemovePieces(ObjectTarget target,
+Task<AnswerOr<uint64_t>> ChunkCollector::RemoveChunks(ObjectTarget target,
                                                       storage::v1::ObjectUpload upload) {
-  const kv::KeySpan keys = kv::ObjectPieceKeys(target.name, upload.id());
+  const kv::KeySpan keys = kv::ObjectChunkKeys(target.name, upload.id());
   uint64_t lowest = ~uint64_t{0};
   for (std::optional<std::string> from = keys.begin; from.has_value();) {
     ObjectCommand command;
     *command.mutable_upload() = upload;
-    // Pieces keep their versions when their range is taken back from the future [T-60].
-    if (upload.newest_piece() > kv::VersionAfter(store_->ClockVersion(now()), kNewestPieceWaitMs))
+    // Chunks keep their versions when their range is taken back from the future [T-60].
+    if (upload.newest_piece() > kv::VersionAfter(store_->ClockVersion(now()), kNewestChunkWaitMs))
       command.mutable_upload()->clear_newest_piece();
     RangeCall call =
         Step(now(), target).Write(Operation::kObjectCollect, std::move(command), {}, *from);

@@ -1,4 +1,4 @@
-// Removes the pieces of abandoned uploads and of objects that have ended.
+// Removes the chunks of abandoned uploads and of objects that have ended.
 //
 // It is the upkeep job of the type. Each visit reads a bounded part of a range, and acts on the
 // notes that are due there. Every step may be repeated or overtaken by another node's. The class is
@@ -19,9 +19,9 @@
 
 namespace rasputin::server {
 
-class PieceCollector : public FrontContext {
+class ChunkCollector : public FrontContext {
  public:
-  explicit PieceCollector(const FrontContext& context) : FrontContext(context) {}
+  explicit ChunkCollector(const FrontContext& context) : FrontContext(context) {}
 
   // This is the Upkeep::Job.
   Task<Duration> Visit(UpkeepRange range);
@@ -40,10 +40,10 @@ class PieceCollector : public FrontContext {
   uint64_t KeepMs(const UpkeepRange& range) const;
   // Returns the pass that is under way, or the last one if no other is needed yet.
   const Pass& PassOf(const UpkeepRange& range, uint64_t keep_ms);
-  // Ends the upload of a note if it is still due, removes its pieces, and then the note.
+  // Ends the upload of a note if it is still due, removes its chunks, and then the note.
   Task<> Collect(ObjectTarget target, uint64_t note_id, uint64_t keep_ms);
   // Returns the lowest of the versions at which the ranges have removed them.
-  Task<AnswerOr<uint64_t>> RemovePieces(ObjectTarget target, storage::v1::ObjectUpload upload);
+  Task<AnswerOr<uint64_t>> RemoveChunks(ObjectTarget target, storage::v1::ObjectUpload upload);
 
   std::map<uint64_t, Pass> passes_;  // The key is the range id.
   Instant paid_until_{};  // The reads that found nothing have used up the time until then.

@@ -46,8 +46,8 @@ absl::Status TakeName(const pb::ListRequest& request, std::string* name) {
 }  // namespace
 
 ObjectCalls::ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep,
-                         const Holds* holds)
-    : FrontPart(context), items_(items), holds_(holds) {
+                         const ProtectedTimestamps* protections)
+    : FrontPart(context), items_(items), protections_(protections) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_OBJECT,
                  [this](UpkeepRange range) { return collector_.Visit(std::move(range)); });
 }
@@ -90,13 +90,13 @@ Task<RefusalOr<RangeAnswer>> ObjectCalls::Read(const Request* request, ObjectTar
       co_return RefuseInvalid(
           absl::InvalidArgumentError("`at` excludes `version` and CONSISTENCY_READ_INDEX"));
     }
-    const absl::Status status = holds_->CheckNotAhead(now(), at);
+    const absl::Status status = protections_->CheckNotAhead(now(), at);
     if (!status.ok()) co_return RefuseChecked(status);
     query.set_at(at);
   }
   RangeCall read = target.Read(std::move(query));
   RangeAnswer answer = co_await dispatcher_->Send(std::move(read));
-  if (at != 0) holds_->Explain(now(), nullptr, at, &answer);
+  if (at != 0) protections_->Explain(now(), nullptr, at, &answer);
   co_return std::move(answer);
 }
 
@@ -209,8 +209,8 @@ Task<CallResult> ObjectCalls::PutPiece(OpenCall call) {
     co_return RefuseInvalid(
         absl::InvalidArgumentError("the piece does not have its CRC-32C: send it again"));
   }
-  Uploads::Piece piece{request.upload_id(), request.offset(), std::move(data), crc};
-  co_return Confirm(co_await Shield(&tasks_, uploads_.PutPiece(*target, std::move(piece))));
+  Uploads::Piece chunk{request.upload_id(), request.offset(), std::move(data), crc};
+  co_return Confirm(co_await Shield(&tasks_, uploads_.PutPiece(*target, std::move(chunk))));
 }
 
 Task<CallResult> ObjectCalls::ProlongUpload(OpenCall call) {

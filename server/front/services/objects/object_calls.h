@@ -1,4 +1,4 @@
-// Answers the calls of ObjectService, and has unused pieces collected.
+// Answers the calls of ObjectService, and has unused chunks collected.
 //
 // A step of an upload goes on if its client goes. The class is not thread-safe.
 
@@ -20,7 +20,8 @@ namespace rasputin::server {
 
 class ObjectCalls : public FrontPart {
  public:
-  ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep, const Holds* holds);
+  ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep,
+              const ProtectedTimestamps* protections);
 
   // If the client has set no deadline, these two last for as long as they get on.
   Task<CallResult> Put(OpenCall call);
@@ -50,10 +51,10 @@ class ObjectCalls : public FrontPart {
   CallResult Confirm(const RangeAnswer& answer) const;
 
   Items* const items_;
-  const Holds* const holds_;
+  const ProtectedTimestamps* const protections_;
   Uploads uploads_{*this};
   ObjectStreams streams_{*this, items_, &uploads_};
-  PieceCollector collector_{*this};
+  ChunkCollector collector_{*this};
 };
 
 }  // namespace rasputin::server

@@ -32,8 +32,8 @@ using object::v1::PutRequest;
 using range::Outcome;
 using storage::v1::ObjectQuery;
 
-constexpr size_t kPutPiecesMax = 4;
-constexpr size_t kGetPiecesMax = 2;
+constexpr size_t kPutChunksMax = 4;
+constexpr size_t kGetChunksMax = 2;
 constexpr Duration kOverloadPause = std::chrono::milliseconds(100);
 constexpr Duration kDownloadNoteWaitMax = std::chrono::seconds(1);
 
@@ -73,9 +73,9 @@ class ObjectStreams::Stream : public FrontContext {
   Task<T> Launch(Task<T> request) {
     return Shield(&streams_->tasks_, WhileHolding(share_, std::move(request)));
   }
-  // When half of the budget is taken, each stream has only one piece under way.
-  size_t Window(size_t pieces_max) const {
-    return *share_->total > options_->objects.memory_bytes / 2 ? 1 : pieces_max;
+  // When half of the budget is taken, each stream has only one chunk under way.
+  size_t Window(size_t chunks_max) const {
+    return *share_->total > options_->objects.memory_bytes / 2 ? 1 : chunks_max;
   }
   // Sets what the stream holds. Returns a refusal if that is too much.
   std::optional<CallResult> Hold(uint64_t bytes) {
@@ -115,7 +115,7 @@ class ObjectStreams::PutStream : public Stream {
     if (!status.ok()) co_return RefuseInvalid(status);
     steps_.Spawn(KeepUploadOpen());
 
-    // An object of one piece needs no upload. But only an upload keeps the request id of a slow
+    // An object of one chunk needs no upload. But only an upload keeps the request id of a slow
     // stream from growing too old.
     const Instant slow_at =
         target_.id.has_value() ? now().boot + uploads().prolong_period() : Instant::max();
@@ -142,10 +142,10 @@ class ObjectStreams::PutStream : public Stream {
   Uploads& uploads() const { return *streams_->uploads_; }
   size_t piece_bytes() const { return options_->objects.piece_bytes; }
 
-  // Sends pieces and takes messages for as long as neither has to wait.
+  // Sends chunks and takes messages for as long as neither has to wait.
   std::optional<CallResult> Advance() {
     while (true) {
-      if (auto refusal = SendPieces(); refusal.has_value()) return refusal;
+      if (auto refusal = SendChunks(); refusal.has_value()) return refusal;
       if (ended_ || waiting_.size() > piece_bytes()) break;
       const CallInput input = client_->TakeInput();
       if (input.messages.empty() && !input.ended) break;
@@ -160,7 +160,7 @@ class ObjectStreams::PutStream : public Stream {
       absl::Cord data;
       if (absl::Status status = ParseObjectRequest(bytes, &message, &data); !status.ok())
         return status;
-      // The rights were checked for the first message only.
+      // The permissions were checked for the first message only.
       if (!message.collection().empty() || !message.name().empty() || message.has_request_id() ||
           message.has_options()) {
         return absl::InvalidArgumentError(
@@ -194,35 +194,35 @@ class ObjectStreams::PutStream : public Stream {
   }
 
   // Moves the next bytes from `waiting_` into the head's size and checksum.
-  Uploads::Piece CutPiece() {
+  Uploads::Piece CutChunk() {
     storage::v1::ObjectHead& head = *put_.mutable_head();
-    Uploads::Piece piece{upload_id_, head.size(), waiting_.Subcord(0, piece_bytes())};
-    const size_t size = piece.bytes.size();
+    Uploads::Piece chunk{upload_id_, head.size(), waiting_.Subcord(0, piece_bytes())};
+    const size_t size = chunk.bytes.size();
     waiting_.RemovePrefix(size);
-    piece.crc32c = api::Crc32c(piece.bytes);
+    chunk.crc32c = api::Crc32c(chunk.bytes);
     head.set_size(head.size() + size);
-    head.set_crc32c(api::JoinCrc32c(head.crc32c(), piece.crc32c, size));
-    return piece;
+    head.set_crc32c(api::JoinCrc32c(head.crc32c(), chunk.crc32c, size));
+    return chunk;
   }
 
-  std::optional<CallResult> SendPieces() {
-    while (upload_id_ != 0 && under_way_ < Window(kPutPiecesMax) &&
+  std::optional<CallResult> SendChunks() {
+    while (upload_id_ != 0 && under_way_ < Window(kPutChunksMax) &&
            waiting_.size() >= (ended_ ? 1 : piece_bytes())) {
       if (auto refusal = streams_->items_->CheckQuota(target_.collection); refusal.has_value())
         return refusal;
       ++under_way_;
-      steps_.Spawn(Send(Step(), CutPiece()));
+      steps_.Spawn(Send(Step(), CutChunk()));
     }
     return std::nullopt;
   }
 
-  Task<> Send(ObjectTarget step, Uploads::Piece piece) {
-    RangeAnswer answer = co_await Launch(uploads().PutPiece(step, piece));
+  Task<> Send(ObjectTarget step, Uploads::Piece chunk) {
+    RangeAnswer answer = co_await Launch(uploads().PutPiece(step, chunk));
     // The client could only begin again, so the node is patient in its place.
     while (answer.outcome() == Outcome::kOverloaded &&
            now().boot + 2 * kOverloadPause < step.deadline) {
       co_await Sleep(kOverloadPause);
-      answer = co_await Launch(uploads().PutPiece(step, piece));
+      answer = co_await Launch(uploads().PutPiece(step, chunk));
     }
     if (!answer.ok() && !failure_.has_value()) failure_ = Fail(std::move(answer));
     --under_way_;
@@ -247,7 +247,7 @@ class ObjectStreams::PutStream : public Stream {
 
   Task<CallResult> Publish() {
     steps_.Cancel();
-    absl::Cord body = CutPiece().bytes;
+    absl::Cord body = CutChunk().bytes;
     if (crc_.has_value() && *crc_ != put_.head().crc32c()) {
       co_return RefuseInvalid(absl::InvalidArgumentError(
           "the bytes do not have the announced CRC-32C: check their source, and send them again"));
@@ -273,7 +273,7 @@ class ObjectStreams::PutStream : public Stream {
   size_t under_way_ = 0;
   uint64_t upload_id_ = 0;             // It is 0 until Begin is answered.
   bool ended_ = false;                 // The client has sent everything.
-  std::optional<CallResult> failure_;  // That of the first piece which has failed.
+  std::optional<CallResult> failure_;  // That of the first chunk which has failed.
   TaskGroup steps_{scheduler_};
 };
 
@@ -286,10 +286,10 @@ class ObjectStreams::GetStream : public Stream {
     upload_ = std::move(upload);
     const uint64_t piece_bytes = upload_.piece_bytes();
     for (uint64_t next = begin; next < end || !pages_.empty(); pages_.pop_front()) {
-      const size_t window = Window(kGetPiecesMax);
+      const size_t window = Window(kGetChunksMax);
       const auto refusal = Hold(std::max(window, pages_.size()) * piece_bytes);
       if (refusal.has_value()) co_return *refusal;
-      for (; next < end && pages_.size() < window; next = PieceOf(next) + piece_bytes)
+      for (; next < end && pages_.size() < window; next = ChunkOf(next) + piece_bytes)
         reads_.Spawn(Read(next, end, &pages_.emplace_back()));
       if (!ready) co_await calls_->AwaitResume(id_);
       while (pages_.front().empty()) co_await arrived_.Wait();
@@ -300,12 +300,12 @@ class ObjectStreams::GetStream : public Stream {
   }
 
  private:
-  uint64_t PieceOf(uint64_t offset) const { return offset - offset % upload_.piece_bytes(); }
+  uint64_t ChunkOf(uint64_t offset) const { return offset - offset % upload_.piece_bytes(); }
 
   // A failure ends the call, even while the client takes nothing.
   Task<> Read(uint64_t offset, uint64_t end, absl::Cord* page) {
     RangeAnswer answer = co_await Ask(offset, end, /*any_replica=*/true);
-    // A follower may not have the piece yet.
+    // A follower may not have the chunk yet.
     if (answer.outcome() == Outcome::kNotFound || answer.outcome() == Outcome::kDataLoss)
       answer = co_await Ask(offset, end, /*any_replica=*/false);
     if (!answer.ok()) co_return calls_->Finish(id_, ToTransferResult(answer, *router_));
@@ -320,7 +320,7 @@ class ObjectStreams::GetStream : public Stream {
     query.set_offset(offset);
     query.set_length(end - offset);
     query.set_any_replica(any_replica);
-    const std::string key = kv::ObjectPieceKey(target_.name, upload_.id(), PieceOf(offset));
+    const std::string key = kv::ObjectChunkKey(target_.name, upload_.id(), ChunkOf(offset));
     return Launch(dispatcher_->Send(Step().Read(std::move(query), key)));
   }
 

@@ -30,7 +30,7 @@ class ObjectStreams : public FrontPart {
   // Returns what the notes of downloads call the user of this call, or "" while the cluster version
   // allows no such notes.
   std::string ReaderOf(CallId id) const;
-  // Sends the response that `opened` holds, and then the pieces that the request asks for.
+  // Sends the response that `opened` holds, and then the chunks that the request asks for.
   Task<CallResult> Get(CallId id, ObjectTarget target, object::v1::GetRequest request,
                        absl::Cord opened);
 

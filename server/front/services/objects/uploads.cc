@@ -26,18 +26,18 @@ using storage::v1::ObjectUpload;
 constexpr size_t kKnownMax = 4096;
 constexpr int kLateAttemptsMax = 3;
 
-// Returns why the pieces are not the object that `head` describes, or "".
-std::string FlawOf(const ObjectTally& pieces, const storage::v1::ObjectHead& head,
+// Returns why the chunks are not the object that `head` describes, or "".
+std::string FlawOf(const ObjectTally& chunks, const storage::v1::ObjectHead& head,
                    bool checks_crc) {
-  if (pieces.gap() || pieces.size() < head.size()) {
+  if (chunks.gap() || chunks.size() < head.size()) {
     return absl::StrCat(
-        "the upload lacks the bytes at offset ", pieces.size(),
+        "the upload lacks the bytes at offset ", chunks.size(),
         ": send all pieces, of which only the last may be short, and publish again");
   }
-  if (pieces.size() != head.size()) {
-    return absl::StrCat("the upload has ", pieces.size(), " bytes, but `size` says ", head.size());
+  if (chunks.size() != head.size()) {
+    return absl::StrCat("the upload has ", chunks.size(), " bytes, but `size` says ", head.size());
   }
-  if (checks_crc && pieces.crc32c() != head.crc32c()) {
+  if (checks_crc && chunks.crc32c() != head.crc32c()) {
     return "the pieces do not have the checksum of the object: check its source, and upload it "
            "anew";
   }
@@ -60,9 +60,9 @@ Task<AnswerOr<BeginUploadResponse>> Uploads::Begin(ObjectTarget target, Terms te
   const auto upload = co_await Prolong(target, found->id());
   if (upload.outcome() == range::Outcome::kNotFound) co_return co_await BeginAnew(target, terms);
   if (!upload.ok()) co_return upload;
-  const auto pieces = co_await Count(target, upload->id());
-  if (!pieces.ok()) co_return pieces;
-  co_return Begun(*upload, *pieces);
+  const auto chunks = co_await Count(target, upload->id());
+  if (!chunks.ok()) co_return chunks;
+  co_return Begun(*upload, *chunks);
 }
 
 Task<AnswerOr<BeginUploadResponse>> Uploads::BeginAnew(ObjectTarget target, Terms terms) {
@@ -76,13 +76,13 @@ Task<AnswerOr<BeginUploadResponse>> Uploads::BeginAnew(ObjectTarget target, Term
   co_return Begun(*upload, ObjectTally());
 }
 
-BeginUploadResponse Uploads::Begun(const ObjectUpload& upload, const ObjectTally& pieces) const {
+BeginUploadResponse Uploads::Begun(const ObjectUpload& upload, const ObjectTally& chunks) const {
   BeginUploadResponse response;
   response.set_upload_id(upload.id());
   response.set_piece_bytes(upload.piece_bytes());
   response.set_prolong_every_ms(prolong_period() / std::chrono::milliseconds(1));
-  response.set_present_bytes(pieces.size());
-  response.set_present_crc32c(pieces.crc32c());
+  response.set_present_bytes(chunks.size());
+  response.set_present_crc32c(chunks.crc32c());
   return response;
 }
 
@@ -105,19 +105,19 @@ Task<AnswerOr<ObjectUpload>> Uploads::Extend(ObjectTarget target, Operation oper
   co_return upload;
 }
 
-Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece piece) {
+Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece chunk) {
   target.id.reset();
-  const auto known = known_.find({piece.upload_id, target.collection, target.name});
+  const auto known = known_.find({chunk.upload_id, target.collection, target.name});
   const bool is_fresh =
       known != known_.end() && now().boot - known->second.asked_at < prolong_period();
   AnswerOr<ObjectUpload> upload;
   if (is_fresh) *upload = known->second.upload;
   for (int attempt = 0; attempt < kLateAttemptsMax; ++attempt) {
-    if (attempt > 0 || !is_fresh) upload = co_await Prolong(target, piece.upload_id);
+    if (attempt > 0 || !is_fresh) upload = co_await Prolong(target, chunk.upload_id);
     if (!upload.ok()) co_return upload;
-    const RangeAnswer answer = co_await Send(target, piece, *upload);
-    if (answer.ok()) counters_->objects.bytes_put += piece.bytes.size();
-    // Otherwise the piece was late. Only the note knows whether the upload has ended.
+    const RangeAnswer answer = co_await Send(target, chunk, *upload);
+    if (answer.ok()) counters_->objects.bytes_put += chunk.bytes.size();
+    // Otherwise the chunk was late. Only the note knows whether the upload has ended.
     if (answer.outcome() != range::Outcome::kNotFound) co_return answer;
   }
   co_return RefusedAnswer(range::Outcome::kClocksDiffer,
@@ -125,25 +125,25 @@ Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece piece) {
                           "the nodes, or raise --object-upload-seconds");
 }
 
-Task<RangeAnswer> Uploads::Send(ObjectTarget target, Piece piece, ObjectUpload upload) {
+Task<RangeAnswer> Uploads::Send(ObjectTarget target, Piece chunk, ObjectUpload upload) {
   const uint32_t full = upload.piece_bytes();
-  if (piece.bytes.empty() || piece.bytes.size() > full || piece.offset % full != 0) {
+  if (chunk.bytes.empty() || chunk.bytes.size() > full || chunk.offset % full != 0) {
     co_return RefusedAnswer(
         range::Outcome::kInvalidArgument,
-        absl::StrCat("the piece has ", piece.bytes.size(), " bytes at offset ", piece.offset,
+        absl::StrCat("the piece has ", chunk.bytes.size(), " bytes at offset ", chunk.offset,
                      "; it must have 1 to ", full, " bytes, at a multiple of that"));
   }
   ObjectCommand command;
   *command.mutable_upload() = upload;
-  command.set_offset(piece.offset);
-  command.set_crc32c(piece.crc32c);
-  RangeCall call = target.Write(Operation::kObjectPiece, std::move(command), std::move(piece.bytes),
-                                kv::ObjectPieceKey(target.name, upload.id(), piece.offset));
+  command.set_offset(chunk.offset);
+  command.set_crc32c(chunk.crc32c);
+  RangeCall call = target.Write(Operation::kObjectChunk, std::move(command), std::move(chunk.bytes),
+                                kv::ObjectChunkKey(target.name, upload.id(), chunk.offset));
   co_return co_await dispatcher_->Send(std::move(call));
 }
 
 Task<AnswerOr<ObjectTally>> Uploads::Count(ObjectTarget target, uint64_t upload_id) {
-  const kv::KeySpan keys = kv::ObjectPieceKeys(target.name, upload_id);
+  const kv::KeySpan keys = kv::ObjectChunkKeys(target.name, upload_id);
   ObjectTally sum;
   for (std::optional<std::string> from = keys.begin; from.has_value() && !sum.gap();) {
     ObjectQuery query;
@@ -167,12 +167,12 @@ Task<AnswerOr<ObjectTally>> Uploads::Count(ObjectTarget target, uint64_t upload_
 Task<RangeAnswer> Uploads::Publish(ObjectTarget target, ObjectCommand put, bool checks_crc) {
   const uint64_t upload_id = put.head().upload().id();
   known_.erase({upload_id, target.collection, target.name});
-  const auto pieces = co_await Count(target, upload_id);
-  if (!pieces.ok()) co_return pieces;
+  const auto chunks = co_await Count(target, upload_id);
+  if (!chunks.ok()) co_return chunks;
   // A flawed command is sent too: it may repeat a request whose object has come and gone.
-  put.set_flaw(FlawOf(*pieces, put.head(), checks_crc));
-  put.mutable_head()->set_crc32c(pieces->crc32c());
-  put.mutable_head()->mutable_upload()->set_newest_piece(pieces->newest_piece());
+  put.set_flaw(FlawOf(*chunks, put.head(), checks_crc));
+  put.mutable_head()->set_crc32c(chunks->crc32c());
+  put.mutable_head()->mutable_upload()->set_newest_piece(chunks->newest_piece());
   RangeCall call = target.Write(Operation::kObjectPut, std::move(put));
   co_return co_await dispatcher_->Send(std::move(call));
 }

@@ -42,8 +42,8 @@ class Uploads : public FrontContext {
   Task<AnswerOr<object::v1::BeginUploadResponse>> Begin(ObjectTarget target, Terms terms);
   Task<AnswerOr<storage::v1::ObjectUpload>> Prolong(ObjectTarget target, uint64_t upload_id);
   // Prolongs the upload first, unless this node has done so within the period.
-  Task<RangeAnswer> PutPiece(ObjectTarget target, Piece piece);
-  // Counts the pieces, and publishes them if they have the size of the head in `put`, and with
+  Task<RangeAnswer> PutPiece(ObjectTarget target, Piece chunk);
+  // Counts the chunks, and publishes them if they have the size of the head in `put`, and with
   // `checks_crc` its checksum. Answers with an object.v1.PutResponse.
   Task<RangeAnswer> Publish(ObjectTarget target, storage::v1::ObjectCommand put, bool checks_crc);
   Task<RangeAnswer> Abort(ObjectTarget target, uint64_t upload_id);
@@ -56,12 +56,12 @@ class Uploads : public FrontContext {
 
   Task<AnswerOr<object::v1::BeginUploadResponse>> BeginAnew(ObjectTarget target, Terms terms);
   object::v1::BeginUploadResponse Begun(const storage::v1::ObjectUpload& upload,
-                                        const storage::v1::ObjectTally& pieces) const;
-  // Sums up the pieces before the first gap.
+                                        const storage::v1::ObjectTally& chunks) const;
+  // Sums up the chunks before the first gap.
   Task<AnswerOr<storage::v1::ObjectTally>> Count(ObjectTarget target, uint64_t upload_id);
   Task<AnswerOr<storage::v1::ObjectUpload>> Extend(ObjectTarget target, kv::Operation operation,
                                                    storage::v1::ObjectCommand command);
-  Task<RangeAnswer> Send(ObjectTarget target, Piece piece, storage::v1::ObjectUpload upload);
+  Task<RangeAnswer> Send(ObjectTarget target, Piece chunk, storage::v1::ObjectUpload upload);
 
   // Caches what the notes said, by upload id, collection and name. Clients are not trusted with it.
   std::map<std::tuple<uint64_t, uint64_t, std::string>, Known> known_;

@@ -16,7 +16,7 @@ namespace {
 
 // The points of so much time share a slice, or those of a shorter first level.
 constexpr uint64_t kSliceMs = 10'000;
-// PromQL draws about so many steps at most. Points that are closer than those are joined.
+// PromQL draws about this many steps at most. Points that are closer than those are joined.
 constexpr uint64_t kGraphStepsMax = 10'000;
 
 struct CellSlice {
@@ -58,7 +58,7 @@ bool ForEachSlice(
       static_cast<void>(values.Join(cell.summary().buckets_joined));
     }
     if (!growth.is_baseline) kv::AddGrowth(growth.point->total, growth.before, time_ms, &values);
-    static_cast<void>(values.AddMark(
+    static_cast<void>(values.AddLastPoint(
         {growth.stream, growth.point->time_ns, growth.point->total.SerializeAsString()}));
   };
   if (!kv::ForEachGrowth(cell.points(), {grain_ms, grain_ms}, add)) return false;

@@ -16,7 +16,7 @@
 
 namespace rasputin::server {
 
-// Gives `visit` the slices of each track in the order of time, with a mark for each of their
+// Gives `visit` the slices of each track in the order of time, with a last point for each of their
 // streams. `newest_ms` is not set. Returns false if the points are malformed.
 bool ForEachSlice(
     const api::Histogram& cell, uint64_t first_interval_ms, const SampleWindow& window,

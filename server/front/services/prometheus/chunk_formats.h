@@ -49,7 +49,7 @@ class XorChunk {
   uint64_t last_ms_ = 0;
   uint64_t distance_ms_ = 0;
   uint64_t bits_ = 0;
-  // So many bits at both ends were left out of the last change of the value.
+  // This many bits at both ends were left out of the last change of the value.
   int leading_ = 0;
   int trailing_ = 0;
 };

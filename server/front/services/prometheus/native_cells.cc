@@ -121,7 +121,7 @@ bool AddDeltas(const google::protobuf::RepeatedPtrField<prometheus::BucketSpan>&
 }
 
 absl::Status MakeNativeCell(absl::string_view bytes, storage::v1::RecordedCell* cell) {
-  if (bytes.size() > api::kMarkStateBytesMax) return NativeTooLarge();
+  if (bytes.size() > api::kLastPointStateBytesMax) return NativeTooLarge();
   prometheus::Histogram message;
   if (!message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
     return absl::InvalidArgumentError("send each native histogram as a prometheus.Histogram");
@@ -152,7 +152,7 @@ absl::Status MakeNativeCell(absl::string_view bytes, storage::v1::RecordedCell* 
   cell->set_stream(native->is_gauge ? kNativeGaugeStream : kNativeCounterStream);
   // The first point may have counted for months.
   cell->set_may_be_counted(true);
-  return cell->total().size() > api::kMarkStateBytesMax ? NativeTooLarge() : absl::OkStatus();
+  return cell->total().size() > api::kLastPointStateBytesMax ? NativeTooLarge() : absl::OkStatus();
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ std::optional<prometheus::Histogram> NativeOfTotal(const storage::v1::RunningTot
 
 class NativeCells {
  public:
-  // `series` is a well-formed prometheus.TimeSeries with so many histograms. It must stay valid
+  // `series` is a well-formed prometheus.TimeSeries with this many histograms. It must stay valid
   // until AtEnd.
   void Begin(const std::string& key, absl::string_view series, size_t histograms);
   bool AtEnd() const { return left_ == 0; }

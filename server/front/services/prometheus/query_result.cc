@@ -33,10 +33,10 @@ namespace {
 // These estimate what a series and a family take besides their labels and values.
 constexpr size_t kHeldSeriesBytes = 256;
 constexpr size_t kHeldFamilyBytes = 1024;
-// Cells that are read again come in portions of about this size, or of so many series.
+// Cells that are read again come in portions of about this size, or of this many series.
 constexpr uint64_t kWantedBytes = 4 << 20;
 constexpr size_t kWantedSeriesMax = 4096;
-// One turn of the event loop does about the work of so many samples.
+// One turn of the event loop does about the work of this many samples.
 constexpr size_t kResultTurnWork = 1 << 16;
 constexpr size_t kOutputBatchWork = 1 << 13;
 // A series and a native histogram cost as much as so many samples.
@@ -178,17 +178,17 @@ bool QueryResult::AddDerived(const CellTimes& of_cell, uint64_t first_interval_m
     const auto found = tracks.find(growth.stream);
     return found == tracks.end() ? 0 : found->second;
   };
-  if (cell_.summary().count != 0 || !cell_.marks().empty()) add(0, of_cell, cell_);
+  if (cell_.summary().count != 0 || !cell_.last_points().empty()) add(0, of_cell, cell_);
   if (!cell_.points().empty() &&
       !ForEachSlice(cell_, first_interval_ms, selector().window(), track_of, add)) {
     return false;
   }
   // An end names no stream, so it holds for all tracks.
-  for (const api::Mark& mark : cell_.marks()) {
-    if (mark.stream != kv::kEndStream) continue;
+  for (const api::LastPoint& last_point : cell_.last_points()) {
+    if (last_point.stream != kv::kEndStream) continue;
     api::Histogram end;
     end.Describe(cell_.kind(), cell_.unit());
-    kv::NoteEnd(mark.time_ns / kv::kPointNsPerMs, &end);
+    kv::NoteEnd(last_point.time_ns / kv::kPointNsPerMs, &end);
     for (const auto& [key, derived] : open_derived_) {
       const uint32_t track = std::get<2>(key);
       if (track != 0 && key == DerivedKey(kind, cell_.unit(), track)) add(track, of_cell, end);

@@ -56,7 +56,7 @@ class QueryResultTest : public testing::Test {
     api::Histogram cell;
     cell.Describe(kv::KindOf(total), "s");
     kv::AddGrowth(total, before, seconds * 1000, &cell);
-    ASSERT_TRUE(cell.AddMark({stream, seconds * 1'000'000'000, total.SerializeAsString()}));
+    ASSERT_TRUE(cell.AddLastPoint({stream, seconds * 1'000'000'000, total.SerializeAsString()}));
     AddCell("a.b", {}, seconds, cell);
   }
 

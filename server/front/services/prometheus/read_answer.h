@@ -25,7 +25,7 @@ namespace rasputin::server {
 
 class ReadAnswer {
  public:
-  // Take returns about so many bytes.
+  // Take returns about this many bytes.
   static constexpr size_t kPartBytes = 256 << 10;
 
   virtual ~ReadAnswer() = default;
@@ -87,7 +87,7 @@ class SamplesAnswer final : public ReadAnswer {
     std::string bytes;
     bool is_cell = false;  // The bytes are an encoded cell of samples.
   };
-  // A message that began in this piece, when the response had so many bytes.
+  // A message that began in this piece, when the response had this many bytes.
   struct Open {
     size_t piece = 0;
     uint64_t response_bytes = 0;

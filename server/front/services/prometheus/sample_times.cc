@@ -130,7 +130,7 @@ class TimeChooser {
   const size_t times_max_;
   const uint64_t spacing_ms_;
   const uint64_t pause_spacing_ms_;
-  const uint64_t pause_samples_;  // A pause has at most so many at each of its ends.
+  const uint64_t pause_samples_;  // A pause has at most this many at each of its ends.
   uint64_t newest_ms_ = 0;        // That of the cell before, or of its end.
   bool has_ended_ = false;
   std::vector<Stretch> stretches_;  // They follow the last sample.

@@ -73,19 +73,19 @@ size_t SeriesFamily::Add(const CellTimes& times, const api::Histogram& cell) {
   if (!is_wanted_) return 0;
   uint64_t newest_ms = 0;
   size_t bytes = 0;
-  for (const api::Mark& mark : cell.marks()) {
-    if (mark.stream == kv::kEndStream) {
-      ends_ms_.push_back(mark.time_ns / 1'000'000);
+  for (const api::LastPoint& last_point : cell.last_points()) {
+    if (last_point.stream == kv::kEndStream) {
+      ends_ms_.push_back(last_point.time_ns / 1'000'000);
       bytes += sizeof(uint64_t);
     } else {
-      newest_ms = std::max(newest_ms, mark.time_ns / 1'000'000);
+      newest_ms = std::max(newest_ms, last_point.time_ns / 1'000'000);
     }
   }
   if (cell.summary().count == 0 && (newest_ms == 0 || kind_ == api::MetricKind::kGauge))
     return bytes;
   const size_t bounds_before = bounds_ == nullptr ? 0 : bounds_->size();
   if (cells_.empty()) TakeOrigin(cell);
-  has_marks_ = has_marks_ || newest_ms != 0;
+  has_checkpoints_ = has_checkpoints_ || newest_ms != 0;
   Values& values = cells_.emplace_back(ValuesOf(cell));
   newest_ms = std::max(newest_ms, values.times.newest_ms);
   values.times = times;
@@ -98,9 +98,9 @@ size_t SeriesFamily::Add(const CellTimes& times, const api::Histogram& cell) {
 
 void SeriesFamily::TakeOrigin(const api::Histogram& cell) {
   api::Histogram sum;
-  for (const api::Mark& mark : cell.marks()) {
+  for (const api::LastPoint& last_point : cell.last_points()) {
     storage::v1::RunningTotal total;
-    if (!kv::DecodeTotal(mark.state, &total) || total.is_superseded()) continue;
+    if (!kv::DecodeTotal(last_point.state, &total) || total.is_superseded()) continue;
     kv::AddGrowth(total, nullptr, 0, &sum);
     is_summary_ = total.is_summary();
   }
@@ -173,7 +173,7 @@ void SeriesFamily::Render(uint64_t now_ms, size_t samples_max, const Sink& sink)
     if (kind_ == api::MetricKind::kGauge) return;
   }
   const std::vector<SampleTime> times =
-      choose_times(has_marks_ ? Course::kCumulative : Course::kDeltas);
+      choose_times(has_checkpoints_ ? Course::kCumulative : Course::kDeltas);
   bool goes_on = !times.empty();
   const auto give = [&](const std::string& suffix, const std::string& bound, const Measure& of) {
     std::string key = goes_on ? SelectedKey(suffix, bound) : "";

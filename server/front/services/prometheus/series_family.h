@@ -74,7 +74,7 @@ class SeriesFamily {
   BucketBounds* const bounds_;  // It is null if no bucket is wanted.
   const bool is_wanted_;        // The name of one of its series is selected.
   const bool adds_bounds_;
-  bool has_marks_ = false;
+  bool has_checkpoints_ = false;
   bool is_summary_ = false;
   Values origin_;  // What the senders of the first cell have counted since their start.
   std::vector<Values> cells_;

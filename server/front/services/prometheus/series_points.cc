@@ -28,11 +28,11 @@ constexpr uint64_t kNativePauseMs = 300'000;
 constexpr uint64_t kExactIntervalMaxMs = 60'000;
 constexpr uint64_t kLineSpacingMinMs = 1000;
 constexpr uint64_t kLinePartsMax = 4096;
-// Prometheus takes a series in one frame of at most 50 MB, which holds about so many histograms.
+// Prometheus takes a series in one frame of at most 50 MB, which holds about this many histograms.
 constexpr uint64_t kExactNativesMax = 150'000;
 
-absl::string_view NativeOfMark(const api::Mark& mark) {
-  return api::FindBytes(mark.state, storage::v1::RunningTotal::kNativeFieldNumber);
+absl::string_view NativeOfLastPoint(const api::LastPoint& last_point) {
+  return api::FindBytes(last_point.state, storage::v1::RunningTotal::kNativeFieldNumber);
 }
 
 std::shared_ptr<const NativeLine> Keep(NativeLine line) {
@@ -89,8 +89,9 @@ prometheus::Histogram SeriesPoint::ToHistogram() const {
 }
 
 bool HasNativeHistograms(const api::Histogram& cell) {
-  bool has_some = std::ranges::any_of(
-      cell.marks(), [](const api::Mark& mark) { return !NativeOfMark(mark).empty(); });
+  bool has_some = std::ranges::any_of(cell.last_points(), [](const api::LastPoint& last_point) {
+    return !NativeOfLastPoint(last_point).empty();
+  });
   kv::ForEachChain(cell.points(), [&has_some](const kv::EncodedChain& chain) {
     has_some |= chain.stream <= kNativeGaugeStream;
     return false;
@@ -134,7 +135,8 @@ void CellPoints::Decode(const HeldCell& cell) {
   }
   for (const api::Sample& sample : cell_.samples()) Add({sample.time_ms, sample.bits});
   const uint64_t exact_from_ms = AddChains(cell_.points());
-  for (const api::Mark& mark : cell_.marks()) AddNative(cell, mark, exact_from_ms);
+  for (const api::LastPoint& last_point : cell_.last_points())
+    AddNative(cell, last_point, exact_from_ms);
 }
 
 // A restored point may have any bytes. The points around a reset or a pause are never skipped.
@@ -158,13 +160,14 @@ uint64_t CellPoints::AddChains(absl::string_view points) {
 }
 
 // A restored mark may have any bytes.
-void CellPoints::AddNative(const HeldCell& cell, const api::Mark& mark, uint64_t exact_from_ms) {
-  std::string exact(NativeOfMark(mark));
+void CellPoints::AddNative(const HeldCell& cell, const api::LastPoint& last_point,
+                           uint64_t exact_from_ms) {
+  std::string exact(NativeOfLastPoint(last_point));
   prometheus::Histogram message;
   if (exact.empty() || !message.ParseFromString(exact)) return;
   absl::StatusOr<NativeBuckets> buckets = NativeBuckets::FromMessage(message);
   if (!buckets.ok()) return;
-  Native native{mark.time_ns / 1'000'000, *std::move(buckets)};
+  Native native{last_point.time_ns / 1'000'000, *std::move(buckets)};
   if (last_native_.has_value() && native.time_ms <= last_native_->time_ms) last_native_.reset();
   const bool has_lost_some = cell.is_rolled_up || cell.interval_ms > kExactIntervalMaxMs;
   // A line could contradict the histograms that were sent again.

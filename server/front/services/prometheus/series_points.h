@@ -91,7 +91,7 @@ class CellPoints final : public PointSource {
   void Decode(const HeldCell& cell);
   // Returns the time of the first histogram of the chains.
   uint64_t AddChains(absl::string_view points);
-  void AddNative(const HeldCell& cell, const api::Mark& mark, uint64_t exact_from_ms);
+  void AddNative(const HeldCell& cell, const api::LastPoint& last_point, uint64_t exact_from_ms);
   void LeadUpTo(uint64_t start_ms, const Native& end);
   // Adds the points after `from_ms` and before `to_ms`.
   void AddLine(uint64_t from_ms, NativeBuckets from, uint64_t to_ms, NativeBuckets to);

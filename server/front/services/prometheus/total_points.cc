@@ -42,7 +42,7 @@ struct TotalOutline {
   NativeBuckets like;
   api::Histogram origin;  // What the senders of the first cell have counted since their start.
   bool is_exponential = false;
-  bool has_marks = false;
+  bool has_last_points = false;
 };
 
 void PlaceTotalEnds(const std::vector<uint64_t>& ends_ms, std::vector<TotalOutline::Cell>* cells) {
@@ -66,15 +66,15 @@ TotalOutline OutlineTotals(const std::vector<HeldCell>& cells) {
     cell.Clear();
     CHECK(cell.AddEncoded(held.bytes));
     uint64_t newest_ms = cell.summary().count == 0 ? 0 : cell.summary().last_time_ms;
-    for (const api::Mark& mark : cell.marks()) {
-      if (mark.stream == kv::kEndStream) {
-        ends_ms.push_back(mark.time_ns / 1'000'000);
+    for (const api::LastPoint& last_point : cell.last_points()) {
+      if (last_point.stream == kv::kEndStream) {
+        ends_ms.push_back(last_point.time_ns / 1'000'000);
         continue;
       }
-      outline.has_marks = true;
-      newest_ms = std::max(newest_ms, mark.time_ns / 1'000'000);
+      outline.has_last_points = true;
+      newest_ms = std::max(newest_ms, last_point.time_ns / 1'000'000);
       storage::v1::RunningTotal total;
-      if (!outline.cells.empty() || !kv::DecodeTotal(mark.state, &total)) continue;
+      if (!outline.cells.empty() || !kv::DecodeTotal(last_point.state, &total)) continue;
       outline.is_exponential |= total.shape() == storage::v1::RunningTotal::SHAPE_EXPONENTIAL;
       if (!total.is_superseded()) kv::AddGrowth(total, nullptr, 0, &outline.origin);
     }
@@ -120,7 +120,7 @@ TotalPoints::TotalPoints(const std::vector<HeldCell>& cells, const SampleWindow&
         std::make_shared<const NativeLine>(NativeLine{"", std::exchange(total, after), after}));
   });
   if (report->bytes > bytes_max) return;
-  times_ = ChooseSampleTimes(times, outline.has_marks ? Course::kCumulative : Course::kDeltas,
+  times_ = ChooseSampleTimes(times, outline.has_last_points ? Course::kCumulative : Course::kDeltas,
                              window, now_ms, bytes_max / sizeof(SampleTime));
   report->bytes += times_.size() * sizeof(SampleTime);
 }

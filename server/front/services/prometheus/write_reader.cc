@@ -34,7 +34,7 @@ constexpr uint64_t kSampleTimeTag = api::NumberTag(prometheus::Sample::kTimestam
 
 // A longer run of samples goes into several cells, which the range adds up.
 constexpr size_t kWrittenSamplesMax = 128;
-// A portion has about so many samples of known series. A larger series needs no journal.
+// A portion has about this many samples of known series. A larger series needs no journal.
 constexpr size_t kKnownSamplesMax = 10'000;
 constexpr size_t kKnownSeriesBytesMax = 64 << 10;
 // So many labels are enough for an error that gives their number.

@@ -31,7 +31,7 @@ absl::Status MalformedWriteV2() {
 
 class WriteTranslator {
  public:
-  // The message must be well-formed, have so many symbols, and outlive the translator.
+  // The message must be well-formed, have this many symbols, and outlive the translator.
   WriteTranslator(absl::string_view message, size_t symbols) : message_(message) {
     symbols_.reserve(symbols);
     for (api::FlatFields fields(message); fields.Next();) {

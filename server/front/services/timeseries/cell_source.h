@@ -90,7 +90,7 @@ struct JournalGate {
 };
 
 struct CellPortion {
-  // A portion has at most api::kRecordCellsMax cells, and about so many bytes.
+  // A portion has at most api::kRecordCellsMax cells, and about this many bytes.
   static constexpr size_t kBytes = 1 << 20;
 
   struct Sender {
@@ -109,7 +109,7 @@ struct CellPortion {
   std::vector<storage::v1::RecordedCell> cells;
   // They are in the order of the cells, and may end before those that have just one point.
   std::vector<Points> points;
-  // So many of the last cells stand for no point, and so are neither counted nor reported.
+  // This many of the last cells stand for no point, and so are neither counted nor reported.
   size_t implied = 0;
   std::vector<KnownSample> samples;
   // Each series becomes known if the cell at that place is accepted.

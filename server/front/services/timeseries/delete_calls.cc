@@ -51,7 +51,8 @@ class DeleteCalls::Deletion : public FrontContext {
     read_.set_query(query.SerializeAsString());
     read_.set_end(kv::ItemEnd(request_.metric()));
     read_.set_steps_max(options_->timeseries.page_steps);
-    // The caller's rights were judged by the metric alone. No key is longer, even if it is escaped.
+    // The caller's permissions were judged by the metric alone. No key is longer, even if it is
+    // escaped.
     const std::string& token = request_.page_token();
     next_ = token.empty() ? kv::ItemKey(request_.metric()) : token;
     if (!absl::StartsWith(next_, kv::ItemKey(request_.metric())) ||

@@ -30,7 +30,7 @@ using timeseries::v1::RecordResponse;
 
 // A few bytes of packed samples can make a thousand rows.
 constexpr uint64_t kSliceRowsMax = 50'000;
-// So many samples in one row cost as much as another row.
+// This many samples in one row cost as much as another row.
 constexpr uint64_t kSamplesLikeARow = 8;
 
 std::string ExplainFate(kv::CellFate fate, const RecordCommand& command) {

@@ -33,10 +33,10 @@ constexpr size_t kHandoverCommandsMax = 2;
 
 std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page,
                                   bool is_frugal) {
-  const size_t pieces_max = is_frugal ? kv::kFrugalPiecesMax : kPiecesPerCommand;
+  const size_t chunks_max = is_frugal ? kv::kFrugalPiecesMax : kPiecesPerCommand;
   std::vector<Shipment> shipments;
   for (storage::v1::SamplePiece& piece : *page->mutable_pieces()) {
-    if (shipments.empty() || shipments.back().cells.size() == pieces_max) {
+    if (shipments.empty() || shipments.back().cells.size() == chunks_max) {
       Shipment& shipment = shipments.emplace_back();
       shipment.is_idempotent = shipment.wants_quorum = true;
       shipment.handover = run;

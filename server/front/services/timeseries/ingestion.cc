@@ -33,7 +33,7 @@
 namespace rasputin::server {
 namespace {
 
-// So many portions of a call are under way at a time. Their order does not matter [C-13] [C-24].
+// This many portions of a call are under way at a time. Their order does not matter [C-13] [C-24].
 constexpr size_t kPortionsInFlight = 4;
 constexpr size_t kAnsweredReasonBytes = 1024;
 

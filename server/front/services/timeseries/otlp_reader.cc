@@ -85,7 +85,7 @@ absl::Status ImpossiblePoint() {
       "instrument");
 }
 
-// Keeps the state of a mark small. A cell would join these buckets anyway.
+// Keeps the state of a last point small. A cell would join these buckets anyway.
 void CoarsenExponential(storage::v1::RunningTotal* total) {
   if (total->shape() != storage::v1::RunningTotal::SHAPE_EXPONENTIAL) return;
   int32_t scale = std::min(total->scale(), api::kExponentialScaleMax);
@@ -256,7 +256,7 @@ absl::Status OtlpReader::MakeCumulative(const PointList& list, storage::v1::Reco
   point_.total.set_counts_first_total(resource_.counts_first_totals);
   CHECK(point_.total.SerializeToString(cell->mutable_total()));
   constexpr size_t kAddedBytes = 24;  // `guest`, `born_after_ms` and `lineage` may be added.
-  if (cell->total().size() + kAddedBytes > api::kMarkStateBytesMax) {
+  if (cell->total().size() + kAddedBytes > api::kLastPointStateBytesMax) {
     return absl::InvalidArgumentError(
         "the buckets of a cumulative point exceed 32 KiB: give its histogram at most 1,000");
   }

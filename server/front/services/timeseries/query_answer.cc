@@ -28,7 +28,7 @@
 namespace rasputin::server {
 namespace {
 
-// A point takes about so many bytes besides its key, its histogram and the parts of its total.
+// A point takes about this many bytes besides its key, its histogram and the parts of its total.
 constexpr uint64_t kPointBytes = 144;
 // A response ends when its points, as bytes and as histograms, have reached this size.
 constexpr uint64_t kResponseBytes = 1 << 20;

@@ -120,7 +120,7 @@ class QueryCalls::Reading : public FrontContext {
     const std::string& token = scan.page_token();
     if (absl::Status status = SelectPrefix(scan.prefix(), &read_); !status.ok() || token.empty())
       return status;
-    // The caller's rights were judged by the prefix alone.
+    // The caller's permissions were judged by the prefix alone.
     if (token < read_.start() || token >= read_.end() || token.size() > kTokenBytesMax) {
       return absl::InvalidArgumentError(
           "the page_token does not belong to this prefix: pass it on unchanged");

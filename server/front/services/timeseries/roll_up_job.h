@@ -36,7 +36,7 @@ class RollUpJob : public FrontPart {
 
   Task<Duration> VisitRange(UpkeepRange range);
   bool Leads(const ClockReading& now, uint64_t range_id) const;
-  // Returns for how long a range with so many series is left alone after a pass.
+  // Returns for how long a range with this many series is left alone after a pass.
   Duration PauseAfterPass(uint64_t series) const;
 
   std::map<uint64_t, std::shared_ptr<Notes>> notes_;  // By the id of the range.

@@ -29,7 +29,7 @@ using storage::v1::TimeseriesPage;
 using storage::v1::TimeseriesRow;
 using timeseries::v1::MetricSummary;
 
-// An entry of a container takes about so many bytes besides its texts.
+// An entry of a container takes about this many bytes besides its texts.
 constexpr uint64_t kEntryBytes = 96;
 constexpr size_t kMetricsMax = 10'000;
 constexpr uint64_t kMetricsBytesMax = 3 << 20;

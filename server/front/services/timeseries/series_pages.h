@@ -18,7 +18,7 @@
 
 namespace rasputin::server {
 
-// [C-24] A read begins again after a torn page, but is refused after so many attempts.
+// [C-24] A read begins again after a torn page, but is refused after this many attempts.
 inline constexpr int kTornReadsMax = 8;
 CallResult RefuseTornRead();
 

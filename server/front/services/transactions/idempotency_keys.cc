@@ -133,7 +133,7 @@ KeyedCommit IdempotencyKeys::Describe(const OpenCall& call, const TxnRequest& re
   KeyedCommit commit;
   commit.call = call.id;
   commit.deadline = call.deadline;
-  // The user's mask would not do, because a restore of the rights gives him another one.
+  // The user's mask would not do, because a restore of the permissions gives him another one.
   commit.row_key =
       IdempotencyRow::KeyOf(caller == nullptr ? "" : caller->user, request.idempotency_key);
   commit.digest = DigestOfOperations(request);

@@ -67,7 +67,7 @@ Task<CallResult> SnapshotCalls::Snapshot(OpenCall call) {
   const Instant deadline = std::min(call.deadline, now().boot + options_->call_duration_max);
   SnapshotRequest request;
   absl::Status valid = DecodeSnapshot(std::exchange(call.request, {}), options_->limits, &request);
-  valid.Update(holds_->CheckNotAhead(now(), request.at()));
+  valid.Update(protections_->CheckNotAhead(now(), request.at()));
   if (!valid.ok()) co_return RefuseChecked(valid);
 
   std::vector<CollectionInterval> intervals;
@@ -92,7 +92,8 @@ Task<CallResult> SnapshotCalls::Snapshot(OpenCall call) {
   const Duration lasts = request.hold_ms() == 0 ? options_->history.snapshot_hold
                                                 : std::chrono::milliseconds(request.hold_ms());
   if (request.at() != 0) {
-    const RangeAnswer allowed = holds_->CheckProlonging(now(), request.at(), lasts, retention_ms);
+    const RangeAnswer allowed =
+        protections_->CheckProlonging(now(), request.at(), lasts, retention_ms);
     if (!allowed.ok()) co_return ToCallResult(allowed, *router_);
   }
   // A hold that is refused must be taken back from the ranges, even if the client has gone.
@@ -102,7 +103,7 @@ Task<CallResult> SnapshotCalls::Snapshot(OpenCall call) {
 
 Task<CallResult> SnapshotCalls::Take(std::vector<CollectionInterval> intervals, uint64_t at,
                                      Duration lasts, bool ordered, Instant deadline) {
-  Holds::Hold hold(holds_, HoldFor::kSnapshot, std::move(intervals), lasts);
+  ProtectedTimestamps::Hold hold(protections_, HoldFor::kSnapshot, std::move(intervals), lasts);
   const AnswerOr<uint64_t> version = co_await hold.Take(at, deadline);
   if (!version.ok()) co_return ToCallResult(version, *router_);
   if (ordered) co_await order_->WhenPast(*version);

@@ -18,8 +18,8 @@ namespace rasputin::server {
 
 class SnapshotCalls : public FrontPart {
  public:
-  SnapshotCalls(const FrontContext& context, Holds* holds, RealTimeOrder* order)
-      : FrontPart(context), holds_(holds), order_(order) {}
+  SnapshotCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
+      : FrontPart(context), protections_(protections), order_(order) {}
 
   Task<CallResult> Snapshot(OpenCall call);
 
@@ -28,7 +28,7 @@ class SnapshotCalls : public FrontPart {
   Task<CallResult> Take(std::vector<CollectionInterval> intervals, uint64_t at, Duration lasts,
                         bool ordered, Instant deadline);
 
-  Holds* const holds_;
+  ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
 };
 

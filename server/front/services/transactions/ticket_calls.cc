@@ -26,7 +26,7 @@ using storage::v1::TxnTurn;
 constexpr uint64_t kLostMsMax = 50;
 // A lost turn counts at least this much, also if the clocks of two nodes differ.
 constexpr uint64_t kLostTurnMsMin = 5;
-// A turn reserves so many keys or intervals, and an interval in so many ranges.
+// A turn reserves so many keys or intervals, and an interval in this many ranges.
 constexpr int kReservedMax = 16;
 constexpr Duration kReservingTime = std::chrono::milliseconds(400);
 
@@ -63,7 +63,7 @@ bool NameTheSame(const TxnTurn& a, const TxnTurn& b) {
 
 }  // namespace
 
-TxnTurn TurnCalls::Receive(const std::string& turn) const {
+TxnTurn TicketCalls::Receive(const std::string& turn) const {
   TxnTurn decoded;
   if (!turn.empty() && !decoded.ParseFromString(turn)) decoded.Clear();
   if (decoded.given_at_ms() != 0)
@@ -71,7 +71,8 @@ TxnTurn TurnCalls::Receive(const std::string& turn) const {
   return decoded;
 }
 
-void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse* response) const {
+void TicketCalls::Offer(TxnTurn lost, const TxnTurn& last,
+                        txn::v1::CommitResponse* response) const {
   const uint64_t ran_ms = last.ran_ms();
   if (last.given_at_ms() != 0 && ran_ms >= KeyReservations::kDurationMax.count()) {
     response->set_too_slow(absl::StrCat("a run of the transaction took ", ran_ms,
@@ -99,19 +100,19 @@ void TurnCalls::Offer(TxnTurn lost, const TxnTurn& last, txn::v1::CommitResponse
   if (lost.ByteSizeLong() <= kQueueBytesMax) response->set_queue(lost.SerializeAsString());
 }
 
-std::string TurnCalls::FullKeyOf(const TxnTurn& named) const {
+std::string TicketCalls::FullKeyOf(const TxnTurn& named) const {
   const type::v1::Collection* known = router_->FindCollection(named.collection());
   const bool has_keys = known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV;
   return api::FullKey(has_keys ? known->id() : 0, named.key());
 }
 
-StoreId TurnCalls::KeeperOf(const std::string& full_key) const {
+StoreId TicketCalls::KeeperOf(const std::string& full_key) const {
   const range::RangeDescriptor* range = router_->Locate(full_key);
   const StoreId leader(range == nullptr ? 0 : router_->Leader(range->range_id()));
   return leader.IsSet() ? leader : self_;
 }
 
-std::vector<TurnCalls::Wish> TurnCalls::WishesOf(const TxnTurn& turn) const {
+std::vector<TicketCalls::Wish> TicketCalls::WishesOf(const TxnTurn& turn) const {
   std::vector<Wish> wishes;
   if (!turn.reserves()) return wishes;
   for (const TxnTurn& named : KeysOf(turn)) {
@@ -135,7 +136,7 @@ std::vector<TurnCalls::Wish> TurnCalls::WishesOf(const TxnTurn& turn) const {
   return wishes;
 }
 
-Task<CallResult> TurnCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request) {
+Task<CallResult> TicketCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request) {
   TxnTurn turn;
   if (request.queue().size() > kQueueBytesMax || !turn.ParseFromString(request.queue()) ||
       KeysOf(turn).empty() || turn.number() != 0) {
@@ -143,14 +144,14 @@ Task<CallResult> TurnCalls::AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest r
         "the queue is malformed: pass that of a CommitResponse on unchanged"));
   }
   const Duration wait =
-      std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TurnQueues::kWaitMax);
+      std::clamp<Duration>((call.deadline - now().boot) / 2, {}, TicketQueues::kWaitMax);
   turn.set_waited_ms(request.waited_ms());
   turn.set_reserves(turn.lost_ms() >= kLostMsMax);
   co_return co_await Shield(&tasks_,
                             TakeTurn(call.id, std::move(turn), now().boot + wait, call.deadline));
 }
 
-Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Instant deadline) {
+Task<CallResult> TicketCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Instant deadline) {
   txn::v1::AwaitTurnResponse response;
   TxnTurn given;
   given.set_store(self_.value());
@@ -181,7 +182,7 @@ Task<CallResult> TurnCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, Ins
   co_return OkResult(response);
 }
 
-Task<bool> TurnCalls::Reserve(const TxnTurn* turn, Instant until) {
+Task<bool> TicketCalls::Reserve(const TxnTurn* turn, Instant until) {
   ParallelCalls<StoreId> calls(*this);
   while (turn->reserves()) {
     const Instant deadline = now().boot + kReservingTime;
@@ -220,7 +221,7 @@ Task<bool> TurnCalls::Reserve(const TxnTurn* turn, Instant until) {
   co_return true;
 }
 
-void TurnCalls::End(const TxnTurn& turn) {
+void TicketCalls::End(const TxnTurn& turn) {
   if (turn.number() == 0) return;
   std::set<StoreId> stores = {StoreId(turn.store())};
   for (const Wish& wish : WishesOf(turn)) stores.insert(wish.store);
@@ -232,8 +233,8 @@ void TurnCalls::End(const TxnTurn& turn) {
   }
 }
 
-Task<> TurnCalls::Send(StoreId store, TxnTurn end) {
-  const Instant deadline = now().boot + TurnQueues::kWaitMax;
+Task<> TicketCalls::Send(StoreId store, TxnTurn end) {
+  const Instant deadline = now().boot + TicketQueues::kWaitMax;
   co_await dispatcher_->Send(TurnCallTo(store, end, deadline));
 }
 

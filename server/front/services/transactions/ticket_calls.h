@@ -19,7 +19,7 @@
 
 namespace rasputin::server {
 
-class TurnCalls : public FrontPart {
+class TicketCalls : public FrontPart {
  public:
   using TxnTurn = storage::v1::TxnTurn;
 

@@ -23,12 +23,12 @@ namespace rasputin::server {
 class IdempotencyKeys;
 struct KeyedCommit;
 class LeaseRanges;
-class TurnCalls;
+class TicketCalls;
 
 class TxnCalls : public FrontPart {
  public:
   TxnCalls(const FrontContext& context, Coordinator* coordinator, RealTimeOrder* order,
-           LeaseRanges* leases, TurnCalls* turns, IdempotencyKeys* keys)
+           LeaseRanges* leases, TicketCalls* turns, IdempotencyKeys* keys)
       : FrontPart(context),
         coordinator_(coordinator),
         order_(order),
@@ -57,7 +57,7 @@ class TxnCalls : public FrontPart {
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;
   LeaseRanges* const leases_;
-  TurnCalls* const turns_;
+  TicketCalls* const turns_;
   IdempotencyKeys* const keys_;
   Instant next_refusal_ = Instant::min();
 };

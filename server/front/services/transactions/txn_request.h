@@ -56,7 +56,7 @@ struct TxnRequest {
   std::shared_ptr<storage::v1::Transaction> transaction;
   std::optional<kv::RequestId> id;
   absl::InlinedVector<Collection, 1> collections;
-  // So many comparisons are the client's, with those of its positions. Behind them, the parser
+  // This many comparisons are the client's, with those of its positions. Behind them, the parser
   // requires each key to exist that a set would otherwise make permanent with `keep_expiry`.
   int given_comparisons = 0;
   // A position can add two comparisons. If there are positions, this has the number by which the

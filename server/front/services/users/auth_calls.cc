@@ -104,7 +104,7 @@ Task<CallResult> AuthCalls::Change(OpenCall call) {
   if (options_->secret_number == nullptr || options_->fresh_token == nullptr)
     co_return RefusePrecondition("this node cannot make secrets; ask another one");
   Response response;
-  RightsChanger::Request job;
+  PermissionsChanger::Request job;
   {
     // A role can be large, so only the command outlives this block.
     const absl::StatusOr<Request> request = DecodeRequest<Request>(std::exchange(call.request, {}));
@@ -135,9 +135,9 @@ Task<CallResult> AuthCalls::Change(OpenCall call) {
   co_return OkResult(response);
 }
 
-Task<AnswerOr<RightsChanger::Result>> AuthCalls::RunCounted(std::string user,
-                                                            RightsChanger::Request job) {
-  AnswerOr<RightsChanger::Result> made = co_await changer_.Change(std::move(job));
+Task<AnswerOr<PermissionsChanger::Result>> AuthCalls::RunCounted(std::string user,
+                                                                 PermissionsChanger::Request job) {
+  AnswerOr<PermissionsChanger::Result> made = co_await changer_.Change(std::move(job));
   if (--running_changes_.at(user) == 0) running_changes_.erase(user);
   co_return made;
 }

@@ -39,9 +39,10 @@ class AuthCalls : public FrontPart {
   template <typename Request, typename Response>
   Task<CallResult> List(OpenCall call);
   // Makes the change, and then takes it out of the user's count.
-  Task<AnswerOr<RightsChanger::Result>> RunCounted(std::string user, RightsChanger::Request job);
+  Task<AnswerOr<PermissionsChanger::Result>> RunCounted(std::string user,
+                                                        PermissionsChanger::Request job);
 
-  RightsChanger changer_{*this};
+  PermissionsChanger changer_{*this};
   std::map<std::string, int> running_changes_;  // The key is the user. No count is 0.
 };
 

@@ -1,4 +1,4 @@
-// Tests AuthService at real front ends, and how their copies of the rights follow its changes.
+// Tests AuthService at real front ends, and how their copies of the permissions follow its changes.
 
 #include <gtest/gtest.h>
 
@@ -26,8 +26,8 @@ namespace auth_v1 = auth::v1;
 using Code = absl::StatusCode;
 using std::chrono::seconds;
 
-struct Copy final : RightsPort {
-  void OnRights(RightsUpdate update) override {
+struct Copy final : PermissionsPort {
+  void OnPermissions(PermissionsUpdate update) override {
     entries_read += update.entries.size();
     revisions.push_back(update.position.revision());
     copy.Apply(std::move(update));
@@ -36,7 +36,7 @@ struct Copy final : RightsPort {
   }
   storage::v1::AccessPosition Confirmed() const override { return saved; }
 
-  RightsCopy copy;
+  PermissionsCopy copy;
   storage::v1::AccessBook book;
   storage::v1::AccessPosition saved;
   bool saves = true;
@@ -55,7 +55,7 @@ class AuthCallsTest : public ::testing::Test {
     cluster_.caller = &root_;
     cluster_.SetLeader(1, 1);
     for (uint64_t store = 1; store <= 3; ++store) {
-      cluster_.rights_ports[store] = &copies_[store - 1];
+      cluster_.permissions_ports[store] = &copies_[store - 1];
       cluster_.RestartFront(store);
     }
   }

@@ -58,7 +58,7 @@ absl::Status CheckPattern(absl::string_view pattern) {
   return CheckLimit("the name of the collection", pattern.size(), "bytes", kCollectionBytesMax);
 }
 
-// Rights are judged by the bounds alone, so a stored prefix would grant the whole collection.
+// Permissions are judged by the bounds alone, so a stored prefix would grant the whole collection.
 absl::Status ExpandGrantPrefix(type::v1::Grant* grant) {
   if (grant->prefix().empty()) return absl::OkStatus();
   if (!grant->start().empty() || !grant->end().empty()) {

@@ -27,8 +27,8 @@
 
 namespace rasputin::server {
 
-// Store 1 holds all ranges, so its node is the finisher. Nodes 2 and 3 coordinate. The ranges begin
-// at "", "h" and "p".
+// Store 1 holds all ranges, so its node is the lock resolver. Nodes 2 and 3 coordinate. The ranges
+// begin at "", "h" and "p".
 class CommitBench : public ::testing::Test {
  protected:
   using CommitRequest = txn::v1::CommitRequest;

@@ -71,7 +71,7 @@ class TestRuntime {
     }
     auto store =
         runtime().Open(RocksOptionsOf(flags(), flags().storage_dir + "/state"),
-                       BulkOptionsOf(flags()), StoreOptionsOf(flags(), 1), parts_->log.get());
+                       BlobOptionsOf(flags()), StoreOptionsOf(flags(), 1), parts_->log.get());
     if (!store.ok()) return store.status();
     EventLoop::Hooks hooks;
     hooks.stores = [](const auto&, const auto&) {};

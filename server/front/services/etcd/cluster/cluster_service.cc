@@ -70,7 +70,7 @@ Task<CallResult> ClusterService::MemberList(KeyspaceCall call,
   }
   const Caller* const caller = calls_->CallerOf(call.id);
   const bool over_tls = (caller != nullptr && !caller->user.empty()) ||
-                        (call.visitor != nullptr && call.visitor->over_tls);
+                        (call.etcd_user != nullptr && call.etcd_user->over_tls);
   const char* const scheme = over_tls ? "https" : "http";
   co_return Answer(*seen, ListEtcdMembers(seen->range, call.collection.options().keyspace(),
                                           *router_, self_.value(), scheme));

@@ -1,7 +1,7 @@
 // Checks the form of requests about keys, in the order in which etcd does.
 //
-// Rights, the quota and the size of a whole request are judged by the caller. The functions are
-// pure.
+// Permissions, the quota and the size of a whole request are judged by the caller. The functions
+// are pure.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_KEY_CHECKS_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_KEY_CHECKS_H_

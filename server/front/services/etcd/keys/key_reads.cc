@@ -16,7 +16,7 @@ namespace {
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 // More reads of whole pages at a time would only make small ones wait at the replica.
 constexpr uint64_t kPortionsPerLine = 16;
-// So many clients can be slow to take a part before another one waits for them.
+// This many clients can be slow to take a part before another one waits for them.
 constexpr uint64_t kPartsPerLine = 128;
 constexpr uint64_t kAnswerPartBytesMax = 1 << 20;
 constexpr uint64_t kSmallAnswerBytesMax = 32 << 10;
@@ -57,7 +57,7 @@ void KeyReads::Read(const ClockReading& now, const KeyCall& call, storage::v1::K
                     bool is_serializable, Keyspaces::Then<storage::v1::KeyspaceAnswer> then) {
   const uint64_t keyspace = call.keyspace;
   const Instant deadline = EtcdStepDeadline(now, call.deadline);
-  keyspaces_->NameVisitor(call.id, &read);
+  keyspaces_->NameEtcdUser(call.id, &read);
   if (!is_serializable || !keyspaces_->MayReadStale(now.boot, call.id, keyspace)) {
     return keyspaces_->Read(now, keyspace, std::move(read), deadline, std::move(then),
                             call.deadline);

@@ -50,9 +50,9 @@ class KeyReads : public FrontPart {
 
   const AnswerSizes& sizes() const { return sizes_; }
   // This memory is for surveys, and for the answers that they have kept whole.
-  WaitingLine& surveys() { return survey_line_; }
+  BudgetQueue& surveys() { return survey_line_; }
   // This is for the parts of larger answers, so that those hold up no others.
-  WaitingLine& parts() { return part_line_; }
+  BudgetQueue& parts() { return part_line_; }
   RevisionPins* pins() const { return pins_; }
   RememberedCounts* counts() { return &counts_; }
   const Keyspaces& keyspaces() const { return *keyspaces_; }
@@ -61,8 +61,8 @@ class KeyReads : public FrontPart {
   Keyspaces* const keyspaces_;
   RevisionPins* const pins_;
   const AnswerSizes sizes_;
-  WaitingLine survey_line_;
-  WaitingLine part_line_;
+  BudgetQueue survey_line_;
+  BudgetQueue part_line_;
   RememberedCounts counts_;
 };
 

@@ -1,5 +1,5 @@
-// See key_service.h. A request is judged by its form, its size, the caller's rights and the quota,
-// in this order.
+// See key_service.h. A request is judged by its form, its size, the caller's permissions and the
+// quota, in this order.
 
 #include "server/front/services/etcd/keys/key_service.h"
 
@@ -156,7 +156,7 @@ void KeyService::Enqueue(const ClockReading& now, OpenCall call, const Collectio
 }
 
 Task<> KeyService::AwaitTurn(OpenCall call, RequestLines::Ticket ticket, Instant deadline) {
-  Turn turn = {WaitingLine::Share(), ticket.is_long, deadline};
+  Turn turn = {BudgetQueue::Share(), ticket.is_long, deadline};
   turn.share = co_await ticket.line->Take(ticket.bytes, call.id, call.deadline);
   if (!turn.share) co_return Refuse(call.id, EtcdError::kTimeout);
   const RefusalOr<Collection> keyspace = co_await keyspaces_->Resolve(call.keyspace, call.deadline);
@@ -182,7 +182,7 @@ void KeyService::Execute(const ClockReading& now, const OpenCall& call, const Co
   auto on_decided = [this, responder, is_long = turn.is_long](const ClockReading&,
                                                               DecisionReply decision) {
     const CallId id = responder->call().id;
-    if (!is_long) responder->share() = WaitingLine::Share();
+    if (!is_long) responder->share() = BudgetQueue::Share();
     responder->Begin(std::move(decision));
     if (responder->is_complete()) return calls_->Finish(id, responder->TakeResult());
     calls_->Serve(id, CompleteResponse(responder));
@@ -274,7 +274,7 @@ bool KeyService::ParseRange(const OpenCall& call, const Collection& keyspace,
   if (!CheckSize(call, keyspace) || !Parse(call, request)) return false;
   std::optional<EtcdError> error =
       call.rpc == Rpc::kEtcdRangeStream ? CheckEtcdRangeStream(*request) : CheckEtcdRange(*request);
-  if (!error.has_value() && !keyspaces_->HasAllRights(call.id) &&
+  if (!error.has_value() && !keyspaces_->HasAllPermissions(call.id) &&
       !keyspaces_->MayRead(call.id, keyspace,
                            IntervalOfKeys(request->key(), request->range_end()))) {
     error = EtcdError::kPermissionDenied;
@@ -291,7 +291,7 @@ std::optional<EtcdError> KeyService::Judge(CallId id, const Collection& keyspace
     return error;
   }
   if (traits->writes && bytes > limits.request_bytes_max()) return EtcdError::kRequestTooLarge;
-  if (!keyspaces_->HasAllRights(id) && !MayExecute(id, keyspace, txn))
+  if (!keyspaces_->HasAllPermissions(id) && !MayExecute(id, keyspace, txn))
     return EtcdError::kPermissionDenied;
   if (traits->needs_quota && keyspace.over_quota()) return EtcdError::kNoSpace;
   return std::nullopt;

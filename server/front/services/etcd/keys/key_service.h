@@ -43,7 +43,8 @@ class KeyService : public EtcdService {
   void Compact(const ClockReading& now, OpenCall call, const Collection& keyspace);
 
   // Executes a transaction as the call Txn does, for the caller of the open call `id` and with his
-  // rights. It leaves that call open. If the call has gone before the task begins, it is refused.
+  // permissions. It leaves that call open. If the call has gone before the task begins, it is
+  // refused.
   Task<KeyspaceReply<etcdserverpb::TxnResponse>> Transact(CallId id, Collection keyspace,
                                                           etcdserverpb::TxnRequest request,
                                                           Instant deadline);
@@ -55,11 +56,11 @@ class KeyService : public EtcdService {
   struct BegunRange {
     KeyCall call;
     RangeListing listing;
-    WaitingLine::Share share;
+    BudgetQueue::Share share;
   };
   // What a put, a deletion or a transaction has from its line.
   struct Turn {
-    WaitingLine::Share share;
+    BudgetQueue::Share share;
     bool is_long = false;  // See RequestLines::Ticket.
     Instant deadline;  // It counts from the arrival, so that all who wait fail without a leader.
   };

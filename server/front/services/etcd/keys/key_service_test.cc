@@ -288,7 +288,7 @@ TEST_F(EtcdKeys, AListWhoseRevisionIsSweptBeginsAnew) {
   EXPECT_EQ(Pairs(response.responses(0).response_range().kvs()), "ax bx ");
 }
 
-TEST_F(EtcdKeys, RightsCoverBranchesThatAreNotTaken) {
+TEST_F(EtcdKeys, PermissionsCoverBranchesThatAreNotTaken) {
   const LowKeysSight sight;
   Caller caller;
   caller.sight = &sight;

@@ -36,7 +36,7 @@ std::string EtcdHeaderField(const Keyspaces& keyspaces, uint64_t keyspace, uint6
 }
 
 ListedAnswer::ListedAnswer(KeyReads* reads, const KeyCall& call, size_t lists,
-                           NewListing new_listing, WaitingLine::Share* request_share)
+                           NewListing new_listing, BudgetQueue::Share* request_share)
     : FrontContext(*reads),
       reads_(reads),
       sizes_(reads->sizes()),
@@ -45,7 +45,7 @@ ListedAnswer::ListedAnswer(KeyReads* reads, const KeyCall& call, size_t lists,
       request_share_(request_share),
       lists_(lists) {}
 
-void ListedAnswer::Adopt(RangeListing listing, WaitingLine::Share share) {
+void ListedAnswer::Adopt(RangeListing listing, BudgetQueue::Share share) {
   CHECK(next_ == 0 && !lists_.empty());
   error_ = listing.error();
   active_.push_back({next_++, std::make_unique<RangeListing>(std::move(listing)), {}});
@@ -124,12 +124,12 @@ Task<std::optional<CallResult>> ListedAnswer::Survey() {
 }
 
 Task<> ListedAnswer::AwaitSurveyShare() {
-  WaitingLine::Share for_first_keys;
+  BudgetQueue::Share for_first_keys;
   if (share_) {
     // Measuring a large answer takes long, and needs no memory between its pages.
     if (!lacks_keys_ || !share_.IsWanted() || CountSortingBytes() != 0) co_return;
     ForgetKept();
-    share_ = WaitingLine::Share();
+    share_ = BudgetQueue::Share();
   } else {
     share_ = reads_->surveys().TryTake(sizes_.portion_bytes);
     if (share_) co_return;

@@ -38,11 +38,11 @@ class ListedAnswer : private FrontContext {
 
   // `request_share` may be null. It is given back if the client stops reading.
   ListedAnswer(KeyReads* reads, const KeyCall& call, size_t lists, NewListing new_listing,
-               WaitingLine::Share* request_share = nullptr);
+               BudgetQueue::Share* request_share = nullptr);
 
   // Lets the survey go on with the first list, of which the owner has read a page. The share is one
   // of KeyReads::surveys, or empty.
-  void Adopt(RangeListing listing, WaitingLine::Share share);
+  void Adopt(RangeListing listing, BudgetQueue::Share share);
   // Keeps sweeps below the revision. The revisions that the survey meets are pinned anyway.
   void Pin(uint64_t revision);
 
@@ -71,7 +71,7 @@ class ListedAnswer : private FrontContext {
   Task<> ReadOnce(Active* active);
   uint64_t CountSortingBytes() const;
   void ForgetKept();
-  // Notes an error if an answer cannot have so many bytes.
+  // Notes an error if an answer cannot have this many bytes.
   void CheckSize(uint64_t bytes);
 
   // These are the steps of Survey.
@@ -93,8 +93,8 @@ class ListedAnswer : private FrontContext {
   const AnswerSizes& sizes_;
   const KeyCall call_;
   const NewListing new_listing_;
-  WaitingLine::Share* const request_share_;
-  WaitingLine::Share share_;
+  BudgetQueue::Share* const request_share_;
+  BudgetQueue::Share share_;
   std::optional<RevisionPins::Pin> pin_;
   uint64_t pinned_ = UINT64_MAX;
 

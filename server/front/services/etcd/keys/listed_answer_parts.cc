@@ -86,7 +86,7 @@ uint64_t ListedAnswer::PlanNextPart() {
 
 Task<> ListedAnswer::AwaitPartShare(uint64_t bytes) {
   if (share_ && CountSortingBytes() != 0) co_return share_.Resize(bytes + kept_bytes_);
-  share_ = WaitingLine::Share();
+  share_ = BudgetQueue::Share();
   share_ = reads_->parts().TryTake(bytes + kept_bytes_);
   if (share_) co_return;
   ForgetKept();
@@ -156,7 +156,7 @@ Task<> ListedAnswer::Flush() {
     const bool is_taken = co_await calls_->AwaitResume(call_.id, now().boot + kClientPatience);
     if (is_taken) co_return;
     if (now().boot >= pinned_until) pin_.reset();
-    if (request_share_ != nullptr) *request_share_ = WaitingLine::Share();
+    if (request_share_ != nullptr) *request_share_ = BudgetQueue::Share();
     if (!share_.IsWanted()) continue;
     ForgetKept();
     for (Active& active : active_) active.listing->ForgetSorted();

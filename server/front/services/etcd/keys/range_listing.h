@@ -2,7 +2,7 @@
 //
 // It counts, filters, sorts and limits as etcd does. At first it makes a *survey*: it keeps the
 // keys for which it is given room, and measures the rest [E-10]. It sends nothing itself, and does
-// not check the request or the rights. The class is deterministic and not thread-safe.
+// not check the request or the permissions. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_RANGE_LISTING_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_RANGE_LISTING_H_

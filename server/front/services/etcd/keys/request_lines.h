@@ -20,7 +20,7 @@ class RequestLines {
  public:
   // The share that a request needs.
   struct Ticket {
-    WaitingLine* line = nullptr;  // It lives as long as this object.
+    BudgetQueue* line = nullptr;  // It lives as long as this object.
     uint64_t bytes = 0;
     // The response takes much memory for each operation too, so the share is kept until that is
     // sent. Any other request gives it back once it is decided.
@@ -36,7 +36,7 @@ class RequestLines {
   enum class Kind : uint8_t { kSmall, kLarge, kLong };
 
   Scheduler* const scheduler_;
-  std::map<std::pair<uint64_t, Kind>, WaitingLine> lines_;
+  std::map<std::pair<uint64_t, Kind>, BudgetQueue> lines_;
 };
 
 }  // namespace rasputin::server

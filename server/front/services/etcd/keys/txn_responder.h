@@ -45,7 +45,7 @@ class TxnResponder {
   bool is_complete() const { return listing_steps_.empty(); }
   CallResult TakeResult() { return std::move(result_); }
   // The responder keeps this share for the request's memory, unless its client stops reading.
-  WaitingLine::Share& share() { return share_; }
+  BudgetQueue::Share& share() { return share_; }
 
  private:
   // The response to one operation on the path. That of a transaction stands before its own ones.
@@ -71,11 +71,11 @@ class TxnResponder {
   const KeyCall call_;
   const etcdserverpb::TxnRequest request_;
   const Form form_;
-  WaitingLine::Share share_;
+  BudgetQueue::Share share_;
 
   storage::v1::KeyspaceDecision decision_;
-  int entered_ = 0;    // So many elements of the decision's path are used.
-  int deletions_ = 0;  // So many of its numbers of deleted keys are used.
+  int entered_ = 0;    // This many elements of the decision's path are used.
+  int deletions_ = 0;  // This many of its numbers of deleted keys are used.
   absl::InlinedVector<Step, 2> steps_;
   std::vector<size_t> listing_steps_;  // It has the step of each list.
   TxnChanges changes_;

@@ -57,11 +57,12 @@ Task<> KeepAliveStream::Renew() {
     if (reply.error.has_value()) co_return Fail(*reply.error);
     if (!reply.message.leases().empty() &&
         reply.message.leases(0).refusal() == storage::v1::KEYSPACE_REFUSAL_USERS_CHANGED) {
-      const std::optional<CallResult> error = co_await keyspaces_->visitors().JudgeAgain(call_.id);
+      const std::optional<CallResult> error =
+          co_await keyspaces_->etcd_users().JudgeAgain(call_.id);
       if (error.has_value()) co_return Fail(*error);
       continue;
     }
-    keyspaces_->visitors().NoteActivity(now(), call_.id);
+    keyspaces_->etcd_users().NoteActivity(now(), call_.id);
     if (Answer(reply)) co_return;
     if (now().boot + kRunOutPause >= deadline) co_return Fail(EtcdRefusal(EtcdError::kTimeout));
     SendAnswers();

@@ -23,7 +23,7 @@ constexpr uint64_t kKeyspaceLeasesMax = 2'000'000;
 // So many grants and revocations of one keyspace are under way at a time, so that other writes
 // pass.
 constexpr uint64_t kLeaseChangesAtOnce = 256;
-// So many lists of several pages are gathered at a time.
+// This many lists of several pages are gathered at a time.
 constexpr uint64_t kLeaseListingsAtOnce = 2;
 
 }  // namespace
@@ -31,8 +31,8 @@ constexpr uint64_t kLeaseListingsAtOnce = 2;
 LeaseService::LeaseService(const FrontContext& context, Keyspaces* keyspaces)
     : EtcdService(context, keyspaces), listings_(scheduler_, kLeaseListingsAtOnce) {}
 
-Task<WaitingLine::Share> LeaseService::AwaitTurnToChange(const KeyspaceCall& call) {
-  WaitingLine& line =
+Task<BudgetQueue::Share> LeaseService::AwaitTurnToChange(const KeyspaceCall& call) {
+  BudgetQueue& line =
       changes_.try_emplace(call.keyspace, scheduler_, kLeaseChangesAtOnce).first->second;
   return line.Take(1, call.id, call.deadline);
 }
@@ -57,7 +57,7 @@ Task<CallResult> LeaseService::LeaseGrant(KeyspaceCall call,
   *grant.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
   grant.mutable_caller()->clear_writable();
   grant.set_ttl_ms(static_cast<uint64_t>(ttl) * 1000);
-  const WaitingLine::Share turn = co_await AwaitTurnToChange(call);
+  const BudgetQueue::Share turn = co_await AwaitTurnToChange(call);
   if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
   KeyspaceWriteReply reply;
   do {
@@ -81,7 +81,7 @@ Task<CallResult> LeaseService::LeaseRevoke(KeyspaceCall call,
   *change.mutable_caller() = keyspaces_->CallerOf(call.id, call.collection);
   change.set_id(request.id());
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
-  const WaitingLine::Share turn = co_await AwaitTurnToChange(call);
+  const BudgetQueue::Share turn = co_await AwaitTurnToChange(call);
   if (!turn) co_return EtcdRefusal(EtcdError::kTimeout);
   const KeyspaceWriteReply reply =
       co_await keyspaces_->Write(call.keyspace, kv::Operation::kKeyspaceRevoke,
@@ -125,14 +125,14 @@ Task<CallResult> LeaseService::LeaseTimeToLive(KeyspaceCall call,
   co_return co_await ListAttached(&call, std::move(response));
 }
 
-// A user of the cluster sees the keys that he may read, and a visitor all keys or none.
+// A user of the cluster sees the keys that he may read, and an etcd user all keys or none.
 Task<CallResult> LeaseService::ListAttached(const KeyspaceCall* call,
                                             etcdserverpb::LeaseTimeToLiveResponse response) {
   CallResult result = OkResult(response);
-  WaitingLine::Share turn;
+  BudgetQueue::Share turn;
   storage::v1::KeyspaceRead read;
   read.mutable_attached()->set_id(response.id());
-  keyspaces_->NameVisitor(call->id, &read);
+  keyspaces_->NameEtcdUser(call->id, &read);
   while (true) {
     const KeyspaceReadReply reply = co_await keyspaces_->Read(
         call->keyspace, read, EtcdStepDeadline(now(), call->deadline), call->deadline);
@@ -156,10 +156,10 @@ Task<CallResult> LeaseService::ListAttached(const KeyspaceCall* call,
 Task<CallResult> LeaseService::LeaseLeases(KeyspaceCall call,
                                            etcdserverpb::LeaseLeasesRequest /*request*/) {
   CallResult result;
-  WaitingLine::Share turn;
+  BudgetQueue::Share turn;
   storage::v1::KeyspaceRead read;
   read.set_leases_from(0);
-  keyspaces_->NameVisitor(call.id, &read);
+  keyspaces_->NameEtcdUser(call.id, &read);
   while (true) {
     const KeyspaceReadReply reply = co_await keyspaces_->Read(
         call.keyspace, read, EtcdStepDeadline(now(), call.deadline), call.deadline);

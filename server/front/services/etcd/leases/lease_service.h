@@ -28,13 +28,13 @@ class LeaseService : public EtcdService {
   Task<CallResult> LeaseLeases(KeyspaceCall call, etcdserverpb::LeaseLeasesRequest request);
 
  private:
-  Task<WaitingLine::Share> AwaitTurnToChange(const KeyspaceCall& call);
+  Task<BudgetQueue::Share> AwaitTurnToChange(const KeyspaceCall& call);
   // Completes the response with the keys of its lease.
   Task<CallResult> ListAttached(const KeyspaceCall* call,
                                 etcdserverpb::LeaseTimeToLiveResponse response);
 
-  std::map<uint64_t, WaitingLine> changes_;  // The key is the keyspace.
-  WaitingLine listings_;
+  std::map<uint64_t, BudgetQueue> changes_;  // The key is the keyspace.
+  BudgetQueue listings_;
 };
 
 }  // namespace rasputin::server

@@ -84,7 +84,7 @@ constexpr Wording kWordings[] = {
      "RangeStream does not support revision filters"},
     {EtcdError::kOldAuthRevision, Code::kInvalidArgument,
      "etcdserver: revision of auth store is old", reasons::ERROR_REASON_FAILED_PRECONDITION},
-    {EtcdError::kRightsChanged, Code::kUnavailable,
+    {EtcdError::kPermissionsChanged, Code::kUnavailable,
      "etcdserver: the user's rights have changed; open the stream again",
      reasons::ERROR_REASON_PERMISSION_DENIED},
     {EtcdError::kUserExists, Code::kFailedPrecondition, "etcdserver: user name already exists",

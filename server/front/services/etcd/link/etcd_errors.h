@@ -42,8 +42,8 @@ enum class EtcdError : uint8_t {
   kStopped,
   kStreamIsSorted,
   kStreamIsFiltered,
-  kOldAuthRevision,  // Nothing was executed, because the visitor must be judged again [E-31].
-  kRightsChanged,    // It ends a stream, so that its client logs in again and resumes it.
+  kOldAuthRevision,     // Nothing was executed, because the etcd user must be judged again [E-31].
+  kPermissionsChanged,  // It ends a stream, so that its client logs in again and resumes it.
   kUserExists,
   kUserNotFound,
   kRoleEmpty,

@@ -30,8 +30,8 @@ std::optional<ClusterRight> AdministrationRightOf(Rpc rpc) {
   }
 }
 
-// These rights name no collection, and each handler still judges what it needs. etcdctl asks for
-// the status before it moves the leader.
+// These permissions name no collection, and each handler still judges what it needs. etcdctl asks
+// for the status before it moves the leader.
 bool NeedsNoGrant(const Caller& caller, Rpc rpc) {
   return caller.is_admin ||
          (caller.operates && (rpc == Rpc::kEtcdMoveLeader || rpc == Rpc::kEtcdStatus));
@@ -58,7 +58,7 @@ void EtcdService::Admit(const ClockReading& now, OpenCall call, Begin begin) {
     auto again = [this, begin](const ClockReading& when, OpenCall same) {
       Admit(when, std::move(same), begin);
     };
-    if (!keyspaces_->visitors().LetsIn(now, call, again)) return;
+    if (!keyspaces_->etcd_users().LetsIn(now, call, again)) return;
   }
   if (std::optional<CallResult> refusal = CheckAdministration(call, *keyspace)) {
     return calls_->Finish(id, *std::move(refusal));

@@ -1,9 +1,9 @@
 // The base class of the parts that serve calls which concern a keyspace.
 //
 // It finds the keyspace of a call. At etcd's ports it refuses a user of the cluster without any
-// grant on it, a visitor who must prove who he is and does not, a call with `hasleader` while no
+// grant on it, an etcd user who must prove who he is and does not, a call with `hasleader` while no
 // leader is known, and the calls of administrators to anybody else. The handler (etcd_handler.h)
-// judges all further rights. The class is deterministic and not thread-safe.
+// judges all further permissions. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_ETCD_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_ETCD_SERVICE_H_
@@ -34,7 +34,7 @@ class EtcdService : public FrontPart {
 
   // Takes a call of etcd's API. `begin` may run at once, and once more after each refusal [E-31].
   void Admit(const ClockReading& now, OpenCall call, Begin begin);
-  // Takes a call of KeyspaceService, whose rights were judged at Rasputin's own port.
+  // Takes a call of KeyspaceService, whose permissions were judged at Rasputin's own port.
   void AdmitByName(OpenCall call, Begin begin);
 
  protected:

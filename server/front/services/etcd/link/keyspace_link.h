@@ -47,8 +47,8 @@ using KeyspaceWriteReply = KeyspaceReply<storage::v1::KeyspaceResult>;
 using KeyspaceReadReply = KeyspaceReply<storage::v1::KeyspaceAnswer>;
 using KeyspaceLeaseReply = KeyspaceReply<storage::v1::KeyspaceLeaseAnswer>;
 
-// [E-31] Returns a number that changes whenever the rights of any visitor may have changed. It is 0
-// while authentication is disabled.
+// [E-31] Returns a number that changes whenever the permissions of any etcd user may have changed.
+// It is 0 while authentication is disabled.
 inline uint64_t UsersStampOf(const storage::v1::KeyspaceState& state) {
   return state.authenticates() ? state.users_revision() : 0;
 }

@@ -36,9 +36,9 @@ bool PutsWithLease(const etcdserverpb::TxnRequest& txn) {
          std::any_of(txn.failure().begin(), txn.failure().end(), has_lease);
 }
 
-void DescribeVisitor(const VisitorVerdict& verdict, storage::v1::KeyspaceVisitor* visitor) {
-  if (!verdict.name.empty()) visitor->set_name(verdict.name);
-  visitor->set_users_revision(verdict.stamp);
+void DescribeEtcdUser(const EtcdUserVerdict& verdict, storage::v1::KeyspaceVisitor* etcd_user) {
+  if (!verdict.name.empty()) etcd_user->set_name(verdict.name);
+  etcd_user->set_users_revision(verdict.stamp);
 }
 
 }  // namespace
@@ -50,17 +50,18 @@ const Caller* Keyspaces::ClusterUserOf(CallId id) const {
 }
 
 // A call that has gone has no caller either, and must not pass for an anonymous one.
-bool Keyspaces::HasAllRights(CallId id) const {
-  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) return verdict->has_all_rights();
+bool Keyspaces::HasAllPermissions(CallId id) const {
+  if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id))
+    return verdict->has_all_permissions();
   const Caller* const caller = calls_->CallerOf(id);
   return caller == nullptr ? calls_->Contains(id) : caller->sight == nullptr;
 }
 
 bool Keyspaces::MayRead(CallId id, const Collection& collection,
                         const KeyspaceInterval& keys) const {
-  if (HasAllRights(id)) return true;
-  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
-    return verdict->user != nullptr && IsGranted(verdict->user->rights.readable(), keys);
+  if (HasAllPermissions(id)) return true;
+  if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->permissions.readable(), keys);
   }
   const Caller* const caller = calls_->CallerOf(id);
   return caller != nullptr && caller->sight->MayRead(collection.name(), keys.start(), keys.end());
@@ -68,9 +69,9 @@ bool Keyspaces::MayRead(CallId id, const Collection& collection,
 
 bool Keyspaces::MayWrite(CallId id, const Collection& collection,
                          const KeyspaceInterval& keys) const {
-  if (HasAllRights(id)) return true;
-  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
-    return verdict->user != nullptr && IsGranted(verdict->user->rights.writable(), keys);
+  if (HasAllPermissions(id)) return true;
+  if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id)) {
+    return verdict->user != nullptr && IsGranted(verdict->user->permissions.writable(), keys);
   }
   const Caller* const caller = calls_->CallerOf(id);
   return caller != nullptr && caller->sight->MayWrite(collection.name(), keys.start(), keys.end());
@@ -78,21 +79,21 @@ bool Keyspaces::MayWrite(CallId id, const Collection& collection,
 
 // Root must be able to save data from a node whose cluster is lost.
 bool Keyspaces::MayReadStale(Instant now, CallId id, uint64_t keyspace) const {
-  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
-  return verdict == nullptr || verdict->has_all_rights() ||
+  const EtcdUserVerdict* const verdict = etcd_users_.VerdictOf(id);
+  return verdict == nullptr || verdict->has_all_permissions() ||
          ConfirmedAt(keyspace) >= now - kUsersAgeMax;
 }
 
 EtcdError Keyspaces::DenialOf(CallId id) const {
-  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+  const EtcdUserVerdict* const verdict = etcd_users_.VerdictOf(id);
   return verdict != nullptr && verdict->refusal.has_value() ? *verdict->refusal
                                                             : EtcdError::kPermissionDenied;
 }
 
 std::optional<EtcdError> Keyspaces::CheckAdministrator(CallId id, const Collection& collection,
                                                        ClusterRight right) const {
-  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
-    if (verdict->has_all_rights()) return std::nullopt;
+  if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id)) {
+    if (verdict->has_all_permissions()) return std::nullopt;
     if (verdict->refusal.has_value()) return verdict->refusal;
     return verdict->user == nullptr ? EtcdError::kUserNotFound : EtcdError::kPermissionDenied;
   }
@@ -119,9 +120,9 @@ storage::v1::KeyspaceCaller Keyspaces::CallerOf(CallId id, const Collection& col
 storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collection& collection,
                                                       const etcdserverpb::TxnRequest* txn) const {
   storage::v1::KeyspaceCaller result;
-  if (const VisitorVerdict* verdict = visitors_.VerdictOf(id)) {
-    DescribeVisitor(*verdict, result.mutable_visitor());
-    result.set_any_user(verdict->has_all_rights());
+  if (const EtcdUserVerdict* verdict = etcd_users_.VerdictOf(id)) {
+    DescribeEtcdUser(*verdict, result.mutable_visitor());
+    result.set_any_user(verdict->has_all_permissions());
     return result;
   }
   result.set_any_user(MayWrite(id, collection, KeyspaceInterval::default_instance()));
@@ -141,10 +142,10 @@ storage::v1::KeyspaceCaller Keyspaces::DescribeCaller(CallId id, const Collectio
   return result;
 }
 
-void Keyspaces::NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const {
-  const VisitorVerdict* const verdict = visitors_.VerdictOf(id);
+void Keyspaces::NameEtcdUser(CallId id, storage::v1::KeyspaceRead* read) const {
+  const EtcdUserVerdict* const verdict = etcd_users_.VerdictOf(id);
   if (verdict == nullptr || read->page().continued()) return;
-  DescribeVisitor(*verdict, read->mutable_visitor());
+  DescribeEtcdUser(*verdict, read->mutable_visitor());
 }
 
 }  // namespace rasputin::server

@@ -1,8 +1,9 @@
-// What the services of etcd's API share: the way to a keyspace, and the rights of their callers.
+// What the services of etcd's API share: the way to a keyspace, and the permissions of their
+// callers.
 //
-// A user of the cluster is judged by its grants alone, and a visitor by the keyspace's own users.
-// An anonymous caller at Rasputin's own port may do everything, and the caller of a call that has
-// gone may do nothing. The class is deterministic and not thread-safe.
+// A user of the cluster is judged by its grants alone, and an etcd user by the keyspace's own
+// users. An anonymous caller at Rasputin's own port may do everything, and the caller of a call
+// that has gone may do nothing. The class is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_KEYSPACES_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LINK_KEYSPACES_H_
@@ -27,22 +28,22 @@ enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kA
 class Keyspaces : public KeyspaceLink {
  public:
   Keyspaces(const FrontContext& context, Items* items)
-      : KeyspaceLink(context, items), visitors_(context, this), leader_checks_(context) {}
+      : KeyspaceLink(context, items), etcd_users_(context, this), leader_checks_(context) {}
 
-  // After false from these, end the call with EtcdError::kPermissionDenied. A visitor then gets
+  // After false from these, end the call with EtcdError::kPermissionDenied. An etcd user then gets
   // etcd's error for his case, unless a newer state of the users lets him in [E-31].
   bool MayRead(CallId id, const Collection& collection,
                const storage::v1::KeyspaceInterval& keys) const;
   bool MayWrite(CallId id, const Collection& collection,
                 const storage::v1::KeyspaceInterval& keys) const;
   // With true, the two above need not be asked.
-  bool HasAllRights(CallId id) const;
+  bool HasAllPermissions(CallId id) const;
   // [E-31] Returns false if the caller needs the leader's word before a replica shows him keys.
   bool MayReadStale(Instant now, CallId id, uint64_t keyspace) const;
   // Returns the error for a denial that does not end the call.
   EtcdError DenialOf(CallId id) const;
-  // Returns the error unless the caller may administer the keyspace. A visitor needs the role root
-  // while authentication is enabled, and a user of the cluster needs `right`.
+  // Returns the error unless the caller may administer the keyspace. An etcd user needs the role
+  // root while authentication is enabled, and a user of the cluster needs `right`.
   std::optional<EtcdError> CheckAdministrator(CallId id, const Collection& collection,
                                               ClusterRight right) const;
 
@@ -53,19 +54,19 @@ class Keyspaces : public KeyspaceLink {
   storage::v1::KeyspaceCaller CallerOf(CallId id, const Collection& collection,
                                        const etcdserverpb::TxnRequest& txn) const;
   // Does the same for a read. One that continues an accepted read or write stays as it is.
-  void NameVisitor(CallId id, storage::v1::KeyspaceRead* read) const;
+  void NameEtcdUser(CallId id, storage::v1::KeyspaceRead* read) const;
 
   // Returns the caller if he is a user of the cluster, or else null.
   const Caller* ClusterUserOf(CallId id) const;
-  VisitorJudge& visitors() { return visitors_; }
-  const VisitorJudge& visitors() const { return visitors_; }
+  EtcdUserJudge& etcd_users() { return etcd_users_; }
+  const EtcdUserJudge& etcd_users() const { return etcd_users_; }
   LeaderChecks& leader_checks() { return leader_checks_; }
 
  private:
   storage::v1::KeyspaceCaller DescribeCaller(CallId id, const Collection& collection,
                                              const etcdserverpb::TxnRequest* txn) const;
 
-  VisitorJudge visitors_;
+  EtcdUserJudge etcd_users_;
   LeaderChecks leader_checks_;
 };
 

@@ -62,7 +62,7 @@ Task<> UserLookups::Send(Key key, Question question) {
   if (!result.error.has_value()) {
     const auto found = std::make_shared<FoundUser>();
     found->state = reply.message.state();
-    found->rights = std::move(*reply.message.mutable_rights());
+    found->permissions = std::move(*reply.message.mutable_rights());
     found->is_from_leader = !read.any_replica();
     Remember(question, found);
     result.message = found;
@@ -77,14 +77,15 @@ bool UserLookups::KnowsNoLeader(uint64_t keyspace) const {
   return replica.has_value() && !replica->leader_store.IsSet();
 }
 
-// Strangers can make up any number of names, so only users who exist are remembered.
+// Unauthenticated connections can make up any number of names, so only users who exist are
+// remembered.
 void UserLookups::Remember(const Question& question, std::shared_ptr<const FoundUser> found) {
   const uint64_t stamp = UsersStampOf(found->state);
   if (!found->exists() || stamp == 0 || stamp != link_->UsersStamp(question.keyspace) ||
       Find(question.keyspace, question.user, stamp) != nullptr) {
     return;
   }
-  const size_t bytes = sizeof(FoundUser) + found->rights.SpaceUsedLong();
+  const size_t bytes = sizeof(FoundUser) + found->permissions.SpaceUsedLong();
   if (known_bytes_ + bytes > kKnownUsersBytesMax) {
     known_.clear();
     known_bytes_ = 0;

@@ -1,4 +1,4 @@
-// Reads the rights of a keyspace's users, one user at a time, and remembers them.
+// Reads the permissions of a keyspace's users, one user at a time, and remembers them.
 //
 // So no work grows with the number of users. What is remembered counts until the node notes another
 // stamp of the users. The class is deterministic and not thread-safe.
@@ -25,10 +25,10 @@ namespace rasputin::server {
 
 // One user as a replica had him.
 struct FoundUser {
-  bool exists() const { return rights.has_account(); }
+  bool exists() const { return permissions.has_account(); }
 
   storage::v1::KeyspaceState state;
-  storage::v1::KeyspaceRights rights;
+  storage::v1::KeyspaceRights permissions;
   bool is_from_leader = false;
 };
 

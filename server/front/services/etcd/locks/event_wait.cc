@@ -24,7 +24,7 @@ EventWait::EventWait(WatchService* watches, const KeyspaceCall& outer,
   call.rpc = Rpc::kEtcdWatch;
   call.request = later_requests_.at(0);
   later_requests_.erase(later_requests_.begin());
-  call.visitor = nullptr;
+  call.etcd_user = nullptr;
   call.deadline = Instant::max();
   call.completion = this;
   calls_->Serve(id_, watches->Watch(std::move(call)));

@@ -1,7 +1,7 @@
 // Waits for the first events of some keys, as a client of the watch service within the node.
 //
-// The watches have all rights, so their owner must judge the caller's. Destroying the object ends
-// them. The class is not thread-safe.
+// The watches have all permissions, so their owner must judge the caller's. Destroying the object
+// ends them. The class is not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LOCKS_EVENT_WAIT_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_LOCKS_EVENT_WAIT_H_

@@ -371,7 +371,7 @@ Task<LockService::TxnReply> LockService::Transact(const KeyspaceCall* call,
     if (!reply.error.has_value() || !IsEtcdRefusal(*reply.error, EtcdError::kOldAuthRevision)) {
       co_return std::move(reply);
     }
-    reply.error = co_await keyspaces_->visitors().JudgeAgain(call->id);
+    reply.error = co_await keyspaces_->etcd_users().JudgeAgain(call->id);
     if (reply.error.has_value()) co_return std::move(reply);
   }
 }
@@ -383,8 +383,8 @@ Task<EventWait::Reply> LockService::AwaitEvents(
   while (true) {
     EventWait::Reply* const news = co_await wait.Peek(now().boot + kWaiterReviewPeriod);
     // The feed has noted the state with which the events came.
-    if (keyspaces_->visitors().IsOutdated(call->id)) {
-      std::optional<CallResult> error = co_await keyspaces_->visitors().JudgeAgain(call->id);
+    if (keyspaces_->etcd_users().IsOutdated(call->id)) {
+      std::optional<CallResult> error = co_await keyspaces_->etcd_users().JudgeAgain(call->id);
       if (error.has_value()) co_return {std::move(error), {}};
     }
     const auto contenders = IntervalOfKeys(ContendersStart(name), ContendersEnd(name));

@@ -87,8 +87,8 @@ Task<SnapshotFiller::Failure> SnapshotFiller::AddUsers() {
                             EtcdStepDeadline(now(), call_->deadline), !has_leader_);
   if (reply.error.has_value()) co_return reply.error;
   // Authentication may have been enabled while the call waited for its turn.
-  if (keyspaces_->visitors().IsOutdated(call_->id)) {
-    const Failure refusal = co_await keyspaces_->visitors().JudgeAgain(call_->id);
+  if (keyspaces_->etcd_users().IsOutdated(call_->id)) {
+    const Failure refusal = co_await keyspaces_->etcd_users().JudgeAgain(call_->id);
     if (refusal.has_value()) co_return refusal;
   }
   const auto listed = std::make_shared<const ListedUsers>(std::move(reply.message));

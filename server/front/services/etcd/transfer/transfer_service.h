@@ -1,7 +1,7 @@
 // Serves KeyspaceService, which describes, dumps and loads a keyspace at Rasputin's own port.
 //
-// That port has judged all rights but `admin`, which the keyspace's users need. The service keeps
-// nothing between calls. It is deterministic and not thread-safe.
+// That port has judged all permissions but `admin`, which the keyspace's users need. The service
+// keeps nothing between calls. It is deterministic and not thread-safe.
 
 #ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_TRANSFER_TRANSFER_SERVICE_H_
 #define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_TRANSFER_TRANSFER_SERVICE_H_

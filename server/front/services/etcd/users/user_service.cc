@@ -21,7 +21,8 @@ namespace {
 using storage::v1::KeyspaceUsersChange;
 using storage::v1::KeyspaceUsersRead;
 
-// No user has a longer name, so a stranger's login need not carry one to the leader.
+// No user has a longer name, so an unauthenticated connection's login need not carry one to the
+// leader.
 constexpr size_t kLoginNameBytesMax = 1024;
 
 KeyspaceUsersChange NewUsersChange(KeyspaceUsersChange::Kind kind, const std::string& user,
@@ -49,10 +50,10 @@ bool IsValidPermission(const authpb::Permission& permission) {
          (end.empty() || end == std::string(1, '\0') || permission.key() < end);
 }
 
-bool VisitorHasRole(const VisitorVerdict* verdict, const std::string& role) {
+bool EtcdUserHasRole(const EtcdUserVerdict* verdict, const std::string& role) {
   authpb::User user;
   return verdict != nullptr && verdict->user != nullptr &&
-         user.ParseFromString(verdict->user->rights.account().record()) &&
+         user.ParseFromString(verdict->user->permissions.account().record()) &&
          std::count(user.roles().begin(), user.roles().end(), role) != 0;
 }
 
@@ -92,34 +93,35 @@ Task<CallResult> UserService::Authenticate(KeyspaceCall call,
   question.keyspace = call.keyspace;
   question.user = request.name().substr(0, kLoginNameBytesMax);
   const UserLookups::Reply reply =
-      co_await keyspaces_->visitors().lookups().Ask(std::move(question), call.deadline);
+      co_await keyspaces_->etcd_users().lookups().Ask(std::move(question), call.deadline);
   if (reply.error.has_value()) co_return *reply.error;
   const FoundUser& found = *reply.message;
   // Whom a secured cluster does not know yet, it tells nothing about the keyspace.
-  const bool is_stranger = call.visitor != nullptr && call.visitor->needs_user;
+  const bool is_unauthenticated = call.etcd_user != nullptr && call.etcd_user->needs_user;
   constexpr auto kLoading = storage::v1::KEYSPACE_REFUSAL_LOADING;
-  if (found.state.loading() && !is_stranger) co_return EtcdRefusal(kLoading);
-  if (!found.state.authenticates() && !is_stranger)
+  if (found.state.loading() && !is_unauthenticated) co_return EtcdRefusal(kLoading);
+  if (!found.state.authenticates() && !is_unauthenticated)
     co_return EtcdRefusal(EtcdError::kAuthNotEnabled);
   authpb::User user;
-  if (!found.exists() || !user.ParseFromString(found.rights.account().record())) {
+  if (!found.exists() || !user.ParseFromString(found.permissions.account().record())) {
     co_return EtcdRefusal(EtcdError::kAuthFailed);
   }
   if (user.options().no_password()) {
-    co_return EtcdRefusal(is_stranger ? EtcdError::kAuthFailed : EtcdError::kNoPasswordUser);
+    co_return EtcdRefusal(is_unauthenticated ? EtcdError::kAuthFailed : EtcdError::kNoPasswordUser);
   }
   if (options_->secret_number == nullptr) co_return RefuseWithoutSecrets();
   const std::optional<CallResult> refusal =
       co_await passwords_.Check(std::move(*request.mutable_password()), user.password(),
-                                found.rights.secret(), call.deadline);
+                                found.permissions.secret(), call.deadline);
   if (refusal.has_value()) co_return *refusal;
   if (found.state.loading()) co_return EtcdRefusal(kLoading);
-  if (call.visitor != nullptr && call.visitor->on_recognized)
-    call.visitor->on_recognized(user.name());
+  if (call.etcd_user != nullptr && call.etcd_user->on_recognized)
+    call.etcd_user->on_recognized(user.name());
   const KeyspaceToken token{options_->secret_number() | 1, store_->ClockVersion(now()) >> 16,
                             user.name()};
   etcdserverpb::AuthenticateResponse response;
-  response.set_token(token.Sign(found.rights.secret(), found.rights.account().password_changed()));
+  response.set_token(
+      token.Sign(found.permissions.secret(), found.permissions.account().password_changed()));
   co_return Answer(call, found.state, std::move(response));
 }
 
@@ -139,8 +141,8 @@ Task<CallResult> UserService::AuthStatus(KeyspaceCall call,
 std::optional<CallResult> UserService::CheckManager(const KeyspaceCall& call) const {
   const auto error = keyspaces_->CheckAdministrator(call.id, call.collection, ClusterRight::kAdmin);
   if (error.has_value()) return EtcdRefusal(*error);
-  const VisitorVerdict* const visitor = keyspaces_->visitors().VerdictOf(call.id);
-  if (visitor == nullptr || visitor->is_root() || options_->security == nullptr ||
+  const EtcdUserVerdict* const etcd_user = keyspaces_->etcd_users().VerdictOf(call.id);
+  if (etcd_user == nullptr || etcd_user->is_root() || options_->security == nullptr ||
       options_->security().tls() != admin::v1::TLS_MODE_REQUIRED) {
     return std::nullopt;
   }
@@ -259,7 +261,7 @@ Task<KeyspaceReadReply> UserService::Read(const KeyspaceCall* call, KeyspaceUser
   storage::v1::KeyspaceRead read;
   read.mutable_users()->set_kind(kind);
   read.mutable_users()->set_name(std::move(name));
-  keyspaces_->NameVisitor(call->id, &read);
+  keyspaces_->NameEtcdUser(call->id, &read);
   KeyspaceReadReply reply = co_await keyspaces_->Read(
       call->keyspace, std::move(read), EtcdStepDeadline(now(), call->deadline), call->deadline);
   if (reply.message.state().loading()) {
@@ -270,8 +272,8 @@ Task<KeyspaceReadReply> UserService::Read(const KeyspaceCall* call, KeyspaceUser
 
 // Everybody may ask about himself and his roles.
 Task<CallResult> UserService::UserGet(KeyspaceCall call, etcdserverpb::AuthUserGetRequest request) {
-  const VisitorVerdict* const visitor = keyspaces_->visitors().VerdictOf(call.id);
-  if (visitor == nullptr || visitor->name.empty() || visitor->name != request.name()) {
+  const EtcdUserVerdict* const etcd_user = keyspaces_->etcd_users().VerdictOf(call.id);
+  if (etcd_user == nullptr || etcd_user->name.empty() || etcd_user->name != request.name()) {
     if (std::optional<CallResult> refusal = CheckManager(call)) co_return *std::move(refusal);
   }
   const KeyspaceReadReply reply =
@@ -287,7 +289,7 @@ Task<CallResult> UserService::UserGet(KeyspaceCall call, etcdserverpb::AuthUserG
 }
 
 Task<CallResult> UserService::RoleGet(KeyspaceCall call, etcdserverpb::AuthRoleGetRequest request) {
-  if (!VisitorHasRole(keyspaces_->visitors().VerdictOf(call.id), request.role())) {
+  if (!EtcdUserHasRole(keyspaces_->etcd_users().VerdictOf(call.id), request.role())) {
     if (std::optional<CallResult> refusal = CheckManager(call)) co_return *std::move(refusal);
   }
   const KeyspaceReadReply reply =

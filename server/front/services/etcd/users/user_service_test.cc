@@ -66,30 +66,30 @@ class KeyspaceUsers : public testing::Test {
     return options;
   }
   template <typename Request>
-  FakeCall As(const Visitor& visitor, Rpc rpc, const Request& request, uint64_t store = 1) {
-    cluster_.visitor = &visitor;
+  FakeCall As(const EtcdUser& etcd_user, Rpc rpc, const Request& request, uint64_t store = 1) {
+    cluster_.etcd_user = &etcd_user;
     FakeCall call = cluster_.Call(store, rpc, request);
-    cluster_.visitor = nullptr;
+    cluster_.etcd_user = nullptr;
     return call;
   }
   // These return the error's text, which is empty after a success.
   template <typename Request>
-  std::string Try(const Visitor& visitor, Rpc rpc, const Request& request, uint64_t store = 1) {
-    return As(visitor, rpc, request, store).result->message;
+  std::string Try(const EtcdUser& etcd_user, Rpc rpc, const Request& request, uint64_t store = 1) {
+    return As(etcd_user, rpc, request, store).result->message;
   }
-  std::string Put(const Visitor& visitor, const std::string& key, uint64_t store = 2,
+  std::string Put(const EtcdUser& etcd_user, const std::string& key, uint64_t store = 2,
                   int64_t lease = 0) {
     pb::PutRequest put;
     put.set_key(key);
     put.set_lease(lease);
-    return Try(visitor, Rpc::kEtcdPut, put, store);
+    return Try(etcd_user, Rpc::kEtcdPut, put, store);
   }
-  std::string Get(const Visitor& visitor, const std::string& key, const std::string& end = "",
+  std::string Get(const EtcdUser& etcd_user, const std::string& key, const std::string& end = "",
                   uint64_t store = 3) {
     pb::RangeRequest range;
     range.set_key(key);
     range.set_range_end(end);
-    return Try(visitor, Rpc::kEtcdRange, range, store);
+    return Try(etcd_user, Rpc::kEtcdRange, range, store);
   }
   // The user's password and role have his name.
   void Add(const std::string& name) {
@@ -128,11 +128,11 @@ class KeyspaceUsers : public testing::Test {
     login.set_password(password);
     return login;
   }
-  Visitor LogIn() {
-    Visitor visitor;
-    visitor.token =
+  EtcdUser LogIn() {
+    EtcdUser etcd_user;
+    etcd_user.token =
         As(nobody_, Rpc::kEtcdAuthenticate, Login()).Body<pb::AuthenticateResponse>().token();
-    return visitor;
+    return etcd_user;
   }
   void Grant(int64_t lease) {
     pb::LeaseGrantRequest grant;
@@ -140,10 +140,10 @@ class KeyspaceUsers : public testing::Test {
     grant.set_ttl(600);
     ASSERT_EQ(Try(root_, Rpc::kEtcdLeaseGrant, grant), "");
   }
-  std::string Revoke(const Visitor& visitor, int64_t lease) {
+  std::string Revoke(const EtcdUser& etcd_user, int64_t lease) {
     pb::LeaseRevokeRequest revoke;
     revoke.set_id(lease);
-    return Try(visitor, Rpc::kEtcdLeaseRevoke, revoke);
+    return Try(etcd_user, Rpc::kEtcdLeaseRevoke, revoke);
   }
   void Pass(Duration time) {
     for (; time > Duration(); time -= seconds(1)) {
@@ -155,7 +155,7 @@ class KeyspaceUsers : public testing::Test {
   const std::shared_ptr<FakePasswords> passwords_ = std::make_shared<FakePasswords>();
   uint64_t numbers_ = 1;
   admin::v1::StoreSecurity security_;
-  Visitor root_, anna_, nobody_;
+  EtcdUser root_, anna_, nobody_;
   FakeCall first_, second_;
   FakeCluster cluster_;
 };
@@ -179,7 +179,7 @@ TEST_F(KeyspaceUsers, EachChangeCountsAtOnceAtEveryNode) {
 
 TEST_F(KeyspaceUsers, ACallCostsOneRequestEvenIfOtherUsersHaveChanged) {
   Enable();
-  const Visitor anna = LogIn();
+  const EtcdUser anna = LogIn();
   ASSERT_EQ(Put(anna, "a"), "");
   Add("ben");
   const uint64_t reads = cluster_.requests_executed(kv::Operation::kKeyspaceRead);
@@ -199,7 +199,7 @@ TEST_F(KeyspaceUsers, OnlyRootAdministers) {
         Rpc::kEtcdMoveLeader, Rpc::kEtcdAuthDisable, Rpc::kEtcdUserList, Rpc::kEtcdUserAdd}) {
     EXPECT_EQ(Try(anna_, rpc, pb::StatusRequest()), kDenied) << static_cast<int>(rpc);
   }
-  Visitor probe;
+  EtcdUser probe;
   probe.is_probe = true;
   EXPECT_EQ(Try(probe, Rpc::kEtcdStatus, pb::StatusRequest()), "");
   EXPECT_EQ(Get(probe, "a"), kDenied);
@@ -207,10 +207,10 @@ TEST_F(KeyspaceUsers, OnlyRootAdministers) {
 
 TEST_F(KeyspaceUsers, ASecuredClusterLeavesTheFirstUsersToItsAdmins) {
   security_.set_tls(admin::v1::TLS_MODE_REQUIRED);
-  Visitor stranger;
-  stranger.needs_user = true;
-  EXPECT_EQ(Get(stranger, "a"), kNoName);
-  EXPECT_EQ(Try(stranger, Rpc::kEtcdAuthenticate, Login()),
+  EtcdUser unauthenticated;
+  unauthenticated.needs_user = true;
+  EXPECT_EQ(Get(unauthenticated, "a"), kNoName);
+  EXPECT_EQ(Try(unauthenticated, Rpc::kEtcdAuthenticate, Login()),
             "etcdserver: authentication failed, invalid user ID or password");
   EXPECT_EQ(Try(root_, Rpc::kEtcdUserList, pb::AuthUserListRequest()), kDenied);
   const SightOfA sight;
@@ -223,10 +223,10 @@ TEST_F(KeyspaceUsers, ASecuredClusterLeavesTheFirstUsersToItsAdmins) {
   EXPECT_EQ(Put(root_, "b"), kDenied);
   cluster_.caller = nullptr;
   EXPECT_EQ(Try(root_, Rpc::kEtcdUserList, pb::AuthUserListRequest()), "");
-  stranger.token = LogIn().token;
-  EXPECT_EQ(Get(stranger, "a"), "");
+  unauthenticated.token = LogIn().token;
+  EXPECT_EQ(Get(unauthenticated, "a"), "");
   EXPECT_EQ(Try(root_, Rpc::kEtcdAuthDisable, pb::AuthDisableRequest()), "");
-  EXPECT_EQ(Get(stranger, "a"), kBadToken);
+  EXPECT_EQ(Get(unauthenticated, "a"), kBadToken);
 }
 
 TEST_F(KeyspaceUsers, AnOpenNodeEnablesAuthenticationOnlyIfItWasToldToBeOpen) {
@@ -253,9 +253,9 @@ TEST_F(KeyspaceUsers, AnOpenNodeEnablesAuthenticationOnlyIfItWasToldToBeOpen) {
 
 TEST_F(KeyspaceUsers, ATokenEndsWithItsPasswordAndHoldsInOneKeyspace) {
   Enable();
-  Visitor anna = LogIn();
+  EtcdUser anna = LogIn();
   for (size_t i = 0; i < anna.token.size(); i += 7) {
-    Visitor forger = anna;
+    EtcdUser forger = anna;
     forger.token[i] = forger.token[i] == 'A' ? 'B' : 'A';
     EXPECT_EQ(Get(forger, "a"), kBadToken) << i;
   }
@@ -271,7 +271,7 @@ TEST_F(KeyspaceUsers, ATokenEndsWithItsPasswordAndHoldsInOneKeyspace) {
 
 TEST_F(KeyspaceUsers, ATokenLastsAtEveryNodeUntilItIsIdleForFiveMinutes) {
   Enable();
-  const Visitor anna = LogIn();
+  const EtcdUser anna = LogIn();
   for (int i = 0; i < 3; ++i) {
     Pass(minutes(3));
     cluster_.SetVersionTime(cluster_.store_port(1)->ClockVersion(cluster_.now) >> 16);
@@ -340,7 +340,7 @@ TEST_F(KeyspaceUsers, WatchesAndLocksLoseWhatTheirUserLoses) {
   lock.set_lease(2);
   pb::WatchRequest watch;
   watch.mutable_create_request()->set_key("a");
-  cluster_.visitor = &anna_;
+  cluster_.etcd_user = &anna_;
   cluster_.Open(2, Rpc::kEtcdWatch, watch, &first_);
   cluster_.Start(3, Rpc::kEtcdLock, lock.SerializeAsString(), &second_, minutes(1));
   Add("ben");
@@ -368,7 +368,7 @@ TEST_F(KeyspaceUsers, AfterAMinuteWithoutALeaderOnlyRootGetsOldKeys) {
   watch.mutable_create_request()->set_start_revision(1);
   Pass(minutes(2));
   ASSERT_EQ(Try(anna_, Rpc::kEtcdRange, range, 3), "");  // An idle node asks the leader again.
-  cluster_.visitor = &anna_;
+  cluster_.etcd_user = &anna_;
   cluster_.Open(3, Rpc::kEtcdWatch, watch, &first_);
 
   const uint64_t id = cluster_.RangeOf(api::KeyPrefix(cluster_.keyspace))->range_id();

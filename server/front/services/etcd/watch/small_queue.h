@@ -36,7 +36,7 @@ class SmallQueue {
   static constexpr size_t kKeptBytesMax = 128;
 
   std::vector<T> elements_;
-  size_t taken_ = 0;  // So many of the first elements have left.
+  size_t taken_ = 0;  // This many of the first elements have left.
 };
 
 }  // namespace rasputin::server

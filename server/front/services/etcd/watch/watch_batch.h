@@ -72,7 +72,8 @@ class WatchBatch {
   uint64_t through = 0;    // This is the last revision that the batch covers.
   uint64_t compacted = 0;  // If this is not 0, the wanted revisions are gone.
   std::string refusal;     // If this is not empty, the events cannot be sent.
-  // If this is not 0, the revision behind `through` has so many bytes, and must be read in pieces.
+  // If this is not 0, the revision behind `through` has this many bytes, and must be read in
+  // pieces.
   uint64_t dropped_bytes = 0;
   uint64_t next_piece = 0;  // If this is not 0, the revision behind `through` goes on there.
 

@@ -18,7 +18,7 @@ constexpr Duration kFeedKeptFor = std::chrono::seconds(5);
 constexpr int64_t kWatchRunSteps = 256 << 10;
 constexpr int64_t kWatchStreamSteps = 32 << 10;
 constexpr int64_t kWatchCloseSteps = 1 << 10;
-constexpr size_t kReviewedStreamsMax = 2048;  // A review pauses after so many.
+constexpr size_t kReviewedStreamsMax = 2048;  // A review pauses after this many.
 // A node sends at most 2,000 notices of progress a second.
 constexpr Duration kWatchNotifyPeriodMin = std::chrono::seconds(5);
 constexpr Duration kWatchNotifyPeriodPerWatch = std::chrono::microseconds(500);

@@ -25,11 +25,11 @@ constexpr uint64_t kWatchResponseBytesMax = 2'000'000'000;  // Protobuf takes le
 constexpr size_t kProgressRequestsMax = 16;
 // A request or a response costs as much as examining so many events.
 constexpr int64_t kWatchMessageSteps = 64;
-// So many watches are examined for notices in one such step.
+// This many watches are examined for notices in one such step.
 constexpr int kNoticedWatchesMax = 16;
 // A long response is written in parts of this size.
 constexpr size_t kWatchPartBytes = 256 << 10;
-// No client means to wait for so many revisions.
+// No client means to wait for this many revisions.
 constexpr uint64_t kRevisionsAheadMax = 100'000;
 
 // etcd's proxy watches at a revision that none can reach.
@@ -67,20 +67,20 @@ void WatchStream::Resume() {
   may_have_input_ = true;
 }
 
-bool WatchStream::HasKeptRights() {
-  const VisitorJudge::Standing standing = keyspaces_->visitors().Reconsider(id_, wake_);
-  if (standing != VisitorJudge::Standing::kChanged)
-    return standing == VisitorJudge::Standing::kSame;
+bool WatchStream::HasKeptPermissions() {
+  const EtcdUserJudge::Standing standing = keyspaces_->etcd_users().Reconsider(id_, wake_);
+  if (standing != EtcdUserJudge::Standing::kChanged)
+    return standing == EtcdUserJudge::Standing::kSame;
   const auto is_allowed = [this](const Watches::value_type& entry) {
     return keyspaces_->MayRead(id_, *collection_, KeyspaceFeed::KeysOf(entry.second));
   };
   if (std::all_of(watches_.begin(), watches_.end(), is_allowed)) return true;
-  failure_ = EtcdRefusal(EtcdError::kRightsChanged);
+  failure_ = EtcdRefusal(EtcdError::kPermissionsChanged);
   return false;
 }
 
 void WatchStream::Run(int64_t* steps) {
-  if (failure_.has_value() || !HasKeptRights()) return;
+  if (failure_.has_value() || !HasKeptPermissions()) return;
   while (!blocked_ && !failure_.has_value()) {
     if (*steps <= 0) return wake_();
     if (unsent_.empty()) unsent_batch_.reset();

@@ -70,7 +70,7 @@ class WatchStream : private WatchContext {
   };
 
   // Returns false if the caller must first be judged again, or has lost a watched key [E-31].
-  bool HasKeptRights();
+  bool HasKeptPermissions();
   // These return false if they had nothing to do.
   bool SendPiece(int64_t* steps);
   bool EndWatchFarAhead();
@@ -122,7 +122,7 @@ class WatchStream : private WatchContext {
   // While this is set, no watch passes it, so that constant writes cannot put off the progress.
   std::optional<uint64_t> ceiling_;
   std::vector<int64_t> deferred_;  // These ready watches have reached the ceiling.
-  uint64_t awaited_advance_ = 0;   // The progress waits until the feed has had so many advances.
+  uint64_t awaited_advance_ = 0;   // The progress waits until the feed has had this many advances.
   uint64_t notified_watches_ = 0;
   std::optional<int64_t> notify_from_;  // The watches from this id on still await their notices.
 
