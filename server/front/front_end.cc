@@ -115,7 +115,7 @@ class FrontEnd::Impl {
   void Start(const ClockReading& now, OpenCall call) {
     const Rpc rpc = call.rpc;
     CHECK(RowOf(rpc).target == RpcRow::Target::kFront) << PathOf(rpc) << " is served elsewhere";
-    RowOf(rpc).start(part_of_rpc[static_cast<size_t>(rpc)], now, std::move(call));
+    RowOf(rpc).start(part_of_rpc[static_cast<size_t>(rpc)], &calls, now, std::move(call));
   }
 
   FrontOptions options;  // Only `settings` changes them.
@@ -124,13 +124,13 @@ class FrontEnd::Impl {
   api::Router router;
   RevisionPins pins;
   Scheduler scheduler;
+  StorePort* const store = ports.store;
+  const StoreId self{store->manifest().store_id()};
   CallTable calls{&router, &scheduler};
-  DecisionLog decisions{ports.store->manifest().store_id()};
+  DecisionLog decisions{self.value()};
   HeatRecorder heat{ports.store, &router};
-  std::vector<FrontPart*> parts;
+  PartList parts{&scheduler, {}};
   std::array<FrontPart*, kRpcCount> part_of_rpc{};
-  const FrontContext context{&options,    ports.store, &counters, &router, &scheduler,
-                             &dispatcher, &meta,       &version,  &calls,  &parts};
 
   // The responder and the dispatcher use parts that stand below them, once all are constructed.
   StoreResponder responder{&options,
@@ -151,94 +151,116 @@ class FrontEnd::Impl {
       options, ports,     &scheduler, &admission,
       &router, &counters, &responder, std::bind_front(&MetaClient::LookUpOnce, &meta)};
 
-  Workers workers{context, ports.workers};
-  LeaderFinder leaders{context};
-  MetaClient meta{context};
-  ClusterVersion version{context, ports.versions};
-  Upgrader upgrader{context};
-  DirectoryFollower follower{context};
+  Workers workers{&parts, ports.workers};
+  LeaderFinder leaders{&parts, &options, self, &router, &dispatcher};
+  MetaClient meta{&parts, &options, store, &counters, &router, &dispatcher, &version};
+  ClusterVersion version{&parts, &options, store, &meta, ports.versions};
+  Upgrader upgrader{&parts, &options, store, &dispatcher, &meta, &version};
+  DirectoryFollower follower{&parts, &options, &counters, &router, &meta};
   SlotWatch slot_watch{&options, &follower, &router};
-  StoreWatch store_watch{context, ports.stores};
-  SettingsFollower settings{context, &options, &store_watch};
-  DescriptorPublisher publisher{context};
-  PermissionsFollower permissions_follower{context, ports.permissions};
+  StoreWatch store_watch{&parts, &options, store, &router, &meta, ports.stores};
+  SettingsFollower settings{&parts, &router, &meta, &options, &store_watch};
+  DescriptorPublisher publisher{&parts, self, store, &meta};
+  PermissionsFollower permissions_follower{&parts, &options, &meta, ports.permissions};
 
-  RangeCloser closer{context};
-  ProtectedTimestamps protections{context, &closer};
-  RetentionKeeper retention{context, &closer};
-  MergeGuard merge_guard{context};
-  RealTimeOrder order{context};
-  Resolver resolver{context};
-  Coordinator coordinator{context, &resolver};
-  LockResolver lock_resolver{context, &resolver};
-  TicketQueues ticket_queues{context};
-  LeaseRanges lease_ranges{context};
-  LeaseSweeper lease_sweeper{context, &lease_ranges};
-  LeaseReaper lease_reaper{context, &lease_ranges, &lease_sweeper};
-  RangeSplitter splitter{context};
-  RangeMerger merger{context, &merge_guard};
-  CollectionDropper dropper{context};
+  RangeCloser closer{&parts, &dispatcher, &meta};
+  ProtectedTimestamps protections{&parts, &options, self, store, &closer};
+  RetentionKeeper retention{&parts, &options, store, &router, &meta, &closer};
+  MergeGuard merge_guard{&parts, &options, &dispatcher};
+  RealTimeOrder order{&parts, &options, store, &router, &dispatcher, &meta};
+  Resolver resolver{&parts, &options, &router, &dispatcher};
+  Coordinator coordinator{&parts,  &options,    self,  store,    &counters,
+                          &router, &dispatcher, &meta, &resolver};
+  LockResolver lock_resolver{&parts, &options, store, &counters, &dispatcher, &resolver};
+  TicketQueues ticket_queues{&parts, &options, self};
+  LeaseRanges lease_ranges{&parts, &router, &dispatcher, &meta};
+  LeaseSweeper lease_sweeper{&parts, &counters, &lease_ranges};
+  LeaseReaper lease_reaper{&parts,    &options, self,          store,
+                           &counters, &router,  &lease_ranges, &lease_sweeper};
+  RangeSplitter splitter{&parts, &router, &dispatcher, &meta};
+  RangeMerger merger{&parts, self, &router, &dispatcher, &meta, &merge_guard};
+  CollectionDropper dropper{&parts, &router, &dispatcher, &meta};
 
-  InnerCalls inner_calls{context, std::bind_front(&Impl::Start, this)};
-  Items items{context};
-  Upkeep upkeep{context};
-  KvSender kv_sender{context, &order};
-  SetCombiner combiner{context, &kv_sender};
-  TicketCalls ticket_calls{context};
-  IdempotencyKeys idempotency_keys{context, &inner_calls, &order, &closer};
-  TxnCalls txn_calls{context,       &coordinator,  &order,
-                     &lease_ranges, &ticket_calls, &idempotency_keys};
-  KvCalls kv_calls{context,      &kv_sender, &combiner, &protections,
-                   &inner_calls, &txn_calls, &version};
-  KvPipelineCalls pipeline_calls{context, &kv_calls};
-  SnapshotCalls snapshot_calls{context, &protections, &order};
-  ProtectedTimestampCalls protected_timestamp_calls{context, &closer};
-  ChangeCalls change_calls{context, &protections, &order};
-  BackupCalls backup_calls{context, &protections, &order};
-  BackupListCalls backup_list_calls{context};
-  LeaseHolders lease_holders{context, &lease_ranges, &lease_sweeper};
-  SealCalls seal_calls{context, &closer, &lease_holders};
-  SwapCalls swap_calls{context, &lease_holders};
-  LockCalls lock_calls{context, &items, &inner_calls, &lease_ranges};
-  LogCalls log_calls{context,      &items,        &inner_calls, &upkeep,
-                     &coordinator, &lease_ranges, &protections};
-  ObjectCalls object_calls{context, &items, &upkeep, &protections};
-  RollUpJob roll_up_job{context, &upkeep};
-  Ingestion ingestion{context, &items};
-  RecordCalls record_calls{context, &items, &ingestion};
-  DeleteCalls delete_calls{context, &items};
-  QueryCalls query_calls{context, &items};
-  RemoteWrites remote_writes{context, &ingestion};
-  RemoteReads remote_reads{context, &items};
-  EtcdCalls etcd_calls{context, &items, &upkeep, &workers, &inner_calls, &pins};
+  InnerCalls inner_calls{&parts, &calls, std::bind_front(&Impl::Start, this)};
+  Items items{&parts, &options, &router, &dispatcher, &meta, &calls};
+  Upkeep upkeep{&parts, &options, self, store, &router, &meta};
+  KvSender kv_sender{&parts, &options, store, &dispatcher, &order};
+  SetCombiner combiner{&parts, &options, &counters, &router, &calls, &kv_sender};
+  TicketCalls ticket_calls{&parts, &options, self, store, &router, &dispatcher, &calls};
+  IdempotencyKeys idempotency_keys{&parts, self,         store,  &router, &meta,
+                                   &calls, &inner_calls, &order, &closer};
+  TxnCalls txn_calls{&parts,       &options, &router,       &meta,         &calls,
+                     &coordinator, &order,   &lease_ranges, &ticket_calls, &idempotency_keys};
+  KvCalls kv_calls{&parts, &options,   &counters, &router,      &meta,        &version,
+                   &calls, &kv_sender, &combiner, &protections, &inner_calls, &txn_calls};
+  KvPipelineCalls pipeline_calls{&parts, &options, &router, &calls, &kv_calls};
+  SnapshotCalls snapshot_calls{&parts, &options, &router, &meta, &calls, &protections, &order};
+  ProtectedTimestampCalls protected_timestamp_calls{&parts, &options, &router, &meta, &closer};
+  ChangeCalls change_calls{&parts,      &options, store,  &counters,    &router,
+                           &dispatcher, &meta,    &calls, &protections, &order};
+  BackupCalls backup_calls{&parts,      &options, self,         store, &router,
+                           &dispatcher, &meta,    &protections, &order};
+  BackupListCalls backup_list_calls{&parts, &router, &meta, &calls};
+  LeaseHolders lease_holders{&parts, &options, &dispatcher, &lease_ranges, &lease_sweeper};
+  SealCalls seal_calls{&parts,   &router, &dispatcher, &meta,
+                       &version, &calls,  &closer,     &lease_holders};
+  SwapCalls swap_calls{&parts, &router, &dispatcher, &meta, &version, &calls, &lease_holders};
+  LockCalls lock_calls{&parts, &options, store,        &router,
+                       &calls, &items,   &inner_calls, &lease_ranges};
+  LogCalls log_calls{&parts,       &options,    self,         store,         &counters,
+                     &router,      &dispatcher, &version,     &calls,        &items,
+                     &inner_calls, &upkeep,     &coordinator, &lease_ranges, &protections};
+  ObjectCalls object_calls{&parts,   &options, store,  &counters, &router,     &dispatcher,
+                           &version, &calls,   &items, &upkeep,   &protections};
+  RollUpJob roll_up_job{&parts,  &options,    self,  store,    &counters,
+                        &router, &dispatcher, &meta, &version, &upkeep};
+  Ingestion ingestion{&parts,      &options, store,  &counters, &router,
+                      &dispatcher, &version, &calls, &items};
+  RecordCalls record_calls{&parts, &options, &counters, &router,   &dispatcher,
+                           &meta,  &version, &items,    &ingestion};
+  DeleteCalls delete_calls{&parts, &options, &counters, &router, &dispatcher, &version, &items};
+  QueryCalls query_calls{&parts, &options, store, &counters, &router, &dispatcher, &calls, &items};
+  RemoteWrites remote_writes{&parts, &ingestion};
+  RemoteReads remote_reads{&parts,  &options,    store,  &counters,
+                           &router, &dispatcher, &calls, &items};
+  EtcdCalls etcd_calls{&parts, &options, self,   store,   &counters, &router,      &dispatcher,
+                       &meta,  &calls,   &items, &upkeep, &workers,  &inner_calls, &pins};
 
-  ClusterRangeCalls range_calls{context, &leaders, &splitter, &merger};
-  ClusterLeaseCalls lease_calls{context, &leaders};
-  ClusterReplicaCalls replica_calls{context, &leaders};
-  ClusterVerifyCalls verify_calls{context};
-  ClusterStatusCalls status_calls{context};
-  ClusterUpgradeCalls upgrade_calls{context, &upgrader};
-  ClusterLoadCalls load_calls{context};
-  ClusterPlacementCalls placement_calls{context};
-  ClusterSettingCalls setting_calls{context, &settings};
-  CollectionFounder founder{context, &leaders, &splitter, &replica_calls};
-  CollectionCalls collection_calls{context, &founder, &dropper, &retention, &protections, &order};
-  ClientLeaseIds client_lease_ids{context, &founder, &lease_ranges};
-  ClientLeaseCalls client_lease_calls{context, &client_lease_ids, &lease_ranges, &lease_sweeper};
-  DirectoryCalls directory_calls{context, &leaders};
-  DirectoryFollowCalls follow_calls{context, &follower};
-  AuthCalls auth_calls{context};
-  PeerCalls peer_calls{context, &follower};
+  ClusterRangeCalls range_calls{&parts, &options, &router,   &dispatcher,
+                                &meta,  &leaders, &splitter, &merger};
+  ClusterLeaseCalls lease_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
+  ClusterReplicaCalls replica_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
+  ClusterVerifyCalls verify_calls{&parts, &router, &dispatcher, &meta};
+  ClusterStatusCalls status_calls{&parts,  &options,    self,  store,
+                                  &router, &dispatcher, &meta, &version};
+  ClusterUpgradeCalls upgrade_calls{&parts, &router, &upgrader};
+  ClusterLoadCalls load_calls{&parts, &options, &router, &dispatcher};
+  ClusterPlacementCalls placement_calls{&parts, &options, &router, &dispatcher, &meta};
+  ClusterSettingCalls setting_calls{&parts, &options, &router, &meta, &settings};
+  CollectionFounder founder{&parts, &options, store,     &router,       &dispatcher,
+                            &meta,  &leaders, &splitter, &replica_calls};
+  CollectionCalls collection_calls{&parts,   &options, &router,    &dispatcher,  &meta, &calls,
+                                   &founder, &dropper, &retention, &protections, &order};
+  ClientLeaseIds client_lease_ids{&parts, &meta, &founder, &lease_ranges};
+  ClientLeaseCalls client_lease_calls{&parts,        &options,      &counters, &router,
+                                      &dispatcher,   &meta,         &calls,    &client_lease_ids,
+                                      &lease_ranges, &lease_sweeper};
+  DirectoryCalls directory_calls{&parts, &options, store, &router, &meta, &calls, &leaders};
+  DirectoryFollowCalls follow_calls{&parts, &router, &calls, &follower};
+  AuthCalls auth_calls{&parts, &options, store, &router, &dispatcher, &meta, &calls};
+  PeerCalls peer_calls{&parts, store, &router, &meta, &version, &follower};
 
-  HeadroomWatch headroom{context};
-  Autopilot autopilot{context, ports.decisions, &decisions, &splitter, &merger, &headroom};
-  CollectionWatch collection_watch{context, &collection_calls, &dropper};
-  FenceWatch fence_watch{context, &follower};
-  QuotaWatch quota_watch{context};
-  BackupWatch backup_watch{context};
-  SettingsKeeper settings_keeper{context, &settings};
-  PlacementController placement{context,        ports.decisions, &decisions, &lease_calls,
-                                &replica_calls, &splitter,       &settings};
+  HeadroomWatch headroom{&parts, &options, self, store, &router, &dispatcher};
+  Autopilot autopilot{&parts, &options,        self,       store,     &router, &dispatcher,
+                      &meta,  ports.decisions, &decisions, &splitter, &merger, &headroom};
+  CollectionWatch collection_watch{&parts, self, &meta, &collection_calls, &dropper};
+  FenceWatch fence_watch{&parts, self, &router, &meta, &version, &follower};
+  QuotaWatch quota_watch{&parts, &options, self, &router, &dispatcher, &meta};
+  BackupWatch backup_watch{&parts, &options, self, &meta};
+  SettingsKeeper settings_keeper{&parts, &options, self, store, &dispatcher, &meta, &settings};
+  PlacementController placement{
+      &parts,          &options,   self,         &counters,      &dispatcher, &meta,
+      ports.decisions, &decisions, &lease_calls, &replica_calls, &splitter,   &settings};
 };
 
 FrontEnd::Impl::Impl(const FrontOptions& front_options, const FrontPorts& front_ports)
@@ -246,8 +268,8 @@ FrontEnd::Impl::Impl(const FrontOptions& front_options, const FrontPorts& front_
   for (int rpc = 0; rpc < kRpcCount; ++rpc) {
     const RpcRow& row = RowOf(static_cast<Rpc>(rpc));
     if (row.target != RpcRow::Target::kFront) continue;
-    const auto part = std::find_if(parts.begin(), parts.end(), row.has_handler);
-    CHECK(part != parts.end()) << "list the part that serves " << PathOf(row.rpc);
+    const auto part = std::find_if(parts.all.begin(), parts.all.end(), row.has_handler);
+    CHECK(part != parts.all.end()) << "list the part that serves " << PathOf(row.rpc);
     part_of_rpc[rpc] = *part;
   }
 }
@@ -255,7 +277,8 @@ FrontEnd::Impl::Impl(const FrontOptions& front_options, const FrontPorts& front_
 // The destructors within a task may spawn another one, which is then cancelled too.
 FrontEnd::Impl::~Impl() {
   calls.CancelAll();
-  while (std::any_of(parts.rbegin(), parts.rend(), std::mem_fn(&FrontPart::CancelTasks))) continue;
+  while (std::any_of(parts.all.rbegin(), parts.all.rend(), std::mem_fn(&FrontPart::CancelTasks)))
+    continue;
 }
 
 FrontEnd::FrontEnd(const FrontOptions& options, const FrontPorts& ports)
@@ -310,7 +333,7 @@ void FrontEnd::OnDescriptor(const range::RangeDescriptor& descriptor, bool leads
   if (descriptor.dropped() && !descriptor.vacant())
     impl_->router.ForgetCollectionById(descriptor.collection_id());
   if (leads) impl_->router.LearnLeader(range.value(), self.value());
-  for (FrontPart* part : impl_->parts) {
+  for (FrontPart* part : impl_->parts.all) {
     part->OnDescriptor(descriptor, leads);
     if (leads) part->OnLeader(range, self);
   }
@@ -320,11 +343,11 @@ void FrontEnd::OnLeader(RangeId range, StoreId leader) {
   impl_->router.LearnLeader(range.value(), leader.value());
   if (leader.IsSet()) impl_->dispatcher.OnNewLeader(range);
   impl_->heat.OnLeader(range, leader);
-  for (FrontPart* part : impl_->parts) part->OnLeader(range, leader);
+  for (FrontPart* part : impl_->parts.all) part->OnLeader(range, leader);
 }
 
 void FrontEnd::OnRemoved(RangeId range) {
-  for (FrontPart* part : impl_->parts) part->OnRemoved(range);
+  for (FrontPart* part : impl_->parts.all) part->OnRemoved(range);
 }
 
 bool FrontEnd::AllowsDirectGets(const range::ReadPermit& permit) const {
@@ -437,7 +460,7 @@ std::vector<type::v1::Decision> FrontEnd::NewestDecisions(size_t max) const {
 
 void FrontEnd::CountWaits(const ClockReading& now, WaitTally* tally) const {
   impl_->dispatcher.CountWaits(now, tally);
-  for (const FrontPart* part : impl_->parts) part->CountWaits(now, tally);
+  for (const FrontPart* part : impl_->parts.all) part->CountWaits(now, tally);
 }
 
 const HeatRecorder& FrontEnd::heat() const { return impl_->heat; }

@@ -16,6 +16,7 @@
 
 namespace rasputin::server {
 
+class CallTable;
 class FrontPart;
 struct OpenCall;
 
@@ -39,7 +40,8 @@ struct RpcRow {
   // These two are set for kFront. The first tells whether a part has the call's handler, and the
   // second starts the call at that part.
   bool (*has_handler)(FrontPart* part) = nullptr;
-  void (*start)(FrontPart* part, const consensus::ClockReading& now, OpenCall call) = nullptr;
+  void (*start)(FrontPart* part, CallTable* calls, const consensus::ClockReading& now,
+                OpenCall call) = nullptr;
 };
 
 const RpcRow& RowOf(Rpc rpc);

@@ -80,18 +80,9 @@ class StoreResponderTest : public ::testing::Test {
   std::optional<GetPlanResponse> plan_;
   std::vector<type::v1::MergeWish> colocations_;
   Scheduler scheduler_;
-  std::vector<FrontPart*> parts_;
-  const FrontContext context_{&options_,
-                              cluster_.store_port(1),
-                              /*counters=*/nullptr,
-                              /*router=*/nullptr,
-                              &scheduler_,
-                              /*dispatcher=*/nullptr,
-                              /*meta=*/nullptr,
-                              /*version=*/nullptr,
-                              /*calls=*/nullptr,
-                              &parts_};
-  ClusterVersion version_{context_, /*versions=*/nullptr};
+  PartList parts_{&scheduler_, {}};
+  ClusterVersion version_{&parts_, &options_, cluster_.store_port(1), /*meta=*/nullptr,
+                          /*versions=*/nullptr};
   StoreResponder responder_{&options_,
                             cluster_.store_port(1),
                             &decisions_,

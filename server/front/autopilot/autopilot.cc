@@ -88,9 +88,17 @@ std::string DescribeAbsentMember(const char* which, const admin::v1::DescribeRan
 
 }  // namespace
 
-Autopilot::Autopilot(const FrontContext& context, DecisionsPort* port, DecisionLog* log,
-                     RangeSplitter* splitter, RangeMerger* merger, HeadroomWatch* headroom)
-    : FrontPart(context),
+Autopilot::Autopilot(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                     api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+                     DecisionsPort* port, DecisionLog* log, RangeSplitter* splitter,
+                     RangeMerger* merger, HeadroomWatch* headroom)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      router_(router),
+      dispatcher_(dispatcher),
+      meta_(meta),
       port_(port),
       log_(log),
       splitter_(splitter),

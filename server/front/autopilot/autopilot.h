@@ -32,8 +32,10 @@ namespace rasputin::server {
 class Autopilot : public FrontPart {
  public:
   // `port` may be null.
-  Autopilot(const FrontContext& context, DecisionsPort* port, DecisionLog* log,
-            RangeSplitter* splitter, RangeMerger* merger, HeadroomWatch* headroom);
+  Autopilot(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+            api::Router* router, Dispatcher* dispatcher, MetaClient* meta, DecisionsPort* port,
+            DecisionLog* log, RangeSplitter* splitter, RangeMerger* merger,
+            HeadroomWatch* headroom);
 
   // Returns why the range cannot merge with any neighbour, or nullopt if there is no such reason.
   std::optional<type::v1::Decision> WhyNotMerged(const ClockReading& now,
@@ -81,6 +83,12 @@ class Autopilot : public FrontPart {
   // Records an obstacle to a merge as a routine refusal. Returns false if the text is empty.
   bool NoteObstacle(uint64_t range_id, const std::string& obstacle);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   DecisionsPort* const port_;
   DecisionLog* const log_;
   RangeSplitter* const splitter_;

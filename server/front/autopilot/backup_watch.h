@@ -12,12 +12,14 @@
 
 #include "rasputin/backup/v1/backup.pb.h"
 #include "server/front/autopilot/meta_leader_part.h"
+#include "server/front/directory/meta_client.h"
 
 namespace rasputin::server {
 
 class BackupWatch : public MetaLeaderPart {
  public:
-  using MetaLeaderPart::MetaLeaderPart;
+  BackupWatch(PartList* parts, const FrontOptions* options, StoreId self, MetaClient* meta)
+      : MetaLeaderPart(parts, self), options_(options), meta_(meta) {}
 
   // Returns the backups with their ages, but without their collections. There are none unless this
   // store leads the meta range.
@@ -30,6 +32,8 @@ class BackupWatch : public MetaLeaderPart {
   // Lists the open collections of users, unless that was done recently.
   Task<> RefreshCollections(Instant deadline);
 
+  const FrontOptions* const options_;
+  MetaClient* const meta_;
   std::vector<std::string> collections_;
   Instant next_collections_;
   std::vector<backup::v1::Backup> backups_;

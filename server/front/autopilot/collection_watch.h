@@ -20,14 +20,16 @@ namespace rasputin::server {
 
 class CollectionWatch : public MetaLeaderPart {
  public:
-  CollectionWatch(const FrontContext& context, CollectionCalls* creator, CollectionDropper* dropper)
-      : MetaLeaderPart(context), creator_(creator), dropper_(dropper) {}
+  CollectionWatch(PartList* parts, StoreId self, MetaClient* meta, CollectionCalls* creator,
+                  CollectionDropper* dropper)
+      : MetaLeaderPart(parts, self), meta_(meta), creator_(creator), dropper_(dropper) {}
 
  private:
   Task<> Lead() override;
   // Tries each creation once, so that one which cannot succeed does not starve the others.
   Task<> ResumeCreations(std::vector<uint64_t> ids);
 
+  MetaClient* const meta_;
   CollectionCalls* const creator_;
   CollectionDropper* const dropper_;
 };

@@ -10,20 +10,29 @@
 #include <cstdint>
 
 #include "server/front/autopilot/meta_leader_part.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/directory_follower.h"
 
 namespace rasputin::server {
 
 class FenceWatch : public MetaLeaderPart {
  public:
-  FenceWatch(const FrontContext& context, DirectoryFollower* follower)
-      : MetaLeaderPart(context), follower_(follower) {}
+  FenceWatch(PartList* parts, StoreId self, api::Router* router, MetaClient* meta,
+             ClusterVersion* version, DirectoryFollower* follower)
+      : MetaLeaderPart(parts, self),
+        router_(router),
+        meta_(meta),
+        version_(version),
+        follower_(follower) {}
 
  private:
   Task<> Lead() override;
   // Returns whether the meta range has carried the command out.
   Task<bool> Tell(storage::v1::MetaCommand command);
 
+  api::Router* const router_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
   DirectoryFollower* const follower_;
 };
 

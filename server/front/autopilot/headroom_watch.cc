@@ -45,7 +45,14 @@ ProcessorLoad MeanOf(const std::deque<ProcessorLoad>& samples) {
 
 }  // namespace
 
-HeadroomWatch::HeadroomWatch(const FrontContext& context) : FrontPart(context) {
+HeadroomWatch::HeadroomWatch(PartList* parts, const FrontOptions* options, StoreId self,
+                             StorePort* store, api::Router* router, Dispatcher* dispatcher)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      router_(router),
+      dispatcher_(dispatcher) {
   if (options_->processor_load != nullptr) tasks_.Spawn(Watch());
 }
 

@@ -15,13 +15,15 @@
 
 #include "range/load/review.h"
 #include "rasputin/type/v1/load.pb.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class HeadroomWatch : public FrontPart {
  public:
-  explicit HeadroomWatch(const FrontContext& context);
+  HeadroomWatch(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                api::Router* router, Dispatcher* dispatcher);
 
   range::StoreStrain Strain() const;
   // Returns the store's peak of the last minute, or null. It is valid until the front end goes on.
@@ -49,6 +51,11 @@ class HeadroomWatch : public FrontPart {
   void ChoosePeers();
   Task<> Ask(StoreId store);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
   // The last measurements, and the last means of them. The newest is at the back.
   std::deque<type::v1::ProcessorLoad> samples_;
   std::deque<type::v1::ProcessorLoad> means_;

@@ -7,7 +7,7 @@
 
 namespace rasputin::server {
 
-MetaLeaderPart::MetaLeaderPart(const FrontContext& context) : FrontPart(context) {
+MetaLeaderPart::MetaLeaderPart(PartList* parts, StoreId self) : FrontPart(parts), self_(self) {
   tasks_.Spawn(FollowLeadership());
 }
 

@@ -13,7 +13,7 @@ namespace rasputin::server {
 
 class MetaLeaderPart : public FrontPart {
  public:
-  explicit MetaLeaderPart(const FrontContext& context);
+  MetaLeaderPart(PartList* parts, StoreId self);
 
   void OnLeader(RangeId range, StoreId leader) override;
 
@@ -23,6 +23,7 @@ class MetaLeaderPart : public FrontPart {
   // Returns true if the store last reported that it leads the meta range.
   bool leads() const { return leads_; }
 
+  const StoreId self_;
   // These tasks are cancelled when the leadership ends.
   TaskGroup leader_tasks_{scheduler_};
 

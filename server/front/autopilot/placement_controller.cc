@@ -48,11 +48,17 @@ constexpr size_t kDoneMax = 100;
 
 }  // namespace
 
-PlacementController::PlacementController(const FrontContext& context, DecisionsPort* port,
-                                         DecisionLog* log, ClusterLeaseCalls* lease_calls,
+PlacementController::PlacementController(PartList* parts, const FrontOptions* options, StoreId self,
+                                         FrontCounters* counters, Dispatcher* dispatcher,
+                                         MetaClient* meta, DecisionsPort* port, DecisionLog* log,
+                                         ClusterLeaseCalls* lease_calls,
                                          ClusterReplicaCalls* replica_calls,
                                          RangeSplitter* splitter, SettingsFollower* settings)
-    : MetaLeaderPart(context),
+    : MetaLeaderPart(parts, self),
+      options_(options),
+      counters_(counters),
+      dispatcher_(dispatcher),
+      meta_(meta),
       port_(port),
       log_(log),
       lease_calls_(lease_calls),

@@ -35,9 +35,11 @@ namespace rasputin::server {
 class PlacementController : public MetaLeaderPart {
  public:
   // `port` may be null.
-  PlacementController(const FrontContext& context, DecisionsPort* port, DecisionLog* log,
-                      ClusterLeaseCalls* lease_calls, ClusterReplicaCalls* replica_calls,
-                      RangeSplitter* splitter, SettingsFollower* settings);
+  PlacementController(PartList* parts, const FrontOptions* options, StoreId self,
+                      FrontCounters* counters, Dispatcher* dispatcher, MetaClient* meta,
+                      DecisionsPort* port, DecisionLog* log, ClusterLeaseCalls* lease_calls,
+                      ClusterReplicaCalls* replica_calls, RangeSplitter* splitter,
+                      SettingsFollower* settings);
 
   // Returns the plan, or nullopt if this store does not lead the meta range.
   std::optional<admin::v1::GetPlanResponse> Describe(const ClockReading& now) const;
@@ -98,6 +100,10 @@ class PlacementController : public MetaLeaderPart {
   Duration IdleInterval(Duration usual) const;
   type::v1::Decision DecisionOf(const ClockReading& now, const range::PlacementMove& move) const;
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   DecisionsPort* const port_;
   DecisionLog* const log_;
   ClusterLeaseCalls* const lease_calls_;

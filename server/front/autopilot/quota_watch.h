@@ -14,12 +14,20 @@
 
 #include "rasputin/type/v1/collection.pb.h"
 #include "server/front/autopilot/meta_leader_part.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
 
 class QuotaWatch : public MetaLeaderPart {
  public:
-  using MetaLeaderPart::MetaLeaderPart;
+  QuotaWatch(PartList* parts, const FrontOptions* options, StoreId self, api::Router* router,
+             Dispatcher* dispatcher, MetaClient* meta)
+      : MetaLeaderPart(parts, self),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta) {}
 
   // Lists the collections that use more than 80% of their quota without exceeding it. The list is
   // empty unless this store leads the meta range.
@@ -53,6 +61,10 @@ class QuotaWatch : public MetaLeaderPart {
   // Counts rows with the first `counts_max` reads, and estimates the rest.
   Task<std::optional<Tally>> Survey(uint64_t collection, uint64_t counts_max);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   std::map<uint64_t, Watched> watched_;  // By collection.
 };
 

@@ -39,7 +39,7 @@ Task<> SettingsKeeper::StoreAgreedFlags(Instant deadline) {
   std::erase_if(*stores, [&lost](const auto& one) {
     return std::count(lost.begin(), lost.end(), one.store_id()) > 0;
   });
-  StorePoll poll(*this, *stores);
+  StorePoll poll(options_, scheduler_, dispatcher_, *stores);
   co_await poll.Survey(deadline);
   std::map<std::string, std::vector<std::string>> asked;
   for (const admin::v1::StoreStatus& store : poll.stores()) {

@@ -16,8 +16,14 @@ namespace rasputin::server {
 
 class SettingsKeeper : public MetaLeaderPart {
  public:
-  SettingsKeeper(const FrontContext& context, SettingsFollower* settings)
-      : MetaLeaderPart(context), settings_(settings) {}
+  SettingsKeeper(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                 Dispatcher* dispatcher, MetaClient* meta, SettingsFollower* settings)
+      : MetaLeaderPart(parts, self),
+        options_(options),
+        store_(store),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        settings_(settings) {}
 
  private:
   Task<> Lead() override;
@@ -25,6 +31,10 @@ class SettingsKeeper : public MetaLeaderPart {
   // Returns the number of replicas for a cluster that an older release has made, or 0 on a failure.
   Task<uint32_t> FindReplicas(std::vector<std::string> flags, Instant deadline);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   SettingsFollower* const settings_;
 };
 

@@ -22,33 +22,34 @@
 namespace rasputin::server {
 
 template <typename Part>
-void StartHandler(FrontPart* part, Task<CallResult> (Part::*handler)(OpenCall),
+void StartHandler(FrontPart* part, CallTable* calls, Task<CallResult> (Part::*handler)(OpenCall),
                   const ClockReading& /*now*/, OpenCall call) {
   const CallId id = call.id;
-  part->calls()->Serve(id, (static_cast<Part*>(part)->*handler)(std::move(call)));
+  calls->Serve(id, (static_cast<Part*>(part)->*handler)(std::move(call)));
 }
 
 template <typename Part, typename Request>
-void StartHandler(FrontPart* part, Task<CallResult> (Part::*handler)(OpenCall, Request),
-                  const ClockReading& /*now*/, OpenCall call) {
+void StartHandler(FrontPart* part, CallTable* calls,
+                  Task<CallResult> (Part::*handler)(OpenCall, Request), const ClockReading& /*now*/,
+                  OpenCall call) {
   const CallId id = call.id;
   Request request;
   const absl::Status parsed = ParseRequest(std::exchange(call.request, {}).Flatten(), &request);
-  if (!parsed.ok()) return part->calls()->Finish(id, RefuseInvalid(parsed));
-  part->calls()->Serve(id,
-                       (static_cast<Part*>(part)->*handler)(std::move(call), std::move(request)));
+  if (!parsed.ok()) return calls->Finish(id, RefuseInvalid(parsed));
+  calls->Serve(id, (static_cast<Part*>(part)->*handler)(std::move(call), std::move(request)));
 }
 
 template <typename Part>
-void StartHandler(FrontPart* part, void (Part::*handler)(const ClockReading&, OpenCall),
-                  const ClockReading& now, OpenCall call) {
+void StartHandler(FrontPart* part, CallTable* /*calls*/,
+                  void (Part::*handler)(const ClockReading&, OpenCall), const ClockReading& now,
+                  OpenCall call) {
   (static_cast<Part*>(part)->*handler)(now, std::move(call));
 }
 
 // `part` is the object that has the handler.
 template <auto kHandler>
-void StartCall(FrontPart* part, const ClockReading& now, OpenCall call) {
-  StartHandler(part, kHandler, now, std::move(call));
+void StartCall(FrontPart* part, CallTable* calls, const ClockReading& now, OpenCall call) {
+  StartHandler(part, calls, kHandler, now, std::move(call));
 }
 
 }  // namespace rasputin::server

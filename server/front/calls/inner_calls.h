@@ -25,8 +25,8 @@ class InnerCalls : public FrontPart {
   // Leads to the part that serves the call.
   using StartCall = std::function<void(const ClockReading& now, OpenCall call)>;
 
-  InnerCalls(const FrontContext& context, StartCall start)
-      : FrontPart(context), start_(std::move(start)) {}
+  InnerCalls(PartList* parts, CallTable* calls, StartCall start)
+      : FrontPart(parts), calls_(calls), start_(std::move(start)) {}
 
   // The body of a stream's result consists of its pages, one behind the other.
   Task<CallResult> Call(CallId outer, Rpc rpc, absl::Cord request, Instant deadline);
@@ -36,6 +36,7 @@ class InnerCalls : public FrontPart {
   }
 
  private:
+  CallTable* const calls_;
   const StartCall start_;
 };
 

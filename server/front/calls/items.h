@@ -19,6 +19,7 @@
 #include "rasputin/type/v1/request.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -49,7 +50,14 @@ std::optional<std::string> NextItemKey(const RangeAnswer& answer, const std::str
 class Items : public FrontPart {
  public:
   using Collection = type::v1::Collection;
-  using FrontPart::FrontPart;
+  Items(PartList* parts, const FrontOptions* options, api::Router* router, Dispatcher* dispatcher,
+        MetaClient* meta, CallTable* calls)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        calls_(calls) {}
 
   // Finds a collection, without waiting if it is cached. It is refused if it is missing, has
   // another type or exceeds its quota. The call's later requests fail once the name has passed to
@@ -73,6 +81,11 @@ class Items : public FrontPart {
                                 Instant until);
 
  private:
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   uint64_t awaiting_ = 0;  // This many calls of AwaitChange are under way.
 };
 

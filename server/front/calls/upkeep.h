@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "rasputin/type/v1/collection.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/semaphore.h"
 #include "server/front/tasks/single_flight.h"
@@ -41,7 +42,14 @@ class Upkeep : public FrontPart {
   // period. Zero means at once, and Duration::max() means never.
   using Job = std::function<Task<Duration>(UpkeepRange range)>;
 
-  using FrontPart::FrontPart;
+  Upkeep(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+         api::Router* router, MetaClient* meta)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        store_(store),
+        router_(router),
+        meta_(meta) {}
 
   void SetJob(type::v1::CollectionType type, Job job) { jobs_[type] = std::move(job); }
   void OnLeader(RangeId range, StoreId leader) override;
@@ -58,6 +66,11 @@ class Upkeep : public FrontPart {
   Task<bool> ReadCollection(uint64_t collection);
   Task<> ForgetReading(uint64_t collection);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   std::map<int, Job> jobs_;  // By CollectionType.
   std::set<RangeId> tended_;
   std::map<uint64_t, type::v1::Collection> readings_;  // They are at most a period old.

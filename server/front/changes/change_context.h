@@ -11,15 +11,23 @@
 
 #include "server/front/history/protected_timestamps.h"
 #include "server/front/history/real_time_order.h"
-#include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 // A class gets the context by deriving from it.
-class ChangeContext : public FrontContext {
+class ChangeContext {
  public:
-  ChangeContext(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
-      : FrontContext(context), protections_(protections), order_(order) {}
+  ChangeContext(const FrontOptions* options, StorePort* store, FrontCounters* counters,
+                api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
+                ProtectedTimestamps* protections, RealTimeOrder* order)
+      : options_(options),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        protections_(protections),
+        order_(order) {}
 
  protected:
   const SubscriptionOptions& options() const { return options_->subscriptions; }
@@ -30,6 +38,12 @@ class ChangeContext : public FrontContext {
   }
   bool IsMemoryFull() const { return counters().bytes > options().memory_bytes; }
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
 };

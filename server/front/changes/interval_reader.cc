@@ -146,7 +146,8 @@ void IntervalReader::Send(const std::string& start, Piece* piece) {
   // A follower cannot know that it lags, so the leader is asked now and then. A catch-up stays
   // with its replica, which has searched the history for it.
   if (!piece->more) {
-    piece->at_leader = now().boot >= piece->leader_due || now().boot < piece->follower_due;
+    piece->at_leader =
+        scheduler_->now().boot >= piece->leader_due || scheduler_->now().boot < piece->follower_due;
   }
   const uint64_t share = IsMemoryFull() ? 0 : kReadBytes / pieces_.size();
   storage::v1::ChangesRead read;
@@ -169,12 +170,12 @@ void IntervalReader::Send(const std::string& start, Piece* piece) {
   call.any_replica = !piece->at_leader;
   call.wants_descriptor = spans_ranges();
   call.extra_wait = extra;
-  call.deadline = now().boot + range::kWaitMax + extra + 2 * options_->attempt_wait;
+  call.deadline = scheduler_->now().boot + range::kWaitMax + extra + 2 * options_->attempt_wait;
   piece->read = next_read_++;
   ++counters().reads;
   // Dispatcher::Ask would keep two kilobytes more for each waiting piece.
   const Promise<RangeAnswer> answer(scheduler_);
-  dispatcher_->Send(now(), std::move(call), answer);
+  dispatcher_->Send(scheduler_->now(), std::move(call), answer);
   tasks_.Spawn(Receive(start, piece->read, answer.Get()));
 }
 
@@ -190,7 +191,7 @@ Task<> IntervalReader::Receive(std::string start, uint64_t read, Task<RangeAnswe
   OnFailure(&at->second, std::move(answer));
   wake_();
   if (failure_.has_value()) co_return;
-  co_await Sleep(RetryPause(NextExtraWait()));
+  co_await scheduler_->Sleep(RetryPause(NextExtraWait()));
   at = FindReading(start, read);
   if (at != pieces_.end()) at->second.read = 0;
   wake_();
@@ -218,14 +219,14 @@ void IntervalReader::OnAnswer(Pieces::iterator at, AnswerOr<storage::v1::Changes
     rest.next = piece.next;
   }
   if (piece.at_leader) {
-    piece.leader_due = now().boot + checkpoint_period() / 2;
+    piece.leader_due = scheduler_->now().boot + checkpoint_period() / 2;
     piece.failing_since.reset();
   } else if (result.floor() < piece.floor && next == piece.next) {
-    piece.follower_due = now().boot + 4 * checkpoint_period();
+    piece.follower_due = scheduler_->now().boot + 4 * checkpoint_period();
   }
   if (result.floor() > piece.floor) {
     piece.floor = result.floor();
-    piece.floor_rose_at = now().boot;
+    piece.floor_rose_at = scheduler_->now().boot;
   }
   piece.read = 0;
   piece.more = result.more();
@@ -244,8 +245,8 @@ void IntervalReader::OnFailure(Piece* piece, RangeAnswer answer) {
     failure_ = std::move(answer);
     return;
   }
-  if (!piece->failing_since.has_value()) piece->failing_since = now().boot;
-  if (now().boot - *piece->failing_since >= options().unavailable_after) {
+  if (!piece->failing_since.has_value()) piece->failing_since = scheduler_->now().boot;
+  if (scheduler_->now().boot - *piece->failing_since >= options().unavailable_after) {
     response.outcome = Outcome::kNotLeader;
     response.message =
         absl::StrCat("this node gets no changes from the leader of a range (", response.message,
@@ -255,8 +256,9 @@ void IntervalReader::OnFailure(Piece* piece, RangeAnswer answer) {
   }
   // The leader and the local replica take turns.
   piece->more = false;
-  piece->follower_due = now().boot;
-  piece->leader_due = piece->at_leader ? now().boot + checkpoint_period() / 2 : now().boot;
+  piece->follower_due = scheduler_->now().boot;
+  piece->leader_due =
+      piece->at_leader ? scheduler_->now().boot + checkpoint_period() / 2 : scheduler_->now().boot;
 }
 
 void IntervalReader::JoinPrevious(Pieces::iterator at, const range::RangeDescriptor& range) {
@@ -283,22 +285,23 @@ void IntervalReader::CloseSilent() {
                          kIdlePausePerRange * static_cast<int64_t>(pieces_.size()));
   for (auto& [start, piece] : pieces_) {
     if (piece.closing || (piece.more && piece.floor != 0)) continue;
-    const bool is_idle = piece.floor != 0 && now().boot >= piece.floor_rose_at + idle;
+    const bool is_idle = piece.floor != 0 && scheduler_->now().boot >= piece.floor_rose_at + idle;
     if (!is_idle && std::max(piece.floor, piece.next.mark()) >= waiting) continue;
-    const uint64_t allowed = store_->ClockVersion(now()) + kCloseAheadMax;
+    const uint64_t allowed = store_->ClockVersion(scheduler_->now()) + kCloseAheadMax;
     const uint64_t at = std::max(piece.floor + 1, std::min(highest_floor, allowed));
     piece.closing = true;
-    piece.floor_rose_at = now().boot;  // The read under way may report the new floor only later.
+    piece.floor_rose_at =
+        scheduler_->now().boot;  // The read under way may report the new floor only later.
     tasks_.Spawn(Close({collection_, start, piece.end}, at));
   }
 }
 
 Task<> IntervalReader::Close(CollectionInterval keys, uint64_t at) {
   const Duration pause = kClosePausePerRange * static_cast<int64_t>(pieces_.size());
-  const Instant next_close = now().boot + std::max(kClosePauseMin, pause);
+  const Instant next_close = scheduler_->now().boot + std::max(kClosePauseMin, pause);
   // The reads show whether the close has worked.
-  co_await protections_->Close(keys, at, now().boot + 2 * options_->attempt_wait);
-  co_await SleepUntil(next_close);
+  co_await protections_->Close(keys, at, scheduler_->now().boot + 2 * options_->attempt_wait);
+  co_await scheduler_->SleepUntil(next_close);
   const auto closed = pieces_.find(keys.start);
   if (closed != pieces_.end()) closed->second.closing = false;
   wake_();

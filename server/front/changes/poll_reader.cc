@@ -29,8 +29,10 @@ void MoveTo(const kv::ChangePosition& position, storage::v1::ChangesRead* read) 
 
 }  // namespace
 
-PollReader::PollReader(const FrontContext& context)
-    : FrontContext(context),
+PollReader::PollReader(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher)
+    : options_(options),
+      scheduler_(scheduler),
+      dispatcher_(dispatcher),
       probes_(scheduler_, kProbesMax),
       value_reads_(scheduler_, kValueReadsMax) {}
 
@@ -59,7 +61,8 @@ Task<AnswerOr<PollReader::Changes>> PollReader::Read(Request request, uint64_t* 
 
 Task<AnswerOr<PollReader::Gathered>> PollReader::Gather(Request request, uint64_t bytes_max) {
   const Instant give_up_at =
-      now().boot + std::min(kPollSearchMax, (request.deadline - now().boot) / 2);
+      scheduler_->now().boot +
+      std::min(kPollSearchMax, (request.deadline - scheduler_->now().boot) / 2);
   Gathered gathered;
   std::vector<storage::v1::ChangesRead> reads(1);
   MoveTo(kv::ChangePosition::After(request.after), &reads[0]);
@@ -91,7 +94,7 @@ Task<AnswerOr<PollReader::Gathered>> PollReader::Gather(Request request, uint64_
       read.set_end(page->range_end());
     }
     if (page->next_version() > request.until) continue;
-    if (now().boot >= give_up_at) co_return std::move(gathered);
+    if (scheduler_->now().boot >= give_up_at) co_return std::move(gathered);
     MoveTo({page->next_version(), page->next_key()}, &read);
     reads.push_back(std::move(read));
   }
@@ -106,8 +109,8 @@ RangeCall PollReader::CallFor(const Request& request, const storage::v1::Changes
   call.first_key = api::FullKey(request.collection, read.start());
   call.repeatable = true;
   // A range that has lost its leader must not keep a permit from the others for long.
-  call.deadline =
-      std::min(request.deadline, now().boot + range::kWaitMax + 2 * options_->attempt_wait);
+  call.deadline = std::min(request.deadline,
+                           scheduler_->now().boot + range::kWaitMax + 2 * options_->attempt_wait);
   return call;
 }
 

@@ -13,12 +13,12 @@
 
 #include "kv/changes/change.h"
 #include "rasputin/storage/v1/changes.pb.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/tasks/semaphore.h"
 
 namespace rasputin::server {
 
-class PollReader : public FrontContext {
+class PollReader {
  public:
   struct Request {
     uint64_t collection = 0;
@@ -30,7 +30,7 @@ class PollReader : public FrontContext {
   // large, or take too long to find.
   using Changes = std::optional<std::string>;
 
-  explicit PollReader(const FrontContext& context);
+  PollReader(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher);
 
   // Takes the size of the result off `budget_bytes`, which must outlive the task.
   Task<AnswerOr<Changes>> Read(Request request, uint64_t* budget_bytes);
@@ -46,6 +46,9 @@ class PollReader : public FrontContext {
   Task<AnswerOr<Gathered>> Gather(Request request, uint64_t bytes_max);
   RangeCall CallFor(const Request& request, const storage::v1::ChangesRead& read) const;
 
+  const FrontOptions* const options_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   Semaphore probes_;
   Semaphore value_reads_;
 };

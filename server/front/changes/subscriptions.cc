@@ -117,7 +117,7 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
       std::make_unique<Subscriber>(id, std::move(request), protections_, hold_duration());
   Subscriber* const subscriber = Find(id);
 
-  deadline = std::min(deadline, now().boot + options().unavailable_after);
+  deadline = std::min(deadline, scheduler_->now().boot + options().unavailable_after);
   const uint64_t renames = router_->renames();
   AnswerOr<uint64_t> checkpoint =
       co_await subscriber->hold.Take(subscriber->request.after, deadline);
@@ -131,8 +131,8 @@ Task<RangeAnswer> Subscriptions::Add(CallId id, Request request, Instant deadlin
                             "the collection has just been swapped or closed: subscribe again");
   }
 
-  subscriber->least_lag = protections_->AgeOf(now(), *checkpoint);
-  subscriber->least_lag_at = now().boot;
+  subscriber->least_lag = protections_->AgeOf(scheduler_->now(), *checkpoint);
+  subscriber->least_lag_at = scheduler_->now().boot;
   change::v1::SubscribeResponse first;
   first.set_complete_to(*checkpoint);
   first.set_history(std::exchange(subscriber->request.history, {}));
@@ -168,7 +168,8 @@ void Subscriptions::End(Subscriber* subscriber, const RangeAnswer& failure) {
 }
 
 void Subscriptions::EndAfterFailure(Subscriber* subscriber, RangeAnswer failure) {
-  protections_->Explain(now(), &subscriber->hold, subscriber->position.mark(), &failure);
+  protections_->Explain(scheduler_->now(), &subscriber->hold, subscriber->position.mark(),
+                        &failure);
   End(subscriber, failure);
 }
 
@@ -287,7 +288,7 @@ Task<> Subscriptions::KeepServing() {
   while (true) {
     while (active_feeds_.empty() && !MayServeNext()) co_await work_.Wait();
     // All tasks that are ready run first, so that their news share the round.
-    co_await Sleep(Duration::zero());
+    co_await scheduler_->Sleep(Duration::zero());
     for (const uint64_t id : active_feeds_) Fill(feeds_.at(id).get());
     while (MayServeNext()) {
       Subscriber* subscriber = Find(queue_.front());
@@ -358,12 +359,13 @@ void Subscriptions::Send(Subscriber* subscriber, const ChangeResponse& response)
   subscriber->ready = false;
   subscriber->checkpoint_due = false;
   subscriber->quiet_ticks = 0;
-  subscriber->sent_at = now().boot;
+  subscriber->sent_at = scheduler_->now().boot;
   subscriber->unwritten_bytes = response.bytes.size();
   unwritten_bytes_ += response.bytes.size();
   counters().changes_sent += response.changes;
-  const bool waits = order_->AppliesTo(subscriber->request.interval.collection) &&
-                     order_->WaitFor(now(), response.highest_version) > Duration::zero();
+  const bool waits =
+      order_->AppliesTo(subscriber->request.interval.collection) &&
+      order_->WaitFor(scheduler_->now(), response.highest_version) > Duration::zero();
   if (!waits) return Write(subscriber, response.bytes);
   tasks_.Spawn(WriteWhenPast(subscriber->id, response.highest_version, response.bytes));
 }
@@ -380,7 +382,7 @@ void Subscriptions::Write(Subscriber* subscriber, const absl::Cord& response) {
 
 Task<> Subscriptions::KeepTicking() {
   while (!subscribers_.empty()) {
-    co_await Sleep(checkpoint_period() / 2);
+    co_await scheduler_->Sleep(checkpoint_period() / 2);
     for (auto next = subscribers_.begin(); next != subscribers_.end();) {
       Subscriber* subscriber = (next++)->second.get();
       if (subscriber->position.version != 0) Review(subscriber);
@@ -398,27 +400,27 @@ Task<> Subscriptions::KeepTicking() {
 
 void Subscriptions::Review(Subscriber* subscriber) {
   const uint64_t checkpoint = subscriber->position.mark();
-  const Duration lag = protections_->AgeOf(now(), checkpoint);
+  const Duration lag = protections_->AgeOf(scheduler_->now(), checkpoint);
   const IntervalReader* reader = subscriber->reader();
   // A client that was ready for a whole tick is not slow, even if a range owes it changes.
   const bool waits_for_cluster = subscriber->ready && !subscriber->queued && reader != nullptr &&
                                  (!reader->IsBehind() || subscriber->quiet_ticks > 0);
   if (waits_for_cluster || lag < subscriber->least_lag) {
     subscriber->least_lag = lag;
-    subscriber->least_lag_at = now().boot;
+    subscriber->least_lag_at = scheduler_->now().boot;
   }
   // A lag that grows faster than time passes comes from a step of the wall clock.
   const Duration lost =
-      std::min(lag - subscriber->least_lag, now().boot - subscriber->least_lag_at);
+      std::min(lag - subscriber->least_lag, scheduler_->now().boot - subscriber->least_lag_at);
   const bool stalled =
-      subscriber->awaits_resume && now().boot - subscriber->sent_at > hold_duration();
+      subscriber->awaits_resume && scheduler_->now().boot - subscriber->sent_at > hold_duration();
   const bool retained =
       static_cast<uint64_t>(lag / std::chrono::milliseconds(1)) < subscriber->request.retention_ms;
   if (stalled || (lost > hold_duration() && !retained)) {
     ++counters().too_slow;
     const std::string message = absl::StrCat(
         "the subscriber is too slow: it is ", Seconds(lag), " behind, and took its last response ",
-        Seconds(now().boot - subscriber->sent_at), " ago; history is held for ",
+        Seconds(scheduler_->now().boot - subscriber->sent_at), " ago; history is held for ",
         Seconds(hold_duration()),
         " (--subscription-hold-seconds): begin with a new snapshot, and read faster");
     return End(subscriber, RefusedAnswer(Outcome::kHistoryGone, message));

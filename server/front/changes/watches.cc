@@ -90,7 +90,8 @@ Task<RangeAnswer> Watches::Await(CallId id, CollectionInterval interval, uint64_
   auto watch = std::make_unique<Watch>(this, id, interval);
   if (after != 0) watch->pieces[0].unchanged_to = after;
   watch->deadline = deadline;
-  watch->waits_until = deadline - std::min((deadline - now().boot) / 3 * 2, kRoundTripReserve);
+  watch->waits_until =
+      deadline - std::min((deadline - scheduler_->now().boot) / 3 * 2, kRoundTripReserve);
   watch->polls.Spawn(Poll(watch.get(), 0));
   co_await watch->polls.Join();
 
@@ -107,7 +108,7 @@ Task<RangeAnswer> Watches::Await(CallId id, CollectionInterval interval, uint64_
 }
 
 Task<RangeAnswer> Watches::AnswerForeign(CollectionInterval interval, Instant deadline) {
-  co_return co_await AnswerChanged(std::move(interval), store_->ClockVersion(now()),
+  co_return co_await AnswerChanged(std::move(interval), store_->ClockVersion(scheduler_->now()),
                                    /*unchanged_to=*/1, /*closes=*/true, deadline);
 }
 
@@ -126,7 +127,7 @@ Task<> Watches::Poll(Watch* watch, size_t index) {
     RangeAnswer* const answer = co_await promise.Peek(Instant::max());
     const std::optional<Duration> pause = OnAnswer(watch, index, answer);
     if (!pause.has_value()) co_return;
-    if (*pause > Duration::zero()) co_await Sleep(*pause);
+    if (*pause > Duration::zero()) co_await scheduler_->Sleep(*pause);
   }
 }
 
@@ -146,14 +147,14 @@ std::optional<Duration> Watches::OnAnswer(Watch* watch, size_t index, RangeAnswe
   piece.unchanged_to = std::max(piece.unchanged_to.value_or(0), result->version());
   piece.answered = true;
   piece.failing_since.reset();
-  if (now().boot >= watch->waits_until) return std::nullopt;
+  if (scheduler_->now().boot >= watch->waits_until) return std::nullopt;
   return Duration::zero();
 }
 
 Promise<RangeAnswer> Watches::Send(const Watch& watch, size_t index) const {
   const Piece& piece = watch.pieces[index];
   // The first answer comes early, so that a late last one is not taken for a missing leader.
-  const Duration left = (watch.waits_until - now().boot) / (piece.answered ? 1 : 2);
+  const Duration left = (watch.waits_until - scheduler_->now().boot) / (piece.answered ? 1 : 2);
   const Duration extra = ExtraWait(waiting_.size() + watch.pieces.size(), watch.id + index);
   const Duration wait = std::clamp(left, Duration::zero(), range::kWaitMax + extra);
   storage::v1::WatchRead read;
@@ -171,19 +172,21 @@ Promise<RangeAnswer> Watches::Send(const Watch& watch, size_t index) const {
   if (read.from_now()) call.renames = watch.renames;
   call.repeatable = true;
   call.extra_wait = extra;
-  call.deadline = std::min(watch.deadline, now().boot + wait + 2 * options_->attempt_wait);
+  call.deadline =
+      std::min(watch.deadline, scheduler_->now().boot + wait + 2 * options_->attempt_wait);
   return dispatcher_->Post(std::move(call));  // Ask would keep more memory for each waiting watch.
 }
 
 std::optional<Duration> Watches::OnFailure(Watch* watch, Piece* piece, RangeAnswer failure) {
   // An overloaded leader is there, and no other node would fare better.
   if (failure.outcome() == Outcome::kOverloaded) piece->failing_since.reset();
-  if (!piece->failing_since.has_value()) piece->failing_since = now().boot;
-  const bool unavailable = now().boot >= *piece->failing_since + options().unavailable_after;
+  if (!piece->failing_since.has_value()) piece->failing_since = scheduler_->now().boot;
+  const bool unavailable =
+      scheduler_->now().boot >= *piece->failing_since + options().unavailable_after;
   const bool needs_name = failure.fenced && !piece->unchanged_to.has_value();
   if (IsNotExecuted(failure.outcome()) && !unavailable && !needs_name) {
     const Duration pause = RetryPause(ExtraWait(waiting_.size(), watch->id));
-    if (now().boot + pause < watch->waits_until) return pause;
+    if (scheduler_->now().boot + pause < watch->waits_until) return pause;
     if (piece->answered) return std::nullopt;
   }
   if (unavailable && failure.outcome() == Outcome::kDeadlineExceeded) {
@@ -199,7 +202,7 @@ Task<RangeAnswer> Watches::AnswerChanged(CollectionInterval interval, uint64_t v
                                          uint64_t unchanged_to, bool closes, Instant deadline) {
   uint64_t shown = std::max(version, unchanged_to);
   if (closes) {
-    deadline = std::min(deadline, now().boot + options_->attempt_wait);
+    deadline = std::min(deadline, scheduler_->now().boot + options_->attempt_wait);
     const RangeAnswer closed = co_await protections_->Close(interval, version, deadline);
     if (!closed.ok()) shown = unchanged_to;
   }

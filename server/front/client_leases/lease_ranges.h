@@ -13,7 +13,9 @@
 
 #include "rasputin/storage/v1/client_lease.pb.h"
 #include "rasputin/type/v1/collection.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/ports/ports.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -40,7 +42,8 @@ class LeaseRanges : public FrontPart {
   };
   using Rows = std::vector<Row>;
 
-  using FrontPart::FrontPart;
+  LeaseRanges(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts), router_(router), dispatcher_(dispatcher), meta_(meta) {}
 
   // Finds the collection, whose id is 0 if it did not exist when the task began.
   Task<AnswerOr<type::v1::Collection>> FindCollection(Instant deadline);
@@ -77,6 +80,9 @@ class LeaseRanges : public FrontPart {
   void Divide(RowJob* job, const Places& places);
   Task<> SendPart(RowJob* job, Places part);
 
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   type::v1::Collection collection_;
 };
 

@@ -25,8 +25,15 @@ constexpr size_t kLeasesPerSweep = 256;
 
 }  // namespace
 
-LeaseReaper::LeaseReaper(const FrontContext& context, LeaseRanges* ranges, LeaseSweeper* sweeper)
-    : FrontPart(context),
+LeaseReaper::LeaseReaper(PartList* parts, const FrontOptions* options, StoreId self,
+                         StorePort* store, FrontCounters* counters, api::Router* router,
+                         LeaseRanges* ranges, LeaseSweeper* sweeper)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      counters_(counters),
+      router_(router),
       period_(options_->client_lease_ttl_min),
       ranges_(ranges),
       sweeper_(sweeper) {

@@ -21,7 +21,9 @@ namespace rasputin::server {
 
 class LeaseReaper : public FrontPart {
  public:
-  LeaseReaper(const FrontContext& context, LeaseRanges* ranges, LeaseSweeper* sweeper);
+  LeaseReaper(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+              FrontCounters* counters, api::Router* router, LeaseRanges* ranges,
+              LeaseSweeper* sweeper);
 
   void OnLeader(RangeId range, StoreId leader) override;
 
@@ -53,6 +55,11 @@ class LeaseReaper : public FrontPart {
   Task<> Sweep(Ids leases);
   Task<> Prune(Ids leases);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
   const Duration period_;  // Each range is asked at least once in this time.
   LeaseRanges* const ranges_;
   LeaseSweeper* const sweeper_;

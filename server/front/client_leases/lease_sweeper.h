@@ -27,8 +27,8 @@ class LeaseSweeper : public FrontPart {
   };
 
   // `ranges` must have found the collection before any method is called.
-  LeaseSweeper(const FrontContext& context, LeaseRanges* ranges)
-      : FrontPart(context), ranges_(ranges) {}
+  LeaseSweeper(PartList* parts, FrontCounters* counters, LeaseRanges* ranges)
+      : FrontPart(parts), counters_(counters), ranges_(ranges) {}
 
   // Ends leases that have run out under `leadership`. Returns those that it has surely ended.
   Task<Ids> End(storage::v1::ClientLeaseLeadership leadership, Ids leases);
@@ -60,6 +60,7 @@ class LeaseSweeper : public FrontPart {
                                              LeaseRanges::Rows rows);
   LeaseRanges::Rows RowsOf(const Ids& leases) const;
 
+  FrontCounters* const counters_;
   LeaseRanges* const ranges_;
 };
 

@@ -22,8 +22,14 @@ constexpr uint64_t kManifestRoomBytes = 1 << 20;
 
 }  // namespace
 
-ClusterVersion::ClusterVersion(const FrontContext& context, VersionPort* versions)
-    : FrontPart(context), versions_(versions), in_force_(Recorded().in_force) {}
+ClusterVersion::ClusterVersion(PartList* parts, const FrontOptions* options, StorePort* store,
+                               MetaClient* meta, VersionPort* versions)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      meta_(meta),
+      versions_(versions),
+      in_force_(Recorded().in_force) {}
 
 RecordedVersions ClusterVersion::Recorded() const {
   if (versions_ != nullptr) return versions_->recorded();

@@ -11,14 +11,19 @@
 #include <optional>
 
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/routing/front_options.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/routing/range_call.h"
 
 namespace rasputin::server {
+
+class MetaClient;
 
 class ClusterVersion : public FrontPart {
  public:
   // `versions` may be null.
-  ClusterVersion(const FrontContext& context, VersionPort* versions);
+  ClusterVersion(PartList* parts, const FrontOptions* options, StorePort* store, MetaClient* meta,
+                 VersionPort* versions);
 
   // Returns the highest version that this store has seen in force; see range/types/formats.h.
   uint32_t in_force() const { return in_force_; }
@@ -53,6 +58,9 @@ class ClusterVersion : public FrontPart {
   bool Holds() const;
   void Hold(uint32_t version);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  MetaClient* const meta_;
   VersionPort* const versions_;
   uint32_t in_force_;
   std::optional<Instant> started_;

@@ -20,7 +20,9 @@ constexpr Duration kPauseAfterFailure = std::chrono::milliseconds(500);
 
 }  // namespace
 
-DescriptorPublisher::DescriptorPublisher(const FrontContext& context) : FrontPart(context) {
+DescriptorPublisher::DescriptorPublisher(PartList* parts, StoreId self, StorePort* store,
+                                         MetaClient* meta)
+    : FrontPart(parts), self_(self), store_(store), meta_(meta) {
   tasks_.Spawn(Publish());
 }
 

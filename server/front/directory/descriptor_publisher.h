@@ -12,6 +12,7 @@
 #include <set>
 
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/condition.h"
 
@@ -19,7 +20,7 @@ namespace rasputin::server {
 
 class DescriptorPublisher : public FrontPart {
  public:
-  explicit DescriptorPublisher(const FrontContext& context);
+  DescriptorPublisher(PartList* parts, StoreId self, StorePort* store, MetaClient* meta);
 
   void OnDescriptor(const range::RangeDescriptor& descriptor, bool leads) override;
   void OnLeader(RangeId range, StoreId leader) override;
@@ -36,6 +37,9 @@ class DescriptorPublisher : public FrontPart {
   storage::v1::MetaCommand NextWrite();
   Task<> NoteIfAbsorbed(RangeId range);
 
+  const StoreId self_;
+  StorePort* const store_;
+  MetaClient* const meta_;
   std::map<uint64_t, Generations> local_;  // Holds all ranges of this store, by id.
   std::set<uint64_t> pending_;             // The ids of the ranges to be published.
   Condition pending_grew_{scheduler_};

@@ -33,8 +33,14 @@ bool IsBeingCreated(const type::v1::Collection& collection) {
   return !collection.ready() && !collection.dropping() && collection.closed_by() == 0;
 }
 
-DirectoryFollower::DirectoryFollower(const FrontContext& context)
-    : FrontPart(context), copy_([this](uint64_t range_id) { return router_->Leader(range_id); }) {
+DirectoryFollower::DirectoryFollower(PartList* parts, const FrontOptions* options,
+                                     FrontCounters* counters, api::Router* router, MetaClient* meta)
+    : FrontPart(parts),
+      options_(options),
+      counters_(counters),
+      router_(router),
+      meta_(meta),
+      copy_([this](uint64_t range_id) { return router_->Leader(range_id); }) {
   if (options_->directory_period > Duration::zero()) tasks_.Spawn(Follow());
 }
 

@@ -15,6 +15,7 @@
 #include <set>
 
 #include "server/front/directory/directory_copy.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/condition.h"
 
@@ -25,7 +26,8 @@ bool IsBeingCreated(const type::v1::Collection& collection);
 
 class DirectoryFollower : public FrontPart {
  public:
-  explicit DirectoryFollower(const FrontContext& context);
+  DirectoryFollower(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+                    api::Router* router, MetaClient* meta);
 
   // While clients subscribe to the copy, the feed is read every period.
   void OnSubscriberCount(size_t count) { subscribers_ = count; }
@@ -48,6 +50,10 @@ class DirectoryFollower : public FrontPart {
   // Reads the rest of the whole directory after its first page. Returns false if that fails.
   Task<bool> Reload(storage::v1::MetaQueryResult page);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   DirectoryCopy copy_;
   std::map<uint64_t, type::v1::Collection> collections_;
   uint64_t collections_change_ = 0;  // No row of `collections_` is older than this position.

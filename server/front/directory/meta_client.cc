@@ -88,7 +88,16 @@ std::string PrintableName(const std::string& name) {
 
 }  // namespace
 
-MetaClient::MetaClient(const FrontContext& context) : FrontPart(context) {
+MetaClient::MetaClient(PartList* parts, const FrontOptions* options, StorePort* store,
+                       FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                       ClusterVersion* version)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      counters_(counters),
+      router_(router),
+      dispatcher_(dispatcher),
+      version_(version) {
   const storage::v1::BootstrapRecord& record = store_->manifest().bootstrap();
   const storage::v1::StoreBook& book = options_->book;
   for (const auto& range : record.ranges()) {

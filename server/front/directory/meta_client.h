@@ -20,10 +20,13 @@
 #include <vector>
 
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/single_flight.h"
 
 namespace rasputin::server {
+
+class ClusterVersion;
 
 class MetaClient : public FrontPart {
  public:
@@ -32,7 +35,9 @@ class MetaClient : public FrontPart {
 
   // Fills the router from the manifest's bootstrap record, and then from FrontOptions::book, which
   // is newer but may be empty.
-  explicit MetaClient(const FrontContext& context);
+  MetaClient(PartList* parts, const FrontOptions* options, StorePort* store,
+             FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+             ClusterVersion* version);
 
   // Makes one linearizable read of the meta range, and lets the router learn the result.
   Task<AnswerOr<QueryResult>> Query(storage::v1::MetaQuery query, Instant deadline);
@@ -109,6 +114,12 @@ class MetaClient : public FrontPart {
   RangeCall NewCall(kv::Operation operation, const google::protobuf::MessageLite& body,
                     Instant deadline);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
   range::RangeDescriptor meta_range_;
   SingleFlight<std::monostate, SharedRead<QueryResult>> lookups_{&tasks_};
   SingleFlight<std::string, SharedRead<Collection>> collection_reads_{&tasks_};

@@ -35,7 +35,9 @@ class PermissionsChanger : public FrontPart {
     std::set<uint64_t> unconfirmed_stores;
   };
 
-  using FrontPart::FrontPart;
+  PermissionsChanger(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher,
+                     MetaClient* meta)
+      : FrontPart(parts), options_(options), dispatcher_(dispatcher), meta_(meta) {}
 
   // FrontOptions::secret_number must be set. The change goes on if the caller is cancelled, so that
   // the stores hear of a command that was sent. A caller that limits the running changes must
@@ -49,6 +51,10 @@ class PermissionsChanger : public FrontPart {
   // Removes the store from `unconfirmed` if it confirms the change in time.
   Task<> AskUntilConfirmed(const Request* request, storage::v1::AccessPosition change,
                            StoreId store, std::set<uint64_t>* unconfirmed);
+
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
 };
 
 }  // namespace rasputin::server

@@ -25,8 +25,9 @@ constexpr Duration kRetryPeriod = std::chrono::seconds(1);
 
 }  // namespace
 
-PermissionsFollower::PermissionsFollower(const FrontContext& context, PermissionsPort* port)
-    : FrontPart(context), port_(port) {
+PermissionsFollower::PermissionsFollower(PartList* parts, const FrontOptions* options,
+                                         MetaClient* meta, PermissionsPort* port)
+    : FrontPart(parts), options_(options), meta_(meta), port_(port) {
   if (port_ == nullptr) return;
   *next_.mutable_after() = port_->Confirmed();
   tasks_.Spawn(Follow());

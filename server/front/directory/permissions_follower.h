@@ -11,6 +11,7 @@
 #include <string>
 
 #include "rasputin/storage/v1/access.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/ports/ports.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/condition.h"
@@ -20,7 +21,8 @@ namespace rasputin::server {
 class PermissionsFollower : public FrontPart {
  public:
   // If `port` is null, nothing is read or confirmed.
-  PermissionsFollower(const FrontContext& context, PermissionsPort* port);
+  PermissionsFollower(PartList* parts, const FrontOptions* options, MetaClient* meta,
+                      PermissionsPort* port);
 
   // Has the permissions read at once if they lack `change`. Returns PermissionsPort::Confirmed.
   storage::v1::AccessPosition OnChange(const storage::v1::AccessPosition& change);
@@ -31,6 +33,8 @@ class PermissionsFollower : public FrontPart {
   Task<bool> ReadPage();
   void TakePage(const ClockReading& asked_at, storage::v1::AccessPage page);
 
+  const FrontOptions* const options_;
+  MetaClient* const meta_;
   PermissionsPort* const port_;
   Wakeup due_{scheduler_};
   storage::v1::AccessChangesQuery next_;

@@ -23,9 +23,9 @@ constexpr Duration kSettingsRetryPause = std::chrono::seconds(1);
 
 }  // namespace
 
-SettingsFollower::SettingsFollower(const FrontContext& context, FrontOptions* options,
-                                   StoreWatch* stores)
-    : FrontPart(context), live_options_(options), stores_(stores) {
+SettingsFollower::SettingsFollower(PartList* parts, api::Router* router, MetaClient* meta,
+                                   FrontOptions* options, StoreWatch* stores)
+    : FrontPart(parts), router_(router), meta_(meta), options_(options), stores_(stores) {
   if (options_->settings.flags.empty()) return;
   for (const type::v1::Setting& saved : options_->book.settings()) {
     // A single store agrees with itself.
@@ -70,7 +70,7 @@ void SettingsFollower::Apply() {
         absl::StrCat(std::clamp<uint32_t>(flag, range::RoundDownToOdd(usual), std::max(usual, 3u)));
   }
   for (const auto& [name, setting] : stored_) values[name] = setting.value();
-  if (std::exchange(in_force_, values) != values) options_->settings.apply(values, live_options_);
+  if (std::exchange(in_force_, values) != values) options_->settings.apply(values, options_);
 }
 
 SettingValues SettingsFollower::ListWishes() const {

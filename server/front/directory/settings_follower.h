@@ -17,8 +17,9 @@ namespace rasputin::server {
 
 class SettingsFollower : public FrontPart {
  public:
-  // `options` are those of the context. `stores` has the node save its copy.
-  SettingsFollower(const FrontContext& context, FrontOptions* options, StoreWatch* stores);
+  // It changes `options`. `stores` has the node save its copy.
+  SettingsFollower(PartList* parts, api::Router* router, MetaClient* meta, FrontOptions* options,
+                   StoreWatch* stores);
 
   // Reads the settings, and whether the placement is paused.
   Task<AnswerOr<storage::v1::MetaQueryResult>> Read(Instant deadline);
@@ -34,7 +35,9 @@ class SettingsFollower : public FrontPart {
   Task<> Follow();
   void Apply();
 
-  FrontOptions* const live_options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  FrontOptions* const options_;
   StoreWatch* const stores_;
   std::map<std::string, type::v1::Setting> stored_;
   SettingValues in_force_;

@@ -7,9 +7,9 @@
 
 namespace rasputin::server {
 
-StorePoll::StorePoll(const FrontContext& context,
+StorePoll::StorePoll(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher,
                      const std::vector<type::v1::StoreDescriptor>& stores)
-    : FrontContext(context) {
+    : options_(options), scheduler_(scheduler), dispatcher_(dispatcher) {
   for (const auto& store : stores) *stores_.Add()->mutable_store() = store;
 }
 
@@ -37,7 +37,7 @@ Task<> StorePoll::Ask(admin::v1::StoreStatus* store, ForwardKind kind, absl::Cor
   call.kind = kind;
   call.store = StoreId(store->store().store_id());
   call.body = std::move(body);
-  call.deadline = std::min(deadline, now().boot + options_->status_wait);
+  call.deadline = std::min(deadline, scheduler_->now().boot + options_->status_wait);
   RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
   admin::v1::StoreStatus said;
   if (kind == ForwardKind::kStoreStatus) {

@@ -12,7 +12,7 @@
 #include "absl/strings/cord.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/directory/upgrade_plan.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
 
@@ -20,9 +20,10 @@ namespace rasputin::server {
 inline constexpr Duration kSaveDuration = std::chrono::seconds(5);
 inline constexpr Duration kSavePause = std::chrono::milliseconds(100);
 
-class StorePoll : private FrontContext {
+class StorePoll {
  public:
-  StorePoll(const FrontContext& context, const std::vector<type::v1::StoreDescriptor>& stores);
+  StorePoll(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher,
+            const std::vector<type::v1::StoreDescriptor>& stores);
 
   // Notes who answers within FrontOptions::status_wait and before `deadline`, and with which
   // versions and flags.
@@ -36,6 +37,9 @@ class StorePoll : private FrontContext {
  private:
   Task<> Ask(admin::v1::StoreStatus* store, ForwardKind kind, absl::Cord body, Instant deadline);
 
+  const FrontOptions* const options_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   StoreStatuses stores_;
 };
 

@@ -31,8 +31,14 @@ bool SameAddressesAndLabels(const StoreDescriptor& a, const StoreDescriptor& b) 
 
 }  // namespace
 
-StoreWatch::StoreWatch(const FrontContext& context, StoresPort* port)
-    : FrontPart(context), port_(port) {
+StoreWatch::StoreWatch(PartList* parts, const FrontOptions* options, StorePort* store,
+                       api::Router* router, MetaClient* meta, StoresPort* port)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      router_(router),
+      meta_(meta),
+      port_(port) {
   // The router has begun with the saved book, or else with the list in the manifest.
   store_->SetStores(router_->Stores());
   if (options_->stores_period > Duration::zero()) tasks_.Spawn(Watch());

@@ -10,6 +10,7 @@
 
 #include <vector>
 
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/condition.h"
 
@@ -18,7 +19,8 @@ namespace rasputin::server {
 class StoreWatch : public FrontPart {
  public:
   // `port` may be null.
-  StoreWatch(const FrontContext& context, StoresPort* port);
+  StoreWatch(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+             MetaClient* meta, StoresPort* port);
 
   // Has the list read soon. Reads are at least a second apart.
   void ReadSoon() { due_.Raise(); }
@@ -28,6 +30,10 @@ class StoreWatch : public FrontPart {
   // Rewrites this store's row if the list has one and it is outdated.
   Task<> Register(std::vector<type::v1::StoreDescriptor> stores);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   StoresPort* const port_;
   Wakeup due_{scheduler_};
 };

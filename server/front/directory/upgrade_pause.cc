@@ -53,7 +53,7 @@ Task<AnswerOr<UpgradePause::Result>> UpgradePause::Drive(
     bool release, std::vector<type::v1::StoreDescriptor> cached, Instant deadline) {
   const Instant listed_by = std::min(deadline, now().boot + options_->status_wait);
   const auto listed = co_await meta_->ReadStores(listed_by);
-  StorePoll poll(*this, listed.ok() ? *listed : cached);
+  StorePoll poll(options_, scheduler_, dispatcher_, listed.ok() ? *listed : cached);
   co_await poll.Survey(deadline);
   // If all have missed a raise, they have prepared it, and so refuse the hold.
   uint32_t version = version_->in_force();
@@ -75,7 +75,7 @@ Task<> UpgradePause::Adopt() {
   if (!version_->MayHaveMissedHold()) co_return;
   const auto listed = co_await meta_->ReadStores(now().boot + options_->status_wait);
   if (!listed.ok()) co_return;
-  StorePoll poll(*this, *listed);
+  StorePoll poll(options_, scheduler_, dispatcher_, *listed);
   co_await poll.Survey(Instant::max());
   for (const auto& store : poll.stores()) version_->AdoptHold(store.version().held_at());
 }

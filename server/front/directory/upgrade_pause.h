@@ -10,6 +10,9 @@
 #include <vector>
 
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -17,7 +20,13 @@ namespace rasputin::server {
 class UpgradePause : public FrontPart {
  public:
   using Result = admin::v1::HoldUpgradeResponse;
-  using FrontPart::FrontPart;
+  UpgradePause(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher,
+               MetaClient* meta, ClusterVersion* version)
+      : FrontPart(parts),
+        options_(options),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        version_(version) {}
 
   // See ClusterService.HoldUpgrade. kOk means that at least one store has saved the change. The
   // `cached` stores are asked if the meta range is silent. It goes on if the caller is cancelled.
@@ -30,6 +39,11 @@ class UpgradePause : public FrontPart {
  private:
   Task<AnswerOr<Result>> Drive(bool release, std::vector<type::v1::StoreDescriptor> cached,
                                Instant deadline);
+
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
 };
 
 }  // namespace rasputin::server

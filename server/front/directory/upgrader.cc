@@ -44,7 +44,15 @@ RangeAnswer RefuseUnconfirmed(const admin::v1::StoreStatus& store, uint32_t vers
 
 }  // namespace
 
-Upgrader::Upgrader(const FrontContext& context) : FrontPart(context), hold_(context) {
+Upgrader::Upgrader(PartList* parts, const FrontOptions* options, StorePort* store,
+                   Dispatcher* dispatcher, MetaClient* meta, ClusterVersion* version)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      dispatcher_(dispatcher),
+      meta_(meta),
+      version_(version),
+      hold_(parts, options, dispatcher, meta, version) {
   tasks_.Spawn(Watch());
 }
 
@@ -80,7 +88,7 @@ Task<AnswerOr<Upgrader::Result>> Upgrader::Attempt(Instant deadline, bool only_i
   if (!version.ok()) co_return version;
   const auto listed = co_await meta_->ReadStores(deadline);
   if (!listed.ok()) co_return listed;
-  StorePoll poll(*this, *listed);
+  StorePoll poll(options_, scheduler_, dispatcher_, *listed);
   co_await poll.Survey(deadline);
 
   const UpgradePlan plan = PlanUpgrade(*version, poll.stores());

@@ -18,7 +18,8 @@ class Upgrader : public FrontPart {
  public:
   using Result = admin::v1::FinishUpgradeResponse;
 
-  explicit Upgrader(const FrontContext& context);
+  Upgrader(PartList* parts, const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
+           MetaClient* meta, ClusterVersion* version);
 
   // See ClusterService.FinishUpgrade. It goes on if the caller is cancelled.
   Task<AnswerOr<Result>> Finish(Instant deadline);
@@ -31,6 +32,11 @@ class Upgrader : public FrontPart {
   // Has all stores write `wanted` into their manifests. It fails if one does not do so in time.
   Task<RangeAnswer> Record(StorePoll* poll, admin::v1::StoreVersion wanted, Instant deadline);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
   UpgradePause hold_;
 };
 

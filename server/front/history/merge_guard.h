@@ -11,13 +11,15 @@
 #include <optional>
 
 #include "rasputin/storage/v1/history.pb.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class MergeGuard : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  MergeGuard(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher)
+      : FrontPart(parts), options_(options), dispatcher_(dispatcher) {}
 
   // Answers kOk if the ranges may merge now. If a protected timestamp is in the way, the outcome is
   // kFailedPrecondition with a `retry_after`.
@@ -34,6 +36,9 @@ class MergeGuard : public FrontPart {
   // read again.
   Task<std::optional<RangeAnswer>> Guard(Pair<range::RangeDescriptor> ranges,
                                          Pair<storage::v1::CloseResult> windows, Instant deadline);
+
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
 };
 
 }  // namespace rasputin::server

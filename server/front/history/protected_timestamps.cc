@@ -106,8 +106,14 @@ void ProtectedTimestamps::Hold::LingerFor(Duration time) {
   lingers_ = time;
 }
 
-ProtectedTimestamps::ProtectedTimestamps(const FrontContext& context, RangeCloser* closer)
-    : FrontPart(context), holder_(HolderOf(options_->seed, self_)), closer_(closer) {
+ProtectedTimestamps::ProtectedTimestamps(PartList* parts, const FrontOptions* options, StoreId self,
+                                         StorePort* store, RangeCloser* closer)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      holder_(HolderOf(options_->seed, self_)),
+      closer_(closer) {
   tasks_.Spawn(KeepRenewing());
   tasks_.Spawn(KeepReportingReleases());
 }

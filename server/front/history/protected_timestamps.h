@@ -80,7 +80,8 @@ class ProtectedTimestamps : public FrontPart {
     bool lapsed_ = false;   // A renewal was left out because the client was stalled.
   };
 
-  ProtectedTimestamps(const FrontContext& context, RangeCloser* closer);
+  ProtectedTimestamps(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                      RangeCloser* closer);
 
   // Closes all ranges of the interval at `at` or above [T-3]. Concurrent calls share log entries.
   Task<RangeAnswer> Close(CollectionInterval interval, uint64_t at, Instant deadline);
@@ -178,6 +179,9 @@ class ProtectedTimestamps : public FrontPart {
   // Tells the ranges of the readers that have finished [T-62].
   Task<> KeepReportingReleases();
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
   const HistoryOptions& history_ = options_->history;
   const uint64_t holder_;  // Stands for this process in the windows.
   RangeCloser* const closer_;

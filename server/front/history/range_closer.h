@@ -19,7 +19,9 @@
 
 #include "kv/history/history_start.h"
 #include "rasputin/storage/v1/history.pb.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/history/collection_interval.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -56,7 +58,8 @@ class RangeCloser : public FrontPart {
     std::map<uint64_t, uint64_t> ended_before;  // The key is the collection id [T-63].
   };
 
-  using FrontPart::FrontPart;
+  RangeCloser(PartList* parts, Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts), dispatcher_(dispatcher), meta_(meta) {}
 
   // The intervals may overlap, and there must be one. An empty interval stands for its start. A
   // failure is the first one; the other ranges were still tried, and the result is theirs. If the
@@ -90,6 +93,8 @@ class RangeCloser : public FrontPart {
   // Returns the call that serves all of the waiters. There must be one, and none may have expired.
   static RangeCall SharedCall(const std::vector<Waiter>& waiters);
 
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   std::map<Lane, std::vector<Waiter>> lanes_;  // Lists the busy lanes with those who come next.
 };
 

@@ -27,8 +27,15 @@ constexpr Duration kTellPause = std::chrono::milliseconds(20);
 
 }  // namespace
 
-RealTimeOrder::RealTimeOrder(const FrontContext& context)
-    : FrontPart(context), default_unknown_(options_->directory_period > Duration::zero()) {
+RealTimeOrder::RealTimeOrder(PartList* parts, const FrontOptions* options, StorePort* store,
+                             api::Router* router, Dispatcher* dispatcher, MetaClient* meta)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      router_(router),
+      dispatcher_(dispatcher),
+      meta_(meta),
+      default_unknown_(options_->directory_period > Duration::zero()) {
   if (default_unknown_) tasks_.Spawn(ReadDefault());
 }
 

@@ -10,13 +10,16 @@
 #include <string>
 
 #include "api/route/full_key.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class RealTimeOrder : public FrontPart {
  public:
-  explicit RealTimeOrder(const FrontContext& context);
+  RealTimeOrder(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+                Dispatcher* dispatcher, MetaClient* meta);
 
   // These return true if answers about the collection must wait, or if that is not known.
   bool AppliesTo(const type::v1::Collection& collection) const {
@@ -46,6 +49,11 @@ class RealTimeOrder : public FrontPart {
   // Reads `default`, of which a node starts with the cluster's first record.
   Task<> ReadDefault();
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   bool default_unknown_;
 };
 

@@ -30,8 +30,14 @@ uint64_t RetentionOf(const Collection& collection) {
 
 }  // namespace
 
-RetentionKeeper::RetentionKeeper(const FrontContext& context, RangeCloser* closer)
-    : FrontPart(context), closer_(closer) {
+RetentionKeeper::RetentionKeeper(PartList* parts, const FrontOptions* options, StorePort* store,
+                                 api::Router* router, MetaClient* meta, RangeCloser* closer)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      router_(router),
+      meta_(meta),
+      closer_(closer) {
   if (options_->history.retention_period > Duration::zero()) tasks_.Spawn(KeepChecking());
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <set>
 
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -18,7 +19,8 @@ class RangeCloser;
 
 class RetentionKeeper : public FrontPart {
  public:
-  RetentionKeeper(const FrontContext& context, RangeCloser* closer);
+  RetentionKeeper(PartList* parts, const FrontOptions* options, StorePort* store,
+                  api::Router* router, MetaClient* meta, RangeCloser* closer);
 
   // Gives all ranges the retention of `collection`, or a newer one. It needs cluster version 3, and
   // goes on if the task is cancelled.
@@ -32,6 +34,10 @@ class RetentionKeeper : public FrontPart {
   // Reads the collection, and applies it unless its retention is `present_ms`.
   Task<> Repair(type::v1::Collection cached, uint64_t present_ms);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   RangeCloser* const closer_;
   std::set<uint64_t> repairing_;  // These collections are being repaired.
 };

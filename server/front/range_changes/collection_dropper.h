@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <string>
 
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -21,7 +23,8 @@ RangeCall EmptyRangeCall(uint64_t collection_id, std::string key, Instant deadli
 
 class CollectionDropper : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  CollectionDropper(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts), router_(router), dispatcher_(dispatcher), meta_(meta) {}
 
   // kOk means that the collection is gone. The value is the number of ranges that this call has
   // emptied, also after a failure. The outcome is kNotFound for an unknown name, and
@@ -44,6 +47,10 @@ class CollectionDropper : public FrontPart {
   // These two deal with the range at the span's cursor, and put the rest back into the queue.
   Task<> EmptyRange(Progress* drop, KeySpan span);
   Task<> ConfirmForeignRange(Progress* drop, KeySpan span);
+
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
 };
 
 }  // namespace rasputin::server

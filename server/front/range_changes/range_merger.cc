@@ -78,10 +78,16 @@ MergeVerdict RefusalForNow(std::string message) {
 }
 
 // Takes the steps of one merge, or of its rollback. The caller has claimed the left range.
-class MergeSteps : private FrontContext {
+class MergeSteps {
  public:
-  MergeSteps(const FrontContext& context, MergeGuard* guard, RangeMerger::Request wanted)
-      : FrontContext(context), guard_(guard), wanted_(wanted) {}
+  MergeSteps(api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
+             MergeGuard* guard, RangeMerger::Request wanted)
+      : router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        guard_(guard),
+        wanted_(wanted) {}
 
   Task<MergeVerdict> Attempt(Instant deadline);
   // Rolls back the merge that `left` notes.
@@ -102,6 +108,10 @@ class MergeSteps : private FrontContext {
   // Ends a merge that the left range has abandoned.
   Task<> ThawAndClearNote();
 
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   MergeGuard* const guard_;
   const RangeMerger::Request wanted_;
   int window_checks_ = 0;
@@ -161,7 +171,7 @@ Task<MergeVerdict> MergeSteps::AskWhetherMerged(Instant deadline) {
     call.range = RangeId(wanted_.right);
     call.store = store;
     call.repeatable = true;
-    call.deadline = std::min(deadline, now().boot + kAskDuration);
+    call.deadline = std::min(deadline, scheduler_->now().boot + kAskDuration);
     const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
     const auto& absorber = answer.response.descriptors;
     if (answer.outcome() == Outcome::kNotFound && !absorber.empty()) {
@@ -222,7 +232,7 @@ Task<MergeVerdict> MergeSteps::Execute(Instant deadline) {
   storage::v1::MergeRanges merge;
   *merge.mutable_frozen() = *frozen;
   const RangeAnswer merged = co_await dispatcher_->Send(
-      PinnedCommand(kv::Operation::kMerge, left_, merge, now().boot + kAbsorbDuration));
+      PinnedCommand(kv::Operation::kMerge, left_, merge, scheduler_->now().boot + kAbsorbDuration));
   if (!merged.ok()) co_return co_await RollBack(merged.response.message);
   const RangeDescriptor& absorbed = frozen->right();
   left_.clear_merge();
@@ -238,7 +248,7 @@ Task<AnswerOr<storage::v1::FreezeResult>> MergeSteps::Freeze(Instant deadline) {
   freeze.set_left_range_id(wanted_.left);
   for (const uint64_t store : range::StoresOf(left_)) freeze.add_store_ids(store);
   while (true) {
-    const Instant until = std::min(deadline, now().boot + kFreezeDuration);
+    const Instant until = std::min(deadline, scheduler_->now().boot + kFreezeDuration);
     const auto frozen = co_await dispatcher_->Ask<storage::v1::FreezeResult>(
         PinnedCommand(kv::Operation::kFreeze, right_, freeze, until));
     if (frozen.ok()) co_return frozen;
@@ -257,7 +267,8 @@ Task<AnswerOr<storage::v1::FreezeResult>> MergeSteps::Freeze(Instant deadline) {
 Task<RangeAnswer> MergeSteps::Publish() {
   storage::v1::MetaCommand command;
   *command.mutable_put_ranges()->add_ranges() = left_;
-  co_await meta_->Command(std::move(command), /*repeatable=*/true, now().boot + kPublishDuration);
+  co_await meta_->Command(std::move(command), /*repeatable=*/true,
+                          scheduler_->now().boot + kPublishDuration);
   co_return RangeAnswer();
 }
 
@@ -266,8 +277,9 @@ Task<RangeAnswer> MergeSteps::RollBack(std::string why) {
   storage::v1::MergeAbandon abandon;
   abandon.set_right_range_id(right_.range_id());
   abandon.set_right_generation(right_generation_);
-  RangeAnswer answer = co_await dispatcher_->Send(RangeCommand(
-      kv::Operation::kMergeAbandon, left_.start_key(), abandon, now().boot + kRollbackDuration));
+  RangeAnswer answer =
+      co_await dispatcher_->Send(RangeCommand(kv::Operation::kMergeAbandon, left_.start_key(),
+                                              abandon, scheduler_->now().boot + kRollbackDuration));
   if (!answer.ok() && !IsRefusal(answer)) {
     answer.response.outcome = Outcome::kOutcomeUnknown;
     answer.response.message = absl::StrCat(
@@ -290,14 +302,14 @@ Task<> MergeSteps::ThawAndClearNote() {
   storage::v1::ThawRange thaw;
   thaw.set_left_range_id(wanted_.left);
   thaw.set_right_generation(right_generation_);
-  const RangeAnswer thawed = co_await dispatcher_->Send(
-      RangeCommand(kv::Operation::kThaw, right_.start_key(), thaw, now().boot + kRollbackDuration));
+  const RangeAnswer thawed = co_await dispatcher_->Send(RangeCommand(
+      kv::Operation::kThaw, right_.start_key(), thaw, scheduler_->now().boot + kRollbackDuration));
   if (!thawed.ok()) co_return;
   storage::v1::MergeEnd end;
   end.set_right_range_id(right_.range_id());
   end.set_right_generation(right_generation_);
   co_await dispatcher_->Send(RangeCommand(kv::Operation::kMergeEnd, left_.start_key(), end,
-                                          now().boot + kRollbackDuration));
+                                          scheduler_->now().boot + kRollbackDuration));
 }
 
 Task<> MergeSteps::RollBackNoted(RangeDescriptor left) {
@@ -307,8 +319,8 @@ Task<> MergeSteps::RollBackNoted(RangeDescriptor left) {
   right_.set_start_key(left_.end_key());
   if (left_.merge().abandoned()) {
     // The left range may have split since then, so the right one is found by its id.
-    const auto right =
-        co_await meta_->FindRangeById(right_.range_id(), now().boot + kRollbackDuration);
+    const auto right = co_await meta_->FindRangeById(right_.range_id(),
+                                                     scheduler_->now().boot + kRollbackDuration);
     if (!right.ok()) co_return;
     right_ = *right;
   }
@@ -322,7 +334,7 @@ Task<AnswerOr<RangeDescriptor>> RangeMerger::Merge(Request wanted, Instant deadl
 }
 
 Task<AnswerOr<RangeDescriptor>> RangeMerger::Drive(Request wanted, Instant deadline, bool claimed) {
-  MergeSteps steps(*this, guard_, wanted);
+  MergeSteps steps(router_, scheduler_, dispatcher_, meta_, guard_, wanted);
   for (int round = 1;; ++round) {
     if (claimed) {
       const MergeVerdict verdict = co_await steps.Attempt(deadline);
@@ -378,7 +390,7 @@ Task<> RangeMerger::RollBackIfOrphaned(uint64_t left_range_id) {
   if (!it->second.leads || !Claim(left_range_id)) co_return;
   Request orphan;
   orphan.left = left_range_id;
-  MergeSteps steps(*this, guard_, orphan);
+  MergeSteps steps(router_, scheduler_, dispatcher_, meta_, guard_, orphan);
   co_await steps.RollBackNoted(it->second.left);
   Release(left_range_id);
 }

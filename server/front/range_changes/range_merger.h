@@ -15,6 +15,7 @@
 #include <map>
 #include <set>
 
+#include "server/front/directory/meta_client.h"
 #include "server/front/history/merge_guard.h"
 #include "server/front/routing/front_part.h"
 
@@ -31,7 +32,14 @@ class RangeMerger : public FrontPart {
     bool waits = false;
   };
 
-  RangeMerger(const FrontContext& context, MergeGuard* guard) : FrontPart(context), guard_(guard) {}
+  RangeMerger(PartList* parts, StoreId self, api::Router* router, Dispatcher* dispatcher,
+              MetaClient* meta, MergeGuard* guard)
+      : FrontPart(parts),
+        self_(self),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        guard_(guard) {}
 
   // Merges the left range with its right neighbour, and returns the merged range.
   // kFailedPrecondition means that the merge did not happen, and the message says why. After
@@ -61,6 +69,10 @@ class RangeMerger : public FrontPart {
   // Rolls back a merge that is still noted after the grace period, unless this node drives it.
   Task<> RollBackIfOrphaned(uint64_t left_range_id);
 
+  const StoreId self_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   MergeGuard* const guard_;
   std::set<uint64_t> busy_;               // The left ranges for which IsBusy is true.
   std::map<uint64_t, NotedMerge> noted_;  // The key is the id of the left range.

@@ -13,6 +13,8 @@
 #include <string>
 
 #include "rasputin/storage/v1/storage.pb.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -25,7 +27,8 @@ struct SplitRanges {
 
 class RangeSplitter : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  RangeSplitter(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts), router_(router), dispatcher_(dispatcher), meta_(meta) {}
 
   // Makes a range of `collection_id` begin at `full_key`, and publishes it. If the range refuses,
   // the outcome is kFailedPrecondition or kInvalidArgument, with the range's reason. The ranges are
@@ -48,6 +51,10 @@ class RangeSplitter : public FrontPart {
   std::optional<SplitRanges> FindChild(const storage::v1::SplitCommand& split) const;
   // Writes the ranges to the directory.
   Task<AnswerOr<SplitRanges>> Publish(SplitRanges ranges, Instant deadline);
+
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
 };
 
 }  // namespace rasputin::server

@@ -12,15 +12,21 @@
 #include <vector>
 
 #include "rasputin/storage/v1/storage.pb.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
 
-class RangeWalk : public FrontContext {
+class RangeWalk {
  public:
   // Each walk of this object ends by `deadline`.
-  RangeWalk(const FrontContext& context, Instant deadline)
-      : FrontContext(context), deadline_(deadline) {}
+  RangeWalk(api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
+            Instant deadline)
+      : router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        deadline_(deadline) {}
 
   // The command must be repeatable. Returns the bodies of the answers, or else the first failure.
   Task<AnswerOr<std::vector<std::string>>> Send(uint64_t collection, kv::Operation operation,
@@ -33,6 +39,10 @@ class RangeWalk : public FrontContext {
   // Sends the call to the ranges from its first key up to `end`.
   Task<> Cover(RangeCall call, std::string end, AnswerOr<std::vector<std::string>>* answers) const;
 
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   const Instant deadline_;
 };
 

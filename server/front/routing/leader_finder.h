@@ -7,18 +7,31 @@
 #define RASPUTIN_SERVER_FRONT_ROUTING_LEADER_FINDER_H_
 
 #include "rasputin/admin/v1/admin.pb.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class LeaderFinder : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  LeaderFinder(PartList* parts, const FrontOptions* options, StoreId self, api::Router* router,
+               Dispatcher* dispatcher)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        router_(router),
+        dispatcher_(dispatcher) {}
   using Report = admin::v1::DescribeRangeResponse;
 
   // Returns the report of the serving leader, or else the first report of any member, or else the
   // last failure. With `briefly`, the report omits operations and decisions.
   Task<AnswerOr<Report>> Find(range::RangeDescriptor range, Instant deadline, bool briefly);
+
+ private:
+  const FrontOptions* const options_;
+  const StoreId self_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
 };
 
 }  // namespace rasputin::server

@@ -10,8 +10,8 @@
 
 namespace rasputin::server {
 
-Workers::Workers(const FrontContext& context, WorkerPort* port)
-    : FrontPart(context),
+Workers::Workers(PartList* parts, WorkerPort* port)
+    : FrontPart(parts),
       port_(port),
       threads_{Semaphore(scheduler_, port ? port->CountThreads(WorkKind::kPasswords) : 1),
                Semaphore(scheduler_, port ? port->CountThreads(WorkKind::kFiles) : 1)} {}

@@ -18,7 +18,7 @@ namespace rasputin::server {
 class Workers : public FrontPart {
  public:
   // `port` may be null. The work then runs in a later turn of the front end.
-  Workers(const FrontContext& context, WorkerPort* port);
+  Workers(PartList* parts, WorkerPort* port);
 
   // `work` may outlive the task, so it must share what it uses, and touch nothing of the front end.
   // Returns false if the deadline came before the work began.

@@ -98,7 +98,7 @@ Task<AttemptResult> VotedAttempt::Decide(Plan* plan, const AnswerWatch* watch, I
     if (prepares_.under_way() == 0) break;
     auto vote = co_await prepares_.Next();
     const auto [part, sent_at] = vote.subject;
-    watch->on_answer(*part, vote.answer, now().boot - sent_at);
+    watch->on_answer(*part, vote.answer, scheduler_->now().boot - sent_at);
     CountVotes(*part, std::move(vote.answer));
   }
   if (sent_ < plan->parts.size()) has_no_ = true;  // The remaining ranges are never asked.
@@ -153,7 +153,7 @@ void VotedAttempt::Begin() {
   CHECK_EQ(std::count_if(parts.begin(), parts.end(), has_primary), 1) << "[T-11]";
   CHECK_EQ(order_.kind == VoteOrder::Kind::kByRank, order_.rank != 0) << "[T-15]";
   const kv::AttemptId id = numbers_->Begin(plan_->outline.keys_size());
-  const uint64_t clock_ms = store_->ClockVersion(now()) >> 16;
+  const uint64_t clock_ms = store_->ClockVersion(scheduler_->now()) >> 16;
   attempt_.set_client_id(id.client_id);
   attempt_.set_first_sequence(id.first_sequence);
   attempt_.set_issued_at_ms(clock_ms > kDatedBackMs ? clock_ms - kDatedBackMs : 1);
@@ -190,9 +190,9 @@ void VotedAttempt::PrepareNext(Instant deadline) {
   if (order_.kind == VoteOrder::Kind::kByKey || order_.reads_much) {
     part->body.set_get_bytes_max(kv::kTxnGetBytesMax - get_bytes_);
   }
-  RangeCall prepare = CallFor(*part, kv::Operation::kPrepare, now().boot, deadline);
+  RangeCall prepare = CallFor(*part, kv::Operation::kPrepare, scheduler_->now().boot, deadline);
   prepare.renames = plan_->renames;
-  prepares_.Send(std::move(prepare), {part, now().boot});
+  prepares_.Send(std::move(prepare), {part, scheduler_->now().boot});
 }
 
 void VotedAttempt::CountVotes(const Plan::Part& part, RangeAnswer answer) {

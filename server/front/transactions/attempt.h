@@ -16,7 +16,6 @@
 
 #include "kv/format/command.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/parallel_calls.h"
 #include "server/front/transactions/plan.h"
@@ -84,11 +83,18 @@ struct AnswerWatch {
 
 // Runs a branch by two-phase commit. Its task takes the three public steps in their order, and must
 // not be cancelled, because the locks would be left to a lock resolver.
-class VotedAttempt : public FrontContext {
+class VotedAttempt {
  public:
-  VotedAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
-               VoteOrder order)
-      : FrontContext(context), resolver_(resolver), numbers_(numbers), order_(std::move(order)) {}
+  VotedAttempt(StoreId self, StorePort* store, FrontCounters* counters, Scheduler* scheduler,
+               Dispatcher* dispatcher, Resolver* resolver, AttemptNumbers* numbers, VoteOrder order)
+      : self_(self),
+        store_(store),
+        counters_(counters),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        resolver_(resolver),
+        numbers_(numbers),
+        order_(std::move(order)) {}
 
   // Collects the votes until `deadline`, and returns as soon as the result is certain. The plan and
   // the watch are not needed afterwards.
@@ -108,13 +114,18 @@ class VotedAttempt : public FrontContext {
   // Takes note of what has become of an attempt that its coordinator could not commit.
   void NoteOutcome(const storage::v1::TxnOutcome& stands);
 
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
   const VoteOrder order_;
   Plan* plan_ = nullptr;  // These two are valid during Decide.
   const AnswerWatch* watch_ = nullptr;
   storage::v1::TxnAttempt attempt_;
-  ParallelCalls<std::pair<const Plan::Part*, Instant>> prepares_{*this};
+  ParallelCalls<std::pair<const Plan::Part*, Instant>> prepares_{scheduler_, dispatcher_};
   bool first_goes_alone_ = false;
   size_t sent_ = 0;   // This many parts have been asked.
   size_t reads_ = 0;  // This many parts with gets are under way.

@@ -102,7 +102,7 @@ CommitGate::Pass::~Pass() {
 }
 
 void CommitGate::Pass::Occupy() {
-  occupied_at_ = gate_->now().boot;
+  occupied_at_ = gate_->scheduler_->now().boot;
   for (Place& place : places_) {
     if (std::exchange(place.is_held, true)) continue;
     if (place.flow->window.is_idle()) ++gate_->busy_ranges_;
@@ -126,7 +126,7 @@ void CommitGate::Pass::OnVote(const RangeAnswer& answer) {
     Flow& flow = *place.flow;
     if (!place.is_held || flow.range != answer.range.value()) continue;
     if (answer.ok()) {
-      flow.window.OnVote(place.cost, gate_->now().boot - occupied_at_,
+      flow.window.OnVote(place.cost, gate_->scheduler_->now().boot - occupied_at_,
                          gate_->router_->Leader(flow.range), flow.is_awaited, gate_->busy_ranges_);
     } else {
       flow.window.OnFailure(place.cost);
@@ -150,15 +150,20 @@ bool CommitGate::Pass::Keep(uint64_t bytes) {
   return !has_dropped_;
 }
 
-CommitGate::CommitGate(const FrontContext& context, TaskGroup* tasks)
-    : FrontContext(context),
+CommitGate::CommitGate(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+                       Scheduler* scheduler, Dispatcher* dispatcher, TaskGroup* tasks)
+    : options_(options),
+      counters_(counters),
+      router_(router),
+      scheduler_(scheduler),
+      dispatcher_(dispatcher),
       tasks_(tasks),
       small_values_(scheduler_, (options_->transactions.value_bytes_max + 1) / 2),
       large_values_(scheduler_, (options_->transactions.value_bytes_max + 1) / 2) {}
 
 std::shared_ptr<CommitGate::Pass> CommitGate::PassFor(const storage::v1::Transaction& transaction,
                                                       const Branch& branch, bool is_new) {
-  if (now().boot >= next_sweep_) Sweep();
+  if (scheduler_->now().boot >= next_sweep_) Sweep();
   auto pass = std::make_shared<Pass>(this);
   pass->is_new_ = is_new;
   const std::string none;
@@ -213,7 +218,7 @@ CommitGate::Flow* CommitGate::FlowOf(uint64_t range) {
 // A range that is down is remembered for as long as it exists. Otherwise each rare commit would
 // lock its other keys again.
 void CommitGate::Sweep() {
-  next_sweep_ = now().boot + kSweepPeriod;
+  next_sweep_ = scheduler_->now().boot + kSweepPeriod;
   for (auto entry = flows_.begin(); entry != flows_.end();) {
     Flow& flow = entry->second;
     const bool stays = std::exchange(flow.was_used, false) || flow.passes > 0 || flow.is_awaited ||
@@ -243,25 +248,27 @@ bool CommitGate::TryAdmit(Pass* pass) {
 // Nothing is lost by a long wait for a range that is down. But a job that has waited for room must
 // have time left, or its attempt would be the wasted work that the gate is meant to save.
 Task<std::optional<RangeAnswer>> CommitGate::Admit(Pass* pass, uint64_t bytes, Instant until) {
-  const Instant last_start = until - std::min(kAttemptReserve, (until - now().boot) / 2);
+  const Instant last_start =
+      until - std::min(kAttemptReserve, (until - scheduler_->now().boot) / 2);
   while (!TryAdmit(pass)) {
     Flow* const obstacle = ObstacleOf(*pass, /*is_in_line=*/false);
     const bool is_down = obstacle->failure != nullptr;
     if (is_down) StartProbing(obstacle);
-    if (is_down && now().boot >= until) co_return *obstacle->failure;
+    if (is_down && scheduler_->now().boot >= until) co_return *obstacle->failure;
     const LineKey key(is_down, is_down ? obstacle->range : pass->collection_);
     const Instant waits_until = is_down ? until : last_start;
-    if (now().boot >= waits_until || !HasRoomIn(key, waits_until - now().boot))
+    if (scheduler_->now().boot >= waits_until ||
+        !HasRoomIn(key, waits_until - scheduler_->now().boot))
       co_return TurnAway(*obstacle);
     Waiter waiter(this, key, pass, bytes, obstacle);
     Await(obstacle);
     WakeIfOpen(*obstacle);
     if (!std::exchange(is_serving_, true)) tasks_->Spawn(ServeLines());
-    const Instant began = now().boot;
+    const Instant began = scheduler_->now().boot;
     Line* const line = &waiter.line->second;
     const uint64_t admitted = line->admitted;
     co_await waiter.called.Wait(waits_until);
-    const std::chrono::duration<double> waited = now().boot - began;
+    const std::chrono::duration<double> waited = scheduler_->now().boot - began;
     if (waited >= kTellingWait && !is_down) {
       line->rate = static_cast<double>(line->admitted - admitted) / waited.count();
     } else if (waiter.is_admitted) {
@@ -284,7 +291,7 @@ bool CommitGate::HasRoomIn(const LineKey& key, Duration patience) const {
   }
   const bool is_down = key.first;
   if (is_down && own.jobs >= kShortLineJobs &&
-      now().boot - flows_.at(key.second).down_since > kElectionTimeMax) {
+      scheduler_->now().boot - flows_.at(key.second).down_since > kElectionTimeMax) {
     return false;
   }
   const Usage& all = is_down ? waiting_for_down_ : waiting_;
@@ -315,7 +322,7 @@ Task<> CommitGate::ServeLines() {
   while (true) {
     co_await opened_.Wait();
     AdmitWaiters();
-    co_await Sleep(kRestPerWaiter * static_cast<int64_t>(waiting_.jobs));
+    co_await scheduler_->Sleep(kRestPerWaiter * static_cast<int64_t>(waiting_.jobs));
   }
 }
 
@@ -381,7 +388,7 @@ BudgetQueue& CommitGate::MemoryFor(uint64_t bytes) {
 void CommitGate::OnAnswer(const std::string& key, const RangeAnswer& answer, Duration took) {
   if (!answer.range.IsSet() || !ShowsRangeDown(answer, took)) return;
   Flow* const flow = FlowOf(answer.range.value());
-  if (flow->failure == nullptr) flow->down_since = now().boot;
+  if (flow->failure == nullptr) flow->down_since = scheduler_->now().boot;
   flow->failure = std::make_unique<RangeAnswer>(answer);
   flow->key = key;
   StartProbing(flow);
@@ -396,8 +403,8 @@ Task<> CommitGate::Probe(Flow* flow) {
   while (true) {
     const Duration time = options_->transactions.attempt_duration;
     const KeyExtent extent{flow->key, flow->key, ""};
-    RangeAnswer answer =
-        co_await dispatcher_->Send(CallTo(extent, kv::Operation::kEnd, "", now().boot + time));
+    RangeAnswer answer = co_await dispatcher_->Send(
+        CallTo(extent, kv::Operation::kEnd, "", scheduler_->now().boot + time));
     // After a split, the key may lie in another range, whose failure says nothing about this one.
     if (answer.range.value() != flow->range || !ShowsRangeDown(answer, RangeWindow::kTargetMin)) {
       flow->failure.reset();
@@ -405,7 +412,7 @@ Task<> CommitGate::Probe(Flow* flow) {
       break;
     }
     if (answer.outcome() == range::Outcome::kNotLeader) *flow->failure = std::move(answer);
-    co_await Sleep(kProbePause);
+    co_await scheduler_->Sleep(kProbePause);
     if (flow->passes == 0) break;
   }
   flow->is_probed = false;

@@ -20,14 +20,14 @@
 #include "absl/container/inlined_vector.h"
 #include "rasputin/storage/v1/txn.pb.h"
 #include "server/front/routing/budget_queue.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/tasks/condition.h"
 #include "server/front/transactions/plan.h"
 #include "server/front/transactions/range_window.h"
 
 namespace rasputin::server {
 
-class CommitGate : public FrontContext {
+class CommitGate {
   struct Flow;
 
  public:
@@ -76,7 +76,8 @@ class CommitGate : public FrontContext {
   };
 
   // The gate's own work runs in `tasks`. Only a task may call the methods.
-  CommitGate(const FrontContext& context, TaskGroup* tasks);
+  CommitGate(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+             Scheduler* scheduler, Dispatcher* dispatcher, TaskGroup* tasks);
 
   // Finds the branch's ranges, as far as their routes are cached. Only a job that `is_new` waits
   // for room in their windows.
@@ -143,6 +144,11 @@ class CommitGate : public FrontContext {
   Task<> Probe(Flow* flow);
   BudgetQueue& MemoryFor(uint64_t bytes);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   TaskGroup* const tasks_;
   std::map<uint64_t, Flow> flows_;  // The key is the range's id.
   int64_t busy_ranges_ = 0;

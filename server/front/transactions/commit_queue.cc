@@ -225,14 +225,16 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
   bool is_single = false;
   while (!members.empty()) {
     is_single = members.size() == 1;
-    const Instant began = now().boot;
-    attempt = std::make_unique<GroupAttempt>(*this, resolver_, numbers_, gate_, group->common);
+    const Instant began = scheduler_->now().boot;
+    attempt =
+        std::make_unique<GroupAttempt>(options_, self_, store_, counters_, router_, scheduler_,
+                                       dispatcher_, resolver_, numbers_, gate_, group->common);
     const AttemptResult::Kind kind = co_await attempt->Decide(&members, expects_locks);
-    NoteResult(kind, now().boot - began, group.get());
+    NoteResult(kind, scheduler_->now().boot - began, group.get());
     if (members.empty()) break;
     // The others keep their place, and no newcomer can make them fail again.
     tasks_->Spawn(CleanUpAfter(std::exchange(attempt, nullptr)));
-    co_await Sleep(Duration());
+    co_await scheduler_->Sleep(Duration());
     std::erase_if(members, [](const auto& ballot) { return ballot->is_withdrawn; });
   }
   if (attempt == nullptr) co_return Release(group.get());
@@ -264,7 +266,8 @@ GroupAttempt::Members CommitQueue::Close(Group* group) {
   if (listed != open_by_ranges_.end() && listed->second == group) open_by_ranges_.erase(listed);
   GroupAttempt::Members members;
   members.reserve(group->members.size());
-  const Instant decided_by = now().boot + std::min(2 * group->vote_time, kTimeNeededMax);
+  const Instant decided_by =
+      scheduler_->now().boot + std::min(2 * group->vote_time, kTimeNeededMax);
   for (const auto& ballot : group->members) {
     if (!ballot->is_withdrawn && ballot->until > decided_by) members.push_back(ballot);
   }

@@ -14,19 +14,29 @@
 
 #include "absl/container/flat_hash_map.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/ballot.h"
 #include "server/front/transactions/group_attempt.h"
 
 namespace rasputin::server {
 
-class CommitQueue : public FrontContext {
+class CommitQueue {
  public:
   // The attempts run in `tasks`. All pointers must outlive the queue.
-  CommitQueue(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
-              CommitGate* gate, TaskGroup* tasks)
-      : FrontContext(context), resolver_(resolver), numbers_(numbers), gate_(gate), tasks_(tasks) {}
+  CommitQueue(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+              api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, Resolver* resolver,
+              AttemptNumbers* numbers, CommitGate* gate, TaskGroup* tasks)
+      : options_(options),
+        self_(self),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        resolver_(resolver),
+        numbers_(numbers),
+        gate_(gate),
+        tasks_(tasks) {}
 
   // Returns true if the ballot has to wait for others. Only a task may call this.
   bool Enter(std::shared_ptr<Ballot> ballot);
@@ -53,6 +63,13 @@ class CommitQueue : public FrontContext {
   // Lets those go on that wait for the group.
   void Release(Group* group);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
   CommitGate* const gate_;

@@ -35,11 +35,23 @@ uint64_t MemoryOfJob(const storage::v1::Transaction& transaction) {
 
 }  // namespace
 
-Coordinator::Coordinator(const FrontContext& context, Resolver* resolver)
-    : FrontPart(context),
+Coordinator::Coordinator(PartList* parts, const FrontOptions* options, StoreId self,
+                         StorePort* store, FrontCounters* counters, api::Router* router,
+                         Dispatcher* dispatcher, MetaClient* meta, Resolver* resolver)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      counters_(counters),
+      router_(router),
+      dispatcher_(dispatcher),
+      meta_(meta),
       numbers_(options_->seed ^ (self_.value() << 48), options_->transactions.crowded_sequences),
-      gate_(std::make_unique<CommitGate>(context, &tasks_)),
-      queue_(std::make_unique<CommitQueue>(context, resolver, &numbers_, gate_.get(), &tasks_)) {}
+      gate_(std::make_unique<CommitGate>(options, counters, router, parts->scheduler, dispatcher,
+                                         &tasks_)),
+      queue_(std::make_unique<CommitQueue>(options, self, store, counters, router, parts->scheduler,
+                                           dispatcher, resolver, &numbers_, gate_.get(), &tasks_)) {
+}
 
 Coordinator::~Coordinator() = default;
 
@@ -83,7 +95,8 @@ Task<RangeAnswer> Coordinator::CommitAsJob(CommitCall call, bool maybe_executed)
   const uint64_t ticket = next_ticket_++;
   call.bytes = MemoryOfJob(*call.transaction);
   call.share = TakeShare(call.bytes);
-  Job job(*this, gate_.get(), queue_.get(), ticket, std::move(call), maybe_executed);
+  Job job(options_, self_, store_, counters_, router_, scheduler_, dispatcher_, meta_, gate_.get(),
+          queue_.get(), ticket, std::move(call), maybe_executed);
   jobs_.emplace_hint(jobs_.end(), ticket, &job);
   const absl::Cleanup forget = [this, ticket] { jobs_.erase(ticket); };
   co_return co_await job.Run();

@@ -12,6 +12,8 @@
 #include <memory>
 
 #include "absl/strings/cord.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt_numbers.h"
@@ -26,7 +28,9 @@ class Resolver;
 
 class Coordinator : public FrontPart {
  public:
-  Coordinator(const FrontContext& context, Resolver* resolver);
+  Coordinator(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+              FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+              MetaClient* meta, Resolver* resolver);
   ~Coordinator() override;
 
   // Answers by the deadline. With kOk the body is a txn.v1.CommitResponse. Locks are cleaned up
@@ -43,6 +47,13 @@ class Coordinator : public FrontPart {
   // Counts a transaction against the limits, until the last copy of the result is gone.
   std::shared_ptr<void> TakeShare(uint64_t bytes);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   AttemptNumbers numbers_;
   const std::unique_ptr<CommitGate> gate_;
   const std::unique_ptr<CommitQueue> queue_;

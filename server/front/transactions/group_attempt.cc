@@ -84,7 +84,7 @@ void HearObjection(const Objection& objection, Voted* voted) {
 Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_locks) {
   const Members members = std::exchange(*undecided, {});
   CHECK(!members.empty() && !attempt_.has_value());
-  const Instant began = now().boot;
+  const Instant began = scheduler_->now().boot;
   for (const auto& member : members) member->is_voting = true;
   const auto plan = std::make_shared<Plan>(PlanFor(members));
   for (const auto& member : members) plan->renames = std::min(plan->renames, member->call.renames);
@@ -102,10 +102,10 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
     co_return AttemptResult::Kind::kStale;
   }
   const VoteOrder order = OrderFor(members, *plan, expects_locks);
-  attempt_.emplace(*this, resolver_, numbers_, order);
+  attempt_.emplace(self_, store_, counters_, scheduler_, dispatcher_, resolver_, numbers_, order);
   common.result = co_await Vote(&members, plan.get(), order.kind);
   common.order = order.kind;
-  common.took = now().boot - began;
+  common.took = scheduler_->now().boot - began;
   const AttemptResult::Kind kind = common.result.kind;
   if (members.size() == 1) {
     if (kind == AttemptResult::Kind::kDone)
@@ -164,8 +164,8 @@ Instant GroupAttempt::DeadlineFor(const Members& members) const {
   for (const auto& member : members) bytes += member->call.bytes;
   const Duration time = options_->transactions.attempt_duration +
                         kAttemptTimePerMebibyte * static_cast<int64_t>(bytes >> 20);
-  return std::min(
-      {std::max((*first)->until, now().boot + kGroupTimeMin), (*last)->until, now().boot + time});
+  return std::min({std::max((*first)->until, scheduler_->now().boot + kGroupTimeMin),
+                   (*last)->until, scheduler_->now().boot + time});
 }
 
 const std::string* GroupAttempt::AnchorOf(const Ballot& member) const {

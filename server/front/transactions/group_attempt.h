@@ -12,21 +12,27 @@
 #include <utility>
 #include <vector>
 
-#include "server/front/routing/front_part.h"
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/ballot.h"
 
 namespace rasputin::server {
 
 // Its task takes the three steps of a VotedAttempt, and must not be cancelled.
-class GroupAttempt : public FrontContext {
+class GroupAttempt {
  public:
   using Members = std::vector<std::shared_ptr<Ballot>>;
 
   // Several members must all have a key in each of the `common` ranges.
-  GroupAttempt(const FrontContext& context, Resolver* resolver, AttemptNumbers* numbers,
-               CommitGate* gate, RangeIds common)
-      : FrontContext(context),
+  GroupAttempt(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+               api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
+               Resolver* resolver, AttemptNumbers* numbers, CommitGate* gate, RangeIds common)
+      : options_(options),
+        self_(self),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
         resolver_(resolver),
         numbers_(numbers),
         gate_(gate),
@@ -53,6 +59,13 @@ class GroupAttempt : public FrontContext {
   // Returns the members that it has not answered.
   static Members AnswerFailed(const Members& members, const Voted& common);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   Resolver* const resolver_;
   AttemptNumbers* const numbers_;
   CommitGate* const gate_;

@@ -73,16 +73,25 @@ void AdmitUnknown(RangeAnswer* answer) {
   answer->unreachable = false;
 }
 
-Job::Job(const FrontContext& context, CommitGate* gate, CommitQueue* queue, uint64_t ticket,
-         CommitCall call, bool maybe_executed)
-    : FrontContext(context),
+Job::Job(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+         api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
+         CommitGate* gate, CommitQueue* queue, uint64_t ticket, CommitCall call,
+         bool maybe_executed)
+    : options_(options),
+      self_(self),
+      store_(store),
+      counters_(counters),
+      router_(router),
+      scheduler_(scheduler),
+      dispatcher_(dispatcher),
+      meta_(meta),
       gate_(gate),
       queue_(queue),
       call_(std::move(call)),
-      began_(now().boot),
+      began_(scheduler_->now().boot),
       attempts_until_(call_.deadline - std::min((call_.deadline - began_) / 10, kAbortReserveMax)),
       maybe_executed_(maybe_executed) {
-  contention_.rank = RankOf(store_->ClockVersion(now()), ticket, self_);
+  contention_.rank = RankOf(store_->ClockVersion(scheduler_->now()), ticket, self_);
 }
 
 Job::~Job() {
@@ -91,7 +100,7 @@ Job::~Job() {
 
 Task<RangeAnswer> Job::Run() {
   std::optional<RangeAnswer> answer;
-  while (!answer.has_value() && now().boot < attempts_until_) {
+  while (!answer.has_value() && scheduler_->now().boot < attempts_until_) {
     Next next = co_await TryOnce();
     if (auto* given = std::get_if<RangeAnswer>(&next)) {
       answer = std::move(*given);
@@ -99,7 +108,7 @@ Task<RangeAnswer> Job::Run() {
       answer = co_await Conclude(std::move(*conclusion));
     } else if (std::get<Retry>(next) == Retry::kAfterPause) {
       const Duration pause = std::chrono::milliseconds(std::min(pauses_++, kPauseMsMax));
-      co_await SleepUntil(std::min(now().boot + pause, call_.deadline));
+      co_await scheduler_->SleepUntil(std::min(scheduler_->now().boot + pause, call_.deadline));
     }
   }
   if (!answer.has_value()) answer = LastFailure();
@@ -181,12 +190,12 @@ Task<Job::Next> Job::Mend(const Plan* plan) {
 Task<Job::Next> Job::Read(Plan plan) {
   if (plan.parts.empty()) {
     TxnVotes nothing;
-    nothing.set_version(store_->ClockVersion(now()));
+    nothing.set_version(store_->ClockVersion(scheduler_->now()));
     co_return JudgeDone(plan, nothing);
   }
   if (!doubts_) ++counters_->transactions.lock_free_reads;
   const Instant deadline =
-      std::min(attempts_until_, now().boot + options_->transactions.attempt_duration);
+      std::min(attempts_until_, scheduler_->now().boot + options_->transactions.attempt_duration);
   AnswerWatch watch;
   watch.on_answer = [this](const Plan::Part& part, const RangeAnswer& answer, Duration took) {
     gate_->OnAnswer(part.extent.first_key, answer, took);
@@ -194,9 +203,10 @@ Task<Job::Next> Job::Read(Plan plan) {
   watch.may_keep = [this](uint64_t bytes) { return pass_->Keep(bytes); };
   AttemptResult result;
   if (call_.run != nullptr) {
-    result = co_await ReadWithinRun(*this, &plan, &watch, call_.run, deadline);
+    result = co_await ReadWithinRun(scheduler_, dispatcher_, &plan, &watch, call_.run, deadline);
   } else {
-    result = co_await ReadWithoutLocks(*this, &plan, &watch, /*once=*/doubts_, deadline);
+    result = co_await ReadWithoutLocks(scheduler_, dispatcher_, &plan, &watch, /*once=*/doubts_,
+                                       deadline);
   }
   if (result.kind == Kind::kConflict) ++differing_reads_;
   co_return Judge(plan, std::move(result));
@@ -214,7 +224,8 @@ void Job::EnterQueue() {
   ballot_->lane = lane_;
   ballot_->goes_alone = goes_alone_;
   ballot_->may_doubt = doubtful_waits_ < kDoubtfulWaitsMax;
-  ballot_->passes_reservations = deferred_since_ <= now().boot - KeyReservations::kDurationMax;
+  ballot_->passes_reservations =
+      deferred_since_ <= scheduler_->now().boot - KeyReservations::kDurationMax;
   has_queued_ = queue_->Enter(ballot_);
   if (!has_queued_) return;
   ++counters_->transactions.queued;
@@ -256,7 +267,8 @@ Job::Next Job::JudgeVotes(Voted voted) {
   if (result.lane != 0) lane_ = result.lane;
   // Newcomers must not join a job that is about to wait for a lock which they may not need.
   if (result.kind == Kind::kConflict && result.range.IsSet()) lane_ = result.range.value();
-  if (result.kind == Kind::kStale) deferred_since_ = std::min(deferred_since_, now().boot);
+  if (result.kind == Kind::kStale)
+    deferred_since_ = std::min(deferred_since_, scheduler_->now().boot);
   maybe_executed_ |= result.maybe_committed;
   if (voted.plan != nullptr && voted.plan->writes) aborted_ = result.aborted;
   if (voted.next == Voted::Next::kJudge) return Judge(*voted.plan, std::move(voted.result));

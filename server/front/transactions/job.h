@@ -13,7 +13,7 @@
 #include <string>
 #include <variant>
 
-#include "server/front/routing/front_part.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/tasks/waits.h"
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/ballot.h"
@@ -27,12 +27,13 @@ namespace rasputin::server {
 // Corrects an error that says "not executed" for a request that may have been executed before.
 void AdmitUnknown(RangeAnswer* answer);
 
-class Job : public FrontContext {
+class Job {
  public:
   // `maybe_executed` says that the transaction was sent as one command, with an unknown outcome.
   // Only a task may construct a job.
-  Job(const FrontContext& context, CommitGate* gate, CommitQueue* queue, uint64_t ticket,
-      CommitCall call, bool maybe_executed);
+  Job(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+      api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
+      CommitGate* gate, CommitQueue* queue, uint64_t ticket, CommitCall call, bool maybe_executed);
   Job(const Job&) = delete;
   // An attempt that has begun goes on.
   ~Job();
@@ -72,6 +73,14 @@ class Job : public FrontContext {
   RangeAnswer LastFailure() const;
   Task<RangeAnswer> Conclude(Conclusion conclusion);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   CommitGate* const gate_;
   CommitQueue* const queue_;
   const CommitCall call_;

@@ -19,8 +19,14 @@ namespace rasputin::server {
 
 class LockResolver : public FrontPart {
  public:
-  LockResolver(const FrontContext& context, Resolver* resolver)
-      : FrontPart(context), resolver_(resolver) {}
+  LockResolver(PartList* parts, const FrontOptions* options, StorePort* store,
+               FrontCounters* counters, Dispatcher* dispatcher, Resolver* resolver)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        counters_(counters),
+        dispatcher_(dispatcher),
+        resolver_(resolver) {}
 
   // Takes up the locks that the store reports. Returns true if there were any. The store announces
   // no change of their time, so the front end asks in each turn.
@@ -35,6 +41,10 @@ class LockResolver : public FrontPart {
   // Undoes the reported locks of an attempt whose primary has no row.
   Task<> UndoReported(storage::v1::TxnAttempt attempt);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Dispatcher* const dispatcher_;
   Resolver* const resolver_;
   // Each attempt that is being finished has one lock here for each range that has reported it.
   std::map<kv::AttemptId, std::map<RangeId, LockSite>> reported_;

@@ -14,14 +14,14 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/tasks/condition.h"
 
 namespace rasputin::server {
 
 // A `Subject` tells the task what a call was about.
 template <typename Subject>
-class ParallelCalls : public FrontContext {
+class ParallelCalls {
   struct Inbox;
 
  public:
@@ -30,7 +30,8 @@ class ParallelCalls : public FrontContext {
     RangeAnswer answer;
   };
 
-  explicit ParallelCalls(const FrontContext& context) : FrontContext(context) {}
+  ParallelCalls(Scheduler* scheduler, Dispatcher* dispatcher)
+      : scheduler_(scheduler), dispatcher_(dispatcher) {}
 
   void Send(RangeCall&& call, Subject subject) {
     ++under_way_;
@@ -41,7 +42,7 @@ class ParallelCalls : public FrontContext {
       arrival.answer = std::move(answer);
       inbox->filled.NotifyAll();
     };
-    dispatcher_->Send(now(), std::move(call), std::move(arrive));
+    dispatcher_->Send(scheduler_->now(), std::move(call), std::move(arrive));
   }
 
   class [[nodiscard]] Awaiter : public Condition::Waiter {
@@ -74,6 +75,8 @@ class ParallelCalls : public FrontContext {
     std::list<Arrival> arrivals;
   };
 
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   const std::shared_ptr<Inbox> inbox_ = std::make_shared<Inbox>(scheduler_);
   size_t under_way_ = 0;
 };

@@ -21,16 +21,22 @@ using PartResults = std::vector<AttemptResult>;  // It has a place for each part
 // Of a read that is repeated, only the versions matter.
 enum class Values : uint8_t { kKept = 1, kDropped = 2 };
 
-class PartReader : public FrontContext {
+class PartReader {
  public:
-  PartReader(const FrontContext& context, const Plan* plan, const AnswerWatch* watch,
-             Instant deadline)
-      : FrontContext(context), plan_(plan), watch_(watch), deadline_(deadline) {}
+  PartReader(Scheduler* scheduler, Dispatcher* dispatcher, const Plan* plan,
+             const AnswerWatch* watch, Instant deadline)
+      : scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        plan_(plan),
+        watch_(watch),
+        deadline_(deadline) {}
 
   // Reads the chosen parts at once. Returns true if all of them are kDone.
   Task<bool> Read(std::vector<size_t> chosen, Values values, PartResults* seen) const;
 
  private:
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   const Plan* const plan_;
   const AnswerWatch* const watch_;
   const Instant deadline_;
@@ -38,8 +44,8 @@ class PartReader : public FrontContext {
 
 Task<bool> PartReader::Read(std::vector<size_t> chosen, Values values, PartResults* seen) const {
   if (chosen.empty()) co_return true;
-  const Instant began = now().boot;
-  ParallelCalls<size_t> reads(*this);
+  const Instant began = scheduler_->now().boot;
+  ParallelCalls<size_t> reads(scheduler_, dispatcher_);
   for (const size_t i : chosen)
     reads.Send(CallFor(plan_->parts[i], kv::Operation::kTxnRead, began, deadline_), i);
   bool all_done = true;
@@ -48,7 +54,7 @@ Task<bool> PartReader::Read(std::vector<size_t> chosen, Values values, PartResul
     AttemptResult& result = (*seen)[read.subject];
     const Plan::Part& part = plan_->parts[read.subject];
     const uint64_t bytes = read.answer.response.body.size();
-    watch_->on_answer(part, read.answer, now().boot - began);
+    watch_->on_answer(part, read.answer, scheduler_->now().boot - began);
     result = InterpretAnswer(part, std::move(read.answer));
     const bool is_done = result.kind == AttemptResult::Kind::kDone;
     if (is_done && values == Values::kKept && !watch_->may_keep(bytes))
@@ -134,10 +140,10 @@ uint64_t Summarize(const Plan& plan, const PartResults& first, const PartResults
 
 }  // namespace
 
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, const AnswerWatch* watch,
-                                     bool once, Instant deadline) {
+Task<AttemptResult> ReadWithoutLocks(Scheduler* scheduler, Dispatcher* dispatcher, Plan* plan,
+                                     const AnswerWatch* watch, bool once, Instant deadline) {
   CHECK(!plan->writes && !plan->parts.empty()) << "[T-16]";
-  const PartReader reader(context, plan, watch, deadline);
+  const PartReader reader(scheduler, dispatcher, plan, watch, deadline);
   const Values at_first = once || plan->parts.size() == 1 ? Values::kKept : Values::kDropped;
   std::vector<size_t> all(plan->parts.size());
   std::iota(all.begin(), all.end(), 0);
@@ -156,11 +162,11 @@ Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, const Ans
   co_return result;
 }
 
-Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, const AnswerWatch* watch,
-                                  RunReads* run, Instant deadline) {
+Task<AttemptResult> ReadWithinRun(Scheduler* scheduler, Dispatcher* dispatcher, const Plan* plan,
+                                  const AnswerWatch* watch, RunReads* run, Instant deadline) {
   const std::vector<Plan::Part>& parts = plan->parts;
   CHECK(!plan->writes && !parts.empty()) << "[T-96]";
-  const PartReader reader(context, plan, watch, deadline);
+  const PartReader reader(scheduler, dispatcher, plan, watch, deadline);
   auto pivot = absl::c_find_if(parts, [](const Plan::Part& part) { return part.has_gets; });
   if (pivot == parts.end()) pivot = absl::c_find_if(parts, NeedsFirstRead);
   std::vector<size_t> before;

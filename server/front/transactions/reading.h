@@ -5,7 +5,6 @@
 #ifndef RASPUTIN_SERVER_FRONT_TRANSACTIONS_READING_H_
 #define RASPUTIN_SERVER_FRONT_TRANSACTIONS_READING_H_
 
-#include "server/front/routing/front_part.h"
 #include "server/front/transactions/attempt.h"
 #include "server/front/transactions/commit_call.h"
 #include "server/front/transactions/plan.h"
@@ -14,13 +13,13 @@ namespace rasputin::server {
 
 // Finds the state at one version [T-16]. With `once`, each range is read only once. A failed
 // comparison is then as certain as ever, but kDone is only a hint.
-Task<AttemptResult> ReadWithoutLocks(FrontContext context, Plan* plan, const AnswerWatch* watch,
-                                     bool once, Instant deadline);
+Task<AttemptResult> ReadWithoutLocks(Scheduler* scheduler, Dispatcher* dispatcher, Plan* plan,
+                                     const AnswerWatch* watch, bool once, Instant deadline);
 
 // Finds the state at one moment [T-96]. With kDone it fills in `run`, and the version of the votes
 // is 0 unless that state is known to be the one at a version.
-Task<AttemptResult> ReadWithinRun(FrontContext context, const Plan* plan, const AnswerWatch* watch,
-                                  RunReads* run, Instant deadline);
+Task<AttemptResult> ReadWithinRun(Scheduler* scheduler, Dispatcher* dispatcher, const Plan* plan,
+                                  const AnswerWatch* watch, RunReads* run, Instant deadline);
 
 }  // namespace rasputin::server
 

@@ -175,7 +175,7 @@ Task<> Resolver::EndAllAfterDelay() {
 Task<Resolver::Responses> Resolver::Spread(kv::Operation operation, Encode encode,
                                            std::vector<LockSite> sites) {
   const Instant deadline = now().boot + options_->transactions.attempt_duration;
-  ParallelCalls<std::vector<LockSite>> calls(*this);
+  ParallelCalls<std::vector<LockSite>> calls(scheduler_, dispatcher_);
   Responses responses(std::in_place);
   while (true) {
     for (std::vector<LockSite>& group : GroupByRange(std::exchange(sites, {}), *router_)) {

@@ -14,6 +14,7 @@
 
 #include "absl/strings/cord.h"
 #include "rasputin/storage/v1/txn.pb.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -39,7 +40,9 @@ class Resolver : public FrontPart {
     std::vector<LockSite> others;
   };
 
-  using FrontPart::FrontPart;
+  Resolver(PartList* parts, const FrontOptions* options, api::Router* router,
+           Dispatcher* dispatcher)
+      : FrontPart(parts), options_(options), router_(router), dispatcher_(dispatcher) {}
 
   // Sends `resolve` to its primary.
   Task<Ruling> ResolvePrimary(storage::v1::TxnResolve resolve, std::vector<LockSite> sites);
@@ -63,6 +66,9 @@ class Resolver : public FrontPart {
   // Sends one command to each range that has sites. There are no responses unless all succeed.
   Task<Responses> Spread(kv::Operation operation, Encode encode, std::vector<LockSite> sites);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
   // The primarys whose outcome rows are due. Their numbers are positions in `ending_`.
   std::vector<LockSite> ending_primarys_;
   std::vector<storage::v1::TxnAttempt> ending_;

@@ -15,6 +15,7 @@
 #include "absl/strings/cord.h"
 #include "range/types/request.h"
 #include "rasputin/storage/v1/txn.pb.h"
+#include "server/front/routing/front_options.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/transactions/key_reservations.h"
 
@@ -25,7 +26,8 @@ class TicketQueues : public FrontPart {
   // No request waits longer than this.
   static constexpr std::chrono::milliseconds kWaitMax{1500};
 
-  using FrontPart::FrontPart;
+  TicketQueues(PartList* parts, const FrontOptions* options, StoreId self)
+      : FrontPart(parts), options_(options), self_(self) {}
 
   // Serves ForwardKind::kTurn. It answers exactly once, during this call or later.
   void Submit(const ClockReading& now, const absl::Cord& body, range::Completion* completion);
@@ -54,6 +56,8 @@ class TicketQueues : public FrontPart {
   Task<> EndAt(Instant at, uint64_t turn);
   Task<> GiveUpAt(Instant at, Place place);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
   uint64_t last_number_ = options_->seed;
   Queues queues_;  // In each of them somebody has the turn.
   std::map<uint64_t, Queues::iterator> by_turn_;

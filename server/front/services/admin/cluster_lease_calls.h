@@ -7,6 +7,7 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/leader_finder.h"
 
@@ -14,12 +15,22 @@ namespace rasputin::server {
 
 class ClusterLeaseCalls : public FrontPart {
  public:
-  ClusterLeaseCalls(const FrontContext& context, LeaderFinder* leaders)
-      : FrontPart(context), leaders_(leaders) {}
+  ClusterLeaseCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                    Dispatcher* dispatcher, MetaClient* meta, LeaderFinder* leaders)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        leaders_(leaders) {}
 
   Task<CallResult> TransferLease(OpenCall call, admin::v1::TransferLeaseRequest request);
 
  private:
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   LeaderFinder* const leaders_;
 };
 

@@ -8,15 +8,23 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class ClusterLoadCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  ClusterLoadCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                   Dispatcher* dispatcher)
+      : FrontPart(parts), options_(options), router_(router), dispatcher_(dispatcher) {}
 
   Task<CallResult> ListLoads(OpenCall call, admin::v1::ListLoadsRequest request);
+
+ private:
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
 };
 
 }  // namespace rasputin::server

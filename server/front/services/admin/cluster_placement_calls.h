@@ -14,6 +14,7 @@
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -24,7 +25,13 @@ inline constexpr char kPlacementIsOff[] =
 
 class ClusterPlacementCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  ClusterPlacementCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                        Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta) {}
 
   Task<CallResult> GetPlan(OpenCall call, admin::v1::GetPlanRequest request);
   Task<CallResult> SetPlacement(OpenCall call, admin::v1::SetPlacementRequest request);
@@ -41,6 +48,11 @@ class ClusterPlacementCalls : public FrontPart {
       uint64_t store, std::vector<type::v1::StoreDescriptor> others, Instant deadline);
   // Asks the presumed leader of the meta range for its plan. Returns nullopt if none is known.
   Task<std::optional<RangeAnswer>> AskController(Instant deadline);
+
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
 };
 
 }  // namespace rasputin::server

@@ -19,9 +19,17 @@ namespace rasputin::server {
 
 class ClusterRangeCalls : public FrontPart {
  public:
-  ClusterRangeCalls(const FrontContext& context, LeaderFinder* leaders, RangeSplitter* splitter,
-                    RangeMerger* merger)
-      : FrontPart(context), leaders_(leaders), splitter_(splitter), merger_(merger) {}
+  ClusterRangeCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                    Dispatcher* dispatcher, MetaClient* meta, LeaderFinder* leaders,
+                    RangeSplitter* splitter, RangeMerger* merger)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        leaders_(leaders),
+        splitter_(splitter),
+        merger_(merger) {}
 
   Task<CallResult> DescribeRange(OpenCall call, admin::v1::DescribeRangeRequest request);
   Task<CallResult> SplitRange(OpenCall call, admin::v1::SplitRangeRequest request);
@@ -41,6 +49,10 @@ class ClusterRangeCalls : public FrontPart {
   // Adds the placement controller's decisions about the range, if the controller answers.
   Task<> AddPlacement(admin::v1::DescribeRangeResponse* report, Instant deadline);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   LeaderFinder* const leaders_;
   RangeSplitter* const splitter_;
   RangeMerger* const merger_;

@@ -41,15 +41,20 @@ constexpr Duration kChangeRoundMax = std::chrono::milliseconds(200);
 constexpr Duration kAnswerWaitMax = std::chrono::seconds(2);
 
 // Takes the rounds of one change.
-class ReplicaChanger : public FrontContext {
+class ReplicaChanger {
  public:
   // The result with which the call ends, or nullopt if it goes on.
   using Ending = std::optional<CallResult>;
 
-  ReplicaChanger(const FrontContext& context, LeaderFinder* leaders,
+  ReplicaChanger(const FrontOptions* options, api::Router* router, Scheduler* scheduler,
+                 Dispatcher* dispatcher, MetaClient* meta, LeaderFinder* leaders,
                  const admin::v1::ChangeReplicasRequest& request, Instant deadline,
                  size_t voters_min, bool while_vacant)
-      : FrontContext(context),
+      : options_(options),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        meta_(meta),
         leaders_(leaders),
         range_id_(request.range_id()),
         add_(request.add_store_id()),
@@ -83,6 +88,11 @@ class ReplicaChanger : public FrontContext {
   // Waits before the next round. If no time is left, it tells the user what the change waits for.
   Task<Ending> Pause(std::string waits_for);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   LeaderFinder* const leaders_;
   const uint64_t range_id_;
   const uint64_t add_;
@@ -202,7 +212,7 @@ Task<RangeAnswer> ReplicaChanger::AskForLoad(uint64_t store) {
   call.kind = ForwardKind::kStoreLoad;
   call.store = StoreId(store);
   call.repeatable = true;
-  call.deadline = std::min(deadline_, now().boot + options_->attempt_wait);
+  call.deadline = std::min(deadline_, scheduler_->now().boot + options_->attempt_wait);
   co_return co_await dispatcher_->Send(std::move(call));
 }
 
@@ -216,7 +226,7 @@ Task<ReplicaChanger::Ending> ReplicaChanger::TakeStep(MemberStep step, RangeDesc
   call.store = leader;
   call.mutates = true;
   call.repeatable = true;
-  call.deadline = std::min(deadline_, now().boot + options_->attempt_wait);
+  call.deadline = std::min(deadline_, scheduler_->now().boot + options_->attempt_wait);
   const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
   if (answer.ok()) {
     backoff_.reset();
@@ -286,12 +296,12 @@ Task<ReplicaChanger::Ending> ReplicaChanger::CheckSiblings(RangeDescriptor range
 }
 
 Task<ReplicaChanger::Ending> ReplicaChanger::AskAddedStore() {
-  if (!asked_since_.has_value()) asked_since_ = now().boot;
+  if (!asked_since_.has_value()) asked_since_ = scheduler_->now().boot;
   const RangeAnswer answer = co_await AskForLoad(add_);
   answered_ = answer.ok();
   if (answered_) co_return std::nullopt;
   const std::string silence = absl::StrCat("store ", add_, " does not answer");
-  if (now().boot < *asked_since_ + kAnswerWaitMax) co_return co_await Pause(silence);
+  if (scheduler_->now().boot < *asked_since_ + kAnswerWaitMax) co_return co_await Pause(silence);
   co_return RefusePrecondition(silence + ": start its node first, or take another");
 }
 
@@ -341,8 +351,9 @@ Task<CallResult> ClusterReplicaCalls::Change(admin::v1::ChangeReplicasRequest re
     co_return RefuseInvalid(
         absl::InvalidArgumentError("name a store to add, one to remove, or two that differ"));
   }
-  const auto changer = std::make_shared<ReplicaChanger>(*this, leaders_, request, deadline,
-                                                        voters_min, while_vacant);
+  const auto changer =
+      std::make_shared<ReplicaChanger>(options_, router_, scheduler_, dispatcher_, meta_, leaders_,
+                                       request, deadline, voters_min, while_vacant);
   ReplicaChanger::Ending ending;
   if (request.add_store_id() != 0) ending = co_await changer->CheckStoreIsListed();
   // A round outlives its caller, so that a change which it finds done reaches the directory.

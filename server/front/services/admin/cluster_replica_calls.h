@@ -10,6 +10,7 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/leader_finder.h"
 
@@ -17,8 +18,14 @@ namespace rasputin::server {
 
 class ClusterReplicaCalls : public FrontPart {
  public:
-  ClusterReplicaCalls(const FrontContext& context, LeaderFinder* leaders)
-      : FrontPart(context), leaders_(leaders) {}
+  ClusterReplicaCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                      Dispatcher* dispatcher, MetaClient* meta, LeaderFinder* leaders)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        leaders_(leaders) {}
 
   Task<CallResult> ChangeReplicas(OpenCall call, admin::v1::ChangeReplicasRequest request);
   // The change is refused if it would leave fewer than `voters_min` voters. The placement
@@ -29,6 +36,10 @@ class ClusterReplicaCalls : public FrontPart {
                           size_t voters_min, bool while_vacant);
 
  private:
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   LeaderFinder* const leaders_;
 };
 

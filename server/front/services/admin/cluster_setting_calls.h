@@ -14,8 +14,9 @@ namespace rasputin::server {
 
 class ClusterSettingCalls : public FrontPart {
  public:
-  ClusterSettingCalls(const FrontContext& context, SettingsFollower* settings)
-      : FrontPart(context), settings_(settings) {}
+  ClusterSettingCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                      MetaClient* meta, SettingsFollower* settings)
+      : FrontPart(parts), options_(options), router_(router), meta_(meta), settings_(settings) {}
 
   Task<CallResult> ListSettings(OpenCall call, admin::v1::ListSettingsRequest request);
   Task<CallResult> ChangeSetting(OpenCall call, admin::v1::ChangeSettingRequest request);
@@ -23,6 +24,9 @@ class ClusterSettingCalls : public FrontPart {
  private:
   absl::StatusOr<type::v1::Setting> Parse(const admin::v1::ChangeSettingRequest& request) const;
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   SettingsFollower* const settings_;
 };
 

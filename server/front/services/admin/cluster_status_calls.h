@@ -11,14 +11,27 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/directory/upgrade_plan.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class ClusterStatusCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  ClusterStatusCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                     api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+                     ClusterVersion* version)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        version_(version) {}
 
   Task<CallResult> GetStatus(OpenCall call, admin::v1::GetStatusRequest request);
   Task<CallResult> ListStores(OpenCall call, admin::v1::ListStoresRequest request);
@@ -35,6 +48,14 @@ class ClusterStatusCalls : public FrontPart {
   Task<RangeAnswer> TakeCensus(bool counts_collections, Instant deadline, Census* census);
   // Returns the status of each store that the router knows, even if it does not answer.
   Task<StoreStatuses> AskStores(Census census, Instant deadline);
+
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
 };
 
 }  // namespace rasputin::server

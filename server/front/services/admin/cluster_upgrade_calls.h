@@ -15,13 +15,14 @@ namespace rasputin::server {
 
 class ClusterUpgradeCalls : public FrontPart {
  public:
-  ClusterUpgradeCalls(const FrontContext& context, Upgrader* upgrader)
-      : FrontPart(context), upgrader_(upgrader) {}
+  ClusterUpgradeCalls(PartList* parts, api::Router* router, Upgrader* upgrader)
+      : FrontPart(parts), router_(router), upgrader_(upgrader) {}
 
   Task<CallResult> FinishUpgrade(OpenCall call, admin::v1::FinishUpgradeRequest request);
   Task<CallResult> HoldUpgrade(OpenCall call, admin::v1::HoldUpgradeRequest request);
 
  private:
+  api::Router* const router_;
   Upgrader* const upgrader_;
 };
 

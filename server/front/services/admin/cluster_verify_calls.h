@@ -8,15 +8,23 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class ClusterVerifyCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  ClusterVerifyCalls(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta)
+      : FrontPart(parts), router_(router), dispatcher_(dispatcher), meta_(meta) {}
 
   Task<CallResult> VerifyRange(OpenCall call, admin::v1::VerifyRangeRequest request);
+
+ private:
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
 };
 
 }  // namespace rasputin::server

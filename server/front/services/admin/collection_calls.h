@@ -22,10 +22,17 @@ namespace rasputin::server {
 
 class CollectionCalls : public FrontPart {
  public:
-  CollectionCalls(const FrontContext& context, CollectionFounder* founder,
-                  CollectionDropper* dropper, RetentionKeeper* retention,
-                  ProtectedTimestamps* protections, RealTimeOrder* order)
-      : FrontPart(context),
+  CollectionCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                  Dispatcher* dispatcher, MetaClient* meta, CallTable* calls,
+                  CollectionFounder* founder, CollectionDropper* dropper,
+                  RetentionKeeper* retention, ProtectedTimestamps* protections,
+                  RealTimeOrder* order)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        calls_(calls),
         founder_(founder),
         dropper_(dropper),
         retention_(retention),
@@ -68,6 +75,11 @@ class CollectionCalls : public FrontPart {
   // Passes the new options of a ready collection on to the ranges and stores that need them.
   Task<RangeAnswer> Spread(type::v1::CollectionOptions before, Collection after, Instant deadline);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   CollectionFounder* const founder_;
   CollectionDropper* const dropper_;
   RetentionKeeper* const retention_;

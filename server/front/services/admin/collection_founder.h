@@ -20,9 +20,18 @@ namespace rasputin::server {
 
 class CollectionFounder : public FrontPart {
  public:
-  CollectionFounder(const FrontContext& context, LeaderFinder* leaders, RangeSplitter* splitter,
-                    ClusterReplicaCalls* replicas)
-      : FrontPart(context), leaders_(leaders), splitter_(splitter), replicas_(replicas) {}
+  CollectionFounder(PartList* parts, const FrontOptions* options, StorePort* store,
+                    api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+                    LeaderFinder* leaders, RangeSplitter* splitter, ClusterReplicaCalls* replicas)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        leaders_(leaders),
+        splitter_(splitter),
+        replicas_(replicas) {}
 
   // The outcome is kOk if the collection may take writes, or was dropped meanwhile. It is
   // kFailedPrecondition if no store has the required labels, or if too few of them answer.
@@ -46,6 +55,11 @@ class CollectionFounder : public FrontPart {
   Task<Round> Decide(Founding* founding);
   Task<Round> ChangeMember(Founding* founding, range::FoundingStep step);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   LeaderFinder* const leaders_;
   RangeSplitter* const splitter_;
   ClusterReplicaCalls* const replicas_;

@@ -8,6 +8,7 @@
 
 #include "rasputin/peer/v1/peer.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/directory/directory_follower.h"
 #include "server/front/routing/front_part.h"
 
@@ -15,8 +16,14 @@ namespace rasputin::server {
 
 class PeerCalls : public FrontPart {
  public:
-  PeerCalls(const FrontContext& context, DirectoryFollower* follower)
-      : FrontPart(context), follower_(follower) {}
+  PeerCalls(PartList* parts, StorePort* store, api::Router* router, MetaClient* meta,
+            ClusterVersion* version, DirectoryFollower* follower)
+      : FrontPart(parts),
+        store_(store),
+        router_(router),
+        meta_(meta),
+        version_(version),
+        follower_(follower) {}
 
   // Registers the new store in the meta range. The answer is its manifest, which tells the store
   // its id and where the other stores are.
@@ -25,6 +32,10 @@ class PeerCalls : public FrontPart {
  private:
   bool MayHaveLostRange() const;
 
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
   DirectoryFollower* const follower_;
 };
 

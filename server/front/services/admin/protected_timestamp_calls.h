@@ -18,8 +18,9 @@ namespace rasputin::server {
 
 class ProtectedTimestampCalls : public FrontPart {
  public:
-  ProtectedTimestampCalls(const FrontContext& context, RangeCloser* closer)
-      : FrontPart(context), closer_(closer) {}
+  ProtectedTimestampCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                          MetaClient* meta, RangeCloser* closer)
+      : FrontPart(parts), options_(options), router_(router), meta_(meta), closer_(closer) {}
 
   Task<CallResult> ListHolds(OpenCall call, admin::v1::ListHoldsRequest request);
   Task<CallResult> EndHolds(OpenCall call, admin::v1::EndHoldsRequest request);
@@ -33,6 +34,9 @@ class ProtectedTimestampCalls : public FrontPart {
   // Asks all ranges of the collection.
   Task<AnswerOr<Found>> Find(std::string name, Instant deadline);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
   RangeCloser* const closer_;
 };
 

@@ -164,7 +164,7 @@ Task<RangeAnswer> BackupCalls::Serve(backup::v1::Cursor cursor, Round* round,
   result->set_complete(after >= round->until);
 
   if (after != 0 && *kind == type::v1::COLLECTION_TYPE_TIMESERIES) {
-    JournalAccess journal(*this, id);
+    JournalAccess journal(options_, scheduler_, dispatcher_, id);
     const AnswerOr<bool> has_changed = co_await journal.HasChanged(after, round->deadline);
     if (!has_changed.ok()) co_return has_changed;
     result->set_journal_changed(*has_changed);
@@ -210,7 +210,7 @@ Task<CallResult> BackupCalls::ReadJournal(OpenCall call, backup::v1::ReadJournal
     co_return RefuseChecked(absl::InvalidArgumentError(
         "only a collection of time series has a journal: leave this one out"));
   }
-  JournalAccess journal(*this, request.collection_id());
+  JournalAccess journal(options_, scheduler_, dispatcher_, request.collection_id());
   auto page = co_await journal.ReadEntries(std::move(read), call.deadline);
   protections_->Explain(now(), nullptr, request.after(), &page);
   if (!page.ok()) co_return ToCallResult(page, *router_);

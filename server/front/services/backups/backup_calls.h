@@ -22,8 +22,19 @@ namespace rasputin::server {
 
 class BackupCalls : public FrontPart {
  public:
-  BackupCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
-      : FrontPart(context), protections_(protections), order_(order), reader_(context) {}
+  BackupCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+              api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+              ProtectedTimestamps* protections, RealTimeOrder* order)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        protections_(protections),
+        order_(order),
+        reader_(options, parts->scheduler, dispatcher) {}
 
   Task<CallResult> ReadChanges(OpenCall call, backup::v1::ReadChangesRequest request);
   Task<CallResult> ReadJournal(OpenCall call, backup::v1::ReadJournalRequest request);
@@ -47,6 +58,12 @@ class BackupCalls : public FrontPart {
   Task<AnswerOr<type::v1::CollectionType>> CheckCollection(std::string name, uint64_t id,
                                                            Instant deadline);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
   PollReader reader_;

@@ -9,6 +9,7 @@
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -18,7 +19,8 @@ void SetBackupAge(const ClockReading& now, backup::v1::Backup* listed);
 
 class BackupListCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  BackupListCalls(PartList* parts, api::Router* router, MetaClient* meta, CallTable* calls)
+      : FrontPart(parts), router_(router), meta_(meta), calls_(calls) {}
 
   Task<CallResult> Report(OpenCall call, backup::v1::ReportBackupRequest request);
   Task<CallResult> List(OpenCall call, backup::v1::ListBackupsRequest request);
@@ -27,6 +29,10 @@ class BackupListCalls : public FrontPart {
  private:
   // A success has an empty body.
   Task<CallResult> Change(storage::v1::MetaCommand command, Instant deadline);
+
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
 };
 
 }  // namespace rasputin::server

@@ -22,8 +22,13 @@ class LeaseHolders : public FrontPart {
  public:
   using Ranges = std::vector<range::RangeDescriptor>;
 
-  LeaseHolders(const FrontContext& context, LeaseRanges* ranges, LeaseSweeper* sweeper)
-      : FrontPart(context), ranges_(ranges), sweeper_(sweeper) {}
+  LeaseHolders(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher,
+               LeaseRanges* ranges, LeaseSweeper* sweeper)
+      : FrontPart(parts),
+        options_(options),
+        dispatcher_(dispatcher),
+        ranges_(ranges),
+        sweeper_(sweeper) {}
 
   // In a range that is lost, an attachment counts without its key.
   Task<AnswerOr<std::set<uint64_t>>> Find(Ranges ranges, Instant deadline);
@@ -38,6 +43,8 @@ class LeaseHolders : public FrontPart {
   // Counts the lease in `ended`, unless it had ended before.
   Task<RangeAnswer> RevokeOne(uint64_t lease, uint64_t* ended, Instant deadline);
 
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
   LeaseRanges* const ranges_;
   LeaseSweeper* const sweeper_;
 };

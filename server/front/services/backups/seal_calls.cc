@@ -125,7 +125,7 @@ Task<AnswerOr<LeaseHolders::Ranges>> SealCalls::ListLost(uint64_t collection, ui
                                                          Instant deadline) {
   storage::v1::FenceRange lift;
   lift.set_accepted(accepted);
-  const RangeWalk walk(*this, deadline);
+  const RangeWalk walk(router_, scheduler_, dispatcher_, meta_, deadline);
   auto ranges = co_await walk.Fence(collection, lift);
   if (!ranges.ok()) co_return ranges;
   for (auto next = ranges->begin(); next != ranges->end();) {

@@ -12,6 +12,7 @@
 #include "rasputin/backup/v1/backup.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/history/range_closer.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/backups/lease_holders.h"
@@ -20,8 +21,16 @@ namespace rasputin::server {
 
 class SealCalls : public FrontPart {
  public:
-  SealCalls(const FrontContext& context, RangeCloser* closer, LeaseHolders* leases)
-      : FrontPart(context), closer_(closer), leases_(leases) {}
+  SealCalls(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+            ClusterVersion* version, CallTable* calls, RangeCloser* closer, LeaseHolders* leases)
+      : FrontPart(parts),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        version_(version),
+        calls_(calls),
+        closer_(closer),
+        leases_(leases) {}
 
   Task<CallResult> Seal(OpenCall call, backup::v1::SealCollectionRequest request);
   Task<CallResult> AcceptLoss(OpenCall call, backup::v1::AcceptLossRequest request);
@@ -40,6 +49,11 @@ class SealCalls : public FrontPart {
   Task<AnswerOr<type::v1::Collection>> NoteLoss(uint64_t collection, uint64_t accepted,
                                                 Instant deadline);
 
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   RangeCloser* const closer_;
   LeaseHolders* const leases_;
 };

@@ -96,7 +96,7 @@ Task<RangeAnswer> SwapCalls::ReadSides(Job* job) {
 }
 
 Task<AnswerOr<std::set<uint64_t>>> SwapCalls::Inspect(const Job* job, bool fences) {
-  const RangeWalk walk(*this, job->deadline);
+  const RangeWalk walk(router_, scheduler_, dispatcher_, meta_, job->deadline);
   LeaseHolders::Ranges all;
   for (const type::v1::Collection& side : job->sides) {
     storage::v1::FenceRange command;
@@ -123,7 +123,7 @@ Task<AnswerOr<std::set<uint64_t>>> SwapCalls::Inspect(const Job* job, bool fence
 }
 
 Task<AnswerOr<uint64_t>> SwapCalls::Close(const Job* job, storage::v1::CloseCommand command) {
-  const RangeWalk walk(*this, job->deadline);
+  const RangeWalk walk(router_, scheduler_, dispatcher_, meta_, job->deadline);
   uint64_t highest = 0;
   for (const type::v1::Collection& side : job->sides) {
     const auto answers =
@@ -158,7 +158,7 @@ Task<AnswerOr<uint64_t>> SwapCalls::Exchange(const Job* job) {
   const AnswerOr<uint64_t> begun = co_await Close(job, close);
   if (!begun.ok()) co_return begun;
   // A follower that has this fence has the new history too, so it may answer for a snapshot.
-  const RangeWalk walk(*this, job->deadline);
+  const RangeWalk walk(router_, scheduler_, dispatcher_, meta_, job->deadline);
   for (int i = 0; i < job->command.ids_size(); ++i) {
     storage::v1::FenceRange last;
     last.set_fence(job->command.fences(i));

@@ -17,6 +17,7 @@
 #include "rasputin/storage/v1/history.pb.h"
 #include "rasputin/storage/v1/storage.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/backups/lease_holders.h"
 
@@ -27,8 +28,15 @@ class SwapCalls : public FrontPart {
   // No swap keeps the clients waiting for longer.
   static constexpr Duration kDurationMax = std::chrono::seconds(30);
 
-  SwapCalls(const FrontContext& context, LeaseHolders* leases)
-      : FrontPart(context), leases_(leases) {}
+  SwapCalls(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+            ClusterVersion* version, CallTable* calls, LeaseHolders* leases)
+      : FrontPart(parts),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        version_(version),
+        calls_(calls),
+        leases_(leases) {}
 
   Task<CallResult> Swap(OpenCall call, backup::v1::SwapCollectionsRequest request);
 
@@ -52,6 +60,11 @@ class SwapCalls : public FrontPart {
   // Takes all steps from the fences on. Returns how many leases it has ended.
   Task<AnswerOr<uint64_t>> Exchange(const Job* job);
 
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   LeaseHolders* const leases_;
 };
 

@@ -43,17 +43,25 @@ absl::Status CheckWatchBounds(const change::v1::WatchRequest& request, uint64_t 
 
 }  // namespace
 
-ChangeCalls::ChangeCalls(const FrontContext& context, ProtectedTimestamps* protections,
+ChangeCalls::ChangeCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+                         FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                         MetaClient* meta, CallTable* calls, ProtectedTimestamps* protections,
                          RealTimeOrder* order)
-    : FrontPart(context),
+    : FrontPart(parts),
+      options_(options),
+      router_(router),
+      meta_(meta),
+      calls_(calls),
       protections_(protections),
       subscriptions_(
-          ChangeContext(context, protections, order),
+          ChangeContext(options, store, counters, router, parts->scheduler, dispatcher, protections,
+                        order),
           [this](CallId id, absl::Cord page) { return calls_->Page(id, std::move(page)); },
           [this](CallId id, const RangeAnswer& failure) {
             calls_->Finish(id, ToCallResult(failure, *router_));
           }),
-      watches_(ChangeContext(context, protections, order)) {}
+      watches_(ChangeContext(options, store, counters, router, parts->scheduler, dispatcher,
+                             protections, order)) {}
 
 Task<CallResult> ChangeCalls::Subscribe(OpenCall call, change::v1::SubscribeRequest request) {
   const absl::Cleanup leave = [this, id = call.id] { subscriptions_.Remove(id); };

@@ -20,7 +20,10 @@ namespace rasputin::server {
 
 class ChangeCalls : public FrontPart {
  public:
-  ChangeCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order);
+  ChangeCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+              FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+              MetaClient* meta, CallTable* calls, ProtectedTimestamps* protections,
+              RealTimeOrder* order);
 
   // The call's deadline limits only the time until the first response.
   Task<CallResult> Subscribe(OpenCall call, change::v1::SubscribeRequest request);
@@ -49,6 +52,10 @@ class ChangeCalls : public FrontPart {
   // Answers kOk if the interval may have given the position `after`.
   Task<RangeAnswer> CheckPosition(CollectionInterval interval, uint64_t after, Instant deadline);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   ProtectedTimestamps* const protections_;
   Subscriptions subscriptions_;
   Watches watches_;

@@ -8,6 +8,7 @@
 
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/meta_client.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/routing/leader_finder.h"
 
@@ -15,8 +16,15 @@ namespace rasputin::server {
 
 class DirectoryCalls : public FrontPart {
  public:
-  DirectoryCalls(const FrontContext& context, LeaderFinder* leaders)
-      : FrontPart(context), leaders_(leaders) {}
+  DirectoryCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+                 api::Router* router, MetaClient* meta, CallTable* calls, LeaderFinder* leaders)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        router_(router),
+        meta_(meta),
+        calls_(calls),
+        leaders_(leaders) {}
 
   Task<CallResult> LookupRange(OpenCall call, admin::v1::LookupRangeRequest request);
   Task<CallResult> ListRanges(OpenCall call, admin::v1::ListRangesRequest request);
@@ -25,6 +33,11 @@ class DirectoryCalls : public FrontPart {
   // Asks the members of the range who leads it, and enters that into the route.
   Task<> FindLeader(admin::v1::RangeRoute* route, Instant deadline);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   LeaderFinder* const leaders_;
 };
 

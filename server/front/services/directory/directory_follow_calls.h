@@ -25,8 +25,13 @@ namespace rasputin::server {
 
 class DirectoryFollowCalls : public FrontPart {
  public:
-  DirectoryFollowCalls(const FrontContext& context, DirectoryFollower* follower)
-      : FrontPart(context), follower_(follower), copy_(follower->copy()) {}
+  DirectoryFollowCalls(PartList* parts, api::Router* router, CallTable* calls,
+                       DirectoryFollower* follower)
+      : FrontPart(parts),
+        router_(router),
+        calls_(calls),
+        follower_(follower),
+        copy_(follower->copy()) {}
 
   // Only its client ends the stream.
   Task<CallResult> FollowRanges(OpenCall call, admin::v1::FollowRangesRequest request);
@@ -55,6 +60,8 @@ class DirectoryFollowCalls : public FrontPart {
   // see one of them.
   bool TakeNewNames(Stream* stream) const;
 
+  api::Router* const router_;
+  CallTable* const calls_;
   DirectoryFollower* const follower_;
   DirectoryCopy* const copy_;
   size_t streams_ = 0;

@@ -4,18 +4,21 @@
 
 namespace rasputin::server {
 
-EtcdCalls::EtcdCalls(const FrontContext& context, Items* items, Upkeep* upkeep, Workers* workers,
-                     InnerCalls* inner_calls, RevisionPins* pins)
-    : keyspaces_(context, items),
-      keys_(context, &keyspaces_, upkeep, pins),
-      watches_(context, &keyspaces_),
-      leases_(context, &keyspaces_),
-      reaper_(context, &keyspaces_),
-      cluster_(context, &keyspaces_, inner_calls),
-      hashes_(context, &keyspaces_),
-      users_(context, &keyspaces_, workers),
-      snapshots_(context, &keyspaces_, pins, workers),
-      locks_(context, &keyspaces_, &keys_, &watches_),
-      transfer_(context, &keyspaces_, &keys_) {}
+EtcdCalls::EtcdCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                     FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                     MetaClient* meta, CallTable* calls, Items* items, Upkeep* upkeep,
+                     Workers* workers, InnerCalls* inner_calls, RevisionPins* pins)
+    : keyspaces_(parts, options, self, store, router, dispatcher, meta, calls, items),
+      keys_(parts, options, self, store, router, dispatcher, meta, calls, &keyspaces_, upkeep,
+            pins),
+      watches_(parts, options, store, counters, router, dispatcher, meta, calls, &keyspaces_),
+      leases_(parts, store, meta, calls, &keyspaces_),
+      reaper_(parts, self, store, &keyspaces_),
+      cluster_(parts, self, store, router, dispatcher, meta, calls, &keyspaces_, inner_calls),
+      hashes_(parts, self, store, router, dispatcher, meta, calls, &keyspaces_),
+      users_(parts, options, store, meta, calls, &keyspaces_, workers),
+      snapshots_(parts, options, store, meta, calls, &keyspaces_, pins, workers),
+      locks_(parts, store, meta, calls, &keyspaces_, &keys_, &watches_),
+      transfer_(parts, options, store, router, meta, calls, &keyspaces_, &keys_) {}
 
 }  // namespace rasputin::server

@@ -30,7 +30,9 @@ namespace rasputin::server {
 
 class EtcdCalls {
  public:
-  EtcdCalls(const FrontContext& context, Items* items, Upkeep* upkeep, Workers* workers,
+  EtcdCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+            FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+            CallTable* calls, Items* items, Upkeep* upkeep, Workers* workers,
             InnerCalls* inner_calls, RevisionPins* pins);
 
   // The front end must run this service in each turn.

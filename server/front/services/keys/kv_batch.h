@@ -13,17 +13,20 @@
 #include "absl/strings/cord.h"
 #include "kv/pairs/fields.h"
 #include "server/front/calls/call_table.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
 
 namespace rasputin::server {
 
-class KvBatch : public FrontContext {
+class KvBatch {
  public:
   // `gives_shares` says whether all ranges know kv::kShareField.
-  KvBatch(const FrontContext& context, KvSender* sender, OpenCall call, kv::RequestFields fields,
-          uint64_t collection, bool gives_shares)
-      : FrontContext(context),
+  KvBatch(api::Router* router, Scheduler* scheduler, MetaClient* meta, CallTable* calls,
+          KvSender* sender, OpenCall call, kv::RequestFields fields, uint64_t collection,
+          bool gives_shares)
+      : router_(router),
+        scheduler_(scheduler),
+        meta_(meta),
+        calls_(calls),
         sender_(sender),
         call_(std::move(call)),
         fields_(std::move(fields)),
@@ -45,6 +48,10 @@ class KvBatch : public FrontContext {
   RangeCall CallForPart(const Indexes& indexes) const;
   void TakeResults(const Indexes& indexes, RangeAnswer answer);
 
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   KvSender* const sender_;
   const OpenCall call_;
   const kv::RequestFields fields_;

@@ -14,6 +14,7 @@
 #include "kv/pairs/fields.h"
 #include "rasputin/kv/v1/kv.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/history/protected_timestamps.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
@@ -27,16 +28,22 @@ class TxnCalls;
 
 class KvCalls : public FrontPart {
  public:
-  KvCalls(const FrontContext& context, KvSender* sender, SetCombiner* combiner,
-          ProtectedTimestamps* protections, InnerCalls* inner, TxnCalls* txn_calls,
-          const ClusterVersion* version)
-      : FrontPart(context),
+  KvCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+          api::Router* router, MetaClient* meta, ClusterVersion* version, CallTable* calls,
+          KvSender* sender, SetCombiner* combiner, ProtectedTimestamps* protections,
+          InnerCalls* inner, TxnCalls* txn_calls)
+      : FrontPart(parts),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        meta_(meta),
+        version_(version),
+        calls_(calls),
         sender_(sender),
         combiner_(combiner),
         protections_(protections),
         inner_(inner),
-        txn_calls_(txn_calls),
-        version_(version) {}
+        txn_calls_(txn_calls) {}
 
   // Serves Get, Set, Cas, Delete, Scan and Batch. Only a scan may have the deadline Instant::max().
   void Start(const ClockReading& now, OpenCall call);
@@ -57,12 +64,17 @@ class KvCalls : public FrontPart {
   Task<CallResult> Batch(OpenCall call, kv::RequestFields fields, uint64_t collection,
                          uint64_t renames);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   KvSender* const sender_;
   SetCombiner* const combiner_;
   ProtectedTimestamps* const protections_;
   InnerCalls* const inner_;
   TxnCalls* const txn_calls_;
-  const ClusterVersion* const version_;
 };
 
 }  // namespace rasputin::server

@@ -134,8 +134,9 @@ void KvPipelineCalls::Operation::ReturnRoom() const {
   if (kind != PipelineKind::kGet) --lane->window->running_writes;
 }
 
-KvPipelineCalls::KvPipelineCalls(const FrontContext& context, KvCalls* kv_calls)
-    : FrontPart(context), kv_calls_(kv_calls) {}
+KvPipelineCalls::KvPipelineCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                                 CallTable* calls, KvCalls* kv_calls)
+    : FrontPart(parts), options_(options), router_(router), calls_(calls), kv_calls_(kv_calls) {}
 
 KvPipelineCalls::~KvPipelineCalls() = default;
 

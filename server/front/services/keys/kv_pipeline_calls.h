@@ -22,7 +22,8 @@ namespace rasputin::server {
 
 class KvPipelineCalls : public FrontPart {
  public:
-  KvPipelineCalls(const FrontContext& context, KvCalls* kv_calls);
+  KvPipelineCalls(PartList* parts, const FrontOptions* options, api::Router* router,
+                  CallTable* calls, KvCalls* kv_calls);
   ~KvPipelineCalls() override;
 
   // Starts a message. The call fails only if it is unreadable, and then nothing is executed. Its
@@ -54,6 +55,9 @@ class KvPipelineCalls : public FrontPart {
   // Has Run look at the message.
   void Wake(Message* message);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  CallTable* const calls_;
   KvCalls* const kv_calls_;
   absl::flat_hash_map<CallId, std::unique_ptr<Message>> messages_;  // This map is never iterated.
   absl::flat_hash_map<uint64_t, std::shared_ptr<Stream>> streams_;  // Neither is this one.

@@ -60,10 +60,15 @@ bool AsksForWaiters(const kv::v1::ScanRequest& scan) {
 
 }  // namespace
 
-KvScan::KvScan(const FrontContext& context, KvSender* sender, ProtectedTimestamps* protections,
-               InnerCalls* inner, const OpenCall& call, kv::v1::ScanRequest request,
-               uint64_t collection, bool read_index)
-    : FrontContext(context),
+KvScan::KvScan(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+               Scheduler* scheduler, CallTable* calls, KvSender* sender,
+               ProtectedTimestamps* protections, InnerCalls* inner, const OpenCall& call,
+               kv::v1::ScanRequest request, uint64_t collection, bool read_index)
+    : options_(options),
+      counters_(counters),
+      router_(router),
+      scheduler_(scheduler),
+      calls_(calls),
       sender_(sender),
       protections_(protections),
       inner_(inner),
@@ -78,7 +83,7 @@ KvScan::KvScan(const FrontContext& context, KvSender* sender, ProtectedTimestamp
 }
 
 Task<CallResult> KvScan::Run() {
-  reports_at_ = WithinQuarter(now().boot, kScanSilenceMax, deadline_);
+  reports_at_ = WithinQuarter(scheduler_->now().boot, kScanSilenceMax, deadline_);
   const bool keeps_snapshot = request_.snapshot();
   if (each_page_ || request_.at() != 0 || request_.staleness_max_ms() != 0)
     co_return co_await SendPages();
@@ -110,7 +115,7 @@ Task<CallResult> KvScan::Run() {
 }
 
 Task<RefusalOr<std::optional<absl::Cord>>> KvScan::ReadAtOnce() {
-  const Instant gives_up_at = WithinQuarter(now().boot, kGatheringMax, deadline_);
+  const Instant gives_up_at = WithinQuarter(scheduler_->now().boot, kGatheringMax, deadline_);
   const uint64_t limit = request_.limit();
   const uint64_t rows_max = kv::PageRowsMax(request_.page_rows_max());
   const uint64_t bytes_max = kv::PageBytesMax(request_.page_bytes_max());
@@ -134,7 +139,7 @@ Task<RefusalOr<std::optional<absl::Cord>>> KvScan::ReadAtOnce() {
       if (whole.has_value()) co_return whole;
       break;
     }
-    if ((rows == rows_max && !piece.ends_range) || now().boot >= gives_up_at) break;
+    if ((rows == rows_max && !piece.ends_range) || scheduler_->now().boot >= gives_up_at) break;
   }
   if (request_.reverse()) {
     request_.set_end(pieces.front().end);
@@ -170,7 +175,7 @@ Task<std::optional<absl::Cord>> KvScan::Confirm(const std::vector<Piece>* pieces
     seen.set_version(row.version());
   }
   // Whatever keeps the check from succeeding, the snapshot gives the answer or the error.
-  const Instant deadline = WithinQuarter(now().boot, kGatheringMax, deadline_);
+  const Instant deadline = WithinQuarter(scheduler_->now().boot, kGatheringMax, deadline_);
   const CallResult result = co_await inner_->Call(id_, Rpc::kTxnCommit, check, deadline);
   txn::v1::CommitResponse checked;
   if (result.code != absl::StatusCode::kOk || !checked.ParseFromString(std::string(result.body)) ||
@@ -208,8 +213,8 @@ Task<CallResult> KvScan::SendPages() {
     bool ready = true;
     // Most empty pages are not sent. The next response must not claim to cover their keys, because
     // they may have been written by the time that the next page is read.
-    if (piece->rows > 0 || piece->last || now().boot >= reports_at_) {
-      reports_at_ = WithinQuarter(now().boot, kScanSilenceMax, deadline_);
+    if (piece->rows > 0 || piece->last || scheduler_->now().boot >= reports_at_) {
+      reports_at_ = WithinQuarter(scheduler_->now().boot, kScanSilenceMax, deadline_);
       kv::SetCovered(piece->start, piece->end, &piece->page);
       ready = calls_->Page(id_, std::move(piece->page));
     } else if (!piece->ends_range) {
@@ -258,7 +263,8 @@ Task<RangeAnswer> KvScan::ReadPage() {
                                         : request_.start());
   while (true) {
     RangeAnswer answer = co_await sender_->Send(CallForPage(std::move(key)));
-    protections_->Explain(now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(), &answer);
+    protections_->Explain(scheduler_->now(), hold_.has_value() ? &*hold_ : nullptr, request_.at(),
+                          &answer);
     if (!answer.ok() || !reverse || !EndsBeforeScan(answer.descriptor, collection_, request_.end()))
       co_return answer;
     key = answer.descriptor.end_key();
@@ -276,8 +282,8 @@ RangeCall KvScan::CallForPage(std::string full_key) const {
   call.read_index = read_index_;
   call.repeatable = true;
   call.wants_descriptor = true;
-  call.deadline =
-      deadline_ == Instant::max() ? now().boot + options_->call_duration_max : deadline_;
+  call.deadline = deadline_ == Instant::max() ? scheduler_->now().boot + options_->call_duration_max
+                                              : deadline_;
   call.any_replica = request_.at() != 0 || request_.staleness_max_ms() != 0;
   call.staleness_max_ms = request_.staleness_max_ms();
   return call;
@@ -302,9 +308,9 @@ bool KvScan::Advance(const kv::ScanPageSummary& read, const range::RangeDescript
 }
 
 Task<> KvScan::AwaitClient() {
-  if (hold_.has_value()) hold_->SetStalled(now(), true);
+  if (hold_.has_value()) hold_->SetStalled(scheduler_->now(), true);
   co_await calls_->AwaitResume(id_);
-  if (hold_.has_value()) hold_->SetStalled(now(), false);
+  if (hold_.has_value()) hold_->SetStalled(scheduler_->now(), false);
 }
 
 void KvScan::HoldRest(bool is_slow) {
@@ -329,12 +335,12 @@ void KvScan::NewHold() {
 // The reader also notices a break late. Each stop of a node makes one, and so does the age of a
 // connection with TLS.
 Task<> KvScan::PrepareForLateResume() {
-  co_await Sleep(kShortScanMax);
+  co_await scheduler_->Sleep(kShortScanMax);
   if (hold_.has_value()) hold_->LingerFor(Duration::max());
 }
 
 Instant KvScan::DeadlineOfStep() const {
-  return std::min(deadline_, now().boot + options_->call_duration_max);
+  return std::min(deadline_, scheduler_->now().boot + options_->call_duration_max);
 }
 
 // The pages go on meanwhile. After a failure, the next one tries again if that can help.

@@ -18,15 +18,15 @@
 #include "server/front/calls/call_table.h"
 #include "server/front/calls/inner_calls.h"
 #include "server/front/history/protected_timestamps.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/keys/kv_sender.h"
 
 namespace rasputin::server {
 
-class KvScan : public FrontContext {
+class KvScan {
  public:
   // With the deadline Instant::max(), the scan lasts while pages arrive.
-  KvScan(const FrontContext& context, KvSender* sender, ProtectedTimestamps* protections,
+  KvScan(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+         Scheduler* scheduler, CallTable* calls, KvSender* sender, ProtectedTimestamps* protections,
          InnerCalls* inner, const OpenCall& call, kv::v1::ScanRequest request, uint64_t collection,
          bool read_index);
 
@@ -69,6 +69,11 @@ class KvScan : public FrontContext {
   Instant DeadlineOfStep() const;
   Task<> TakeHoldMeanwhile();
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  CallTable* const calls_;
   KvSender* const sender_;
   ProtectedTimestamps* const protections_;
   InnerCalls* const inner_;

@@ -23,7 +23,13 @@ RangeCall KvRangeCall(kv::Operation operation, absl::Cord request, const kv::Req
 
 class KvSender : public FrontPart {
  public:
-  KvSender(const FrontContext& context, RealTimeOrder* order) : FrontPart(context), order_(order) {}
+  KvSender(PartList* parts, const FrontOptions* options, StorePort* store, Dispatcher* dispatcher,
+           RealTimeOrder* order)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        dispatcher_(dispatcher),
+        order_(order) {}
 
   bool IsOrdered(const type::v1::Collection& collection) const {
     return order_->AppliesTo(collection);
@@ -42,6 +48,9 @@ class KvSender : public FrontPart {
   void RefreshIfAgeing(const ClockReading& now, RangeCall read, const RangeAnswer& answer);
   Task<> Refresh(RangeId range, RangeCall read);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  Dispatcher* const dispatcher_;
   RealTimeOrder* const order_;
   std::set<RangeId> refreshing_;
 };

@@ -134,8 +134,13 @@ struct SetCombiner::Set {
   bool early = false;    // The answer need not wait for the quorum [C-15].
 };
 
-SetCombiner::SetCombiner(const FrontContext& context, KvSender* sender)
-    : FrontPart(context),
+SetCombiner::SetCombiner(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+                         api::Router* router, CallTable* calls, KvSender* sender)
+    : FrontPart(parts),
+      options_(options),
+      counters_(counters),
+      router_(router),
+      calls_(calls),
       batch_sets_max_(BatchLimit(kBatchSetsMax, options_->fair.range_requests_max,
                                  options_->fair.collection_requests_max,
                                  options_->fair.node_requests_max)),

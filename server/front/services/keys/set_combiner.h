@@ -26,7 +26,8 @@ class SetCombiner : public FrontPart {
   // Combining copies a request. A larger one travels alone, by reference.
   static constexpr size_t kRequestBytesMax = 16 << 10;
 
-  SetCombiner(const FrontContext& context, KvSender* sender);
+  SetCombiner(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+              api::Router* router, CallTable* calls, KvSender* sender);
   ~SetCombiner() override;
 
   // Takes over a call of Set and moves from `request`. Returns false instead if the request is
@@ -56,6 +57,10 @@ class SetCombiner : public FrontPart {
   void OnBatchAnswer(const ClockReading& now, std::vector<Set> sets, RangeAnswer answer);
   void OnBatchResults(const ClockReading& now, const std::vector<Set>& sets, RangeAnswer answer);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  CallTable* const calls_;
   const uint64_t batch_sets_max_;
   const uint64_t batch_bytes_max_;
   KvSender* const sender_;

@@ -27,9 +27,19 @@ CallResult JudgeLease(const AnswerOr<LeaseRanges::Result>& lease, const api::Rou
 
 class ClientLeaseCalls : public FrontPart {
  public:
-  ClientLeaseCalls(const FrontContext& context, ClientLeaseIds* ids, LeaseRanges* ranges,
-                   LeaseSweeper* sweeper)
-      : FrontPart(context), ids_(ids), ranges_(ranges), sweeper_(sweeper) {}
+  ClientLeaseCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+                   api::Router* router, Dispatcher* dispatcher, MetaClient* meta, CallTable* calls,
+                   ClientLeaseIds* ids, LeaseRanges* ranges, LeaseSweeper* sweeper)
+      : FrontPart(parts),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        calls_(calls),
+        ids_(ids),
+        ranges_(ranges),
+        sweeper_(sweeper) {}
 
   Task<CallResult> Grant(OpenCall call, lease::v1::GrantRequest request);
   Task<CallResult> KeepAlive(OpenCall call, lease::v1::KeepAliveRequest request);
@@ -60,6 +70,12 @@ class ClientLeaseCalls : public FrontPart {
   // The name of a dropped collection is empty.
   Task<AnswerOr<type::v1::Collection>> FindCollection(uint64_t collection_id, Instant deadline);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   ClientLeaseIds* const ids_;
   LeaseRanges* const ranges_;
   LeaseSweeper* const sweeper_;

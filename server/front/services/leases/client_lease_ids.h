@@ -19,8 +19,8 @@ class CollectionFounder;
 
 class ClientLeaseIds : public FrontPart {
  public:
-  ClientLeaseIds(const FrontContext& context, CollectionFounder* founder, LeaseRanges* ranges)
-      : FrontPart(context), founder_(founder), ranges_(ranges) {}
+  ClientLeaseIds(PartList* parts, MetaClient* meta, CollectionFounder* founder, LeaseRanges* ranges)
+      : FrontPart(parts), meta_(meta), founder_(founder), ranges_(ranges) {}
 
   // Answers at once, or within a few seconds.
   Task<AnswerOr<uint64_t>> Take();
@@ -32,6 +32,7 @@ class ClientLeaseIds : public FrontPart {
   Task<RangeAnswer> MakeCollectionReady(Instant deadline);
   Task<uint64_t> CountLeases();
 
+  MetaClient* const meta_;
   CollectionFounder* const founder_;
   LeaseRanges* const ranges_;
   uint64_t next_ = 0;

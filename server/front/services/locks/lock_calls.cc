@@ -62,10 +62,10 @@ CallResult AnswerWithToken(uint64_t token) {
 
 // Carries out one call. It looks at the keys, takes one step, and looks again. A failure ends the
 // call. Its client may send it again, whatever the outcome was.
-class LockCalls::Contender : private FrontContext {
+class LockCalls::Contender {
  public:
-  Contender(const LockCalls& parts, OpenCall call, lock::v1::AcquireRequest request)
-      : FrontContext(parts), parts_(parts), call_(std::move(call)), request_(std::move(request)) {}
+  Contender(LockCalls* owner, OpenCall call, lock::v1::AcquireRequest request)
+      : owner_(owner), call_(std::move(call)), request_(std::move(request)) {}
 
   // `arrival` is the store's clock when the call came.
   Task<CallResult> Acquire(uint64_t arrival) {
@@ -108,7 +108,7 @@ class LockCalls::Contender : private FrontContext {
 
   template <typename Response, typename Request>
   Task<RefusalOr<Response>> Call(Rpc rpc, Request request) {
-    const CallResult result = co_await parts_.inner_->Call(call_.id, rpc, request, call_.deadline);
+    const CallResult result = co_await owner_->inner_->Call(call_.id, rpc, request, call_.deadline);
     if (result.code != absl::StatusCode::kOk) co_return result;
     Response response;
     if (response.ParseFromString(std::string(result.body))) co_return response;
@@ -149,10 +149,10 @@ class LockCalls::Contender : private FrontContext {
 
   Task<CallResult> CheckLease() {
     const auto read =
-        LeaseRanges::ReadFor(calls_->CallerOf(call_.id),
+        LeaseRanges::ReadFor(owner_->calls_->CallerOf(call_.id),
                              storage::v1::ClientLeaseRead::KIND_DESCRIBE, request_.lease_id());
-    const auto lease = co_await parts_.leases_->Ask(read, call_.deadline);
-    co_return JudgeLease(lease, *router_);
+    const auto lease = co_await owner_->leases_->Ask(read, call_.deadline);
+    co_return JudgeLease(lease, *owner_->router_);
   }
 
   Task<Ending> ReadKeys() {
@@ -224,7 +224,7 @@ class LockCalls::Contender : private FrontContext {
     if (request_.no_wait()) co_return AnswerWithToken(0);
 
     std::vector<Ending> endings;
-    TaskGroup watches(scheduler_);
+    TaskGroup watches(owner_->scheduler_);
     watches.Spawn(Watch(places->rows(0).key(), places->rows(0).version(), &endings));
     watches.Spawn(is_first ? Watch(request_.key(), lock_.version(), &endings)
                            : Watch(places->rows(1).key(), places->rows(1).version(), &endings));
@@ -275,7 +275,7 @@ class LockCalls::Contender : private FrontContext {
     co_return std::nullopt;
   }
 
-  const LockCalls& parts_;
+  LockCalls* const owner_;
   const OpenCall call_;
   const lock::v1::AcquireRequest request_;
   // The last look has found these two keys.
@@ -288,7 +288,7 @@ Task<CallResult> LockCalls::Acquire(OpenCall call, lock::v1::AcquireRequest requ
   const uint64_t arrival = store_->ClockVersion(now());
   const CallResult checked = co_await Check(&request, call.deadline);
   if (checked.code != absl::StatusCode::kOk) co_return checked;
-  Contender contender(*this, std::move(call), std::move(request));
+  Contender contender(this, std::move(call), std::move(request));
   co_return co_await contender.Acquire(arrival);
 }
 
@@ -299,7 +299,7 @@ Task<CallResult> LockCalls::Release(OpenCall call, lock::v1::ReleaseRequest requ
   lock.set_lease_id(request.lease_id());
   const CallResult checked = co_await Check(&lock, call.deadline);
   if (checked.code != absl::StatusCode::kOk) co_return checked;
-  Contender contender(*this, std::move(call), std::move(lock));
+  Contender contender(this, std::move(call), std::move(lock));
   co_return co_await contender.Release();
 }
 

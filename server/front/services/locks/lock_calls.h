@@ -17,8 +17,16 @@ namespace rasputin::server {
 
 class LockCalls : public FrontPart {
  public:
-  LockCalls(const FrontContext& context, Items* items, InnerCalls* inner, LeaseRanges* leases)
-      : FrontPart(context), items_(items), inner_(inner), leases_(leases) {}
+  LockCalls(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+            CallTable* calls, Items* items, InnerCalls* inner, LeaseRanges* leases)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        router_(router),
+        calls_(calls),
+        items_(items),
+        inner_(inner),
+        leases_(leases) {}
 
   Task<CallResult> Acquire(OpenCall call, lock::v1::AcquireRequest request);
   Task<CallResult> Release(OpenCall call, lock::v1::ReleaseRequest request);
@@ -29,6 +37,10 @@ class LockCalls : public FrontPart {
   // Returns success if the request is valid, and its collection holds keys and values.
   Task<CallResult> Check(const lock::v1::AcquireRequest* request, Instant deadline);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  CallTable* const calls_;
   Items* const items_;
   InnerCalls* const inner_;
   LeaseRanges* const leases_;

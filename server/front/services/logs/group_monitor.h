@@ -66,8 +66,9 @@ class GroupMonitor : public FrontPart {
     Instant visited_;
   };
 
-  GroupMonitor(const FrontContext& context, LogRanges* ranges)
-      : FrontPart(context), ranges_(ranges) {}
+  GroupMonitor(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+               LogRanges* ranges)
+      : FrontPart(parts), options_(options), self_(self), store_(store), ranges_(ranges) {}
 
   // The task that visits a range ends with this. Returns how long that may rest if it does not
   // change.
@@ -87,6 +88,9 @@ class GroupMonitor : public FrontPart {
   Findings::Group* FindGroup(uint64_t range_id, const Findings::Name& name);
   static void ReportStalls(const Findings& found, inspection::v1::StoreHealth* health);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
   LogRanges* const ranges_;
   std::map<uint64_t, Findings> by_range_;
 };

@@ -288,8 +288,15 @@ class LogAppends::Parser {
   kv::ByteSpan run_;  // Spans the latest records that no other field stands between.
 };
 
-LogAppends::LogAppends(const FrontContext& context, Items* items, InnerCalls* inner)
-    : FrontPart(context),
+LogAppends::LogAppends(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+                       api::Router* router, Dispatcher* dispatcher, CallTable* calls, Items* items,
+                       InnerCalls* inner)
+    : FrontPart(parts),
+      options_(options),
+      counters_(counters),
+      router_(router),
+      dispatcher_(dispatcher),
+      calls_(calls),
       items_(items),
       inner_(inner),
       command_bytes_max_(CommandBytesMax(options_->fair)) {

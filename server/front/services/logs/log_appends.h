@@ -21,7 +21,9 @@ namespace rasputin::server {
 
 class LogAppends : public FrontPart {
  public:
-  LogAppends(const FrontContext& context, Items* items, InnerCalls* inner);
+  LogAppends(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+             api::Router* router, Dispatcher* dispatcher, CallTable* calls, Items* items,
+             InnerCalls* inner);
   ~LogAppends() override;
 
   // Serves both calls. They are frequent, so they get no task if their collection is cached.
@@ -48,6 +50,11 @@ class LogAppends : public FrontPart {
   void Answer(const Recipient& to, uint64_t records, uint64_t bytes, absl::Cord response);
   void Finish(const Recipient& to, CallResult result);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   Items* const items_;
   InnerCalls* const inner_;
   const uint64_t command_bytes_max_;

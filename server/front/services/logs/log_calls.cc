@@ -34,20 +34,29 @@ CallResult TrimResult(const LogHead& head) {
 
 }  // namespace
 
-LogCalls::LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-                   Coordinator* coordinator, LeaseRanges* leases, ProtectedTimestamps* protections)
-    : FrontPart(context),
+LogCalls::LogCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                   FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                   ClusterVersion* version, CallTable* calls, Items* items, InnerCalls* inner,
+                   Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases,
+                   ProtectedTimestamps* protections)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      router_(router),
       items_(items),
       protections_(protections),
-      ranges_(context),
-      appends_(context, items, inner),
-      saved_batches_(context, items, &ranges_),
-      readers_(context, items, &ranges_, protections),
-      groups_(context, items, &ranges_, coordinator, leases),
-      polls_(context, {items, inner, &ranges_, &groups_, leases}),
-      monitor_(context, &ranges_),
-      lopsided_(context, &ranges_),
-      retention_(context, upkeep, &ranges_, &groups_, &monitor_, &lopsided_) {}
+      ranges_(parts, options, dispatcher),
+      appends_(parts, options, counters, router, dispatcher, calls, items, inner),
+      saved_batches_(parts, options, router, dispatcher, items, &ranges_),
+      readers_(parts, options, store, counters, router, dispatcher, calls, items, &ranges_,
+               protections),
+      groups_(parts, router, version, calls, items, &ranges_, coordinator, leases),
+      polls_(parts, options, store, router, dispatcher, calls,
+             {items, inner, &ranges_, &groups_, leases}),
+      monitor_(parts, options, self, store, &ranges_),
+      lopsided_(parts, options, router, &ranges_),
+      retention_(parts, options, store, counters, upkeep, &ranges_, &groups_, &monitor_,
+                 &lopsided_) {}
 
 Task<CallResult> LogCalls::Trim(OpenCall open) {
   log::v1::TrimRequest request;

@@ -28,8 +28,11 @@ namespace rasputin::server {
 
 class LogCalls : public FrontPart {
  public:
-  LogCalls(const FrontContext& context, Items* items, InnerCalls* inner, Upkeep* upkeep,
-           Coordinator* coordinator, LeaseRanges* leases, ProtectedTimestamps* protections);
+  LogCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+           FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+           ClusterVersion* version, CallTable* calls, Items* items, InnerCalls* inner,
+           Upkeep* upkeep, Coordinator* coordinator, LeaseRanges* leases,
+           ProtectedTimestamps* protections);
 
   Task<CallResult> Trim(OpenCall open);
   Task<CallResult> Describe(OpenCall open);
@@ -45,6 +48,9 @@ class LogCalls : public FrontPart {
                       log::v1::DescribeResponse* page);
   Task<> MarkPartition(LogPartition partition, RetentionLimits limits, log::v1::Partition* marked);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
   Items* const items_;
   const ProtectedTimestamps* const protections_;
   LogRanges ranges_;

@@ -17,6 +17,7 @@
 #include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/services/logs/log_ranges.h"
 #include "server/front/services/logs/log_requests.h"
 
@@ -36,9 +37,12 @@ class LogGroups : public FrontPart {
   };
   using Changes = std::map<uint32_t, Change>;
 
-  LogGroups(const FrontContext& context, Items* items, LogRanges* ranges, Coordinator* coordinator,
-            LeaseRanges* leases)
-      : FrontPart(context),
+  LogGroups(PartList* parts, api::Router* router, ClusterVersion* version, CallTable* calls,
+            Items* items, LogRanges* ranges, Coordinator* coordinator, LeaseRanges* leases)
+      : FrontPart(parts),
+        router_(router),
+        version_(version),
+        calls_(calls),
         items_(items),
         ranges_(ranges),
         coordinator_(coordinator),
@@ -73,6 +77,9 @@ class LogGroups : public FrontPart {
   // The result has no body.
   Task<CallResult> CommitSilently(LogCall call, storage::v1::Transaction transaction);
 
+  api::Router* const router_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   Items* const items_;
   LogRanges* const ranges_;
   Coordinator* const coordinator_;

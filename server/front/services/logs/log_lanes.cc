@@ -37,9 +37,13 @@ bool OutlastsRetention(const log::v1::ReadRequest& read,
 
 }  // namespace
 
-LogLanes::LogLanes(const FrontContext& context, LogRanges* ranges, const LogCall& call,
+LogLanes::LogLanes(const FrontOptions* options, api::Router* router, Scheduler* scheduler,
+                   Dispatcher* dispatcher, LogRanges* ranges, const LogCall& call,
                    const log::v1::ReadRequest* request, uint64_t version)
-    : FrontContext(context),
+    : options_(options),
+      router_(router),
+      scheduler_(scheduler),
+      dispatcher_(dispatcher),
       ranges_(ranges),
       collection_(call.collection),
       deadline_(call.deadline),
@@ -245,18 +249,19 @@ Task<RefusalOr<size_t>> LogLanes::AwaitUse(size_t first, size_t end, Instant unt
   for (size_t i = first; i < end; ++i) floor = std::min(floor, lanes_[i].floor);
   watch.set_after(std::max<uint64_t>(floor, 1));
   // The first question does not wait, because it may find the end of the range.
-  for (Duration wait{}; now().boot < until; wait = options_->logs.idle_period / 2) {
+  for (Duration wait{}; scheduler_->now().boot < until; wait = options_->logs.idle_period / 2) {
     watch.set_wait_us(std::chrono::ceil<std::chrono::microseconds>(wait).count());
     RangeCall call = ItemRead(kv::Operation::kWatch, collection_, watch.start(),
                               absl::Cord(watch.SerializeAsString()),
-                              now().boot + wait + 2 * options_->attempt_wait);
+                              scheduler_->now().boot + wait + 2 * options_->attempt_wait);
     call.wants_descriptor = false;
     call.extra_wait = std::max<Duration>(wait - range::kWaitMax, Duration::zero());
     RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
     storage::v1::WatchResult result;
     ParseAnswer(/*mutates=*/false, &answer, &result);
     if (IsNotExecuted(answer.outcome())) {
-      co_await Sleep(options_->logs.idle_period / 8);  // The read finds out whether that lasts.
+      co_await scheduler_->Sleep(options_->logs.idle_period /
+                                 8);  // The read finds out whether that lasts.
       break;
     }
     if (!answer.ok()) co_return ToCallResult(answer, *router_);

@@ -20,7 +20,7 @@
 
 namespace rasputin::server {
 
-class LogLanes : FrontContext {
+class LogLanes {
  public:
   // The read in one partition.
   struct Lane {
@@ -38,7 +38,8 @@ class LogLanes : FrontContext {
   };
 
   // `request` must outlive the object. The client's offsets were valid at `version`, or that is 0.
-  LogLanes(const FrontContext& context, LogRanges* ranges, const LogCall& call,
+  LogLanes(const FrontOptions* options, api::Router* router, Scheduler* scheduler,
+           Dispatcher* dispatcher, LogRanges* ranges, const LogCall& call,
            const log::v1::ReadRequest* request, uint64_t version);
 
   size_t size() const { return lanes_.size(); }
@@ -81,6 +82,10 @@ class LogLanes : FrontContext {
   // Refuses an answer about the lane's head if its range has begun a new history meanwhile [T-40].
   static CallResult Learn(const storage::v1::LogResult& result, uint64_t end, Lane* lane);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   LogRanges* const ranges_;
   const uint64_t collection_;
   const Instant deadline_;

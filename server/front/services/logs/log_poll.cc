@@ -82,17 +82,24 @@ struct Backlog {
   absl::Cord pages;
 };
 
-class MemberPoll : FrontContext {
+class MemberPoll {
  public:
-  MemberPoll(const FrontContext& context, const PollParts& uses, const LogCall& call,
-             log::v1::PollRequest request)
-      : FrontContext(context),
+  MemberPoll(const FrontOptions* options, StorePort* store, api::Router* router,
+             Scheduler* scheduler, Dispatcher* dispatcher, CallTable* calls, const PollParts& uses,
+             const LogCall& call, log::v1::PollRequest request)
+      : options_(options),
+        store_(store),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        calls_(calls),
         uses_(uses),
         call_(call),
         partitions_(call.options.partitions()),
         request_(std::move(request)),
         wait_(options_->logs.idle_period / 2),
-        until_(now().boot + std::min(wait_, (call.deadline - now().boot) / 2)),
+        until_(scheduler_->now().boot +
+               std::min(wait_, (call.deadline - scheduler_->now().boot) / 2)),
         cursor_(PollCursor::Decode(request_.cursor(), Owner(), partitions_)),
         repeat_balances_(IsBalanceOlder(kWaitsPerBalance * wait_)) {}
 
@@ -115,7 +122,7 @@ class MemberPoll : FrontContext {
       }
     }
 
-    if (cursor_.claims < *share) until_ = std::min(until_, now().boot + wait_ / 2);
+    if (cursor_.claims < *share) until_ = std::min(until_, scheduler_->now().boot + wait_ / 2);
     co_await Search();
     co_await ReadRecords();
     co_return Answer();
@@ -129,7 +136,7 @@ class MemberPoll : FrontContext {
   // Ends the call, which cancels all tasks of this poll. So it never returns.
   Task<> Fail(CallResult error) {
     calls_->Finish(call_.id, std::move(error));
-    co_await SleepUntil(Instant::max());
+    co_await scheduler_->SleepUntil(Instant::max());
   }
   Task<> Require(Task<CallResult> step) {
     CallResult result = co_await step;
@@ -280,7 +287,7 @@ class MemberPoll : FrontContext {
           suspicion.PauseLeftMs(WallMs(), is_busy ? rows.claim >> 16 : 0, WholeMsOf(wait_)));
       if (suspects.MustWait(suspicion, stuck_before_ms)) pause = std::max(pause, wait_ / 2);
       if (pause < kWaitsPerBalance * wait_) cursor_.balanced_at_ms = 0;
-      until_ = std::min(until_, now().boot + pause);
+      until_ = std::min(until_, scheduler_->now().boot + pause);
       if (pause == Duration::zero())
         due[{suspicion.in_hand() == 0, suspicion.failed_ms(), TurnOf(partition)}] = partition;
     }
@@ -308,14 +315,14 @@ class MemberPoll : FrontContext {
   // Looks for backlogs until there are some, or the time is up.
   Task<> Search() {
     do {
-      if (now().boot < until_ && std::ranges::all_of(cursor_.spans, IsIdle)) {
+      if (scheduler_->now().boot < until_ && std::ranges::all_of(cursor_.spans, IsIdle)) {
         const bool has_news = co_await AwaitNews();
         if (!has_news) co_return;
       } else {
         co_await AskForNews();
       }
       co_await Collect();
-    } while (backlogs_.empty() && now().boot < until_);
+    } while (backlogs_.empty() && scheduler_->now().boot < until_);
   }
 
   // Returns false if no span has had news in time. The watches of the others stay under way.
@@ -330,8 +337,8 @@ class MemberPoll : FrontContext {
   }
 
   Task<> KeepWatching(Span* span) {
-    while (waits_ && IsIdle(*span) && now().boot < until_) {
-      co_await Watch(span, until_ - now().boot);
+    while (waits_ && IsIdle(*span) && scheduler_->now().boot < until_) {
+      co_await Watch(span, until_ - scheduler_->now().boot);
     }
     watched_.erase(span->first);
     if (!IsIdle(*span)) news_.NotifyAll();
@@ -358,7 +365,7 @@ class MemberPoll : FrontContext {
     const bool was_split = !result.range_end().empty();
     if (was_split) {  // The next call divides the partitions anew.
       cursor_.balanced_at_ms = 0;
-      until_ = now().boot;
+      until_ = scheduler_->now().boot;
     }
     if (!answer->ok() || result.changed() || was_split) span->idle_at = 0;
   }
@@ -517,7 +524,7 @@ class MemberPoll : FrontContext {
   const range::RangeDescriptor* RangeOfHead(uint32_t partition) const {
     return router_->Locate(api::FullKey(call_.collection, kv::LogHeadKey(PartitionKey(partition))));
   }
-  uint64_t WallMs() const { return store_->ClockVersion(now()) >> 16; }
+  uint64_t WallMs() const { return store_->ClockVersion(scheduler_->now()) >> 16; }
   // A time in the future gives a huge age.
   bool IsBalanceOlder(Duration age) const {
     return WallMs() - cursor_.balanced_at_ms >= WholeMsOf(age);
@@ -530,6 +537,12 @@ class MemberPoll : FrontContext {
     return request;
   }
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   const PollParts uses_;
   const LogCall call_;
   const uint32_t partitions_;
@@ -552,7 +565,8 @@ Task<CallResult> LogPolls::Poll(OpenCall open) {
   log::v1::PollRequest request;
   const RefusalOr<LogCall> call = co_await AcceptLogCall(uses_.items, std::move(open), &request);
   if (!call.ok()) co_return call.refusal;
-  MemberPoll poll(*this, uses_, *call, std::move(request));
+  MemberPoll poll(options_, store_, router_, scheduler_, dispatcher_, calls_, uses_, *call,
+                  std::move(request));
   co_return co_await poll.Run();
 }
 

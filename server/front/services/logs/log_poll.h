@@ -24,11 +24,24 @@ struct PollParts {
 
 class LogPolls : public FrontPart {
  public:
-  LogPolls(const FrontContext& context, const PollParts& uses) : FrontPart(context), uses_(uses) {}
+  LogPolls(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+           Dispatcher* dispatcher, CallTable* calls, const PollParts& uses)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        calls_(calls),
+        uses_(uses) {}
 
   Task<CallResult> Poll(OpenCall open);
 
  private:
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   const PollParts uses_;
 };
 

@@ -17,6 +17,7 @@
 #include "rasputin/log/v1/log.pb.h"
 #include "rasputin/storage/v1/log.pb.h"
 #include "server/front/ports/ports.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -72,7 +73,8 @@ CallResult RefuseOffset(uint64_t offset, const storage::v1::LogHead& head,
 
 class LogRanges : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  LogRanges(PartList* parts, const FrontOptions* options, Dispatcher* dispatcher)
+      : FrontPart(parts), options_(options), dispatcher_(dispatcher) {}
 
   // Sends a read to the range that its kind and keys name. A search goes on until it has `found`.
   Task<LogAnswer> Read(uint64_t collection, storage::v1::LogRead read, Instant deadline);
@@ -95,6 +97,9 @@ class LogRanges : public FrontPart {
 
  private:
   Task<LogAnswer> Send(RangeCall call);
+
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
 };
 
 }  // namespace rasputin::server

@@ -39,26 +39,26 @@ constexpr Duration kHoldWaitMax = std::chrono::seconds(1);
 }  // namespace
 
 // Serves one call, and stands in the list of readers for as long as it lives.
-class LogReaders::Reader : FrontContext {
+class LogReaders::Reader {
  public:
   // Responses carry `history`. Its version is that of the client's offsets, or 0.
   Reader(LogReaders* all, const LogCall& call, log::v1::ReadRequest request, HistoryName history)
-      : FrontContext(*all),
-        all_(all),
+      : all_(all),
         id_(call.id),
         collection_(call.collection),
         request_(std::move(request)),
         history_(std::move(history)),
-        lanes_(*all, all->ranges_, call, &request_, history_.version),
+        lanes_(all->options_, all->router_, all->scheduler_, all->dispatcher_, all->ranges_, call,
+               &request_, history_.version),
         left_(request_.limit() == 0 ? kv::kLogTailOffset : request_.limit()) {
     all_->readers_[id_] = this;
     all_->load_ += Load();
-    counters_->logs.reads_open = all_->readers_.size();
+    all_->counters_->logs.reads_open = all_->readers_.size();
   }
   ~Reader() {
     all_->readers_.erase(id_);
     all_->load_ -= Load();
-    counters_->logs.reads_open = all_->readers_.size();
+    all_->counters_->logs.reads_open = all_->readers_.size();
   }
 
   Task<CallResult> Run() {
@@ -70,9 +70,9 @@ class LogReaders::Reader : FrontContext {
     while (left_ > 0 && !HasFailed()) {
       if (!request_.follow() && due_.empty() && fetches_.empty()) break;
       if (held_) {
-        if (hold_.has_value()) hold_->SetStalled(now(), true);
-        co_await calls_->AwaitResume(id_);
-        if (hold_.has_value()) hold_->SetStalled(now(), false);
+        if (hold_.has_value()) hold_->SetStalled(all_->now(), true);
+        co_await all_->calls_->AwaitResume(id_);
+        if (hold_.has_value()) hold_->SetStalled(all_->now(), false);
         held_ = false;
         continue;
       }
@@ -84,7 +84,7 @@ class LogReaders::Reader : FrontContext {
       }
       // Several partitions are read too rarely to give an idle client its responses.
       const Instant idle_at = lanes_.size() > 1 && fetches_.empty()
-                                  ? sent_at_ + options_->logs.idle_period
+                                  ? sent_at_ + all_->options_->logs.idle_period
                                   : Instant::max();
       const bool has_news = co_await news_.Wait(idle_at);
       if (!has_news) Send(lanes_[0], absl::Cord());
@@ -131,9 +131,10 @@ class LogReaders::Reader : FrontContext {
         {collection_, kv::LogPartitionKey(request_.stream(), 0),
          kv::LogPartitionEnd(kv::LogPartitionKey(request_.stream(), count - 1))}};
     hold_.emplace(all_->protections_, HoldFor::kScan, std::move(stream),
-                  options_->history.snapshot_hold);
-    const uint64_t from = resumes ? std::min(history_.version, store_->ClockVersion(now())) : 0;
-    const AnswerOr<uint64_t> taken = co_await hold_->Take(from, now().boot + kHoldWaitMax);
+                  all_->options_->history.snapshot_hold);
+    const uint64_t from =
+        resumes ? std::min(history_.version, all_->store_->ClockVersion(all_->now())) : 0;
+    const AnswerOr<uint64_t> taken = co_await hold_->Take(from, all_->now().boot + kHoldWaitMax);
     if (!taken.ok()) hold_.reset();
     if (resumes) co_return CallResult();
     co_return co_await lanes_.FindStarts();  // A trim may have come before the hold.
@@ -160,7 +161,7 @@ class LogReaders::Reader : FrontContext {
         co_await all_->items_->AwaitChange(id_, collection_, lanes_.HeadKey(*lane),
                                            std::max<uint64_t>(lane->floor, 1), NextIdleRead());
     if (!change.ok() && !IsNotExecuted(change.outcome()))
-      co_return Fail(ToCallResult(change, *router_));
+      co_return Fail(ToCallResult(change, *all_->router_));
     due_.push_back(lane);
     news_.NotifyAll();
   }
@@ -175,16 +176,16 @@ class LogReaders::Reader : FrontContext {
 
   Instant NextIdleRead() const {
     const auto periods = static_cast<int64_t>(1 + lanes_.size() / kIdleReadsPerPeriod);
-    return now().boot + periods * options_->logs.idle_period;
+    return all_->now().boot + periods * all_->options_->logs.idle_period;
   }
 
   void BeginFetches() {
     for (; !due_.empty() && fetches_.size() < kLogPagesAtOnce; due_.pop_front())
       fetches_.emplace_back(due_.front());
-    uint64_t size_bytes = options_->logs.page_bytes;
+    uint64_t size_bytes = all_->options_->logs.page_bytes;
     for (Fetch& fetch : fetches_) {
       if (!std::exchange(fetch.has_begun, true)) tasks_.Spawn(Fill(&fetch, size_bytes));
-      size_bytes = options_->logs.page_bytes / kLogPagesAtOnce;
+      size_bytes = all_->options_->logs.page_bytes / kLogPagesAtOnce;
     }
   }
 
@@ -211,8 +212,8 @@ class LogReaders::Reader : FrontContext {
     if (page->response.empty()) {
       PassEmptyPage(&lane, page->result.head());
     } else if (const uint64_t count = page->result.next_offset() - lane.next; count <= left_) {
-      counters_->logs.records_read += count;
-      counters_->logs.bytes_read += page->response.size();
+      all_->counters_->logs.records_read += count;
+      all_->counters_->logs.bytes_read += page->response.size();
       lane.skips_before = 0;
       Advance(&lane, count, std::move(page->response));
     }  // Otherwise other partitions have used up a part of the limit, and the page is read again.
@@ -242,7 +243,8 @@ class LogReaders::Reader : FrontContext {
                        " is missing although it was not trimmed, as may happen after a forced "
                        "recovery: read from a later offset, or restore a backup")));
     }
-    if (now().boot - sent_at_ >= options_->logs.idle_period / 2) Send(*lane, absl::Cord());
+    if (all_->now().boot - sent_at_ >= all_->options_->logs.idle_period / 2)
+      Send(*lane, absl::Cord());
   }
 
   void Advance(Lane* lane, uint64_t count, absl::Cord batches) {
@@ -276,8 +278,8 @@ class LogReaders::Reader : FrontContext {
       kv::AppendBytesField(ReadResponse::kHistoryFieldNumber, history, &fields);
     }
     response.Append(fields);
-    sent_at_ = now().boot;
-    held_ = !calls_->Page(id_, std::move(response));
+    sent_at_ = all_->now().boot;
+    held_ = !all_->calls_->Page(id_, std::move(response));
   }
 
   LogReaders* const all_;
@@ -294,8 +296,8 @@ class LogReaders::Reader : FrontContext {
   CallResult failure_;
   Instant sent_at_;
   bool held_ = false;  // The client has not yet taken what was sent.
-  Condition news_{scheduler_};
-  TaskGroup tasks_{scheduler_};
+  Condition news_{all_->scheduler_};
+  TaskGroup tasks_{all_->scheduler_};
 };
 
 Task<CallResult> LogReaders::Read(OpenCall open) {

@@ -18,9 +18,19 @@ class ProtectedTimestamps;
 
 class LogReaders : public FrontPart {
  public:
-  LogReaders(const FrontContext& context, Items* items, LogRanges* ranges,
-             ProtectedTimestamps* protections)
-      : FrontPart(context), items_(items), ranges_(ranges), protections_(protections) {}
+  LogReaders(PartList* parts, const FrontOptions* options, StorePort* store,
+             FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, CallTable* calls,
+             Items* items, LogRanges* ranges, ProtectedTimestamps* protections)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        calls_(calls),
+        items_(items),
+        ranges_(ranges),
+        protections_(protections) {}
 
   // The call need not have a deadline.
   Task<CallResult> Read(OpenCall open);
@@ -30,6 +40,12 @@ class LogReaders : public FrontPart {
  private:
   class Reader;
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   Items* const items_;
   LogRanges* const ranges_;
   ProtectedTimestamps* const protections_;

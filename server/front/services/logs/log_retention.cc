@@ -40,18 +40,22 @@ constexpr Duration kBeginTimeMax = std::chrono::seconds(2);
 constexpr int kPeriodsPerVersionCheck = 10;
 
 // Looks once at all heads of a range. The due partitions of one page are trimmed side by side.
-class Visit : FrontContext {
+class Visit {
  public:
-  Visit(const FrontContext& context, const UpkeepRange* range, LogRanges* ranges, LogGroups* groups,
+  Visit(const FrontOptions* options, StorePort* store, FrontCounters* counters,
+        Scheduler* scheduler, const UpkeepRange* range, LogRanges* ranges, LogGroups* groups,
         GroupMonitor* monitor, LopsidedStreams* lopsided)
-      : FrontContext(context),
+      : options_(options),
+        store_(store),
+        counters_(counters),
+        scheduler_(scheduler),
         range_(range),
         ranges_(ranges),
         groups_(groups),
         monitor_(monitor),
         lopsided_(lopsided),
         findings_(range->collection) {
-    const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
+    const uint64_t now_ms = store_->ClockVersion(scheduler_->now()) >> 16;
     trims_ = RetentionLimits::OfTrims(range->collection.options(), now_ms);
     warnings_ = RetentionLimits::OfWarnings(range->collection.options(), now_ms);
   }
@@ -120,7 +124,7 @@ class Visit : FrontContext {
       if (begun_.size() >= kBeginsOfVisitMax || !begun_.emplace(stream, group.name()).second)
         continue;
       ++work_;
-      const LogCall call{0, now().boot + kBeginTimeMax, range_->collection.id(),
+      const LogCall call{0, scheduler_->now().boot + kBeginTimeMax, range_->collection.id(),
                          range_->collection.options(), std::nullopt};
       tasks->Spawn(groups_->Begin(call, stream, group.name()));
     }
@@ -151,12 +155,17 @@ class Visit : FrontContext {
     LogAnswer kept;
     if (find.has_value()) {
       ++searches_;
-      kept = co_await ranges_->Read(partition.collection, *find, now().boot + kLagSearchTimeMax);
+      kept = co_await ranges_->Read(partition.collection, *find,
+                                    scheduler_->now().boot + kLagSearchTimeMax);
       if (!kept.ok()) rest_ = kOnePeriod;
     }
     findings_.warnings().Add(*lag, kept.result.found().offset());
   }
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Scheduler* const scheduler_;
   const UpkeepRange* const range_;
   LogRanges* const ranges_;
   LogGroups* const groups_;
@@ -173,16 +182,25 @@ class Visit : FrontContext {
 
 }  // namespace
 
-LogRetention::LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges,
+LogRetention::LogRetention(PartList* parts, const FrontOptions* options, StorePort* store,
+                           FrontCounters* counters, Upkeep* upkeep, LogRanges* ranges,
                            LogGroups* groups, GroupMonitor* monitor, LopsidedStreams* lopsided)
-    : FrontPart(context), ranges_(ranges), groups_(groups), monitor_(monitor), lopsided_(lopsided) {
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      counters_(counters),
+      ranges_(ranges),
+      groups_(groups),
+      monitor_(monitor),
+      lopsided_(lopsided) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_LOG, std::bind_front(&LogRetention::VisitRange, this));
 }
 
 Task<Duration> LogRetention::VisitRange(UpkeepRange range) {
   const uint64_t id = range.descriptor.range_id();
   if (pausing_.contains(id)) co_return kOnePeriod;
-  Visit visit(*this, &range, ranges_, groups_, monitor_, lopsided_);
+  Visit visit(options_, store_, counters_, scheduler_, &range, ranges_, groups_, monitor_,
+              lopsided_);
   const Duration rest = co_await visit.Run();
   if (visit.work() > kWorkPerPeriod) {
     pausing_.insert(id);

@@ -20,13 +20,17 @@ namespace rasputin::server {
 
 class LogRetention : public FrontPart {
  public:
-  LogRetention(const FrontContext& context, Upkeep* upkeep, LogRanges* ranges, LogGroups* groups,
+  LogRetention(PartList* parts, const FrontOptions* options, StorePort* store,
+               FrontCounters* counters, Upkeep* upkeep, LogRanges* ranges, LogGroups* groups,
                GroupMonitor* monitor, LopsidedStreams* lopsided);
 
  private:
   Task<Duration> VisitRange(UpkeepRange range);
   Task<> EndPause(uint64_t range_id, Duration pause);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
   LogRanges* const ranges_;
   LogGroups* const groups_;
   GroupMonitor* const monitor_;

@@ -21,8 +21,9 @@ namespace rasputin::server {
 
 class LopsidedStreams : public FrontPart {
  public:
-  LopsidedStreams(const FrontContext& context, LogRanges* ranges)
-      : FrontPart(context), ranges_(ranges) {}
+  LopsidedStreams(PartList* parts, const FrontOptions* options, api::Router* router,
+                  LogRanges* ranges)
+      : FrontPart(parts), options_(options), router_(router), ranges_(ranges) {}
 
   // The partition was larger than the collection's `retention_bytes`, and has lost records.
   void NoteTrim(const type::v1::Collection& collection, const std::string& partition_key);
@@ -41,6 +42,8 @@ class LopsidedStreams : public FrontPart {
   Task<> Watch(Name name);
   bool IsStillTrimmed(uint64_t collection_id, const Stream& stream) const;
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
   LogRanges* const ranges_;
   std::map<Name, Stream> streams_;
 };

@@ -14,12 +14,21 @@ namespace rasputin::server {
 
 class SavedBatches : public FrontPart {
  public:
-  SavedBatches(const FrontContext& context, Items* items, LogRanges* ranges)
-      : FrontPart(context), items_(items), ranges_(ranges) {}
+  SavedBatches(PartList* parts, const FrontOptions* options, api::Router* router,
+               Dispatcher* dispatcher, Items* items, LogRanges* ranges)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        dispatcher_(dispatcher),
+        items_(items),
+        ranges_(ranges) {}
 
   Task<CallResult> Append(OpenCall call, backup::v1::AppendBatchesRequest request);
 
  private:
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
   Items* const items_;
   LogRanges* const ranges_;
 };

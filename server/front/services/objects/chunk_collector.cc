@@ -56,17 +56,17 @@ uint64_t ChunkCollector::KeepMs(const UpkeepRange& range) const {
 }
 
 const ChunkCollector::Pass& ChunkCollector::PassOf(const UpkeepRange& range, uint64_t keep_ms) {
-  if (now().boot - tidied_at_ > kPassAgeMax) {
+  if (scheduler_->now().boot - tidied_at_ > kPassAgeMax) {
     for (auto it = passes_.begin(); it != passes_.end();) {
       it = it->second.next_read_at < tidied_at_ ? passes_.erase(it) : std::next(it);
     }
-    tidied_at_ = now().boot;
+    tidied_at_ = scheduler_->now().boot;
   }
   Pass& pass = passes_[range.descriptor.range_id()];
   if (pass.resume_key.has_value() && (range.end.empty() || *pass.resume_key < range.end))
     return pass;
   const std::array<uint64_t, 3> basis = {range.descriptor.generation(), range.floor, keep_ms};
-  if (pass.basis != basis || pass.next_due <= store_->ClockVersion(now())) {
+  if (pass.basis != basis || pass.next_due <= store_->ClockVersion(scheduler_->now())) {
     pass = {range.start, basis, ~uint64_t{0}, pass.next_read_at};
   }
   return pass;
@@ -79,15 +79,17 @@ Task<Duration> ChunkCollector::Visit(UpkeepRange range) {
     const bool has_notes = before.next_due != ~uint64_t{0};
     co_return has_notes ? kPeriodsWithNotes * options_->upkeep_period : Duration::max();
   }
-  if (now().boot < before.next_read_at) co_return before.next_read_at - now().boot;
+  if (scheduler_->now().boot < before.next_read_at)
+    co_return before.next_read_at - scheduler_->now().boot;
 
   storage::v1::ObjectQuery query;
   query.set_kind(storage::v1::ObjectQuery::KIND_NOTES);
   query.set_start_key(*before.resume_key);
   query.set_keep_ms(keep_ms);
   query.set_steps_max(options_->objects.steps_max);
-  RangeCall call = ItemRead(Operation::kObjectRead, range.collection.id(), query.start_key(),
-                            absl::Cord(query.SerializeAsString()), now().boot + kStepTime);
+  RangeCall call =
+      ItemRead(Operation::kObjectRead, range.collection.id(), query.start_key(),
+               absl::Cord(query.SerializeAsString()), scheduler_->now().boot + kStepTime);
   const auto due = co_await dispatcher_->Ask<ObjectNotesDue>(std::move(call));
   if (!due.ok()) co_return kNextPeriod;
 
@@ -98,7 +100,7 @@ Task<Duration> ChunkCollector::Visit(UpkeepRange range) {
   if (due->notes().empty()) {
     const Duration cost = options_->upkeep_period * due->steps() /
                           (kVainReadsPerPeriod * options_->objects.steps_max);
-    pass.next_read_at = paid_until_ = std::max(paid_until_, now().boot) + cost;
+    pass.next_read_at = paid_until_ = std::max(paid_until_, scheduler_->now().boot) + cost;
     pass.next_due = std::min(pass.next_due, due->next_due());
     co_return kNextPeriod;
   }
@@ -114,7 +116,8 @@ Task<> ChunkCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t k
   ObjectCommand abandon;
   abandon.set_note_id(note_id);
   abandon.set_keep_ms(keep_ms);
-  RangeCall call = Step(now(), target).Write(Operation::kObjectAbandon, std::move(abandon));
+  RangeCall call =
+      Step(scheduler_->now(), target).Write(Operation::kObjectAbandon, std::move(abandon));
   const auto note = co_await dispatcher_->Ask<ObjectNote>(std::move(call));
   if (!note.ok() || note.response.body.empty()) co_return;
   if (note->state() == ObjectNote::STATE_OPEN) ++counters_->objects.uploads_timed_out;
@@ -126,7 +129,7 @@ Task<> ChunkCollector::Collect(ObjectTarget target, uint64_t note_id, uint64_t k
   ObjectCommand forget;
   forget.set_note_id(note_id);
   forget.set_collected_at(*collected_at);
-  call = Step(now(), target).Write(Operation::kObjectForget, std::move(forget));
+  call = Step(scheduler_->now(), target).Write(Operation::kObjectForget, std::move(forget));
   co_await dispatcher_->Send(std::move(call));
 }
 
@@ -138,10 +141,11 @@ Task<AnswerOr<uint64_t>> ChunkCollector::RemoveChunks(ObjectTarget target,
     ObjectCommand command;
     *command.mutable_upload() = upload;
     // Chunks keep their versions when their range is taken back from the future [T-60].
-    if (upload.newest_piece() > kv::VersionAfter(store_->ClockVersion(now()), kNewestChunkWaitMs))
+    if (upload.newest_piece() >
+        kv::VersionAfter(store_->ClockVersion(scheduler_->now()), kNewestChunkWaitMs))
       command.mutable_upload()->clear_newest_piece();
-    RangeCall call =
-        Step(now(), target).Write(Operation::kObjectCollect, std::move(command), {}, *from);
+    RangeCall call = Step(scheduler_->now(), target)
+                         .Write(Operation::kObjectCollect, std::move(command), {}, *from);
     const RangeAnswer answer = co_await dispatcher_->Send(std::move(call));
     if (!answer.ok()) co_return answer;
     lowest = std::min(lowest, kv::ReadFixed64(std::string(answer.response.body)));

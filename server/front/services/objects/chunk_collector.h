@@ -19,9 +19,15 @@
 
 namespace rasputin::server {
 
-class ChunkCollector : public FrontContext {
+class ChunkCollector {
  public:
-  explicit ChunkCollector(const FrontContext& context) : FrontContext(context) {}
+  ChunkCollector(const FrontOptions* options, StorePort* store, FrontCounters* counters,
+                 Scheduler* scheduler, Dispatcher* dispatcher)
+      : options_(options),
+        store_(store),
+        counters_(counters),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher) {}
 
   // This is the Upkeep::Job.
   Task<Duration> Visit(UpkeepRange range);
@@ -45,6 +51,11 @@ class ChunkCollector : public FrontContext {
   // Returns the lowest of the versions at which the ranges have removed them.
   Task<AnswerOr<uint64_t>> RemoveChunks(ObjectTarget target, storage::v1::ObjectUpload upload);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   std::map<uint64_t, Pass> passes_;  // The key is the range id.
   Instant paid_until_{};  // The reads that found nothing have used up the time until then.
   Instant tidied_at_{};

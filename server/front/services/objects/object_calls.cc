@@ -45,9 +45,21 @@ absl::Status TakeName(const pb::ListRequest& request, std::string* name) {
 
 }  // namespace
 
-ObjectCalls::ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep,
+ObjectCalls::ObjectCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+                         FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                         ClusterVersion* version, CallTable* calls, Items* items, Upkeep* upkeep,
                          const ProtectedTimestamps* protections)
-    : FrontPart(context), items_(items), protections_(protections) {
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      counters_(counters),
+      router_(router),
+      dispatcher_(dispatcher),
+      version_(version),
+      calls_(calls),
+      items_(items),
+      protections_(protections),
+      streams_(parts, options, counters, router, dispatcher, version, calls, items, &uploads_) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_OBJECT,
                  [this](UpkeepRange range) { return collector_.Visit(std::move(range)); });
 }

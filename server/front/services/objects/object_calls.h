@@ -20,7 +20,9 @@ namespace rasputin::server {
 
 class ObjectCalls : public FrontPart {
  public:
-  ObjectCalls(const FrontContext& context, Items* items, Upkeep* upkeep,
+  ObjectCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+              FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+              ClusterVersion* version, CallTable* calls, Items* items, Upkeep* upkeep,
               const ProtectedTimestamps* protections);
 
   // If the client has set no deadline, these two last for as long as they get on.
@@ -50,11 +52,18 @@ class ObjectCalls : public FrontPart {
   // Returns the result of a step of an upload whose response is empty.
   CallResult Confirm(const RangeAnswer& answer) const;
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   Items* const items_;
   const ProtectedTimestamps* const protections_;
-  Uploads uploads_{*this};
-  ObjectStreams streams_{*this, items_, &uploads_};
-  ChunkCollector collector_{*this};
+  Uploads uploads_{options_, counters_, scheduler_, dispatcher_};
+  ObjectStreams streams_;
+  ChunkCollector collector_{options_, store_, counters_, scheduler_, dispatcher_};
 };
 
 }  // namespace rasputin::server

@@ -56,16 +56,24 @@ Task<T> WhileHolding(std::shared_ptr<StreamShare> share, Task<T> request) {
 
 }  // namespace
 
-class ObjectStreams::Stream : public FrontContext {
+class ObjectStreams::Stream {
  public:
   Stream(ObjectStreams* streams, CallId id, ObjectTarget target)
-      : FrontContext(*streams), streams_(streams), id_(id), target_(std::move(target)) {}
+      : options_(streams->options_),
+        counters_(streams->counters_),
+        router_(streams->router_),
+        scheduler_(streams->scheduler_),
+        dispatcher_(streams->dispatcher_),
+        calls_(streams->calls_),
+        streams_(streams),
+        id_(id),
+        target_(std::move(target)) {}
 
  protected:
   ObjectTarget Step() const {
     ObjectTarget step = target_;
     step.renames = scheduler_->stamp();  // Launch takes the request out of the call's tasks.
-    step.deadline = std::min(step.deadline, now().boot + options_->call_duration_max);
+    step.deadline = std::min(step.deadline, scheduler_->now().boot + options_->call_duration_max);
     return step;
   }
   // Begins a request, which goes on and keeps the stream's share if the stream ends first.
@@ -90,6 +98,12 @@ class ObjectStreams::Stream : public FrontContext {
                      "as well, or fewer streams; not executed, retry later"));
   }
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   ObjectStreams* const streams_;
   const CallId id_;
   const ObjectTarget target_;
@@ -117,9 +131,10 @@ class ObjectStreams::PutStream : public Stream {
 
     // An object of one chunk needs no upload. But only an upload keeps the request id of a slow
     // stream from growing too old.
-    const Instant slow_at =
-        target_.id.has_value() ? now().boot + uploads().prolong_period() : Instant::max();
-    while (now().boot < slow_at) {
+    const Instant slow_at = target_.id.has_value()
+                                ? scheduler_->now().boot + uploads().prolong_period()
+                                : Instant::max();
+    while (scheduler_->now().boot < slow_at) {
       if (const auto refusal = Advance(); refusal.has_value()) co_return *refusal;
       if (waiting_.size() > piece_bytes()) break;
       if (ended_) co_return co_await Publish();
@@ -220,8 +235,8 @@ class ObjectStreams::PutStream : public Stream {
     RangeAnswer answer = co_await Launch(uploads().PutPiece(step, chunk));
     // The client could only begin again, so the node is patient in its place.
     while (answer.outcome() == Outcome::kOverloaded &&
-           now().boot + 2 * kOverloadPause < step.deadline) {
-      co_await Sleep(kOverloadPause);
+           scheduler_->now().boot + 2 * kOverloadPause < step.deadline) {
+      co_await scheduler_->Sleep(kOverloadPause);
       answer = co_await Launch(uploads().PutPiece(step, chunk));
     }
     if (!answer.ok() && !failure_.has_value()) failure_ = Fail(std::move(answer));
@@ -231,7 +246,7 @@ class ObjectStreams::PutStream : public Stream {
 
   Task<> KeepUploadOpen() {
     while (true) {
-      co_await Sleep(uploads().prolong_period());
+      co_await scheduler_->Sleep(uploads().prolong_period());
       if (upload_id_ != 0) streams_->tasks_.Spawn(uploads().Prolong(Step(), upload_id_));
     }
   }

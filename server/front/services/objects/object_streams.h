@@ -13,6 +13,7 @@
 #include "absl/strings/cord.h"
 #include "rasputin/object/v1/object.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/objects/object_requests.h"
 #include "server/front/services/objects/uploads.h"
@@ -21,8 +22,18 @@ namespace rasputin::server {
 
 class ObjectStreams : public FrontPart {
  public:
-  ObjectStreams(const FrontContext& context, Items* items, Uploads* uploads)
-      : FrontPart(context), items_(items), uploads_(uploads) {}
+  ObjectStreams(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+                api::Router* router, Dispatcher* dispatcher, ClusterVersion* version,
+                CallTable* calls, Items* items, Uploads* uploads)
+      : FrontPart(parts),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        version_(version),
+        calls_(calls),
+        items_(items),
+        uploads_(uploads) {}
 
   // `first` is the first message without its `data`. The others come from `client`.
   Task<CallResult> Put(CallId id, ObjectTarget target, object::v1::PutRequest first,
@@ -44,6 +55,12 @@ class ObjectStreams : public FrontPart {
   // Aborts the upload of a stream that has ended.
   Task<> CleanUp(uint64_t collection, std::string name, uint64_t upload_id);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   Items* const items_;
   Uploads* const uploads_;
 };

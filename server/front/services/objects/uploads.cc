@@ -96,7 +96,7 @@ Task<AnswerOr<ObjectUpload>> Uploads::Extend(ObjectTarget target, Operation oper
                                              ObjectCommand command) {
   command.set_duration_ms(options_->objects.upload_duration / std::chrono::milliseconds(1));
   RangeCall call = target.Write(operation, std::move(command));
-  const Instant asked_at = now().boot;
+  const Instant asked_at = scheduler_->now().boot;
   const auto upload = co_await dispatcher_->Ask<ObjectUpload>(std::move(call));
   if (upload.ok()) {
     if (known_.size() >= kKnownMax) known_.erase(known_.begin());
@@ -109,7 +109,7 @@ Task<RangeAnswer> Uploads::PutPiece(ObjectTarget target, Piece chunk) {
   target.id.reset();
   const auto known = known_.find({chunk.upload_id, target.collection, target.name});
   const bool is_fresh =
-      known != known_.end() && now().boot - known->second.asked_at < prolong_period();
+      known != known_.end() && scheduler_->now().boot - known->second.asked_at < prolong_period();
   AnswerOr<ObjectUpload> upload;
   if (is_fresh) *upload = known->second.upload;
   for (int attempt = 0; attempt < kLateAttemptsMax; ++attempt) {

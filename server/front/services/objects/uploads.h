@@ -14,12 +14,11 @@
 #include "absl/strings/cord.h"
 #include "rasputin/object/v1/object.pb.h"
 #include "rasputin/storage/v1/object.pb.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/objects/object_requests.h"
 
 namespace rasputin::server {
 
-class Uploads : public FrontContext {
+class Uploads {
  public:
   struct Piece {
     uint64_t upload_id = 0;
@@ -34,7 +33,9 @@ class Uploads : public FrontContext {
     std::string resume_key{};
   };
 
-  explicit Uploads(const FrontContext& context) : FrontContext(context) {}
+  Uploads(const FrontOptions* options, FrontCounters* counters, Scheduler* scheduler,
+          Dispatcher* dispatcher)
+      : options_(options), counters_(counters), scheduler_(scheduler), dispatcher_(dispatcher) {}
 
   Duration prolong_period() const { return options_->objects.upload_duration / 10; }
 
@@ -63,6 +64,10 @@ class Uploads : public FrontContext {
                                                    storage::v1::ObjectCommand command);
   Task<RangeAnswer> Send(ObjectTarget target, Piece chunk, storage::v1::ObjectUpload upload);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   // Caches what the notes said, by upload id, collection and name. Clients are not trusted with it.
   std::map<std::tuple<uint64_t, uint64_t, std::string>, Known> known_;
 };

@@ -107,20 +107,20 @@ CallResult RefuseMalformedPage() {
 }  // namespace
 
 // One call. Its functions that return an optional result return a refusal.
-class RemoteReads::Reading : public FrontContext {
+class RemoteReads::Reading {
  public:
   Reading(RemoteReads* owner, const Items::Collection& collection, const OpenCall& call,
           Duration leader_wait, std::unique_ptr<ReadAnswer> answer)
-      : FrontContext(*owner),
-        owner_(owner),
+      : owner_(owner),
         call_(call.id),
-        pages_(*owner, collection.id(), call.deadline),
+        pages_(owner->options_, owner->scheduler_, owner->dispatcher_, collection.id(),
+               call.deadline),
         leader_wait_(leader_wait),
-        now_ms_(store_->ClockVersion(now()) >> 16),
+        now_ms_(owner_->store_->ClockVersion(owner_->now()) >> 16),
         deadline_(call.deadline),
         answer_(std::move(answer)) {
     *read_.mutable_levels() = LevelsOf(collection);
-    read_.set_steps_max(options_->timeseries.page_steps);
+    read_.set_steps_max(owner_->options_->timeseries.page_steps);
     read_.set_prometheus_names(true);
   }
   ~Reading() { owner_->bytes_ -= bytes_; }
@@ -135,7 +135,7 @@ class RemoteReads::Reading : public FrontContext {
       if (!*is_complete) continue;
       const std::optional<CallResult> refusal = co_await GiveSeries();
       if (refusal.has_value()) co_return *refusal;
-      if (++answered < request.queries_size()) co_await Sleep(Duration(1));
+      if (++answered < request.queries_size()) co_await owner_->Sleep(Duration(1));
     }
     CallResult result;
     while (!request.options().in_parts() && !answer_->IsEmpty())
@@ -154,7 +154,7 @@ class RemoteReads::Reading : public FrontContext {
  private:
   // All pages come through here.
   Task<AnswerOr<storage::v1::TimeseriesPage>> AskForPage(TimeseriesRead read) {
-    return pages_.Read(std::move(read), std::min(deadline_, now().boot + leader_wait_));
+    return pages_.Read(std::move(read), std::min(deadline_, owner_->now().boot + leader_wait_));
   }
 
   // Reads the metrics of one prefix, then the cells of those that may match, and so on. Returns
@@ -174,13 +174,13 @@ class RemoteReads::Reading : public FrontContext {
   Task<RefusalOr<bool>> ReadPages(bool may_begin_anew) {
     for (;;) {
       const auto page = co_await AskForPage(read_);
-      if (!page.ok()) co_return ToCallResult(page, *router_);
+      if (!page.ok()) co_return ToCallResult(page, *owner_->router_);
       if (page->is_torn()) {
         if (!may_begin_anew || ++torn_reads_ == kTornReadsMax) co_return RefuseTornRead();
         co_return false;
       }
       for (const storage::v1::TimeseriesRow& row : page->rows()) {
-        counters_->timeseries.cells_queried += row.cells_size();
+        owner_->counters_->timeseries.cells_queried += row.cells_size();
         if (may_begin_anew && RaisesLevel(row)) co_return false;
         if (!Take(row)) co_return RefuseMalformedPage();
       }
@@ -203,7 +203,7 @@ class RemoteReads::Reading : public FrontContext {
         if (refusal.has_value()) co_return refusal;
       }
       if (progress == Progress::kGoesOn) {
-        co_await Sleep(Duration(1));
+        co_await owner_->Sleep(Duration(1));
         continue;
       }
       absl::string_view first = result_->wanted().first;
@@ -223,7 +223,7 @@ class RemoteReads::Reading : public FrontContext {
     prometheus::ReadPart part;
     if (const auto bytes = answer_->ResponseBytes()) part.set_response_bytes(*bytes);
     part.set_data(answer_->Take());
-    return calls_->Page(call_, absl::Cord(part.SerializeAsString()));
+    return owner_->calls_->Page(call_, absl::Cord(part.SerializeAsString()));
   }
 
   // A client that takes nothing must not keep the memory for ever. Prometheus lets the answer of
@@ -231,11 +231,12 @@ class RemoteReads::Reading : public FrontContext {
   Task<std::optional<CallResult>> AwaitClient(bool is_ready) {
     if (auto refusal = Account(); refusal.has_value()) co_return refusal;
     if (is_ready) {
-      co_await Sleep(Duration(1));
+      co_await owner_->Sleep(Duration(1));
       co_return std::nullopt;
     }
-    const Instant until = std::min(deadline_, now().boot + 2 * options_->call_duration_max);
-    if (co_await calls_->AwaitResume(call_, until)) co_return std::nullopt;
+    const Instant until =
+        std::min(deadline_, owner_->now().boot + 2 * owner_->options_->call_duration_max);
+    if (co_await owner_->calls_->AwaitResume(call_, until)) co_return std::nullopt;
     co_return RefuseCall(
         absl::StatusCode::kDeadlineExceeded, rasputin::v1::ERROR_REASON_DEADLINE_EXCEEDED,
         "the answer to a remote read was not taken in time: read it faster, or narrow the query");
@@ -308,7 +309,7 @@ class RemoteReads::Reading : public FrontContext {
     return true;
   }
 
-  uint64_t BytesMax() const { return options_->timeseries.memory_bytes / 2; }
+  uint64_t BytesMax() const { return owner_->options_->timeseries.memory_bytes / 2; }
 
   // Brings the call's share of memory up to date, and refuses if that is too much.
   std::optional<CallResult> Account() {
@@ -318,7 +319,7 @@ class RemoteReads::Reading : public FrontContext {
                            sample_metrics_.size() * kSampleMetricBytes;
     owner_->bytes_ += bytes - std::exchange(bytes_, bytes);
     // Cells that can be read again get a quarter of what all else leaves, so that many calls fit.
-    const uint64_t memory_bytes = options_->timeseries.memory_bytes;
+    const uint64_t memory_bytes = owner_->options_->timeseries.memory_bytes;
     const uint64_t left = memory_bytes - std::min(memory_bytes, owner_->bytes_ - result_bytes);
     if (result_.has_value()) result_->set_room(left / 4);
     const std::optional<uint64_t> response_bytes = answer_->ResponseBytes();
@@ -330,7 +331,7 @@ class RemoteReads::Reading : public FrontContext {
                        response_bytes.has_value() ? "use Prometheus 2.55 or later, " : "",
                        "or add steps_only=true to the URL")));
     }
-    if (owner_->bytes_ <= options_->timeseries.memory_bytes) return std::nullopt;
+    if (owner_->bytes_ <= owner_->options_->timeseries.memory_bytes) return std::nullopt;
     return RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
                       "the remote reads of this node hold all the memory that they may: retry "
                       "later, or ask another node");

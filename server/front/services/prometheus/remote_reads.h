@@ -17,7 +17,17 @@ namespace rasputin::server {
 
 class RemoteReads : public FrontPart {
  public:
-  RemoteReads(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
+  RemoteReads(PartList* parts, const FrontOptions* options, StorePort* store,
+              FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+              CallTable* calls, Items* items)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        calls_(calls),
+        items_(items) {}
 
   // The request is that of server/front/ports/otlp_envelope.h.
   Task<CallResult> ReadPrometheus(OpenCall call);
@@ -25,6 +35,12 @@ class RemoteReads : public FrontPart {
  private:
   class Reading;
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   Items* const items_;
   uint64_t bytes_ = 0;  // All readings together hold so much memory.
   std::map<std::string, Instant>

@@ -15,8 +15,7 @@ namespace rasputin::server {
 
 class RemoteWrites : public FrontPart {
  public:
-  RemoteWrites(const FrontContext& context, Ingestion* ingestion)
-      : FrontPart(context), ingestion_(ingestion) {}
+  RemoteWrites(PartList* parts, Ingestion* ingestion) : FrontPart(parts), ingestion_(ingestion) {}
 
   // The request is that of server/front/ports/otlp_envelope.h.
   void WritePrometheus(const ClockReading& /*now*/, OpenCall call) {

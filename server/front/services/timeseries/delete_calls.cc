@@ -37,10 +37,9 @@ constexpr int kDeletedPerCommand = 256;
 }  // namespace
 
 // One call.
-class DeleteCalls::Deletion : public FrontContext {
+class DeleteCalls::Deletion {
  public:
-  Deletion(DeleteCalls* owner, Instant deadline)
-      : FrontContext(*owner), owner_(owner), deadline_(deadline) {}
+  Deletion(DeleteCalls* owner, Instant deadline) : owner_(owner), deadline_(deadline) {}
 
   absl::Status Parse(const absl::Cord& bytes) {
     if (absl::Status status = ParseSeriesRead(bytes, &request_); !status.ok()) return status;
@@ -50,7 +49,7 @@ class DeleteCalls::Deletion : public FrontContext {
     read_.set_kind(storage::v1::TimeseriesRead::KIND_SERIES);
     read_.set_query(query.SerializeAsString());
     read_.set_end(kv::ItemEnd(request_.metric()));
-    read_.set_steps_max(options_->timeseries.page_steps);
+    read_.set_steps_max(owner_->options_->timeseries.page_steps);
     // The caller's permissions were judged by the metric alone. No key is longer, even if it is
     // escaped.
     const std::string& token = request_.page_token();
@@ -74,9 +73,9 @@ class DeleteCalls::Deletion : public FrontContext {
         request_.collection(), type::v1::COLLECTION_TYPE_TIMESERIES, AddsData::kNo, deadline_);
     if (!collection.ok()) co_return collection.refusal;
     collection_ = collection->id();
-    pages_.emplace(*this, collection_);
+    pages_.emplace(owner_->options_, owner_->scheduler_, owner_->dispatcher_, collection_);
     *read_.mutable_levels() = LevelsOf(*collection);
-    ends_ = now().boot + std::min(kDeletionWork, (deadline_ - now().boot) / 2);
+    ends_ = owner_->now().boot + std::min(kDeletionWork, (deadline_ - owner_->now().boot) / 2);
     for (; !doubtful_.empty(); doubtful_.pop_back()) {
       const std::optional<CallResult> refusal = co_await FindLabel(doubtful_.back());
       if (refusal.has_value()) co_return *refusal;
@@ -104,7 +103,7 @@ class DeleteCalls::Deletion : public FrontContext {
   // [C-55] Returns whether the journal is rid of the samples that the first call found there.
   Task<AnswerOr<bool>> Drain(Items::Collection collection) {
     if (request_.dry_run()) co_return true;
-    JournalAccess journal(*this, collection_);
+    JournalAccess journal(owner_->options_, owner_->scheduler_, owner_->dispatcher_, collection_);
     read_.set_start(next_);
     if (request_.page_token().empty()) {
       const AnswerOr<uint64_t> sealed = co_await journal.SealFor(read_, deadline_);
@@ -112,7 +111,8 @@ class DeleteCalls::Deletion : public FrontContext {
       sealed_run_ = *sealed;
     }
     const bool erases = sealed_run_ != 0 || request_.page_token().empty();
-    Erasure erasure(*this, std::move(collection), read_, deadline_);
+    Erasure erasure(owner_->options_, owner_->counters_, owner_->router_, owner_->scheduler_,
+                    owner_->dispatcher_, owner_->version_, std::move(collection), read_, deadline_);
     auto draining = erases ? erasure.Run(&sealed_run_, ends_)
                            : journal.AwaitHandover(sealed_run_, ends_, deadline_);
     const auto drained = co_await std::move(draining);
@@ -193,7 +193,7 @@ class DeleteCalls::Deletion : public FrontContext {
         if (answer.outcome() == range::Outcome::kOverloaded && has_deleted_) break;
         if (!answer.ok()) co_return answer;
       }
-      if (next_.empty() || now().boot >= ends_) break;
+      if (next_.empty() || owner_->now().boot >= ends_) break;
     }
     co_return RangeAnswer();
   }
@@ -210,13 +210,13 @@ class DeleteCalls::Deletion : public FrontContext {
       has_deleted_ = true;
       row += static_cast<int>(result->series_done());
       next_ = row < page->rows_size() ? page->rows(row).key() : page->resume_key();
-    } while (row < page->rows_size() && now().boot < ends_);
+    } while (row < page->rows_size() && owner_->now().boot < ends_);
     co_return RangeAnswer();
   }
 
   RangeCall CommandFor(const storage::v1::TimeseriesPage& page, int first_row) const {
     storage::v1::DeleteSeriesCommand command;
-    command.set_rows_max(options_->timeseries.roll_up_rows);
+    command.set_rows_max(owner_->options_->timeseries.roll_up_rows);
     command.mutable_drained()->Add(drained_.begin(), drained_.end());
     command.set_is_early(true);
     const int end = std::min(page.rows_size(), first_row + kDeletedPerCommand);
@@ -236,7 +236,7 @@ class DeleteCalls::Deletion : public FrontContext {
           "their samples may still go; a range said: ",
           response.message);
     }
-    return ToCallResult(answer, *router_);
+    return ToCallResult(answer, *owner_->router_);
   }
 
   DeleteCalls* const owner_;

@@ -9,12 +9,21 @@
 
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 
 class DeleteCalls : public FrontPart {
  public:
-  DeleteCalls(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
+  DeleteCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+              api::Router* router, Dispatcher* dispatcher, ClusterVersion* version, Items* items)
+      : FrontPart(parts),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        version_(version),
+        items_(items) {}
 
   Task<CallResult> DeleteSeries(OpenCall call);
 
@@ -24,6 +33,11 @@ class DeleteCalls : public FrontPart {
   // Sends a command, and counts what it has deleted.
   Task<AnswerOr<storage::v1::DeleteSeriesResult>> Send(RangeCall command);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
   Items* const items_;
 };
 

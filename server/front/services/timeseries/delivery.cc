@@ -75,11 +75,17 @@ void DescribeByLineage(RecordedCell* cell) {
   cell->clear_former_stream();
 }
 
-class Delivery : public FrontContext {
+class Delivery {
  public:
-  Delivery(const FrontContext& context, const Items::Collection& collection, Shipment shipment,
-           Instant deadline)
-      : FrontContext(context),
+  Delivery(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+           Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version,
+           const Items::Collection& collection, Shipment shipment, Instant deadline)
+      : options_(options),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        version_(version),
         collection_(collection.id()),
         id_(shipment.id),
         is_idempotent_(shipment.is_idempotent),
@@ -186,7 +192,7 @@ class Delivery : public FrontContext {
     maybe_executed_ |= result.maybe_executed || result.ok() ||
                        result.outcome() == range::Outcome::kOutcomeUnknown ||
                        result.outcome() == range::Outcome::kSessionExpired;
-    if (result.must_split && now().boot < deadline_) {
+    if (result.must_split && scheduler_->now().boot < deadline_) {
       ++counters_->timeseries.records_divided_again;
       Divide(begin, end);
     } else if (result.ok()) {
@@ -234,6 +240,12 @@ class Delivery : public FrontContext {
     return std::move(response_);
   }
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
   const uint64_t collection_;
   const std::optional<kv::RequestId> id_;
   const bool is_idempotent_;
@@ -253,9 +265,12 @@ class Delivery : public FrontContext {
 
 }  // namespace
 
-Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
-                             Instant deadline) {
-  Delivery delivery(context, collection, std::move(shipment), deadline);
+Task<Delivered> DeliverCells(const FrontOptions* options, FrontCounters* counters,
+                             api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
+                             ClusterVersion* version, Items::Collection collection,
+                             Shipment shipment, Instant deadline) {
+  Delivery delivery(options, counters, router, scheduler, dispatcher, version, collection,
+                    std::move(shipment), deadline);
   co_return co_await delivery.Run();
 }
 

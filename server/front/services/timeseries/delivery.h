@@ -14,6 +14,7 @@
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/services/timeseries/series_requests.h"
 
 namespace rasputin::server {
@@ -43,8 +44,10 @@ struct Delivered {
 };
 
 // Run it in the group of a part, so that all ranges get their cells even if the client goes.
-Task<Delivered> DeliverCells(FrontContext context, Items::Collection collection, Shipment shipment,
-                             Instant deadline);
+Task<Delivered> DeliverCells(const FrontOptions* options, FrontCounters* counters,
+                             api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
+                             ClusterVersion* version, Items::Collection collection,
+                             Shipment shipment, Instant deadline);
 
 }  // namespace rasputin::server
 

@@ -72,7 +72,8 @@ Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::J
     shipment.serves_deletion = true;
     shipment.drained = {run};
     const Delivered delivered =
-        co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);
+        co_await DeliverCells(options_, counters_, router_, scheduler_, dispatcher_, version_,
+                              collection_, std::move(shipment), deadline_);
     if (!delivered.response.ok()) co_return static_cast<const RangeAnswer&>(delivered.response);
   }
   co_return co_await Send(std::move(command));

@@ -21,10 +21,18 @@ namespace rasputin::server {
 std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::JournalPage* page,
                                   bool is_frugal);
 
-class Handover : public FrontContext {
+class Handover {
  public:
-  Handover(const FrontContext& context, storage::v1::LaneRun run)
-      : FrontContext(context), run_(std::move(run)) {}
+  Handover(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+           Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version,
+           storage::v1::LaneRun run)
+      : options_(options),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        version_(version),
+        run_(std::move(run)) {}
 
   uint64_t run() const { return run_.run(); }
   bool is_finished() const { return is_finished_; }
@@ -34,6 +42,12 @@ class Handover : public FrontContext {
   Task<bool> Step(Items::Collection collection);
 
  private:
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
   const storage::v1::LaneRun run_;
   std::string next_;          // The pieces before this key are delivered.
   uint64_t handed_over_ = 0;  // No command that has delivered them had a higher version.

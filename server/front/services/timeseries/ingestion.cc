@@ -68,11 +68,10 @@ RefusedPoints DescribeRefusedCell(const std::vector<CellPortion::Sender>& sender
 
 // Serves one call. If the source has a fingerprint, the portions have the sequences 1, 2 and so on
 // of a client with that id, so a retry is a repeat for the session tables.
-class Ingestion::Job : public FrontContext {
+class Ingestion::Job {
  public:
   Job(Ingestion* owner, const OpenCall& call, std::unique_ptr<CellSource> source)
-      : FrontContext(*owner),
-        owner_(owner),
+      : owner_(owner),
         call_(call.id),
         deadline_(call.deadline),
         name_(OtlpCollection(call.request)),
@@ -93,7 +92,7 @@ class Ingestion::Job : public FrontContext {
                                                   AddsData::kYes, deadline_);
     if (!found.ok()) co_return RefuseUnresolved(std::move(found.refusal));
     // The client id below needs the caller, whom only an open call has.
-    if (!calls_->Contains(call_)) co_return;
+    if (!owner_->calls_->Contains(call_)) co_return;
     collection_ = std::move(*found);
     IngestTarget target{collection_.options(), owner_->journal_.GateOf(collection_)};
     is_bypassing_ = target.gate.known == nullptr;
@@ -102,7 +101,7 @@ class Ingestion::Job : public FrontContext {
     if (const std::optional<uint64_t> fingerprint = source_->Fingerprint()) {
       // The first range of a collection may have inherited the sessions of another collection.
       id_.emplace().client_id = (*fingerprint ^ collection_.id() << 1) | 1;
-      calls_->MaskClientId(call_, &*id_);
+      owner_->calls_->MaskClientId(call_, &*id_);
     }
     co_await DeliverAll();
   }
@@ -125,13 +124,13 @@ class Ingestion::Job : public FrontContext {
       refused.reason = result.message;
       Refuse(refused);
     }
-    calls_->Finish(call_, std::move(result));
+    owner_->calls_->Finish(call_, std::move(result));
   }
 
   void RefuseUnresolved(CallResult result) {
     if (result.code == absl::StatusCode::kUnavailable ||
         result.code == absl::StatusCode::kDeadlineExceeded) {
-      return calls_->Finish(call_, std::move(result));
+      return owner_->calls_->Finish(call_, std::move(result));
     }
     if (result.code == absl::StatusCode::kNotFound) {
       result = RefuseCall(result.code, rasputin::v1::ERROR_REASON_NOT_FOUND,
@@ -150,16 +149,16 @@ class Ingestion::Job : public FrontContext {
       Ship(source_->Next());
       if (source_->AtEnd()) break;
       co_await deliveries_.AwaitAtMost(kPortionsInFlight - 1);
-      co_await Sleep(Duration(1));
+      co_await owner_->Sleep(Duration(1));
     }
     co_await deliveries_.Join();
-    if (IsWanted()) calls_->Finish(call_, source_->Answer(result_));
+    if (IsWanted()) owner_->calls_->Finish(call_, source_->Answer(result_));
   }
 
-  bool IsWanted() const { return !failed_ && calls_->Contains(call_); }
+  bool IsWanted() const { return !failed_ && owner_->calls_->Contains(call_); }
 
   void FollowStreams(CellPortion* portion) {
-    const Instant at = now().boot;
+    const Instant at = owner_->now().boot;
     for (const StartlessPoint& point : portion->startless)
       owner_->refusals_.AddStartless(at, name_, address_, point);
     // With other resource attributes, a stream goes on in a new series.
@@ -167,7 +166,7 @@ class Ingestion::Job : public FrontContext {
         collection_.id() + (collection_.options().resource_attributes_changed_ms() << 20);
     for (const SdkExport& sent : portion->exports)
       owner_->senders_.Add(at, target, collection_, sent);
-    if (version_->in_force() >= range::kDeclaredStreamsVersion)
+    if (owner_->version_->in_force() >= range::kDeclaredStreamsVersion)
       owner_->homes_.Lead(at, target, portion);
     owner_->births_.Judge(at, target, portion);
   }
@@ -179,7 +178,7 @@ class Ingestion::Job : public FrontContext {
     if (portion.cells.empty()) return;
     if (id_.has_value()) {
       ++id_->sequence;
-      id_->issued_at_ms = store_->ClockVersion(now()) >> 16;
+      id_->issued_at_ms = owner_->store_->ClockVersion(owner_->now()) >> 16;
     }
     Shipment shipment;
     shipment.cells = std::move(portion.cells);
@@ -187,8 +186,8 @@ class Ingestion::Job : public FrontContext {
     shipment.is_idempotent = !id_.has_value();
     // The points of OTLP have no journal to bypass.
     if (is_bypassing_ && !id_.has_value()) {
-      counters_->timeseries.samples_bypassed += shipment.cells.size();
-      owner_->bypasses_.Add(now().boot, collection_.name(), shipment.cells.size());
+      owner_->counters_->timeseries.samples_bypassed += shipment.cells.size();
+      owner_->bypasses_.Add(owner_->now().boot, collection_.name(), shipment.cells.size());
     }
     deliveries_.Spawn(Deliver(std::move(shipment), std::move(portion)));
   }
@@ -199,7 +198,7 @@ class Ingestion::Job : public FrontContext {
                                                        source_.get(), deadline_);
     if (!left.ok()) co_return Fail(left);
     result_.recorded += count - left->size();
-    counters_->timeseries.cells_recorded += count - left->size();
+    owner_->counters_->timeseries.cells_recorded += count - left->size();
     is_bypassing_ |= !left->empty();
     Bypass(*left);
   }
@@ -218,8 +217,9 @@ class Ingestion::Job : public FrontContext {
 
   // The portion has given its cells to the shipment.
   Task<> Deliver(Shipment shipment, CellPortion portion) {
-    const Delivered delivered =
-        co_await DeliverCells(*this, collection_, std::move(shipment), deadline_);
+    const Delivered delivered = co_await DeliverCells(
+        owner_->options_, owner_->counters_, owner_->router_, owner_->scheduler_,
+        owner_->dispatcher_, owner_->version_, collection_, std::move(shipment), deadline_);
     if (delivered.baselines.any()) NoteBaselines(delivered, portion);
     if (!delivered.response.ok()) co_return Fail(delivered.response);
     const size_t sent = delivered.cells.size() - portion.implied;
@@ -249,7 +249,7 @@ class Ingestion::Job : public FrontContext {
       if (!delivered.baselines[point.cell]) continue;
       const std::string& series = delivered.cells[point.cell].series();
       const std::string& reason = point.proof == StartedPoint::Proof::kNone ? certain : likely;
-      owner_->refusals_.Add(now().boot, name_, address_,
+      owner_->refusals_.Add(owner_->now().boot, name_, address_,
                             DescribeRefusedCell(portion.senders, point.cell, series, reason));
     }
   }
@@ -276,8 +276,8 @@ class Ingestion::Job : public FrontContext {
   // Exporters drop their data after UNKNOWN and RESOURCE_EXHAUSTED, but retry after UNAVAILABLE.
   void Fail(const RangeAnswer& answer) {
     if (std::exchange(failed_, true)) return;
-    const std::string cause = ToCallResult(answer, *router_).message;
-    calls_->Finish(
+    const std::string cause = ToCallResult(answer, *owner_->router_).message;
+    owner_->calls_->Finish(
         call_,
         RefuseCall(
             absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_OUTCOME_UNKNOWN,
@@ -286,12 +286,12 @@ class Ingestion::Job : public FrontContext {
 
   // A delivery counts the cells that ranges refuse by itself.
   void Refuse(const RefusedPoints& refused) {
-    counters_->timeseries.cells_refused += refused.points;
+    owner_->counters_->timeseries.cells_refused += refused.points;
     Note(refused);
   }
 
   void Note(const RefusedPoints& refused) {
-    owner_->refusals_.Add(now().boot, name_, address_, refused, blames_collection_);
+    owner_->refusals_.Add(owner_->now().boot, name_, address_, refused, blames_collection_);
     result_.refused += refused.points;
     std::string& reasons = result_.reasons;
     if (reasons.size() >= kAnsweredReasonBytes || absl::StrContains(reasons, refused.reason))
@@ -313,7 +313,7 @@ class Ingestion::Job : public FrontContext {
   bool failed_ = false;
   bool blames_collection_ = false;
   IngestResult result_;
-  TaskGroup deliveries_{scheduler_};
+  TaskGroup deliveries_{owner_->scheduler_};
 };
 
 void Ingestion::Start(OpenCall call, std::unique_ptr<CellSource> source) {

@@ -11,6 +11,7 @@
 
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "server/front/calls/items.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/services/timeseries/bypass_tally.h"
 #include "server/front/services/timeseries/cell_source.h"
 #include "server/front/services/timeseries/journal_writer.h"
@@ -23,7 +24,19 @@ namespace rasputin::server {
 
 class Ingestion : public FrontPart {
  public:
-  Ingestion(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
+  Ingestion(PartList* parts, const FrontOptions* options, StorePort* store, FrontCounters* counters,
+            api::Router* router, Dispatcher* dispatcher, ClusterVersion* version, CallTable* calls,
+            Items* items)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        version_(version),
+        calls_(calls),
+        items_(items),
+        journal_(parts, options, store, counters, dispatcher) {}
 
   // Serves and finishes a call whose request is that of server/front/ports/otlp_envelope.h. If the
   // client goes, no further portion begins, but those under way are delivered and tallied.
@@ -38,13 +51,20 @@ class Ingestion : public FrontPart {
 
   Task<> Ingest(OpenCall call, std::unique_ptr<CellSource> source);
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
+  CallTable* const calls_;
   Items* const items_;
   RefusalTally refusals_;
   BypassTally bypasses_;
   StreamBirths births_;
   StreamHomes homes_;
   SenderSample senders_;
-  JournalWriter journal_{*this};
+  JournalWriter journal_;
 };
 
 }  // namespace rasputin::server

@@ -74,7 +74,7 @@ Task<AnswerOr<JournalPage>> JournalAccess::ReadRange(storage::v1::JournalRead re
     call.patient_until = patient_until_;
     auto page = co_await dispatcher_->Ask<JournalPage>(std::move(call));
     if (!page.ok() || !page->catches_up()) co_return std::move(page);
-    co_await Sleep(Duration(1));
+    co_await scheduler_->Sleep(Duration(1));
   }
 }
 

@@ -11,7 +11,7 @@
 
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
-#include "server/front/routing/front_part.h"
+#include "server/front/routing/dispatcher.h"
 
 namespace rasputin::server {
 
@@ -28,12 +28,16 @@ bool IsAwaited(const storage::v1::JournalRun& run, uint64_t last_run);
 // Lists the runs that are handed over, together with the awaited ones.
 DrainedRuns DrainedUpTo(const storage::v1::JournalPage& page, uint64_t last_run);
 
-class JournalAccess : public FrontContext {
+class JournalAccess {
  public:
   // Reads may go on beyond their deadlines until `patient_until`, while their range has a leader.
-  JournalAccess(const FrontContext& context, uint64_t collection,
-                Instant patient_until = Instant::min())
-      : FrontContext(context), collection_(collection), patient_until_(patient_until) {}
+  JournalAccess(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher,
+                uint64_t collection, Instant patient_until = Instant::min())
+      : options_(options),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        collection_(collection),
+        patient_until_(patient_until) {}
 
   // Reads the range of `request.first_lane()`, as often as its views need.
   Task<AnswerOr<storage::v1::JournalPage>> ReadRange(storage::v1::JournalRead request,
@@ -57,6 +61,9 @@ class JournalAccess : public FrontContext {
                                                            Instant deadline);
 
  private:
+  const FrontOptions* const options_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
   const uint64_t collection_;
   const Instant patient_until_;
 };

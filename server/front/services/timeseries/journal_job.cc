@@ -32,10 +32,10 @@ bool IsWaiting(const JournalRun& run) { return run.sealed() && run.handed_over()
 }  // namespace
 
 // Tends one range.
-class JournalJob::Tending : public FrontContext {
+class JournalJob::Tending {
  public:
   Tending(JournalJob* job, uint64_t collection)
-      : FrontContext(*job), job_(job), journal_(*job, collection) {}
+      : job_(job), journal_(job->options_, job->scheduler_, job->dispatcher_, collection) {}
 
   uint64_t live_bytes() const { return live_bytes_; }
 
@@ -63,7 +63,7 @@ class JournalJob::Tending : public FrontContext {
         co_await SealAndDelete(&*page);
         has_advanced = co_await HandOver(&*page);
       }
-      if (!has_advanced) co_await Sleep(options_->upkeep_period);
+      if (!has_advanced) co_await job_->Sleep(job_->options_->upkeep_period);
     }
   }
 
@@ -75,17 +75,19 @@ class JournalJob::Tending : public FrontContext {
     std::optional<Handover> handover;
   };
 
-  Instant Deadline() const { return now().boot + kLaneCallDuration; }
+  Instant Deadline() const { return job_->now().boot + kLaneCallDuration; }
 
   bool Leads() const {
-    const auto replica = store_->FindReplica(now(), RangeId(range_.descriptor.range_id()));
-    return replica.has_value() && replica->leader_store == self_ && !replica->descriptor.dropped();
+    const auto replica =
+        job_->store_->FindReplica(job_->now(), RangeId(range_.descriptor.range_id()));
+    return replica.has_value() && replica->leader_store == job_->self_ &&
+           !replica->descriptor.dropped();
   }
 
   // Returns whether there is any run.
   bool Measure(const JournalPage& page) {
     bool has_runs = false;
-    counters_->timeseries.journal_bytes -= live_bytes_;
+    job_->counters_->timeseries.journal_bytes -= live_bytes_;
     live_bytes_ = largest_open_bytes_ = 0;
     has_waiting_ = false;
     for (const JournalLane& lane : page.lanes()) {
@@ -97,12 +99,12 @@ class JournalJob::Tending : public FrontContext {
         largest_open_bytes_ = std::max(largest_open_bytes_, run.bytes());
         Notes& notes = notes_[lane.number()];
         const bool is_same = notes.run == run.id() && notes.batches == run.batches();
-        if (!is_same) notes.since = now().boot;
+        if (!is_same) notes.since = job_->now().boot;
         notes.run = run.id();
         notes.batches = run.batches();
       }
     }
-    counters_->timeseries.journal_bytes += live_bytes_;
+    job_->counters_->timeseries.journal_bytes += live_bytes_;
     return has_runs;
   }
 
@@ -119,8 +121,8 @@ class JournalJob::Tending : public FrontContext {
   // Returns the command for the open run of a lane, which may do nothing.
   storage::v1::JournalUpkeep Judge(const JournalPage& page, const JournalLane& lane,
                                    const JournalRun& run) const {
-    const TimeseriesOptions& options = options_->timeseries;
-    const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
+    const TimeseriesOptions& options = job_->options_->timeseries;
+    const uint64_t now_ms = job_->store_->ClockVersion(job_->now()) >> 16;
     const uint64_t opened_ms = run.id() >> 16;
     const auto age =
         std::chrono::milliseconds(std::max(now_ms, opened_ms) - std::min(now_ms, opened_ms));
@@ -134,7 +136,7 @@ class JournalJob::Tending : public FrontContext {
       command.set_lanes(lanes / 2);
     }
     if (is_old || command.lanes() != 0 || page.is_bypassed() || MustMakeRoom(page, run) ||
-        now().boot - notes_.at(lane.number()).since >= options.run_idle) {
+        job_->now().boot - notes_.at(lane.number()).since >= options.run_idle) {
       command.set_seal(run.id());
     }
     return command;
@@ -153,7 +155,7 @@ class JournalJob::Tending : public FrontContext {
 
   bool HasGarbage(const JournalPage& page, const JournalLane& lane) const {
     return !lane.runs().empty() &&
-           kv::IsGarbage(lane.runs(0), page.horizon(), store_->ClockVersion(now()));
+           kv::IsGarbage(lane.runs(0), page.horizon(), job_->store_->ClockVersion(job_->now()));
   }
 
   // Works on the oldest waiting run, and returns whether that has gone well.
@@ -170,11 +172,13 @@ class JournalJob::Tending : public FrontContext {
       co_return false;
     }
     std::optional<Handover>& handover = notes_[oldest.lane()].handover;
-    if (!handover.has_value() || handover->run() != oldest.run()) handover.emplace(*this, oldest);
+    if (!handover.has_value() || handover->run() != oldest.run())
+      handover.emplace(job_->options_, job_->counters_, job_->router_, job_->scheduler_,
+                       job_->dispatcher_, job_->version_, oldest);
     const Semaphore::Permit permit = co_await job_->handovers_.Acquire();
     do {
       if (!Leads()) co_return false;
-      if (!failing_since_.has_value()) failing_since_ = now().boot;
+      if (!failing_since_.has_value()) failing_since_ = job_->now().boot;
       if (!co_await handover->Step(range_.collection)) co_return false;
       failing_since_.reset();
     } while (!handover->is_finished());

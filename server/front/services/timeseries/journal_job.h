@@ -12,6 +12,7 @@
 
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "server/front/calls/upkeep.h"
+#include "server/front/directory/cluster_version.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/tasks/semaphore.h"
 
@@ -19,7 +20,17 @@ namespace rasputin::server {
 
 class JournalJob : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  JournalJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+             FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+             ClusterVersion* version)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        version_(version) {}
 
   // Learns that a range of time series has changed, or has a new leader.
   void Visit(const UpkeepRange& range);
@@ -31,6 +42,13 @@ class JournalJob : public FrontPart {
 
   Task<> Tend(uint64_t range_id);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
   std::map<uint64_t, std::shared_ptr<Tending>> tended_;  // By the id of the range.
   Semaphore handovers_{scheduler_, 1};
 };

@@ -62,14 +62,10 @@ struct JournalWriter::Journal {
 };
 
 // Takes the first shares that wait for a lane, and tells them what has become of them.
-class JournalWriter::Command : public FrontContext {
+class JournalWriter::Command {
  public:
   Command(JournalWriter* owner, Journal* journal, uint32_t number)
-      : FrontContext(*owner),
-        owner_(owner),
-        journal_(journal),
-        number_(number),
-        lane_(&journal->lanes[number]) {
+      : owner_(owner), journal_(journal), number_(number), lane_(&journal->lanes[number]) {
     for (size_t bytes = 0; !lane_->waiting.empty() && bytes < kAppendBytes;) {
       const Share& share = *shares_.emplace_back(std::move(lane_->waiting.front()));
       lane_->waiting.pop_front();
@@ -85,15 +81,15 @@ class JournalWriter::Command : public FrontContext {
 
  private:
   Task<AnswerOr<bool>> Send() {
-    Backoff backoff(scheduler_, kFullLanePause, kFullLanePauseMax);
+    Backoff backoff(owner_->scheduler_, kFullLanePause, kFullLanePauseMax);
     while (true) {
-      const auto result = co_await dispatcher_->Ask<JournalAppended>(Encode());
+      const auto result = co_await owner_->dispatcher_->Ask<JournalAppended>(Encode());
       if (!result.ok()) co_return static_cast<const RangeAnswer&>(result);
       if (number_ == 0) journal_->lane_count = std::clamp(result->lanes(), 1U, kv::kLanesMax);
       NoteEpoch(*result);
       if (result->fate() == JournalAppended::FATE_UNSPECIFIED) co_return true;
       if (result->fate() == JournalAppended::FATE_BYPASS) {
-        journal_->bypassed_until = now().boot + options_->upkeep_period;
+        journal_->bypassed_until = owner_->now().boot + owner_->options_->upkeep_period;
         co_return false;
       }
       if (result->fate() != JournalAppended::FATE_FULL) continue;
@@ -161,8 +157,14 @@ class JournalWriter::Command : public FrontContext {
   std::vector<SeriesHash> spelled_;  // The last attempt has spelled out these, in this order.
 };
 
-JournalWriter::JournalWriter(const FrontContext& context)
-    : FrontPart(context), known_(options_->timeseries.known_series_bytes) {}
+JournalWriter::JournalWriter(PartList* parts, const FrontOptions* options, StorePort* store,
+                             FrontCounters* counters, Dispatcher* dispatcher)
+    : FrontPart(parts),
+      options_(options),
+      store_(store),
+      counters_(counters),
+      dispatcher_(dispatcher),
+      known_(options_->timeseries.known_series_bytes) {}
 
 uint32_t JournalWriter::Seconds() const {
   return static_cast<uint32_t>(now().boot.time_since_epoch() / std::chrono::seconds(1));

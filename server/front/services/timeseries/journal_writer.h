@@ -19,7 +19,8 @@ namespace rasputin::server {
 
 class JournalWriter : public FrontPart {
  public:
-  explicit JournalWriter(const FrontContext& context);
+  JournalWriter(PartList* parts, const FrontOptions* options, StorePort* store,
+                FrontCounters* counters, Dispatcher* dispatcher);
 
   // Tells a source which samples it may give without cells.
   JournalGate GateOf(const Items::Collection& collection) const;
@@ -41,6 +42,10 @@ class JournalWriter : public FrontPart {
   Task<> KeepSending(std::shared_ptr<Journal> journal, uint32_t number);
   uint32_t Seconds() const;
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Dispatcher* const dispatcher_;
   KnownSeries known_;
   std::map<uint64_t, std::shared_ptr<Journal>> journals_;  // By the id of the collection.
   uint32_t last_tag_ = 0;

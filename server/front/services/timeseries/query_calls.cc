@@ -55,10 +55,9 @@ uint64_t LookBackMs(const timeseries::v1::QueryRequest& query, const kv::CellLev
 }  // namespace
 
 // One call.
-class QueryCalls::Reading : public FrontContext {
+class QueryCalls::Reading {
  public:
-  Reading(QueryCalls* owner, Instant deadline)
-      : FrontContext(*owner), owner_(owner), deadline_(deadline) {}
+  Reading(QueryCalls* owner, Instant deadline) : owner_(owner), deadline_(deadline) {}
   ~Reading() { Hold(0); }
 
   absl::Status Parse(Rpc rpc, const absl::Cord& bytes) {
@@ -78,7 +77,7 @@ class QueryCalls::Reading : public FrontContext {
       Begin(whole);
       for (size_t stretch = 0; stretch < stretches_.size() && GoesOn(); ++stretch) {
         running_.Spawn(ReadStretch(stretch));
-        co_await running_.AwaitAtMost(options_->timeseries.query_ranges_max - 1);
+        co_await running_.AwaitAtMost(owner_->options_->timeseries.query_ranges_max - 1);
       }
       co_await running_.Join();
     } while (is_torn_ && !refusal_.has_value());
@@ -138,13 +137,14 @@ class QueryCalls::Reading : public FrontContext {
   }
 
   void Prepare(const Items::Collection& found) {
-    const TimeseriesOptions& options = options_->timeseries;
+    const TimeseriesOptions& options = owner_->options_->timeseries;
     collection_ = found.id();
     *read_.mutable_levels() = LevelsOf(found);
     read_.set_steps_max(options.page_steps);
     if (read_.kind() == TimeseriesRead::KIND_POINTS) {
       const kv::CellLevels levels(read_.levels());
-      const uint64_t now_ms = (query_.at() == 0 ? store_->ClockVersion(now()) : query_.at()) >> 16;
+      const uint64_t now_ms =
+          (query_.at() == 0 ? owner_->store_->ClockVersion(owner_->now()) : query_.at()) >> 16;
       RoundQuery(levels, now_ms, &query_);
       read_.set_now_ms(now_ms);
       read_.set_look_back_ms(LookBackMs(query_, levels, now_ms));
@@ -154,7 +154,7 @@ class QueryCalls::Reading : public FrontContext {
 
   // Forgets what earlier pages have given.
   void Begin(const Stretch& whole) {
-    const TimeseriesOptions& options = options_->timeseries;
+    const TimeseriesOptions& options = owner_->options_->timeseries;
     if (read_.kind() == TimeseriesRead::KIND_POINTS) {
       answer_ = NewQueryAnswer(query_, options);
     } else {
@@ -171,7 +171,7 @@ class QueryCalls::Reading : public FrontContext {
     stretches_ = {whole};
     while (read_.kind() == TimeseriesRead::KIND_POINTS) {
       const range::RangeDescriptor* const range =
-          router_->Locate(api::FullKey(collection_, stretches_.back().start));
+          owner_->router_->Locate(api::FullKey(collection_, stretches_.back().start));
       const std::optional<std::string> next =
           range == nullptr ? std::nullopt : KeyAfterRange(*range, whole.end);
       if (!next.has_value()) return;
@@ -188,11 +188,11 @@ class QueryCalls::Reading : public FrontContext {
   }
 
   Task<> ReadStretch(size_t stretch) {
-    SeriesPages pages(*this, collection_);
+    SeriesPages pages(owner_->options_, owner_->scheduler_, owner_->dispatcher_, collection_);
     if (without_journal_) pages.LeaveOutJournal();
     while (true) {
       auto page = co_await pages.Read(ReadOf(stretches_[stretch]), deadline_);
-      if (!page.ok()) co_return Refuse(ToCallResult(page, *router_));
+      if (!page.ok()) co_return Refuse(ToCallResult(page, *owner_->router_));
       is_torn_ |= page->is_torn();
       if (is_torn_) co_return;
       const RefusalOr<bool> wants_more = Take(&*page, stretch);
@@ -211,9 +211,9 @@ class QueryCalls::Reading : public FrontContext {
       return RefuseCall(absl::StatusCode::kDataLoss, rasputin::v1::ERROR_REASON_DATA_LOSS,
                         "a range sent a malformed page: check that all nodes run the same version");
     }
-    counters_->timeseries.cells_queried += page->cells();
+    owner_->counters_->timeseries.cells_queried += page->cells();
     Hold(answer_->Bytes());
-    if (owner_->bytes_ <= options_->timeseries.memory_bytes) return *more;
+    if (owner_->bytes_ <= owner_->options_->timeseries.memory_bytes) return *more;
     return RefuseCall(absl::StatusCode::kResourceExhausted, rasputin::v1::ERROR_REASON_OVERLOADED,
                       "the queries of this node hold all the memory that they may: retry later, "
                       "or ask another node");
@@ -230,14 +230,14 @@ class QueryCalls::Reading : public FrontContext {
 
   Task<CallResult> StreamPoints(CallId id) {
     // A client that takes nothing must not keep the memory of the points for ever.
-    const Instant until = now().boot + options_->call_duration_max;
-    while (now().boot < until) {
-      const bool ready = calls_->Page(id, answer_->Next());
+    const Instant until = owner_->now().boot + owner_->options_->call_duration_max;
+    while (owner_->now().boot < until) {
+      const bool ready = owner_->calls_->Page(id, answer_->Next());
       if (!answer_->HasMore()) co_return CallResult();
       if (ready) {
-        co_await Sleep(Duration(1));  // Each turn encodes one response.
+        co_await owner_->Sleep(Duration(1));  // Each turn encodes one response.
       } else {
-        co_await calls_->AwaitResume(id, until);
+        co_await owner_->calls_->AwaitResume(id, until);
       }
     }
     co_return RefuseCall(
@@ -257,7 +257,7 @@ class QueryCalls::Reading : public FrontContext {
   std::unique_ptr<SeriesAnswer> answer_;
   uint64_t bytes_ = 0;  // This is its share of the owner's.
   std::optional<CallResult> refusal_;
-  TaskGroup running_{scheduler_};
+  TaskGroup running_{owner_->scheduler_};
 };
 
 Task<CallResult> QueryCalls::Read(OpenCall call) {

@@ -15,7 +15,17 @@ namespace rasputin::server {
 
 class QueryCalls : public FrontPart {
  public:
-  QueryCalls(const FrontContext& context, Items* items) : FrontPart(context), items_(items) {}
+  QueryCalls(PartList* parts, const FrontOptions* options, StorePort* store,
+             FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, CallTable* calls,
+             Items* items)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        calls_(calls),
+        items_(items) {}
 
   // Serves all three calls.
   Task<CallResult> Read(OpenCall call);
@@ -23,6 +33,12 @@ class QueryCalls : public FrontPart {
  private:
   class Reading;
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   Items* const items_;
   uint64_t bytes_ = 0;  // All answers together hold so much memory.
 };

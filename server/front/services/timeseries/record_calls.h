@@ -14,8 +14,18 @@ namespace rasputin::server {
 
 class RecordCalls : public FrontPart {
  public:
-  RecordCalls(const FrontContext& context, Items* items, Ingestion* ingestion)
-      : FrontPart(context), items_(items), ingestion_(ingestion) {}
+  RecordCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+              api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+              ClusterVersion* version, Items* items, Ingestion* ingestion)
+      : FrontPart(parts),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        version_(version),
+        items_(items),
+        ingestion_(ingestion) {}
 
   Task<CallResult> Record(OpenCall call);
   // The request is that of server/front/ports/otlp_envelope.h.
@@ -26,6 +36,12 @@ class RecordCalls : public FrontPart {
   Task<RangeAnswer> MindSamples(const Items::Collection* collection, bool keeps_samples,
                                 Shipment* shipment, Instant deadline);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
   Items* const items_;
   Ingestion* const ingestion_;
 };

@@ -66,39 +66,41 @@ struct RollUpJob::Notes {
 };
 
 // Finds the right counts, and sends them to the range if it has others.
-class RollUpJob::Visit : public FrontContext {
+class RollUpJob::Visit {
  public:
   Visit(RollUpJob* job, UpkeepRange range, std::shared_ptr<Notes> notes)
-      : FrontContext(*job),
-        job_(job),
+      : job_(job),
         range_(std::move(range)),
         notes_(std::move(notes)),
         shared_(SharedMetrics(range_.start, range_.end)),
-        large_from_(SeriesWarning(options_->timeseries.metric_series_max).least_series()) {}
+        large_from_(SeriesWarning(job_->options_->timeseries.metric_series_max).least_series()) {}
 
   // Returns the time until the next visit.
   Task<Duration> Run() {
-    bool needs_pass = WantsPass() && now().boot >= notes_->paused_until;
+    bool needs_pass = WantsPass() && job_->now().boot >= notes_->paused_until;
     if (!needs_pass) {
       RangeCall call = ReadOfCounts(range_.start);
       call.pinned = range_.descriptor;
-      const auto page = co_await dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
+      const auto page =
+          co_await job_->dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
       if (!page.ok()) co_return period();
       found_ = seen_ = kv::MetricTable(page->metric_counts());
       needs_pass = page->counts_are_inherited() || HasChangedMuch();
     }
     if (needs_pass) {
-      std::optional<PassResult> result = co_await RunSeriesPass(*this, &range_);
+      std::optional<PassResult> result =
+          co_await RunSeriesPass(job_->options_, job_->store_, job_->counters_, job_->scheduler_,
+                                 job_->dispatcher_, job_->meta_, &range_);
       if (!result.has_value()) co_return period();
       PlanNextPass(*result);
       seen_ = std::move(result->seen);
       inherited_ = result->counts_are_inherited;
       TakeCensus(std::move(result->metrics));
     }
-    if (WantsAnswers() && now().boot >= notes_->next_questions) co_await AskOthers();
+    if (WantsAnswers() && job_->now().boot >= notes_->next_questions) co_await AskOthers();
     NoteCounts();
     if (found_.counts() == seen_.counts() && !inherited_) co_return Rest();
-    const RangeAnswer corrected = co_await dispatcher_->Send(Correction());
+    const RangeAnswer corrected = co_await job_->dispatcher_->Send(Correction());
     if (corrected.ok()) co_return Rest();
     if (census_.has_value()) notes_->due = Instant::min();
     co_return period();
@@ -112,10 +114,10 @@ class RollUpJob::Visit : public FrontContext {
     std::string end;
   };
 
-  Duration period() const { return options_->upkeep_period; }
+  Duration period() const { return job_->options_->upkeep_period; }
   bool IsLarge(const kv::MetricTable::Count& count) const { return count.total() >= large_from_; }
   bool WantsPass() const {
-    return now().boot >= notes_->due || range_.floor != notes_->floor ||
+    return job_->now().boot >= notes_->due || range_.floor != notes_->floor ||
            EncodeLevels(range_.collection) != notes_->levels;
   }
 
@@ -124,7 +126,7 @@ class RollUpJob::Visit : public FrontContext {
     read.set_kind(storage::v1::TimeseriesRead::KIND_COUNTS);
     *read.mutable_levels() = LevelsOf(range_.collection);
     return ItemRead(kv::Operation::kTimeseriesRead, range_.collection.id(), key,
-                    absl::Cord(read.SerializeAsString()), now().boot + kCountsDuration);
+                    absl::Cord(read.SerializeAsString()), job_->now().boot + kCountsDuration);
   }
 
   // A warning must name the right label, so a large metric that has changed much ends the pause.
@@ -141,17 +143,18 @@ class RollUpJob::Visit : public FrontContext {
   }
 
   void PlanNextPass(const PassResult& result) {
-    const uint64_t now_ms = store_->ClockVersion(now()) >> 16;
+    const uint64_t now_ms = job_->store_->ClockVersion(job_->now()) >> 16;
     const uint64_t longest_ms = kPassPauseMax / std::chrono::milliseconds(1);
     notes_->due =
         result.due_ms == kv::kNeverMs && result.metrics.empty()
             ? Instant::max()
-            : now().boot + std::chrono::milliseconds(
-                               std::clamp(result.due_ms, now_ms + 1, now_ms + longest_ms) - now_ms);
+            : job_->now().boot +
+                  std::chrono::milliseconds(
+                      std::clamp(result.due_ms, now_ms + 1, now_ms + longest_ms) - now_ms);
     notes_->floor = range_.floor;
     notes_->levels = EncodeLevels(range_.collection);
-    notes_->paused_until = now().boot;  // The range is not one of the others that pause.
-    notes_->paused_until = now().boot + job_->PauseAfterPass(result.series);
+    notes_->paused_until = job_->now().boot;  // The range is not one of the others that pause.
+    notes_->paused_until = job_->now().boot + job_->PauseAfterPass(result.series);
   }
 
   void TakeCensus(MetricCensus::Metrics metrics) {
@@ -196,7 +199,7 @@ class RollUpJob::Visit : public FrontContext {
       for (std::optional<std::string> from = interval.start; from.has_value();) {
         ++questions;
         const auto page =
-            co_await dispatcher_->Ask<storage::v1::TimeseriesPage>(ReadOfCounts(*from));
+            co_await job_->dispatcher_->Ask<storage::v1::TimeseriesPage>(ReadOfCounts(*from));
         if (page.ok() && !page->counts_are_inherited()) {
           sums[interval.metric] +=
               kv::MetricTable(page->metric_counts()).Of(interval.metric).series;
@@ -214,7 +217,7 @@ class RollUpJob::Visit : public FrontContext {
       found_.Set(metric, {count.series, is_full ? sum : std::max(sum, count.elsewhere)});
     }
     notes_->asked = is_full ? std::optional(found_) : std::nullopt;
-    notes_->next_questions = now().boot + period() * (questions / kQuestionsPerPeriod);
+    notes_->next_questions = job_->now().boot + period() * (questions / kQuestionsPerPeriod);
   }
 
   void NoteCounts() {
@@ -233,16 +236,17 @@ class RollUpJob::Visit : public FrontContext {
     *command.mutable_census()->mutable_found() = found_.ToList();
     RangeCall call = ItemWrite(kv::Operation::kRollUp, range_.collection.id(), range_.start,
                                absl::Cord(command.SerializeAsString()), std::nullopt,
-                               now().boot + kCountsDuration);
+                               job_->now().boot + kCountsDuration);
     call.pinned = range_.descriptor;
     return call;
   }
 
   Duration Rest() const {
-    Instant next = std::max(WantsPass() ? now().boot : notes_->due, notes_->paused_until);
+    Instant next = std::max(WantsPass() ? job_->now().boot : notes_->due, notes_->paused_until);
     if (WantsAnswers()) next = std::min(next, notes_->next_questions);
     if (next == Instant::max()) return Duration::max();
-    return std::max<Instant>(next, now().boot + std::chrono::milliseconds(1)) - now().boot;
+    return std::max<Instant>(next, job_->now().boot + std::chrono::milliseconds(1)) -
+           job_->now().boot;
   }
 
   RollUpJob* const job_;
@@ -256,7 +260,19 @@ class RollUpJob::Visit : public FrontContext {
   std::optional<MetricCensus::Metrics> census_;  // It is set if the visit has made a pass.
 };
 
-RollUpJob::RollUpJob(const FrontContext& context, Upkeep* upkeep) : FrontPart(context) {
+RollUpJob::RollUpJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                     FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+                     MetaClient* meta, ClusterVersion* version, Upkeep* upkeep)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      counters_(counters),
+      router_(router),
+      dispatcher_(dispatcher),
+      meta_(meta),
+      version_(version),
+      journal_(parts, options, self, store, counters, router, dispatcher, version) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_TIMESERIES,
                  [this](UpkeepRange range) { return VisitRange(std::move(range)); });
 }

@@ -23,7 +23,9 @@ namespace rasputin::server {
 class RollUpJob : public FrontPart {
  public:
   // The object makes itself the job of time series.
-  RollUpJob(const FrontContext& context, Upkeep* upkeep);
+  RollUpJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+            FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+            ClusterVersion* version, Upkeep* upkeep);
 
   // Returns the largest metrics of the ranges that this store leads, if they may be worth a
   // warning.
@@ -39,9 +41,17 @@ class RollUpJob : public FrontPart {
   // Returns for how long a range with this many series is left alone after a pass.
   Duration PauseAfterPass(uint64_t series) const;
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  ClusterVersion* const version_;
   std::map<uint64_t, std::shared_ptr<Notes>> notes_;  // By the id of the range.
   Instant next_sweep_ = Instant::min();
-  JournalJob journal_{*this};
+  JournalJob journal_;
 };
 
 }  // namespace rasputin::server

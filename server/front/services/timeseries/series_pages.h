@@ -13,7 +13,6 @@
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/timeseries/journal_access.h"
 
 namespace rasputin::server {
@@ -22,15 +21,16 @@ namespace rasputin::server {
 inline constexpr int kTornReadsMax = 8;
 CallResult RefuseTornRead();
 
-class SeriesPages : public FrontContext {
+class SeriesPages {
  public:
   // See JournalAccess for `patient_until`.
-  SeriesPages(const FrontContext& context, uint64_t collection,
-              Instant patient_until = Instant::min())
-      : FrontContext(context),
+  SeriesPages(const FrontOptions* options, Scheduler* scheduler, Dispatcher* dispatcher,
+              uint64_t collection, Instant patient_until = Instant::min())
+      : options_(options),
+        dispatcher_(dispatcher),
         collection_(collection),
         patient_until_(patient_until),
-        journal_(context, collection, patient_until) {}
+        journal_(options, scheduler, dispatcher, collection, patient_until) {}
 
   // Makes all reads show only what is stored in cells [C-56].
   void LeaveOutJournal() { reads_journal_ = false; }
@@ -45,6 +45,8 @@ class SeriesPages : public FrontContext {
   // Lowers the read's end to where its pieces end.
   void AddPieces(storage::v1::TimeseriesRead* read);
 
+  const FrontOptions* const options_;
+  Dispatcher* const dispatcher_;
   const uint64_t collection_;
   const Instant patient_until_;
   JournalAccess journal_;

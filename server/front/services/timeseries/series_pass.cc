@@ -23,10 +23,17 @@ using storage::v1::TimeseriesRead;
 constexpr Duration kPassCallDuration = std::chrono::seconds(10);
 constexpr int kSeriesPerCommand = 64;
 
-class Pass : public FrontContext {
+class Pass {
  public:
-  Pass(const FrontContext& context, const UpkeepRange* range)
-      : FrontContext(context), range_(range) {}
+  Pass(const FrontOptions* options, StorePort* store, FrontCounters* counters, Scheduler* scheduler,
+       Dispatcher* dispatcher, MetaClient* meta, const UpkeepRange* range)
+      : options_(options),
+        store_(store),
+        counters_(counters),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        range_(range) {}
 
   Task<std::optional<PassResult>> Run() {
     MetricCensus census(SharedMetrics(range_->start, range_->end));
@@ -59,10 +66,11 @@ class Pass : public FrontContext {
     read.set_start(start);
     read.set_end(range_->end);
     read.set_steps_max(options_->timeseries.page_steps);
-    read.set_now_ms(store_->ClockVersion(now()) >> 16);
+    read.set_now_ms(store_->ClockVersion(scheduler_->now()) >> 16);
     *read.mutable_levels() = LevelsOf(range_->collection);
-    RangeCall call = ItemRead(kv::Operation::kTimeseriesRead, range_->collection.id(), start,
-                              absl::Cord(read.SerializeAsString()), now().boot + kPassCallDuration);
+    RangeCall call =
+        ItemRead(kv::Operation::kTimeseriesRead, range_->collection.id(), start,
+                 absl::Cord(read.SerializeAsString()), scheduler_->now().boot + kPassCallDuration);
     call.pinned = range_->descriptor;
     return dispatcher_->Ask<storage::v1::TimeseriesPage>(std::move(call));
   }
@@ -72,17 +80,17 @@ class Pass : public FrontContext {
                                const google::protobuf::MessageLite& command) {
     RangeCall call =
         ItemWrite(operation, range_->collection.id(), key, absl::Cord(command.SerializeAsString()),
-                  std::nullopt, now().boot + kPassCallDuration);
+                  std::nullopt, scheduler_->now().boot + kPassCallDuration);
     call.pinned = range_->descriptor;
     return dispatcher_->Ask<Result>(std::move(call));
   }
 
   // [C-57] A long pass must not go on by times that a fill or an operator has changed.
   Task<bool> ConfirmLevels() {
-    trusted_until_ = now().boot + options_->upkeep_period;
+    trusted_until_ = scheduler_->now().boot + options_->upkeep_period;
     storage::v1::MetaQuery query;
     query.set_collection_id(range_->collection.id());
-    const auto found = co_await meta_->Query(query, now().boot + kPassCallDuration);
+    const auto found = co_await meta_->Query(query, scheduler_->now().boot + kPassCallDuration);
     if (!found.ok() || found->collections().empty()) co_return false;
     const auto& levels = found->collections(0).options().levels();
     const auto& used = range_->collection.options().levels();
@@ -95,7 +103,7 @@ class Pass : public FrontContext {
   Task<bool> RollUp(const storage::v1::TimeseriesPage* page) {
     bool miscounted = page->resume_key().empty() && page->series_count() != result_.series;
     for (int row = 0; row < page->rows_size() || miscounted;) {
-      if (now().boot >= trusted_until_) {
+      if (scheduler_->now().boot >= trusted_until_) {
         if (!co_await ConfirmLevels()) co_return false;
       }
       storage::v1::RollUpCommand command;
@@ -158,18 +166,27 @@ class Pass : public FrontContext {
     co_return true;
   }
 
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  FrontCounters* const counters_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
   const UpkeepRange* const range_;
   PassResult result_;
   // A fill pauses the levels before it writes. So if they are confirmed after this version, no
   // unfinished fill has written a cell up to it.
   uint64_t met_fill_at_ = 0;
-  Instant trusted_until_ = now().boot + options_->upkeep_period;
+  Instant trusted_until_ = scheduler_->now().boot + options_->upkeep_period;
 };
 
 }  // namespace
 
-Task<std::optional<PassResult>> RunSeriesPass(FrontContext context, const UpkeepRange* range) {
-  Pass pass(context, range);
+Task<std::optional<PassResult>> RunSeriesPass(const FrontOptions* options, StorePort* store,
+                                              FrontCounters* counters, Scheduler* scheduler,
+                                              Dispatcher* dispatcher, MetaClient* meta,
+                                              const UpkeepRange* range) {
+  Pass pass(options, store, counters, scheduler, dispatcher, meta, range);
   co_return co_await pass.Run();
 }
 

@@ -27,7 +27,10 @@ struct PassResult {
 
 // Returns nullopt after any failure, and after a change of the range. `range` must outlive the
 // task.
-Task<std::optional<PassResult>> RunSeriesPass(FrontContext context, const UpkeepRange* range);
+Task<std::optional<PassResult>> RunSeriesPass(const FrontOptions* options, StorePort* store,
+                                              FrontCounters* counters, Scheduler* scheduler,
+                                              Dispatcher* dispatcher, MetaClient* meta,
+                                              const UpkeepRange* range);
 
 }  // namespace rasputin::server
 

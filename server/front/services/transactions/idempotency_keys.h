@@ -42,9 +42,18 @@ struct KeyedCommit {
 
 class IdempotencyKeys : public FrontPart {
  public:
-  IdempotencyKeys(const FrontContext& context, InnerCalls* inner, RealTimeOrder* order,
+  IdempotencyKeys(PartList* parts, StoreId self, StorePort* store, api::Router* router,
+                  MetaClient* meta, CallTable* calls, InnerCalls* inner, RealTimeOrder* order,
                   RangeCloser* closer)
-      : FrontPart(context), inner_(inner), order_(order), closer_(closer) {}
+      : FrontPart(parts),
+        self_(self),
+        store_(store),
+        router_(router),
+        meta_(meta),
+        calls_(calls),
+        inner_(inner),
+        order_(order),
+        closer_(closer) {}
 
   // The request's id must be masked, and its collections not yet bound.
   KeyedCommit Describe(const OpenCall& call, const TxnRequest& request) const;
@@ -66,6 +75,11 @@ class IdempotencyKeys : public FrontPart {
   // `newest` is the highest id among the collections that the commit writes.
   std::string SettingOf(uint64_t collection_of_rows, uint64_t newest) const;
 
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   InnerCalls* const inner_;
   RealTimeOrder* const order_;
   RangeCloser* const closer_;

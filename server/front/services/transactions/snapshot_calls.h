@@ -18,8 +18,15 @@ namespace rasputin::server {
 
 class SnapshotCalls : public FrontPart {
  public:
-  SnapshotCalls(const FrontContext& context, ProtectedTimestamps* protections, RealTimeOrder* order)
-      : FrontPart(context), protections_(protections), order_(order) {}
+  SnapshotCalls(PartList* parts, const FrontOptions* options, api::Router* router, MetaClient* meta,
+                CallTable* calls, ProtectedTimestamps* protections, RealTimeOrder* order)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        meta_(meta),
+        calls_(calls),
+        protections_(protections),
+        order_(order) {}
 
   Task<CallResult> Snapshot(OpenCall call);
 
@@ -28,6 +35,10 @@ class SnapshotCalls : public FrontPart {
   Task<CallResult> Take(std::vector<CollectionInterval> intervals, uint64_t at, Duration lasts,
                         bool ordered, Instant deadline);
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   ProtectedTimestamps* const protections_;
   RealTimeOrder* const order_;
 };

@@ -183,7 +183,7 @@ Task<CallResult> TicketCalls::TakeTurn(CallId id, TxnTurn turn, Instant until, I
 }
 
 Task<bool> TicketCalls::Reserve(const TxnTurn* turn, Instant until) {
-  ParallelCalls<StoreId> calls(*this);
+  ParallelCalls<StoreId> calls(scheduler_, dispatcher_);
   while (turn->reserves()) {
     const Instant deadline = now().boot + kReservingTime;
     const std::vector<Wish> wishes = WishesOf(*turn);

@@ -15,6 +15,7 @@
 #include "rasputin/storage/v1/txn.pb.h"
 #include "rasputin/txn/v1/txn.pb.h"
 #include "server/front/calls/call_table.h"
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
@@ -23,7 +24,15 @@ class TicketCalls : public FrontPart {
  public:
   using TxnTurn = storage::v1::TxnTurn;
 
-  using FrontPart::FrontPart;
+  TicketCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+              api::Router* router, Dispatcher* dispatcher, CallTable* calls)
+      : FrontPart(parts),
+        options_(options),
+        self_(self),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        calls_(calls) {}
 
   Task<CallResult> AwaitTurn(OpenCall call, txn::v1::AwaitTurnRequest request);
 
@@ -55,6 +64,12 @@ class TicketCalls : public FrontPart {
   Task<bool> Reserve(const TxnTurn* turn, Instant until);
   Task<> Send(StoreId store, TxnTurn end);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   uint64_t last_number_ = options_->seed ^ (self_.value() << 48);
 };
 

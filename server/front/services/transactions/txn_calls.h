@@ -27,9 +27,14 @@ class TicketCalls;
 
 class TxnCalls : public FrontPart {
  public:
-  TxnCalls(const FrontContext& context, Coordinator* coordinator, RealTimeOrder* order,
-           LeaseRanges* leases, TicketCalls* turns, IdempotencyKeys* keys)
-      : FrontPart(context),
+  TxnCalls(PartList* parts, const FrontOptions* options, api::Router* router, MetaClient* meta,
+           CallTable* calls, Coordinator* coordinator, RealTimeOrder* order, LeaseRanges* leases,
+           TicketCalls* turns, IdempotencyKeys* keys)
+      : FrontPart(parts),
+        options_(options),
+        router_(router),
+        meta_(meta),
+        calls_(calls),
         coordinator_(coordinator),
         order_(order),
         leases_(leases),
@@ -54,6 +59,10 @@ class TxnCalls : public FrontPart {
   void OfferQueue(const TxnRequest& request, const storage::v1::TxnComparison& failed,
                   const storage::v1::TxnTurn& turn, absl::Cord* response) const;
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   Coordinator* const coordinator_;
   RealTimeOrder* const order_;
   LeaseRanges* const leases_;

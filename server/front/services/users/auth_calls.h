@@ -18,7 +18,16 @@ namespace rasputin::server {
 
 class AuthCalls : public FrontPart {
  public:
-  using FrontPart::FrontPart;
+  AuthCalls(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+            Dispatcher* dispatcher, MetaClient* meta, CallTable* calls)
+      : FrontPart(parts),
+        options_(options),
+        store_(store),
+        router_(router),
+        dispatcher_(dispatcher),
+        meta_(meta),
+        calls_(calls),
+        changer_(parts, options, dispatcher, meta) {}
 
   // Each request is decoded only after its caller and its size have been checked.
   Task<CallResult> PutRole(OpenCall call);
@@ -42,7 +51,13 @@ class AuthCalls : public FrontPart {
   Task<AnswerOr<PermissionsChanger::Result>> RunCounted(std::string user,
                                                         PermissionsChanger::Request job);
 
-  PermissionsChanger changer_{*this};
+  const FrontOptions* const options_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
+  PermissionsChanger changer_;
   std::map<std::string, int> running_changes_;  // The key is the user. No count is 0.
 };
 

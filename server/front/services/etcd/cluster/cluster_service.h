@@ -22,8 +22,11 @@ namespace rasputin::server {
 
 class ClusterService : public MemberService {
  public:
-  ClusterService(const FrontContext& context, Keyspaces* keyspaces, InnerCalls* inner_calls)
-      : MemberService(context, keyspaces), inner_calls_(inner_calls) {}
+  ClusterService(PartList* parts, StoreId self, StorePort* store, api::Router* router,
+                 Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces,
+                 InnerCalls* inner_calls)
+      : MemberService(parts, self, store, router, dispatcher, meta, calls, keyspaces),
+        inner_calls_(inner_calls) {}
 
   Task<CallResult> MemberList(KeyspaceCall call, etcdserverpb::MemberListRequest request);
   Task<CallResult> Status(KeyspaceCall call, etcdserverpb::StatusRequest request);

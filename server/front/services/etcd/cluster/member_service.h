@@ -15,7 +15,12 @@ namespace rasputin::server {
 
 class MemberService : public EtcdService {
  public:
-  using EtcdService::EtcdService;
+  MemberService(PartList* parts, StoreId self, StorePort* store, api::Router* router,
+                Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces)
+      : EtcdService(parts, store, meta, calls, keyspaces),
+        self_(self),
+        router_(router),
+        dispatcher_(dispatcher) {}
 
  protected:
   struct NodeReplica {
@@ -29,6 +34,10 @@ class MemberService : public EtcdService {
 
   // Returns nothing if this node has no replica of the range, or has it on a silent store.
   Task<std::optional<NodeReplica>> FindNodeReplica(RangeId id, Instant deadline);
+
+  const StoreId self_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
 };
 
 }  // namespace rasputin::server

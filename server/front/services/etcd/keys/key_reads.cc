@@ -38,8 +38,11 @@ AnswerSizes::AnswerSizes(const FrontOptions& options)
       part_bytes(std::min({kept_bytes, line_bytes / kPartsPerLine, kAnswerPartBytesMax})),
       small_bytes(std::min(kept_bytes, kSmallAnswerBytesMax)) {}
 
-KeyReads::KeyReads(const FrontContext& context, Keyspaces* keyspaces, RevisionPins* pins)
-    : FrontPart(context),
+KeyReads::KeyReads(PartList* parts, const FrontOptions* options, CallTable* calls,
+                   Keyspaces* keyspaces, RevisionPins* pins)
+    : FrontPart(parts),
+      options_(options),
+      calls_(calls),
       keyspaces_(keyspaces),
       pins_(pins),
       sizes_(*options_),

@@ -38,7 +38,8 @@ struct AnswerSizes {
 
 class KeyReads : public FrontPart {
  public:
-  KeyReads(const FrontContext& context, Keyspaces* keyspaces, RevisionPins* pins);
+  KeyReads(PartList* parts, const FrontOptions* options, CallTable* calls, Keyspaces* keyspaces,
+           RevisionPins* pins);
 
   // Makes one read for the call. [E-9] A serializable one goes to the local replica, or to the
   // leader if that replica is below what the node has shown. If no leader answers within a second,
@@ -58,6 +59,10 @@ class KeyReads : public FrontPart {
   const Keyspaces& keyspaces() const { return *keyspaces_; }
 
  private:
+  friend class ListedAnswer;
+
+  const FrontOptions* const options_;
+  CallTable* const calls_;
   Keyspaces* const keyspaces_;
   RevisionPins* const pins_;
   const AnswerSizes sizes_;

@@ -51,12 +51,13 @@ Task<CallResult> CompleteResponse(std::shared_ptr<TxnResponder> responder) {
 
 }  // namespace
 
-KeyService::KeyService(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep,
-                       RevisionPins* pins)
-    : EtcdService(context, keyspaces),
-      reads_(context, keyspaces, pins),
-      combiner_(context, keyspaces),
-      compactor_(context, keyspaces, upkeep, pins) {}
+KeyService::KeyService(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                       api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+                       CallTable* calls, Keyspaces* keyspaces, Upkeep* upkeep, RevisionPins* pins)
+    : EtcdService(parts, store, meta, calls, keyspaces),
+      reads_(parts, options, calls, keyspaces, pins),
+      combiner_(parts, keyspaces),
+      compactor_(parts, options, self, store, router, dispatcher, keyspaces, upkeep, pins) {}
 
 void KeyService::Range(const ClockReading& now, OpenCall call, const Collection& keyspace) {
   etcdserverpb::RangeRequest request;

@@ -27,9 +27,17 @@ constexpr Duration kSweepRest = std::chrono::seconds(2);
 
 }  // namespace
 
-KeyspaceCompactor::KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces,
-                                     Upkeep* upkeep, const RevisionPins* pins)
-    : FrontPart(context), keyspaces_(keyspaces), pins_(pins) {
+KeyspaceCompactor::KeyspaceCompactor(PartList* parts, const FrontOptions* options, StoreId self,
+                                     StorePort* store, api::Router* router, Dispatcher* dispatcher,
+                                     Keyspaces* keyspaces, Upkeep* upkeep, const RevisionPins* pins)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      router_(router),
+      dispatcher_(dispatcher),
+      keyspaces_(keyspaces),
+      pins_(pins) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_ETCD,
                  [this](UpkeepRange range) { return Visit(std::move(range)); });
 }

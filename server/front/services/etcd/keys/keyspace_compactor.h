@@ -26,8 +26,9 @@ class KeyspaceCompactor : public FrontPart {
   static constexpr Duration kSweepDelay = std::chrono::seconds(60);
 
   // Gives `upkeep` its job.
-  KeyspaceCompactor(const FrontContext& context, Keyspaces* keyspaces, Upkeep* upkeep,
-                    const RevisionPins* pins);
+  KeyspaceCompactor(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+                    api::Router* router, Dispatcher* dispatcher, Keyspaces* keyspaces,
+                    Upkeep* upkeep, const RevisionPins* pins);
 
   // A physical compaction is answered after its sweep, or else at the deadline. The work goes on if
   // the caller is cancelled.
@@ -59,6 +60,11 @@ class KeyspaceCompactor : public FrontPart {
   // or else `below`.
   Task<uint64_t> FindLowestPin(uint64_t keyspace, uint64_t below);
 
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
   Keyspaces* const keyspaces_;
   const RevisionPins* const pins_;
   std::map<uint64_t, Schedule> schedules_;  // It has the keyspaces with something to sweep.

@@ -37,8 +37,7 @@ std::string EtcdHeaderField(const Keyspaces& keyspaces, uint64_t keyspace, uint6
 
 ListedAnswer::ListedAnswer(KeyReads* reads, const KeyCall& call, size_t lists,
                            NewListing new_listing, BudgetQueue::Share* request_share)
-    : FrontContext(*reads),
-      reads_(reads),
+    : reads_(reads),
       sizes_(reads->sizes()),
       call_(call),
       new_listing_(std::move(new_listing)),
@@ -72,7 +71,7 @@ RangeListing* ListedAnswer::Activate(size_t index) {
 
 Task<> ListedAnswer::ReadRound() {
   if (active_.size() == 1) co_return co_await ReadOnce(&active_[0]);
-  TaskGroup reads(scheduler_);
+  TaskGroup reads(reads_->scheduler_);
   for (Active& active : active_) reads.Spawn(ReadOnce(&active));
   co_await reads.Join();
 }

@@ -31,7 +31,7 @@ namespace rasputin::server {
 // Returns the encoded first field of a response, which is its whole header.
 std::string EtcdHeaderField(const Keyspaces& keyspaces, uint64_t keyspace, uint64_t revision);
 
-class ListedAnswer : private FrontContext {
+class ListedAnswer {
  public:
   // Makes the listing of a list, as often as it is asked.
   using NewListing = std::function<RangeListing(size_t index)>;

@@ -26,8 +26,8 @@ void AppendMeasured(uint32_t field, const google::protobuf::MessageLite& message
 
 }  // namespace
 
-TxnCombiner::TxnCombiner(const FrontContext& context, Keyspaces* keyspaces)
-    : FrontPart(context), keyspaces_(keyspaces) {
+TxnCombiner::TxnCombiner(PartList* parts, Keyspaces* keyspaces)
+    : FrontPart(parts), keyspaces_(keyspaces) {
   tasks_.Spawn(SendOpen());
 }
 

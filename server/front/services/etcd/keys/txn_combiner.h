@@ -34,7 +34,7 @@ class TxnCombiner : public FrontPart {
   // [E-8] The decisions of a command are remembered together with the keyspace's state.
   static constexpr size_t kDecisionsBytesMax = kv::kRememberedValueBytesMax - 128;
 
-  TxnCombiner(const FrontContext& context, Keyspaces* keyspaces);
+  TxnCombiner(PartList* parts, Keyspaces* keyspaces);
 
   // `decided` runs exactly once, and later. It must look at the decision's refusal itself.
   // RangeCall explains `patient_until`. A transaction that only reads is always sent alone.

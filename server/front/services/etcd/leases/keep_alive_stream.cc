@@ -45,7 +45,7 @@ void KeepAliveStream::TakeInput() {
 }
 
 Task<> KeepAliveStream::Renew() {
-  const Instant deadline = now().boot + kEtcdCallDuration;
+  const Instant deadline = scheduler_->now().boot + kEtcdCallDuration;
   while (!asked_.empty()) {
     storage::v1::KeyspaceLeaseRead read;
     read.set_kind(storage::v1::KeyspaceLeaseRead::KIND_KEEP_ALIVE);
@@ -62,11 +62,12 @@ Task<> KeepAliveStream::Renew() {
       if (error.has_value()) co_return Fail(*error);
       continue;
     }
-    keyspaces_->etcd_users().NoteActivity(now(), call_.id);
+    keyspaces_->etcd_users().NoteActivity(scheduler_->now(), call_.id);
     if (Answer(reply)) co_return;
-    if (now().boot + kRunOutPause >= deadline) co_return Fail(EtcdRefusal(EtcdError::kTimeout));
+    if (scheduler_->now().boot + kRunOutPause >= deadline)
+      co_return Fail(EtcdRefusal(EtcdError::kTimeout));
     SendAnswers();
-    co_await Sleep(kRunOutPause);
+    co_await scheduler_->Sleep(kRunOutPause);
   }
 }
 

@@ -13,16 +13,15 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/etcd/link/etcd_service.h"
 #include "server/front/services/etcd/link/keyspaces.h"
 
 namespace rasputin::server {
 
-class KeepAliveStream : private FrontContext {
+class KeepAliveStream {
  public:
-  KeepAliveStream(const FrontContext& context, Keyspaces* keyspaces, KeyspaceCall call)
-      : FrontContext(context), keyspaces_(keyspaces), call_(std::move(call)) {}
+  KeepAliveStream(Scheduler* scheduler, CallTable* calls, Keyspaces* keyspaces, KeyspaceCall call)
+      : scheduler_(scheduler), calls_(calls), keyspaces_(keyspaces), call_(std::move(call)) {}
 
   Task<CallResult> Serve();
 
@@ -38,6 +37,8 @@ class KeepAliveStream : private FrontContext {
   void SendAnswers();
   void Fail(CallResult error);
 
+  Scheduler* const scheduler_;
+  CallTable* const calls_;
   Keyspaces* const keyspaces_;
   KeyspaceCall call_;
   std::deque<int64_t> asked_;      // These leases have no answer yet.

@@ -16,8 +16,8 @@ namespace rasputin::server {
 
 class KeyspaceReaper : public FrontPart {
  public:
-  KeyspaceReaper(const FrontContext& context, Keyspaces* keyspaces)
-      : FrontPart(context), keyspaces_(keyspaces) {}
+  KeyspaceReaper(PartList* parts, StoreId self, StorePort* store, Keyspaces* keyspaces)
+      : FrontPart(parts), self_(self), store_(store), keyspaces_(keyspaces) {}
 
   void OnLeader(RangeId range, StoreId leader) override;
 
@@ -27,6 +27,8 @@ class KeyspaceReaper : public FrontPart {
   // Ends the leases that are due, and returns when to ask again.
   Task<Instant> Reap(uint64_t keyspace);
 
+  const StoreId self_;
+  StorePort* const store_;
   Keyspaces* const keyspaces_;
   std::set<RangeId> polled_;
 };

@@ -28,8 +28,10 @@ constexpr uint64_t kLeaseListingsAtOnce = 2;
 
 }  // namespace
 
-LeaseService::LeaseService(const FrontContext& context, Keyspaces* keyspaces)
-    : EtcdService(context, keyspaces), listings_(scheduler_, kLeaseListingsAtOnce) {}
+LeaseService::LeaseService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
+                           Keyspaces* keyspaces)
+    : EtcdService(parts, store, meta, calls, keyspaces),
+      listings_(scheduler_, kLeaseListingsAtOnce) {}
 
 Task<BudgetQueue::Share> LeaseService::AwaitTurnToChange(const KeyspaceCall& call) {
   BudgetQueue& line =
@@ -94,7 +96,7 @@ Task<CallResult> LeaseService::LeaseRevoke(KeyspaceCall call,
 }
 
 Task<CallResult> LeaseService::LeaseKeepAlive(KeyspaceCall call) {
-  KeepAliveStream stream(*this, keyspaces_, std::move(call));
+  KeepAliveStream stream(scheduler_, calls_, keyspaces_, std::move(call));
   co_return co_await stream.Serve();
 }
 

@@ -19,7 +19,8 @@ namespace rasputin::server {
 
 class LeaseService : public EtcdService {
  public:
-  LeaseService(const FrontContext& context, Keyspaces* keyspaces);
+  LeaseService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
+               Keyspaces* keyspaces);
 
   Task<CallResult> LeaseGrant(KeyspaceCall call, etcdserverpb::LeaseGrantRequest request);
   Task<CallResult> LeaseRevoke(KeyspaceCall call, etcdserverpb::LeaseRevokeRequest request);

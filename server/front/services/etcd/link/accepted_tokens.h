@@ -29,8 +29,8 @@ class AcceptedTokens : public FrontPart {
     uint64_t noted_ms = 0;  // The other nodes know of a use at this time, or will soon.
   };
 
-  AcceptedTokens(const FrontContext& context, KeyspaceLink* link)
-      : FrontPart(context), link_(link) {}
+  AcceptedTokens(PartList* parts, StorePort* store, KeyspaceLink* link)
+      : FrontPart(parts), store_(store), link_(link) {}
 
   // Returns null if the token is not remembered. Do not keep the pointer.
   const Use* Find(uint64_t keyspace, const std::string& text) const;
@@ -49,6 +49,7 @@ class AcceptedTokens : public FrontPart {
   Task<> Tend();
   Task<> Note(uint64_t keyspace, std::vector<uint64_t> ids);
 
+  StorePort* const store_;
   KeyspaceLink* const link_;
   std::map<uint64_t, OfKeyspace> keyspaces_;
   size_t count_ = 0;

@@ -67,14 +67,15 @@ void Begin(EtcdService* base, CallTable* calls, const ClockReading& now, OpenCal
 
 // Starts a call of etcd's own API. `part` is the service of which the handler is a member.
 template <auto kHandler>
-void StartEtcdCall(FrontPart* part, const ClockReading& now, OpenCall call) {
+void StartEtcdCall(FrontPart* part, CallTable* /*calls*/, const ClockReading& now, OpenCall call) {
   static_cast<EtcdService*>(part)->Admit(now, std::move(call),
                                          etcd_handler::Begin<kHandler, ParseEtcdRequest>);
 }
 
 // Starts a call of KeyspaceService, whose requests follow the rules of calls/strict_request.h.
 template <auto kHandler>
-void StartKeyspaceCall(FrontPart* part, const ClockReading& /*now*/, OpenCall call) {
+void StartKeyspaceCall(FrontPart* part, CallTable* /*calls*/, const ClockReading& /*now*/,
+                       OpenCall call) {
   static_cast<EtcdService*>(part)->AdmitByName(
       std::move(call), etcd_handler::Begin<kHandler, etcd_handler::ParseStrictly>);
 }

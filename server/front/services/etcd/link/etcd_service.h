@@ -29,8 +29,9 @@ class EtcdService : public FrontPart {
   using Begin = void (*)(EtcdService* service, CallTable* calls, const ClockReading& now,
                          OpenCall call, const Collection& collection);
 
-  EtcdService(const FrontContext& context, Keyspaces* keyspaces)
-      : FrontPart(context), keyspaces_(keyspaces) {}
+  EtcdService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
+              Keyspaces* keyspaces)
+      : FrontPart(parts), store_(store), meta_(meta), calls_(calls), keyspaces_(keyspaces) {}
 
   // Takes a call of etcd's API. `begin` may run at once, and once more after each refusal [E-31].
   void Admit(const ClockReading& now, OpenCall call, Begin begin);
@@ -38,6 +39,9 @@ class EtcdService : public FrontPart {
   void AdmitByName(OpenCall call, Begin begin);
 
  protected:
+  StorePort* const store_;
+  MetaClient* const meta_;
+  CallTable* const calls_;
   Keyspaces* const keyspaces_;
 
  private:

@@ -39,8 +39,13 @@ class EtcdUserJudge : public FrontPart {
   using Start = std::function<void(const ClockReading& now, OpenCall call)>;
   enum class Standing : uint8_t { kSame, kPending, kChanged };
 
-  EtcdUserJudge(const FrontContext& context, KeyspaceLink* link)
-      : FrontPart(context), link_(link), lookups_(context, link), tokens_(context, link) {}
+  EtcdUserJudge(PartList* parts, StorePort* store, CallTable* calls, KeyspaceLink* link)
+      : FrontPart(parts),
+        store_(store),
+        calls_(calls),
+        link_(link),
+        lookups_(parts, store, link),
+        tokens_(parts, store, link) {}
 
   // Returns true if the handler may take the call now. Otherwise the call is refused, or comes to
   // `start` later, which must ask here again. So does a call that is served again.
@@ -82,6 +87,8 @@ class EtcdUserJudge : public FrontPart {
   Task<> JudgeAndStart(CallId id, bool takes_any_replica);
   Task<> JudgeAndWake(CallId id, std::function<void()> wake);
 
+  StorePort* const store_;
+  CallTable* const calls_;
   KeyspaceLink* const link_;
   UserLookups lookups_;
   AcceptedTokens tokens_;

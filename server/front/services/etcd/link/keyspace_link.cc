@@ -81,8 +81,16 @@ std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
   return std::nullopt;
 }
 
-KeyspaceLink::KeyspaceLink(const FrontContext& context, Items* items)
-    : FrontPart(context),
+KeyspaceLink::KeyspaceLink(PartList* parts, const FrontOptions* options, StoreId self,
+                           StorePort* store, api::Router* router, Dispatcher* dispatcher,
+                           MetaClient* meta, Items* items)
+    : FrontPart(parts),
+      options_(options),
+      self_(self),
+      store_(store),
+      router_(router),
+      dispatcher_(dispatcher),
+      meta_(meta),
       items_(items),
       seed_(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value())),
       request_numbers_(seed_, 0),

@@ -69,7 +69,8 @@ class KeyspaceLink : public FrontPart {
   template <typename Message>
   using Then = std::function<void(const ClockReading& now, KeyspaceReply<Message> reply)>;
 
-  KeyspaceLink(const FrontContext& context, Items* items);
+  KeyspaceLink(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+               api::Router* router, Dispatcher* dispatcher, MetaClient* meta, Items* items);
 
   // Returns the collection if it is cached, or else null. Do not keep the pointer.
   const Collection* Find(uint64_t keyspace) const;
@@ -125,6 +126,15 @@ class KeyspaceLink : public FrontPart {
   template <typename Message>
   KeyspaceReply<Message> ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer);
 
+ protected:
+  const FrontOptions* const options_;
+  const StoreId self_;
+  StorePort* const store_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
+  MetaClient* const meta_;
+
+ private:
   Items* const items_;
   const uint64_t seed_;
   // A command needs what a vote needs: a sequence that displaces no outcome that is still awaited.

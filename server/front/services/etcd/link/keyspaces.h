@@ -27,8 +27,13 @@ enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kA
 
 class Keyspaces : public KeyspaceLink {
  public:
-  Keyspaces(const FrontContext& context, Items* items)
-      : KeyspaceLink(context, items), etcd_users_(context, this), leader_checks_(context) {}
+  Keyspaces(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+            api::Router* router, Dispatcher* dispatcher, MetaClient* meta, CallTable* calls,
+            Items* items)
+      : KeyspaceLink(parts, options, self, store, router, dispatcher, meta, items),
+        calls_(calls),
+        etcd_users_(parts, store, calls, this),
+        leader_checks_(parts, dispatcher) {}
 
   // After false from these, end the call with EtcdError::kPermissionDenied. An etcd user then gets
   // etcd's error for his case, unless a newer state of the users lets him in [E-31].
@@ -66,6 +71,7 @@ class Keyspaces : public KeyspaceLink {
   storage::v1::KeyspaceCaller DescribeCaller(CallId id, const Collection& collection,
                                              const etcdserverpb::TxnRequest* txn) const;
 
+  CallTable* const calls_;
   EtcdUserJudge etcd_users_;
   LeaderChecks leader_checks_;
 };

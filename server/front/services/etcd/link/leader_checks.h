@@ -10,13 +10,15 @@
 #include <map>
 #include <optional>
 
+#include "server/front/routing/dispatcher.h"
 #include "server/front/routing/front_part.h"
 
 namespace rasputin::server {
 
 class LeaderChecks : public FrontPart {
  public:
-  explicit LeaderChecks(const FrontContext& context) : FrontPart(context), checked_(scheduler_) {}
+  LeaderChecks(PartList* parts, Dispatcher* dispatcher)
+      : FrontPart(parts), dispatcher_(dispatcher), checked_(scheduler_) {}
 
   // Returns the result of a recent check. If there is none, one is begun.
   std::optional<bool> HasLeader(uint64_t keyspace);
@@ -31,6 +33,7 @@ class LeaderChecks : public FrontPart {
 
   Task<> CheckWhileAsked(uint64_t keyspace);
 
+  Dispatcher* const dispatcher_;
   // A keyspace has an entry just as long as CheckWhileAsked runs for it.
   std::map<uint64_t, Checks> checks_;
   Condition checked_;

@@ -11,9 +11,10 @@
 
 namespace rasputin::server {
 
-EventWait::EventWait(WatchService* watches, const KeyspaceCall& outer,
+EventWait::EventWait(Scheduler* scheduler, CallTable* calls, WatchService* watches,
+                     const KeyspaceCall& outer,
                      const std::vector<etcdserverpb::WatchCreateRequest>& wanted)
-    : FrontContext(*watches), id_(calls_->Add(this)) {
+    : scheduler_(scheduler), calls_(calls), id_(calls_->Add(this)) {
   for (const etcdserverpb::WatchCreateRequest& watch : wanted) {
     etcdserverpb::WatchRequest request;
     *request.mutable_create_request() = watch;

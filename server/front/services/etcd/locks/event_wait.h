@@ -12,7 +12,6 @@
 
 #include "absl/strings/cord.h"
 #include "etcd/rpc.pb.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/etcd/link/etcd_service.h"
 #include "server/front/services/etcd/link/keyspaces.h"
 #include "server/front/services/etcd/watch/watch_service.h"
@@ -20,15 +19,15 @@
 
 namespace rasputin::server {
 
-class EventWait final : private FrontContext, private CallCompletion {
+class EventWait final : private CallCompletion {
  public:
   // A message without events means that the revisions were compacted.
   using Reply = KeyspaceReply<etcdserverpb::WatchResponse>;
 
   // The watches, of which there must be one at least, have the keyspace and the `needs_leader` of
   // the call `outer`.
-  EventWait(WatchService* watches, const KeyspaceCall& outer,
-            const std::vector<etcdserverpb::WatchCreateRequest>& wanted);
+  EventWait(Scheduler* scheduler, CallTable* calls, WatchService* watches,
+            const KeyspaceCall& outer, const std::vector<etcdserverpb::WatchCreateRequest>& wanted);
   EventWait(const EventWait&) = delete;
   EventWait& operator=(const EventWait&) = delete;
   ~EventWait() { calls_->Cancel(id_); }
@@ -42,6 +41,8 @@ class EventWait final : private FrontContext, private CallCompletion {
   CallInput TakeInput() override { return {std::exchange(later_requests_, {}), true}; }
   void Done(CallResult result) override;
 
+  Scheduler* const scheduler_;
+  CallTable* const calls_;
   const CallId id_;
   const Promise<Reply> reply_{scheduler_};
   bool has_reply_ = false;

@@ -379,7 +379,7 @@ Task<LockService::TxnReply> LockService::Transact(const KeyspaceCall* call,
 Task<EventWait::Reply> LockService::AwaitEvents(
     const KeyspaceCall* call, std::string name, std::string own_key,
     std::vector<etcdserverpb::WatchCreateRequest> watches) {
-  EventWait wait(watches_, *call, watches);
+  EventWait wait(scheduler_, calls_, watches_, *call, watches);
   while (true) {
     EventWait::Reply* const news = co_await wait.Peek(now().boot + kWaiterReviewPeriod);
     // The feed has noted the state with which the events came.

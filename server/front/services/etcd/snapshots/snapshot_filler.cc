@@ -32,9 +32,15 @@ void AddDeletionsOf(const storage::v1::KeyspaceAnswer& page, SnapshotWriter* wri
 
 }  // namespace
 
-SnapshotFiller::SnapshotFiller(const FrontContext& context, Keyspaces* keyspaces,
-                               RevisionPins* pins, const KeyspaceCall* call, SnapshotDraft* draft)
-    : FrontContext(context), keyspaces_(keyspaces), call_(call), draft_(draft), pins_(pins) {}
+SnapshotFiller::SnapshotFiller(const FrontOptions* options, Scheduler* scheduler,
+                               Keyspaces* keyspaces, RevisionPins* pins, const KeyspaceCall* call,
+                               SnapshotDraft* draft)
+    : options_(options),
+      scheduler_(scheduler),
+      keyspaces_(keyspaces),
+      call_(call),
+      draft_(draft),
+      pins_(pins) {}
 
 Task<SnapshotDraft::Failure> SnapshotFiller::Fill() {
   co_await LookForLeader();
@@ -61,9 +67,10 @@ Task<SnapshotDraft::Failure> SnapshotFiller::Fill() {
 }
 
 Task<> SnapshotFiller::LookForLeader() {
-  const Duration patience = (EtcdStepDeadline(now(), call_->deadline) - now().boot) / 2;
+  const Duration patience =
+      (EtcdStepDeadline(scheduler_->now(), call_->deadline) - scheduler_->now().boot) / 2;
   const KeyspaceReadReply reply = co_await keyspaces_->Read(
-      call_->keyspace, storage::v1::KeyspaceRead(), now().boot + patience);
+      call_->keyspace, storage::v1::KeyspaceRead(), scheduler_->now().boot + patience);
   has_leader_ = !reply.error.has_value() || reply.error->code != absl::StatusCode::kUnavailable;
 }
 
@@ -71,7 +78,8 @@ Task<RefusalOr<SnapshotFiller::Page>> SnapshotFiller::Read(storage::v1::Keyspace
   read.set_any_replica(revision_ != 0 || !has_leader_);
   read.set_applied_min(revision_);
   KeyspaceReadReply reply = co_await keyspaces_->Read(
-      call_->keyspace, std::move(read), EtcdStepDeadline(now(), call_->deadline), call_->deadline);
+      call_->keyspace, std::move(read), EtcdStepDeadline(scheduler_->now(), call_->deadline),
+      call_->deadline);
   if (reply.message.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED) {
     co_return RefuseOtherHistory(
         "the revision of the snapshot was compacted away while it was read; save it again, and see "
@@ -84,7 +92,7 @@ Task<RefusalOr<SnapshotFiller::Page>> SnapshotFiller::Read(storage::v1::Keyspace
 Task<SnapshotFiller::Failure> SnapshotFiller::AddUsers() {
   KeyspaceReply<ListedUsers> reply =
       co_await ReadAllUsers(keyspaces_, scheduler_, call_->keyspace,
-                            EtcdStepDeadline(now(), call_->deadline), !has_leader_);
+                            EtcdStepDeadline(scheduler_->now(), call_->deadline), !has_leader_);
   if (reply.error.has_value()) co_return reply.error;
   // Authentication may have been enabled while the call waited for its turn.
   if (keyspaces_->etcd_users().IsOutdated(call_->id)) {

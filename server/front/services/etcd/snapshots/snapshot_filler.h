@@ -10,7 +10,6 @@
 #include <memory>
 
 #include "rasputin/storage/v1/keyspace.pb.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/routing/revision_pins.h"
 #include "server/front/services/etcd/link/etcd_service.h"
 #include "server/front/services/etcd/link/keyspaces.h"
@@ -18,11 +17,11 @@
 
 namespace rasputin::server {
 
-class SnapshotFiller : public FrontContext {
+class SnapshotFiller {
  public:
   // The arguments must outlive the object.
-  SnapshotFiller(const FrontContext& context, Keyspaces* keyspaces, RevisionPins* pins,
-                 const KeyspaceCall* call, SnapshotDraft* draft);
+  SnapshotFiller(const FrontOptions* options, Scheduler* scheduler, Keyspaces* keyspaces,
+                 RevisionPins* pins, const KeyspaceCall* call, SnapshotDraft* draft);
 
   // Opens, fills and seals the draft.
   Task<SnapshotDraft::Failure> Fill();
@@ -39,6 +38,8 @@ class SnapshotFiller : public FrontContext {
   Task<Failure> AddKeys();
   Task<Failure> AddLastDeletions();
 
+  const FrontOptions* const options_;
+  Scheduler* const scheduler_;
   Keyspaces* const keyspaces_;
   const KeyspaceCall* const call_;
   SnapshotDraft* const draft_;

@@ -67,7 +67,7 @@ Task<> SnapshotService::Prepare(const KeyspaceCall* call, Sending* sending) {
     co_return;
   }
   sending->draft.emplace(workers_, &tasks_, std::move(turn));
-  SnapshotFiller filler(*this, keyspaces_, pins_, call, &*sending->draft);
+  SnapshotFiller filler(options_, scheduler_, keyspaces_, pins_, call, &*sending->draft);
   const SnapshotDraft::Failure failure = co_await filler.Fill();
   if (failure.has_value()) {
     sending->piece = *failure;

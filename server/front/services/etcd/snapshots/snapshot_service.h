@@ -21,9 +21,12 @@ class SnapshotService : public EtcdService {
  public:
   static constexpr size_t kSnapshotsAtOnce = 2;
 
-  SnapshotService(const FrontContext& context, Keyspaces* keyspaces, RevisionPins* pins,
-                  Workers* workers)
-      : EtcdService(context, keyspaces), pins_(pins), workers_(workers) {}
+  SnapshotService(PartList* parts, const FrontOptions* options, StorePort* store, MetaClient* meta,
+                  CallTable* calls, Keyspaces* keyspaces, RevisionPins* pins, Workers* workers)
+      : EtcdService(parts, store, meta, calls, keyspaces),
+        options_(options),
+        pins_(pins),
+        workers_(workers) {}
 
   Task<CallResult> Snapshot(KeyspaceCall call, etcdserverpb::SnapshotRequest request);
 
@@ -35,6 +38,7 @@ class SnapshotService : public EtcdService {
   // Returns false if the client has stopped reading.
   Task<bool> Send(CallId id, etcdserverpb::SnapshotResponse response);
 
+  const FrontOptions* const options_;
   RevisionPins* const pins_;
   Workers* const workers_;
   Semaphore turns_{scheduler_, kSnapshotsAtOnce};

@@ -20,8 +20,13 @@ namespace rasputin::server {
 
 class TransferService : public EtcdService {
  public:
-  TransferService(const FrontContext& context, Keyspaces* keyspaces, KeyService* keys)
-      : EtcdService(context, keyspaces), keys_(keys) {}
+  TransferService(PartList* parts, const FrontOptions* options, StorePort* store,
+                  api::Router* router, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces,
+                  KeyService* keys)
+      : EtcdService(parts, store, meta, calls, keyspaces),
+        options_(options),
+        router_(router),
+        keys_(keys) {}
 
   Task<CallResult> Describe(KeyspaceCall call, keyspace::v1::DescribeRequest request);
   Task<CallResult> Dump(KeyspaceCall call, keyspace::v1::DumpRequest request);
@@ -35,6 +40,8 @@ class TransferService : public EtcdService {
   // Returns the refusal unless the caller may see and replace the keyspace's users.
   std::optional<CallResult> CheckAdmin(const KeyspaceCall& call) const;
 
+  const FrontOptions* const options_;
+  api::Router* const router_;
   KeyService* const keys_;
 };
 

@@ -45,8 +45,11 @@ struct PasswordChecks::Running {
   TaskGroup tasks;
 };
 
-PasswordChecks::PasswordChecks(const FrontContext& context, Workers* workers)
-    : FrontContext(context), workers_(workers), logins_(scheduler_, kLoginsAtWorkersMax) {}
+PasswordChecks::PasswordChecks(const FrontOptions* options, Scheduler* scheduler, Workers* workers)
+    : options_(options),
+      scheduler_(scheduler),
+      workers_(workers),
+      logins_(scheduler_, kLoginsAtWorkersMax) {}
 
 Task<RefusalOr<std::string>> PasswordChecks::Hash(std::string password, Instant deadline) {
   if (password.size() > kPasswordBytesMax) co_return EtcdRefusal(EtcdError::kPasswordTooLong);

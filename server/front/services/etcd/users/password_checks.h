@@ -14,15 +14,14 @@
 
 #include "absl/container/flat_hash_set.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/routing/workers.h"
 #include "server/front/tasks/semaphore.h"
 
 namespace rasputin::server {
 
-class PasswordChecks : private FrontContext {
+class PasswordChecks {
  public:
-  PasswordChecks(const FrontContext& context, Workers* workers);
+  PasswordChecks(const FrontOptions* options, Scheduler* scheduler, Workers* workers);
 
   // The refusals of these two are worded as by etcd.
   Task<RefusalOr<std::string>> Hash(std::string password, Instant deadline);
@@ -36,6 +35,8 @@ class PasswordChecks : private FrontContext {
 
   Task<> Compare(Running* check, std::string password, std::string hash);
 
+  const FrontOptions* const options_;
+  Scheduler* const scheduler_;
   Workers* const workers_;
   Semaphore logins_;  // Only a few wait for a thread, so a new password does not wait for all.
   // The keys of these two are keyed digests of a password and its hash.

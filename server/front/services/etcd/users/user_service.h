@@ -25,8 +25,11 @@ std::string NewKeyspaceSecret(const FrontOptions& options);
 
 class UserService : public EtcdService {
  public:
-  UserService(const FrontContext& context, Keyspaces* keyspaces, Workers* workers)
-      : EtcdService(context, keyspaces), passwords_(context, workers) {}
+  UserService(PartList* parts, const FrontOptions* options, StorePort* store, MetaClient* meta,
+              CallTable* calls, Keyspaces* keyspaces, Workers* workers)
+      : EtcdService(parts, store, meta, calls, keyspaces),
+        options_(options),
+        passwords_(options, parts->scheduler, workers) {}
 
   Task<CallResult> Authenticate(KeyspaceCall call, etcdserverpb::AuthenticateRequest request);
   Task<CallResult> AuthStatus(KeyspaceCall call, etcdserverpb::AuthStatusRequest request);
@@ -68,6 +71,7 @@ class UserService : public EtcdService {
   CallResult Answer(const KeyspaceCall& call, const storage::v1::KeyspaceState& state,
                     Response response) const;
 
+  const FrontOptions* const options_;
   PasswordChecks passwords_;
 };
 

@@ -38,7 +38,7 @@ void ChangeFollower::Start(uint64_t position) {
 Task<> ChangeFollower::Follow() {
   while (!failure_.has_value()) {
     const Duration pause = co_await ReadNews();
-    if (pause > Duration::zero()) co_await Sleep(pause);
+    if (pause > Duration::zero()) co_await scheduler_->Sleep(pause);
   }
 }
 
@@ -69,7 +69,7 @@ Task<Duration> ChangeFollower::ReadNews() {
   if (answer->refusal() != storage::v1::KEYSPACE_REFUSAL_UNSPECIFIED) co_return range::kWaitMax;
   if (revision <= position_) {
     // The replica has waited in vain for a revision that existed before it was asked.
-    if (revision < shown) at_leader_until_ = now().boot + kFollowLeaderFor;
+    if (revision < shown) at_leader_until_ = scheduler_->now().boot + kFollowLeaderFor;
     co_return Duration::zero();
   }
   const uint64_t woken = Take(*answer, *std::move(events));
@@ -79,7 +79,7 @@ Task<Duration> ChangeFollower::ReadNews() {
 
 RangeCall ChangeFollower::NewCall() const {
   storage::v1::KeyspaceRead read;
-  read.set_any_replica(now().boot >= at_leader_until_);
+  read.set_any_replica(scheduler_->now().boot >= at_leader_until_);
   storage::v1::KeyspaceChangesRead& changes = *read.mutable_changes();
   changes.set_from(position_ + 1);
   changes.set_skipped(skipped_);
@@ -87,9 +87,9 @@ RangeCall ChangeFollower::NewCall() const {
   changes.set_bytes_wanted(kFollowedBytes);
   changes.set_with_previous(with_previous_);
   changes.set_wait_us(range::kWaitMax / std::chrono::microseconds(1));
-  RangeCall call = Keyspaces::NewRead(keyspace_, kv::Operation::kKeyspaceChanges,
-                                      absl::Cord(read.SerializeAsString()),
-                                      now().boot + range::kWaitMax + 2 * options_->attempt_wait);
+  RangeCall call = Keyspaces::NewRead(
+      keyspace_, kv::Operation::kKeyspaceChanges, absl::Cord(read.SerializeAsString()),
+      scheduler_->now().boot + range::kWaitMax + 2 * options_->attempt_wait);
   call.any_replica = read.any_replica();
   return call;
 }

@@ -36,11 +36,11 @@ void LeaderProbe::Refresh() {
 Task<> LeaderProbe::Probe() {
   KeyspaceReadReply reply = co_await ReadState(/*any_replica=*/false);
   is_leader_silent_ = !ShowsState(reply);
-  probed_at_ = now().boot;
+  probed_at_ = scheduler_->now().boot;
   if (is_leader_silent_) {
     reply = co_await ReadState(/*any_replica=*/true);
   } else {
-    leader_seen_ = now().boot;
+    leader_seen_ = scheduler_->now().boot;
   }
   if (ShowsState(reply)) {
     revision_ = std::max(revision_, reply.message.state().revision());
@@ -60,7 +60,7 @@ Task<KeyspaceReadReply> LeaderProbe::ReadState(bool any_replica) {
   read.set_any_replica(any_replica);
   // A node without a replica has nothing to go on from, so it waits as long as for any call.
   const Duration duration = any_replica && revision_ == 0 ? kEtcdCallDuration : kProbeDuration;
-  return keyspaces_->Read(keyspace_, std::move(read), now().boot + duration);
+  return keyspaces_->Read(keyspace_, std::move(read), scheduler_->now().boot + duration);
 }
 
 }  // namespace rasputin::server

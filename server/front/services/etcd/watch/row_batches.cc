@@ -62,7 +62,7 @@ Task<> RowBatches::ReadAndDeliver(WatchBatchKey key, storage::v1::KeyspaceRead r
                                   bool is_piece) {
   const auto batch = std::make_shared<WatchBatch>(&counters().bytes);
   const bool is_filled = co_await Fill(std::move(read), view, is_piece, batch.get());
-  if (!is_filled) co_await Sleep(kRowRetryPause);
+  if (!is_filled) co_await scheduler_->Sleep(kRowRetryPause);
   const std::vector<uint64_t> watches = std::move(readings_.extract(key).mapped());
   for (const uint64_t watch : watches) deliver_(watch, is_filled ? batch : nullptr);
 }
@@ -76,7 +76,7 @@ Task<bool> RowBatches::Fill(storage::v1::KeyspaceRead read, WatchView view, bool
     read.set_applied_min(changes.from());
     ++counters().reads;
     const KeyspaceReadReply reply =
-        co_await keyspaces_->Read(keyspace_, read, now().boot + kEtcdCallDuration);
+        co_await keyspaces_->Read(keyspace_, read, scheduler_->now().boot + kEtcdCallDuration);
     const storage::v1::KeyspaceAnswer& answer = reply.message;
     if (answer.refusal() == storage::v1::KEYSPACE_REFUSAL_COMPACTED) {
       batch->compacted = answer.state().compacted();

@@ -10,16 +10,24 @@
 
 #include "server/front/admission/front_counters.h"
 #include "server/front/routing/front_options.h"
-#include "server/front/routing/front_part.h"
 #include "server/front/services/etcd/link/keyspaces.h"
 
 namespace rasputin::server {
 
 // A class gets this context by deriving from it.
-class WatchContext : public FrontContext {
+class WatchContext {
  public:
-  WatchContext(const FrontContext& context, Keyspaces* keyspaces, uint64_t keyspace)
-      : FrontContext(context), keyspaces_(keyspaces), keyspace_(keyspace) {}
+  WatchContext(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+               Scheduler* scheduler, Dispatcher* dispatcher, CallTable* calls, Keyspaces* keyspaces,
+               uint64_t keyspace)
+      : options_(options),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        calls_(calls),
+        keyspaces_(keyspaces),
+        keyspace_(keyspace) {}
 
  protected:
   SubscriptionCounters& counters() const { return counters_->subscriptions; }
@@ -27,6 +35,12 @@ class WatchContext : public FrontContext {
   bool IsMemoryFull() const { return counters().bytes > limits().memory_bytes; }
   uint64_t Shown() const { return keyspaces_->Shown(keyspace_); }
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  CallTable* const calls_;
   Keyspaces* const keyspaces_;
   const uint64_t keyspace_;
 };

@@ -81,7 +81,9 @@ Duration WatchService::NotifyPeriod() const {
 std::shared_ptr<WatchService::Watched> WatchService::FindOrStartFeed(uint64_t keyspace) {
   std::shared_ptr<Watched>& watched = watched_[keyspace];
   if (watched == nullptr) {
-    watched = std::make_shared<Watched>(now(), WatchContext(*this, keyspaces_, keyspace));
+    watched =
+        std::make_shared<Watched>(now(), WatchContext(options_, counters_, router_, scheduler_,
+                                                      dispatcher_, calls_, keyspaces_, keyspace));
     tasks_.Spawn(Tend(keyspace));
   }
   return watched;

@@ -21,7 +21,14 @@ namespace rasputin::server {
 
 class WatchService : public EtcdService {
  public:
-  using EtcdService::EtcdService;
+  WatchService(PartList* parts, const FrontOptions* options, StorePort* store,
+               FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
+               MetaClient* meta, CallTable* calls, Keyspaces* keyspaces)
+      : EtcdService(parts, store, meta, calls, keyspaces),
+        options_(options),
+        counters_(counters),
+        router_(router),
+        dispatcher_(dispatcher) {}
 
   // The task keeps the call's stream open, but only Run sends its responses. So an event for very
   // many watches wakes no task.
@@ -58,6 +65,10 @@ class WatchService : public EtcdService {
   Task<> Tend(uint64_t keyspace);
   void Wake(CallId id);
 
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Dispatcher* const dispatcher_;
   // The key is the keyspace. A feed that has failed leaves this map before its streams have ended.
   std::map<uint64_t, std::shared_ptr<Watched>> watched_;
   absl::flat_hash_map<CallId, Open> open_;  // This map is never iterated.
