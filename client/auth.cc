@@ -152,7 +152,7 @@ absl::StatusOr<std::vector<type::v1::RefusedCertificate>> Auth::ListRefusedCerti
                      &type::v1::RefusedCertificate::key_id);
 }
 
-absl::StatusOr<auth::v1::RightsState> Auth::ReadPermissionsState() {
+absl::StatusOr<auth::v1::RightsState> Auth::ReadRightsState() {
   auth::v1::ListTokensRequest request;
   request.set_for_backup(true);
   request.set_after("g");  // This lies behind all ids.
@@ -161,10 +161,10 @@ absl::StatusOr<auth::v1::RightsState> Auth::ReadPermissionsState() {
   return page->state();
 }
 
-absl::StatusOr<auth::v1::SavedRights> Auth::ReadPermissions() {
+absl::StatusOr<auth::v1::SavedRights> Auth::ReadRights() {
   for (int attempt = 0; attempt < kPermissionsAttemptsMax; ++attempt) {
     auth::v1::SavedRights permissions;
-    const auto before = ReadPermissionsState();
+    const auto before = ReadRightsState();
     if (!before.ok()) return before.status();
     absl::Status status = Assign(ListRoles(), permissions.mutable_roles());
     if (status.ok()) status = Assign(ListUsers(), permissions.mutable_users());

@@ -50,9 +50,9 @@ class Auth {
 
   // Reads all permissions as of one revision, with the hashes of the tokens. It needs the right
   // admin. Returns ABORTED if they keep changing.
-  absl::StatusOr<auth::v1::SavedRights> ReadPermissions();
-  // Returns the state that ReadPermissions would read now.
-  absl::StatusOr<auth::v1::RightsState> ReadPermissionsState();
+  absl::StatusOr<auth::v1::SavedRights> ReadRights();
+  // Returns the state that ReadRights would read now.
+  absl::StatusOr<auth::v1::RightsState> ReadRightsState();
 
  private:
   class Impl;

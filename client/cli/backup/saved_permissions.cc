@@ -189,7 +189,7 @@ absl::StatusOr<std::optional<SavedRights>> ReadPermissionsOf(Archive* archive,
 
 absl::Status SavePermissions(Auth* auth, Archive* archive, uint64_t cluster_id,
                              std::optional<auth::v1::RightsState>* saved) {
-  const absl::StatusOr<auth::v1::RightsState> state = auth->ReadPermissionsState();
+  const absl::StatusOr<auth::v1::RightsState> state = auth->ReadRightsState();
   if (!state.ok()) return state.status();
   if (!saved->has_value()) {
     const auto file = ReadSavedPermissions(archive);
@@ -200,7 +200,7 @@ absl::Status SavePermissions(Auth* auth, Archive* archive, uint64_t cluster_id,
   // The file is read first, so that a writer that is paused here cannot put older permissions back.
   const absl::StatusOr<std::optional<std::string>> old = archive->ReadIfThere(kPermissionsName);
   if (!old.ok()) return old.status();
-  const absl::StatusOr<SavedRights> permissions = auth->ReadPermissions();
+  const absl::StatusOr<SavedRights> permissions = auth->ReadRights();
   if (!permissions.ok()) return permissions.status();
   absl::Status status = CheckSamePermissions(**saved, cluster_id, permissions->state());
   if (status.ok())
@@ -214,7 +214,7 @@ absl::Status CheckPermissionsFit(Auth* auth, const SavedRights& permissions) {
   absl::Status status = MissingEntries("role", permissions.roles(), auth->ListRoles()).status();
   if (status.ok()) status = MissingEntries("user", permissions.users(), auth->ListUsers()).status();
   // Nodes that cannot take saved tokens refuse this too.
-  if (status.ok()) status = auth->ReadPermissionsState().status();
+  if (status.ok()) status = auth->ReadRightsState().status();
   return status;
 }
 

@@ -3,8 +3,7 @@
 // The connection checks headers, enforces deadlines and the rules of flood_limits.h, and lets the
 // streams that have input advance in turn. What a stream means is up to its handler. A call is
 // admitted or refused as soon as its headers are read, so nothing of a refused message is kept.
-// Until a call is admitted, the connection is an *unauthenticated connection* and yields to all
-// others.
+// Until a call is admitted, the connection is *unauthenticated* and yields to all others.
 //
 // At the port of a keyspace, an *etcd port*, a request goes to its handler once it has room, if it
 // is large (input_pacer.h), or else a slot (stream_lists.h). No work of a round or a second grows

@@ -71,7 +71,7 @@ absl::Status PermissionsBackup::Begin() {
   if (!me.ok()) return me.status();
   if (HasAdminRight(*me)) {
     Enable();
-    return auth.ReadPermissionsState().status();
+    return auth.ReadRightsState().status();
   }
   const std::string sentence =
       "users, roles and tokens cannot be saved: that needs the right admin";
