@@ -67,9 +67,13 @@ class Sender(NamedTuple):
     def growth(self, ticks):
         """Returns the least and the most that may be counted for so many ticks."""
         if self.kind in ("rising", "falling") and self.has_instance:
-            return ticks, 3 * ticks  # They declare one stream, so only one of them need count.
-        if self.kind == "gateways" and not self.has_instance:
-            return ticks, 2 * ticks  # They declare two streams.
+            # They break OTLP's rule of one writer for a stream, which goes on from the first to
+            # report. If that has the lower total, the other's lead counts again, but only once.
+            lead = self.age + OLD_TICKS[-1] + ticks if self.kind == "rising" else 0
+            return ticks, 3 * ticks + lead
+        if self.kind == "gateways":
+            # The first total may be a baseline, and two further exports may be on their way.
+            return ticks - 3, ticks * (1 if self.has_instance else 2)
         exact = ticks * (3 if self.kind in ("workers", "rising", "falling") else 1)
         return exact, exact
 
@@ -143,7 +147,7 @@ class TotalsTest(unittest.TestCase):
                 if not least <= (grown := sums[key] - self.counted[key]) <= most:
                     wrong.append(f"{key} has grown by {grown}, not by {least} to {most}")
             with self.subTest(after_copies=bool(copies)):
-                self.assertFalse(wrong, "\n" + "\n".join(wrong))
+                self.assertEqual(len(wrong), 0, "\n".join(wrong))
 
     def replace_nodes(self, after_each=lambda: None):
         groups = [[0], [1], [2]] if ARGUMENTS.commit == RELEASE else [[0, 1, 2]]
