@@ -59,6 +59,7 @@ class CordFields {
   // Moves to the next field. Returns false at the end or at malformed bytes; ok() tells which.
   bool Next() { return ok_ && next_ < end_ && ReadField(); }
   bool ok() const { return ok_; }
+  uint64_t offset() const { return next_; }  // Locates the next field in the whole Cord.
 
   uint32_t field() const { return head_.field(); }
   WireType type() const { return head_.type(); }

@@ -5,7 +5,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "kv/pairs/request_parser.h"
 
 namespace rasputin::kv {
 namespace {
@@ -75,6 +74,10 @@ absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& 
   ParsedRequest parsed;
   absl::Status status = ParseRequest(operation, request, &parsed);
   if (!status.ok()) return status;
+  return FieldsOf(request, parsed);
+}
+
+absl::StatusOr<RequestFields> FieldsOf(const absl::Cord& request, const ParsedRequest& parsed) {
   // Such an id would escape the mask that keeps the ids of users apart.
   if (!parsed.own_ids.empty()) {
     return absl::InvalidArgumentError(

@@ -16,6 +16,7 @@
 #include "absl/strings/cord.h"
 #include "kv/format/command.h"
 #include "kv/pairs/limits.h"
+#include "kv/pairs/request_parser.h"
 
 namespace rasputin::kv {
 
@@ -49,6 +50,8 @@ struct RequestFields {
 // malformed bytes, an unknown or repeated field, an empty key, a missing condition or a malformed
 // RequestId.
 absl::StatusOr<RequestFields> ReadFields(Operation operation, const absl::Cord& request);
+// Does the same for a request that ParseRequest has accepted.
+absl::StatusOr<RequestFields> FieldsOf(const absl::Cord& request, const ParsedRequest& parsed);
 
 // Counts the operations of an encoded BatchRequest for statistics. Counting stops at malformed
 // bytes.

@@ -155,6 +155,26 @@ TEST(Fields, SayWhatOlderStoresDoNotKnow) {
   EXPECT_EQ(read(Operation::kCas, key + "\x38\x01\x48\x07").lease_id, 7u);
 }
 
+TEST(Fields, ThoseOfACommitAreKnownOnlyToWhoAsksForThem) {
+  const auto parse = [](Operation kind, const std::string& bytes, ParsedCommitFields commit = {}) {
+    ParsedRequest parsed;
+    if (!ParseRequest(kind, absl::Cord(bytes), &parsed, &commit).ok())
+      return std::string("refused");
+    EXPECT_FALSE(ReadFields(kind, absl::Cord(bytes)).ok());
+    std::string found = commit.keep_expiry ? "keep " : "";
+    found += bytes.substr(commit.idempotency_key.offset, commit.idempotency_key.size);
+    for (const ByteSpan span : commit.encoded) found += "|" + bytes.substr(span.offset, span.size);
+    return found;
+  };
+  const std::string key = "\x12\x01k";
+  EXPECT_EQ(parse(Operation::kSet, "\x40\x01" + key + "\x4a\x01i"), "keep i|\x40\x01|\x4a\x01i");
+  EXPECT_EQ(parse(Operation::kCas, key + "\x5a\x01i\x38\x01\x50\x01"), "keep i|\x5a\x01i|\x50\x01");
+  EXPECT_EQ(parse(Operation::kDelete, key + "\x22\x01i"), "i|\x22\x01i");
+  EXPECT_EQ(parse(Operation::kSet, key + "\x40\x01\x40\x01"), "refused");  // It comes twice.
+  EXPECT_EQ(parse(Operation::kSet, key + "\x48\x01"), "refused");          // It has a wrong type.
+  EXPECT_EQ(parse(Operation::kGet, key + "\x4a\x01i"), "refused");
+}
+
 struct Refusal {
   Operation operation;
   std::string bytes;

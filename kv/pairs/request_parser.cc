@@ -165,14 +165,38 @@ absl::string_view RequestName(Operation operation) {
   }
 }
 
-absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parsed) {
+// Returns false if the current field is not one of ParsedCommitFields, or comes a second time.
+bool ParseCommitField(Operation kind, const WireReader& reader, FieldSet* seen,
+                      ParsedCommitFields* commit) {
+  const uint32_t field = reader.field();
+  const bool is_set = kind == Operation::kSet;
+  const bool is_cas = kind == Operation::kCas;
+  if ((is_set && field == 8) || (is_cas && field == 10)) {
+    commit->keep_expiry = reader.number() != 0;
+    return IsNumber(reader) && seen->Add(field);
+  }
+  if ((is_set && field == 9) || (is_cas && field == 11) ||
+      (kind == Operation::kDelete && field == 4)) {
+    commit->idempotency_key = reader.span();
+    return IsBytes(reader) && seen->Add(field);
+  }
+  return false;
+}
+
+absl::Status ParseSingle(Operation kind, WireReader reader, ParsedRequest* parsed,
+                         ParsedCommitFields* commit) {
   const absl::string_view name = RequestName(kind);
   parsed->operations.resize(1);
   ParsedOperation& operation = parsed->operations[0];
   operation.kind = kind;
   int expectations = 0;
   FieldSet seen;
-  while (reader.Next()) {
+  FieldSet seen_of_commit;
+  for (uint64_t begin = reader.offset(); reader.Next(); begin = reader.offset()) {
+    if (commit != nullptr && ParseCommitField(kind, reader, &seen_of_commit, commit)) {
+      commit->encoded.push_back({begin, reader.offset() - begin});
+      continue;
+    }
     const uint32_t field = reader.field();
     if (field > 9) return UnknownField(name, field);
     if (!seen.Add(field)) return Repeated(name, field);
@@ -338,13 +362,14 @@ absl::Status CheckRequestId(const RequestId& id) {
   return absl::OkStatus();
 }
 
-absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed) {
+absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed,
+                          ParsedCommitFields* commit) {
   switch (operation) {
     case Operation::kGet:
     case Operation::kSet:
     case Operation::kCas:
     case Operation::kDelete:
-      return ParseSingle(operation, WireReader(request), parsed);
+      return ParseSingle(operation, WireReader(request), parsed, commit);
     case Operation::kBatch:
       return ParseBatch(request, parsed);
     default:
@@ -354,8 +379,8 @@ absl::Status ParseRequest(Operation operation, const absl::Cord& request, Parsed
 }
 
 absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
-                            ParsedRequest* parsed) {
-  return ParseSingle(kind, WireReader(bytes).At(span), parsed);
+                            ParsedRequest* parsed, ParsedCommitFields* commit) {
+  return ParseSingle(kind, WireReader(bytes).At(span), parsed, commit);
 }
 
 std::vector<RequestId> ListOwnIds(const ParsedRequest& parsed) {

@@ -65,6 +65,13 @@ struct ParsedRequest {
   std::vector<RequestId> own_ids;
 };
 
+// The fields of a set, a cas or a delete that only a commit can carry out.
+struct ParsedCommitFields {
+  bool keep_expiry = false;
+  ByteSpan idempotency_key;
+  absl::InlinedVector<ByteSpan, 2> encoded;  // Spans each field that was given, with its tag.
+};
+
 struct ParsedScan {
   ByteSpan collection;
   bool read_index = false;
@@ -84,11 +91,13 @@ struct ParsedScan {
 };
 
 // `operation` must be kGet, kSet, kCas, kDelete or kBatch. `*parsed` must be newly constructed.
-absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed);
+// Without `commit`, its fields count as unknown, so that no range ever accepts them.
+absl::Status ParseRequest(Operation operation, const absl::Cord& request, ParsedRequest* parsed,
+                          ParsedCommitFields* commit = nullptr);
 // Parses a request that is only the part `span` of `bytes`. The spans are relative to `bytes`.
 // `kind` must be kGet, kSet, kCas or kDelete.
 absl::Status ParseRequestAt(Operation kind, const absl::Cord& bytes, ByteSpan span,
-                            ParsedRequest* parsed);
+                            ParsedRequest* parsed, ParsedCommitFields* commit = nullptr);
 // Returns the id of each operation of a combined batch [H-24], and nothing for other requests.
 std::vector<RequestId> ListOwnIds(const ParsedRequest& parsed);
 // Parses a rasputin.type.v1.RequestId.

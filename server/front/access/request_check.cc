@@ -32,7 +32,6 @@
 #include "server/front/calls/call_status.h"
 #include "server/front/ports/otlp_envelope.h"
 #include "server/front/services/keys/pipeline_message.h"
-#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/idempotency_row.h"
 #include "server/front/services/transactions/txn_request.h"
 
@@ -159,9 +158,7 @@ class Check {
   absl::Status AllKeys(absl::string_view collection) {
     return Require(grants_.Covers(ACTION_READ, collection, {}), "read all keys in", collection);
   }
-  absl::Status Operations(const absl::Cord& request, const kv::ParsedRequest& parsed);
-  // Judges a request that the parser has refused with `refusal`, as KvCalls would carry it out.
-  absl::Status AsCommit(kv::Operation operation, absl::Cord request, const absl::Status& refusal);
+  absl::Status Operations(const kv::ParsedRequest& parsed);
   absl::Status Entry(absl::string_view message, const PipelineEntry& entry);
 
   const Principal& principal_;
@@ -208,8 +205,8 @@ absl::Status Check::Interval(absl::string_view collection, KeyInterval keys) {
                  collection);
 }
 
-absl::Status Check::Operations(const absl::Cord& request, const kv::ParsedRequest& parsed) {
-  const kv::CordBytes bytes(request);
+absl::Status Check::Operations(const kv::ParsedRequest& parsed) {
+  const kv::CordBytes bytes(request_);
   std::string name_copy;
   std::string key_copy;
   const absl::string_view collection = RealName(bytes.View(parsed.collection, &name_copy));
@@ -220,14 +217,6 @@ absl::Status Check::Operations(const absl::Cord& request, const kv::ParsedReques
   return absl::OkStatus();
 }
 
-absl::Status Check::AsCommit(kv::Operation operation, absl::Cord request,
-                             const absl::Status& refusal) {
-  if (!TakeCommitFields(operation, &request).has_value()) return refusal;
-  kv::ParsedRequest parsed;
-  const absl::Status read = kv::ParseRequest(operation, request, &parsed);
-  return read.ok() ? Operations(request, parsed) : read;
-}
-
 absl::Status Check::Keys(kv::Operation operation) {
   if (principal_.has_all_keys()) return absl::OkStatus();
   if (operation == kv::Operation::kBatch && request_.size() > kUncountedBatchBytesMax) {
@@ -236,8 +225,9 @@ absl::Status Check::Keys(kv::Operation operation) {
     if (absl::Status within = kv::CheckLimits(counted, kv::Limits()); !within.ok()) return within;
   }
   kv::ParsedRequest parsed;
-  const absl::Status read = kv::ParseRequest(operation, request_, &parsed);
-  return read.ok() ? Operations(request_, parsed) : AsCommit(operation, request_, read);
+  kv::ParsedCommitFields commit;
+  const absl::Status read = kv::ParseRequest(operation, request_, &parsed, &commit);
+  return read.ok() ? Operations(parsed) : read;
 }
 
 absl::Status Check::Scan() {
@@ -256,9 +246,9 @@ absl::Status Check::Entry(absl::string_view message, const PipelineEntry& entry)
   const kv::ByteSpan span{static_cast<uint64_t>(entry.request.data() - message.data()),
                           entry.request.size()};
   kv::ParsedRequest parsed;
-  absl::Status read = kv::ParseRequestAt(OperationOf(entry.kind), request_, span, &parsed);
-  if (!read.ok()) return AsCommit(OperationOf(entry.kind), absl::Cord(entry.request), read);
-  return Operations(request_, parsed);
+  kv::ParsedCommitFields commit;
+  absl::Status read = kv::ParseRequestAt(OperationOf(entry.kind), request_, span, &parsed, &commit);
+  return read.ok() ? Operations(parsed) : read;
 }
 
 absl::Status Check::Pipeline(absl::Cord* results) {

@@ -5,10 +5,10 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <optional>
 #include <string>
 #include <utility>
 
+#include "absl/types/span.h"
 #include "api/route/full_key.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/limits.h"
@@ -20,7 +20,6 @@
 #include "server/front/directory/meta_client.h"
 #include "server/front/services/keys/kv_batch.h"
 #include "server/front/services/keys/kv_scan.h"
-#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/txn_calls.h"
 
 namespace rasputin::server {
@@ -63,19 +62,60 @@ void NameDefault(absl::Cord* request) {
   request->Append(name);
 }
 
+// Returns `bytes` without the parts `spans`, which are in ascending order.
+absl::Cord WithoutSpans(const absl::Cord& bytes, absl::Span<const kv::ByteSpan> spans) {
+  absl::Cord rest;
+  uint64_t done = 0;
+  for (const kv::ByteSpan span : spans) {
+    rest.Append(bytes.Subcord(done, span.offset - done));
+    done = span.offset + span.size;
+  }
+  rest.Append(bytes.Subcord(done, bytes.size() - done));
+  return rest;
+}
+
 }  // namespace
 
 void KvCalls::Start(const ClockReading& now, OpenCall call) {
+  const kv::Operation operation = OperationOf(call.rpc);
+  if (call.rpc == Rpc::kKvScan)
+    return StartAlone(now, std::move(call), kv::ReadFields(operation, call.request));
+  kv::ParsedRequest parsed;
+  kv::ParsedCommitFields commit;
+  const absl::Status read = kv::ParseRequest(operation, call.request, &parsed, &commit);
+  if (!read.ok()) return calls_->Finish(call.id, RefuseInvalid(read));
+
+  if (!commit.encoded.empty() || parsed.operations[0].lease_id != 0)
+    return StartAsCommit(now, std::move(call), parsed, commit);
+  if (call.rpc == Rpc::kKvSet && combiner_->Add(&call, parsed)) return;
+  StartAlone(now, std::move(call), kv::FieldsOf(call.request, parsed));
+}
+
+void KvCalls::StartAsCommit(const ClockReading& now, OpenCall&& call,
+                            const kv::ParsedRequest& parsed, const kv::ParsedCommitFields& commit) {
   const CallId id = call.id;
-  if (call.rpc == Rpc::kKvSet && combiner_->Add(id, &call.request, call.deadline)) return;
-  absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(OperationOf(call.rpc), call.request);
-  if (!fields.ok()) return StartAsCommit(now, std::move(call), fields.status());
+  const Rpc rpc = call.rpc;
+  kv::RequestFields fields = kv::FieldsOf(call.request, parsed).value();  // Only a batch can fail.
+  CommitFields more{commit.keep_expiry, {}};
+  kv::CordBytes(call.request).AppendTo(commit.idempotency_key, &more.idempotency_key);
+  call.request = WithoutSpans(call.request, commit.encoded);
+  // Fields that were given with their default values ask for nothing, and have now gone.
+  if (!more.keep_expiry && more.idempotency_key.empty() && fields.lease_id == 0)
+    return Start(now, std::move(call));
+  fields.request_bytes = call.request.size();
+  const absl::Status within = kv::CheckLimits(fields, options_->limits);
+  if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
+  if (rpc == Rpc::kKvSet) return calls_->Serve(id, txn_calls_->Set(std::move(call), more));
+  if (rpc == Rpc::kKvCas) return calls_->Serve(id, txn_calls_->Cas(std::move(call), more));
+  calls_->Serve(id, txn_calls_->Delete(std::move(call), more));
+}
+
+void KvCalls::StartAlone(const ClockReading& now, OpenCall&& call,
+                         absl::StatusOr<kv::RequestFields> fields) {
+  const CallId id = call.id;
+  if (!fields.ok()) return calls_->Finish(id, RefuseInvalid(fields.status()));
   const absl::Status within = kv::CheckLimits(*fields, options_->limits);
   if (!within.ok()) return calls_->Finish(id, RefuseInvalid(within));
-  if (fields->lease_id != 0) {
-    return calls_->Serve(id, call.rpc == Rpc::kKvCas ? txn_calls_->Cas(std::move(call), {})
-                                                     : txn_calls_->Set(std::move(call), {}));
-  }
   if (const uint64_t version = std::max(fields->at, fields->at_least_version); version != 0) {
     const absl::Status reached = protections_->CheckNotAhead(now, version);
     if (!reached.ok()) return calls_->Finish(id, RefuseChecked(reached));
@@ -87,21 +127,6 @@ void KvCalls::Start(const ClockReading& now, OpenCall call) {
   if (known != nullptr && known->type() == type::v1::COLLECTION_TYPE_KV)
     return Begin(now, std::move(call), *std::move(fields), *known);
   calls_->Spawn(id, AwaitCollection(std::move(call), *std::move(fields)));
-}
-
-void KvCalls::StartAsCommit(const ClockReading& now, OpenCall call, const absl::Status& refusal) {
-  const CallId id = call.id;
-  const Rpc rpc = call.rpc;
-  std::optional<CommitFields> more = TakeCommitFields(OperationOf(rpc), &call.request);
-  if (!more.has_value()) return calls_->Finish(id, RefuseInvalid(refusal));
-  const absl::StatusOr<kv::RequestFields> fields = kv::ReadFields(OperationOf(rpc), call.request);
-  const absl::Status valid =
-      fields.ok() ? kv::CheckLimits(*fields, options_->limits) : fields.status();
-  if (!valid.ok()) return calls_->Finish(id, RefuseInvalid(valid));
-  if (!more->keep_expiry && more->idempotency_key.empty()) return Start(now, std::move(call));
-  if (rpc == Rpc::kKvSet) return calls_->Serve(id, txn_calls_->Set(std::move(call), *more));
-  if (rpc == Rpc::kKvCas) return calls_->Serve(id, txn_calls_->Cas(std::move(call), *more));
-  calls_->Serve(id, txn_calls_->Delete(std::move(call), *more));
 }
 
 Task<> KvCalls::AwaitCollection(OpenCall call, kv::RequestFields fields) {

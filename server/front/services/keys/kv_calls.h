@@ -1,8 +1,9 @@
 // Serves KvService: single keys, scans and batches.
 //
-// It reads only the fields that routing needs, checks the limits, and sends the request verbatim to
-// its range. Small sets go through SetCombiner, scans through KvScan and batches through KvBatch. A
-// call of a single key becomes a task only if it must wait for its collection.
+// It reads a request once, without copying its values, and chooses one of three ways. A write that
+// needs a commit goes to TxnCalls, and a small set to SetCombiner. Any other request goes alone and
+// verbatim to its range, or through KvScan or KvBatch. A call of a single key becomes a task only
+// if it must wait for its collection.
 // The class is not responsible for the meaning of operations (kv/) or for retries
 // (server/front/routing). It is not thread-safe.
 
@@ -49,8 +50,11 @@ class KvCalls : public FrontPart {
   void Start(const ClockReading& now, OpenCall call);
 
  private:
-  // Serves a request that ranges would refuse with `refusal`, if a commit can carry it out.
-  void StartAsCommit(const ClockReading& now, OpenCall call, const absl::Status& refusal);
+  // Serves a write that names a client lease [T-25], or has fields that no range accepts.
+  void StartAsCommit(const ClockReading& now, OpenCall&& call, const kv::ParsedRequest& parsed,
+                     const kv::ParsedCommitFields& commit);
+  void StartAlone(const ClockReading& now, OpenCall&& call,
+                  absl::StatusOr<kv::RequestFields> fields);
   // Begins the call once its collection is found.
   Task<> AwaitCollection(OpenCall call, kv::RequestFields fields);
   // Returns the deadline for a single answer that a call needs.

@@ -433,6 +433,20 @@ TEST_F(ThreeRanges, ABatchFindsRangesThatItsNodeDoesNotKnow) {
 
 // The two parsers that read a scan must not crash if only one of them accepts a length of six
 // bytes.
+TEST_F(ThreeRanges, OnlyAFieldThatAsksForSomethingMakesASetACommit) {
+  const auto commits_after = [this](const std::string& request) {
+    FakeCall call;
+    cluster_.Start(1, Rpc::kKvSet, request, &call);
+    cluster_.RunUntilDone(call);
+    EXPECT_TRUE(call.ok());
+    return cluster_.requests_executed(kv::Operation::kCommit);
+  };
+  const std::string key = "\x12\x01k";
+  // These two are `keep_expiry` and `idempotency_key`.
+  EXPECT_EQ(commits_after(std::string("\x40\x00", 2) + key + std::string("\x4a\x00", 2)), 0u);
+  EXPECT_EQ(commits_after("\x40\x01" + key), 1u);
+}
+
 TEST_F(ThreeRanges, AScanWithALengthOfSixBytesIsRefused) {
   kv::v1::ScanRequest request;
   request.set_start("a");

@@ -12,7 +12,6 @@
 #include "api/route/full_key.h"
 #include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
-#include "kv/pairs/request_parser.h"
 #include "kv/range_state/session_table.h"
 #include "server/front/admission/admission.h"
 #include "server/front/calls/call_status.h"
@@ -155,26 +154,22 @@ bool SetCombiner::HasWork() const { return !added_.empty(); }
 
 Instant SetCombiner::NextDeadline() const { return hold_.due(); }
 
-bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
+bool SetCombiner::Add(OpenCall* call, const kv::ParsedRequest& parsed) {
   const kv::Limits& limits = options_->limits;
-  if (request->size() > kRequestBytesMax || request->size() > limits.request_bytes_max) {
-    return false;
-  }
-  const absl::string_view bytes = request->Flatten();
-  kv::ParsedRequest parsed;
-  if (!kv::ParseRequest(kv::Operation::kSet, *request, &parsed).ok()) return false;
+  const size_t size = call->request.size();
+  if (size > kRequestBytesMax || size > limits.request_bytes_max) return false;
+  const absl::string_view bytes = call->request.Flatten();
   const kv::ParsedOperation& operation = parsed.operations[0];
   if (operation.key.size > limits.key_bytes_max) return false;
   if (operation.value.size > limits.value_bytes_max) return false;
-  if (operation.lease_id != 0) return false;
   const absl::string_view name = bytes.substr(parsed.collection.offset, parsed.collection.size);
   const type::v1::Collection* collection = router_->FindCollection(name.empty() ? "default" : name);
   if (collection == nullptr || collection->type() != type::v1::COLLECTION_TYPE_KV) return false;
   if (collection->over_quota()) return false;
 
   Set& set = added_.emplace_back();
-  set.call = call;
-  set.request = std::move(*request);
+  set.call = call->id;
+  set.request = std::move(call->request);
   set.key_span = operation.key;
   set.value_span = operation.value;
   set.expires_after_ms = operation.expires_after_ms;
@@ -182,9 +177,9 @@ bool SetCombiner::Add(CallId call, absl::Cord* request, Instant deadline) {
   set.early =
       collection->options().durability() == type::v1::DURABILITY_ASYNC && !parsed.wants_quorum;
   set.id = parsed.request_id.value_or(kv::RequestId());
-  if (set.has_id()) calls_->MaskClientId(call, &set.id);
+  if (set.has_id()) calls_->MaskClientId(call->id, &set.id);
   set.collection = collection->id();
-  set.deadline = deadline;
+  set.deadline = call->deadline;
   return true;
 }
 

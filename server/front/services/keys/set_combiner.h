@@ -14,6 +14,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/types/span.h"
+#include "kv/pairs/request_parser.h"
 #include "server/front/calls/call_table.h"
 #include "server/front/routing/front_part.h"
 #include "server/front/services/keys/batching_delay.h"
@@ -30,9 +31,9 @@ class SetCombiner : public FrontPart {
               api::Router* router, CallTable* calls, KvSender* sender);
   ~SetCombiner() override;
 
-  // Takes over a call of Set and moves from `request`. Returns false instead if the request is
-  // large or invalid or names a client lease, or if its collection is not cached.
-  bool Add(CallId call, absl::Cord* request, Instant deadline);
+  // Takes over a call of Set that needs no commit, and moves from its request. Returns false
+  // instead if the request is large, or if its collection is not cached or takes no sets.
+  bool Add(OpenCall* call, const kv::ParsedRequest& parsed);
   // Sends the sets that need not wait any longer. Returns true if there were any.
   bool Run(const ClockReading& now);
   bool HasWork() const;

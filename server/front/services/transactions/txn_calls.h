@@ -14,7 +14,6 @@
 #include "server/front/calls/call_table.h"
 #include "server/front/history/real_time_order.h"
 #include "server/front/routing/front_part.h"
-#include "server/front/services/transactions/commit_fields.h"
 #include "server/front/services/transactions/txn_request.h"
 #include "server/front/transactions/coordinator.h"
 
@@ -24,6 +23,12 @@ class IdempotencyKeys;
 struct KeyedCommit;
 class LeaseRanges;
 class TicketCalls;
+
+// The fields that were taken out of a request; see kv::ParsedCommitFields.
+struct CommitFields {
+  bool keep_expiry = false;
+  std::string idempotency_key;
+};
 
 class TxnCalls : public FrontPart {
  public:
