@@ -113,8 +113,14 @@ class TotalsTest(unittest.TestCase):
         self.assertEqual(len(self.counted), len(METRICS) * len(SENDERS))
 
     def export(self, tick, node, collection="metrics"):
-        insist([self.callers[node]], EXPORT, 10, headers=[("rasputin-collection", collection)],
-               resource_metrics=[part for sender in SENDERS for part in sender.parts(tick)])
+        parts = [part for sender in SENDERS for part in sender.parts(tick)]
+
+        def is_answered():
+            answer = self.callers[node].call(EXPORT, 10, [("rasputin-collection", collection)],
+                                             resource_metrics=parts)
+            # A node that learns late of the new version may have all its points refused.
+            return answer.code == "OK" or "does not fit the stored ones" in answer.message
+        until(is_answered, self.cluster.log_tails)
 
     def export_to_each_node(self, collection="metrics"):
         for node in range(3):
