@@ -45,7 +45,7 @@ bool BreaksARule(const absl::Status& status) {
 
 }  // namespace
 
-BulkWriter::BulkWriter(Client* client, const BlobOptions& options)
+BulkWriter::BulkWriter(Client* client, const BulkOptions& options)
     : guard_(std::make_unique<ThreadGuard>()),
       client_(client),
       options_(options),

@@ -29,7 +29,7 @@ namespace rasputin::client {
 class ExitFlush;
 class ThreadGuard;
 
-struct BlobOptions {
+struct BulkOptions {
   std::string collection;
   // Of a batch. All that are under way together have no more operations than a server remembers of
   // one client (internal/session.h).
@@ -52,7 +52,7 @@ class BulkWriter {
   };
 
   // The client must outlive the writer.
-  BulkWriter(Client* client, const BlobOptions& options);
+  BulkWriter(Client* client, const BulkOptions& options);
   // Waits for what is under way, as the end of the program does for five seconds. Only Finish sends
   // the last batch. Both log how many operations are left, unless a call has returned an error.
   ~BulkWriter();
@@ -94,7 +94,7 @@ class BulkWriter {
 
   const std::unique_ptr<const ThreadGuard> guard_;
   Client* const client_;
-  const BlobOptions options_;
+  const BulkOptions options_;
   Batch filling_;
   std::map<std::string, size_t> places_;  // Of keys in `filling_`.
 

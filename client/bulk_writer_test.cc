@@ -28,8 +28,8 @@ class BulkWriterTest : public testing::Test {
     return options;
   }
 
-  static BlobOptions Small() {
-    BlobOptions options;
+  static BulkOptions Small() {
+    BulkOptions options;
     options.operations_max = 4;
     return options;
   }

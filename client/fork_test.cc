@@ -155,7 +155,7 @@ TEST_F(Fork, InheritedSendersFailAtOnceAndCanBeDestroyed) {
     LogProducerOptions options{"jobs", "work"};
     options.divide_at_node = true;
     auto producer = LogProducer::Open(&log, options).value();
-    auto writer = std::make_unique<BulkWriter>(&client, BlobOptions());
+    auto writer = std::make_unique<BulkWriter>(&client, BulkOptions());
     auto recorder = std::make_unique<TimeseriesRecorder>(&timeseries, RecorderOptions{"metrics"});
     InChild([&] {
       for (const absl::Status& status :

@@ -16,7 +16,7 @@
 namespace {
 
 absl::Status WriteSquares(rasputin::client::Client* client) {
-  rasputin::client::BulkWriter writer(client, rasputin::client::BlobOptions());
+  rasputin::client::BulkWriter writer(client, rasputin::client::BulkOptions());
   for (uint64_t n = 0; n < 2500; ++n) {
     rasputin::kv::v1::BatchOperation operation;
     // Keys sort as bytes, so numbers need a fixed width.

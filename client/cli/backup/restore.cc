@@ -389,7 +389,7 @@ class Restorer final : public RestoreSteps {
     const RestoreTarget& target = *targets_[batch.index];
     if (batch.records == 0) return absl::OkStatus();
     if (target.copier() != nullptr) return LoadItems(target.copier(), batch);
-    BlobOptions bulk;
+    BulkOptions bulk;
     bulk.collection = api::ServedName(target.collection());
     bulk.waits_for_quorum = target.was_async();
     bulk.operations_max = kRestoredTogetherMax;

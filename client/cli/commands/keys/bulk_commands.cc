@@ -31,8 +31,8 @@
 namespace rasputin::client {
 namespace {
 
-BlobOptions BlobOptionsOf(const Context& context) {
-  BlobOptions options;
+BulkOptions BulkOptionsOf(const Context& context) {
+  BulkOptions options;
   options.collection = context.line.Text("collection");
   return options;
 }
@@ -85,7 +85,7 @@ class Import {
   explicit Import(const Context& context)
       : context_(context),
         client_(context.options),
-        writer_(&client_, BlobOptionsOf(context)),
+        writer_(&client_, BulkOptionsOf(context)),
         progress_(context, "rows read"),
         lives_(LivesOptionsOf(context.line), ClusterClockOf(context, &client_)),
         report_(&context) {}
@@ -241,7 +241,7 @@ absl::StatusOr<uint64_t> CountDoomedKeys(const Context& context,
 // `total` is 0 if the keys were not counted.
 int RemoveAll(const Context& context, const kv::v1::ScanRequest& request, uint64_t total) {
   Client client(context.options);
-  BulkWriter writer(&client, BlobOptionsOf(context));
+  BulkWriter writer(&client, BulkOptionsOf(context));
   Progress progress(context, "keys removed");
   progress.Show(0, total);
   absl::Status removing;
@@ -301,7 +301,7 @@ struct CopyTally {
 absl::Status CopyKeys(const Context& context, const kv::v1::ScanRequest& request,
                       CopyTally* tally) {
   Client client(context.options);
-  BlobOptions bulk;
+  BulkOptions bulk;
   bulk.collection = context.line.Text("to");
   BulkWriter writer(&client, bulk);
   const RowLives lives({}, ClusterClockOf(context, &client));
