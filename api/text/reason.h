@@ -35,7 +35,7 @@ enum class Reason : uint8_t {
   kHalted,          // The replica has halted.
   kVersionAhead,    // The caller has named a version from the future.
   kAnswerTooLarge,  // The value does not fit into the answer of its batch.
-  kBatchTooLarge,   // The batch asks for too much, in any way.
+  kBatchTooLarge,   // The batch has changed too much to go on.
   kSlotTaken,       // Another keyspace has the port.
   // A node gives these.
   kUnknownField,
@@ -70,7 +70,8 @@ enum class Reason : uint8_t {
   kNoRoom,
 };
 
-// A released phrase never changes. Of two that can share a sentence, the narrower one stands first.
+// A released phrase never changes, nor does it leave the beginning or the end of its sentence. Of
+// two that can share a sentence, the narrower one stands first.
 inline constexpr std::pair<Reason, const char*> kFrozenPhrases[] = {
     {Reason::kEngineBehind, "flushes or compactions are behind at store "},
     {Reason::kCopyBehind, "a new copy of the range is catching up at store "},
@@ -84,7 +85,7 @@ inline constexpr std::pair<Reason, const char*> kFrozenPhrases[] = {
     {Reason::kHalted, "halted"},
     {Reason::kVersionAhead, "if the cluster gave this version"},
     {Reason::kAnswerTooLarge, "get this key by itself"},
-    {Reason::kBatchTooLarge, "the batch"},
+    {Reason::kBatchTooLarge, "the batch has moved "},
     {Reason::kSlotTaken, " belongs to the keyspace "},
     {Reason::kUnknownField, "is the client newer?"},
     {Reason::kMessageTooLarge, " message larger than max ("},
@@ -102,7 +103,7 @@ inline constexpr std::pair<Reason, const char*> kFrozenPhrases[] = {
     {Reason::kRanWithoutLog, " has run without this log/"},
     {Reason::kIrrefutable, "checksums cannot refute this"},
     {Reason::kEngineCorrupt, ": Corruption: "},
-    {Reason::kEngineUnreadable, "reading the engine: "},
+    {Reason::kEngineUnreadable, "reading the engine"},
     {Reason::kEngineFolder, "the engine directory "},
     {Reason::kFormatDamaged, "/FORMAT is damaged"},
     {Reason::kLogDamaged, "the log is damaged: "},
@@ -139,6 +140,15 @@ inline constexpr char kReasonPayload[] = "rasputin.Reason";
 // Attaches a reason to an error. A new status that only quotes its message does not inherit it.
 inline absl::Status Because(Reason reason, absl::Status error) {
   error.SetPayload(kReasonPayload, absl::Cord(std::to_string(static_cast<int>(reason))));
+  return error;
+}
+
+// Returns an error with another code or message, which keeps the reason that `cause` has attached.
+inline absl::Status Restated(const absl::Status& cause, absl::StatusCode code,
+                             absl::string_view message) {
+  absl::Status error(code, message);
+  if (const auto reason = cause.GetPayload(kReasonPayload))
+    error.SetPayload(kReasonPayload, *reason);
   return error;
 }
 
