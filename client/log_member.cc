@@ -37,6 +37,12 @@ LogMember::LogMember(const Client& client, const Log& log, const LogMemberOption
 LogMember::~LogMember() { Close().IgnoreError(); }
 
 absl::StatusOr<bool> LogMember::Next(Delivery* delivery, const WaitOptions& wait) {
+  return NextWhile([](uint64_t) { return true; }, delivery, wait);
+}
+
+absl::StatusOr<bool> LogMember::NextWhile(
+    const std::function<absl::StatusOr<bool>(uint64_t)>& may_poll, Delivery* delivery,
+    const WaitOptions& wait) {
   if (closed_) return UnmetConditionError("the member has left its group; make a new one");
   timer_.reset();
   if (const auto former = std::exchange(in_hand_, std::nullopt)) {
@@ -57,6 +63,8 @@ absl::StatusOr<bool> LogMember::Next(Delivery* delivery, const WaitOptions& wait
       return true;
     }
     if (limit.IsOver()) return false;
+    absl::StatusOr<bool> wanted = may_poll(lease_ == nullptr ? 0 : lease_->id());
+    if (!wanted.value_or(false)) return wanted;
     const absl::Status status = Poll(limit);
     if (status.ok() || (lease_ != nullptr && !lease_->status().ok())) continue;
     if (absl::IsCancelled(status) || !MayPass(status)) return status;

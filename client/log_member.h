@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,6 +71,10 @@ class LogMember {
   // `wait.until` came first, and may be called again then. OUT_OF_RANGE means that a position is
   // trimmed.
   absl::StatusOr<bool> Next(Delivery* delivery, const WaitOptions& wait = {});
+  // Works like Next, but returns false or an error instead of polling if `may_poll` does. That gets
+  // the member's lease, or 0 if it has none.
+  absl::StatusOr<bool> NextWhile(const std::function<absl::StatusOr<bool>(uint64_t)>& may_poll,
+                                 Delivery* delivery, const WaitOptions& wait = {});
   // Reports what was marked, and leaves the group. The last delivery is not marked, so it comes
   // again unless its position was committed. After an error, marked ones may come again too.
   absl::Status Close(const CallOptions& call = {});

@@ -2,7 +2,6 @@
 
 #include "client/log_producer.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -16,8 +15,8 @@
 namespace rasputin::client {
 namespace {
 
-constexpr uint32_t kSendersMax = 8;
-// These are the limits of log.v1.AppendRequest.
+constexpr uint32_t kLaneOfNode = ~uint32_t{0};
+// These are the limits of log.v1.ProduceRequest.
 constexpr int kBatchRecordsMax = 1024;
 constexpr size_t kBatchContentBytesMax = 1 << 20;
 // A record takes about this much memory besides its content.
@@ -46,9 +45,8 @@ LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partitio
     : guard_(std::make_unique<ThreadGuard>()),
       log_(log->With({options.deadline.value_or(DeliveryTimeOf(log->options()))})),
       options_(std::move(options)),
-      partitions_(partition_count) {
-  while (senders_.size() < std::min(partition_count, kSendersMax))
-    senders_.push_back(StartQuietThread("log-producer", [this] { SendBatches(); }));
+      partition_count_(partition_count) {
+  sender_ = StartQuietThread("log-producer", [this] { SendBatches(); });
   exit_flush_ = std::make_unique<ExitFlush>(
       log_.options().logger, "records of a producer",
       [this] { return unconfirmed_ != 0 && !halted_; },
@@ -57,7 +55,7 @@ LogProducer::LogProducer(Log* log, LogProducerOptions options, uint32_t partitio
 
 LogProducer::~LogProducer() {
   if (guard_->IsInherited()) {
-    Abandon(&has_work_, &answered_, &partitions_, &ready_, &failure_, &senders_);
+    Abandon(&has_work_, &answered_, &batches_, &lanes_, &failure_, &sender_);
     return;
   }
   Await();
@@ -66,7 +64,7 @@ LogProducer::~LogProducer() {
     closing_ = true;
   }
   has_work_.notify_all();
-  for (std::thread& sender : senders_) sender.join();
+  sender_.join();
   if (failure_.ok() || reported_) return;
   log_.options().logger.Write(
       ClientLogger::Severity::kWarning,
@@ -76,15 +74,15 @@ LogProducer::~LogProducer() {
 
 absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> partition) {
   if (guard_->IsInherited()) return guard_->Check();
-  const auto count = static_cast<uint32_t>(partitions_.size());
   if (partition.has_value() && options_.divide_at_node) {
     return InvalidRequestError("with divide_at_node, give the record a key and no partition");
   }
-  uint32_t number = partition.has_value() ? *partition : PartitionOfKey(record.key(), count);
-  if (number >= count) {
-    return InvalidRequestError(
-        absl::StrCat("there is no partition ", number, ": the stream has 0 to ", count - 1));
+  if (partition.value_or(0) >= partition_count_) {
+    return InvalidRequestError(absl::StrCat("there is no partition ", *partition,
+                                            ": the stream has 0 to ", partition_count_ - 1));
   }
+  const bool spreads = options_.spread || options_.divide_at_node;
+  if (!partition.has_value() && record.key().empty() && !spreads) partition = 0;
   const size_t bytes = ContentBytesOf(record);
   if (bytes > kBatchContentBytesMax) {
     return InvalidRequestError(
@@ -97,65 +95,61 @@ absl::Status LogProducer::Send(log::v1::Record record, std::optional<uint32_t> p
     return failure_;
   }
   ++unconfirmed_;
-  if (options_.spread && !partition.has_value() && record.key().empty()) {
-    number = static_cast<uint32_t>(keyless_records_++ % count);
+  uint32_t lane = partition.value_or(kLaneOfNode);
+  if (!partition.has_value() && !record.key().empty()) {
+    const uint32_t of_key = PartitionOfKey(record.key(), partition_count_);
+    if (lanes_.count(of_key) != 0) lane = of_key;
   }
-  Partition& target = partitions_[number];
-  if (target.waiting.empty() || target.waiting.back().request.records_size() == kBatchRecordsMax ||
-      target.waiting.back().content_bytes + bytes > kBatchContentBytesMax) {
-    target.waiting.emplace_back().request.set_partition(number);
-  }
-  *target.waiting.back().request.add_records() = std::move(record);
-  target.waiting.back().content_bytes += bytes;
-  memory_bytes_ += kRecordMemoryBytes + bytes;
-  if (target.queued++ == target.answered) {
-    ready_.push_back(&target);
+  Batch*& batch = lanes_[lane];
+  if (batch == nullptr || batch->request.records_size() == kBatchRecordsMax ||
+      batch->content_bytes + bytes > kBatchContentBytesMax) {
+    batch = &batches_.emplace_back();
+    batch->lane = lane;
     has_work_.notify_one();
   }
+  *batch->request.add_records() = std::move(record);
+  batch->content_bytes += bytes;
+  memory_bytes_ += kRecordMemoryBytes + bytes;
   return absl::OkStatus();
 }
 
 void LogProducer::SendBatches() {
   std::unique_lock<std::mutex> lock(mutex_);
-  while (true) {
-    has_work_.wait(lock, [this] { return closing_ || (!ready_.empty() && failure_.ok()); });
+  while (failure_.ok()) {
+    has_work_.wait(lock, [this] { return closing_ || !batches_.empty(); });
     if (closing_) return;
-    Partition* const partition = ready_.front();
-    ready_.pop_front();
-    Batch batch = std::move(partition->waiting.front());
-    partition->waiting.pop_front();
-    ++under_way_;
+    Batch& batch = batches_.front();
+    if (lanes_[batch.lane] == &batch) lanes_[batch.lane] = nullptr;
     lock.unlock();
-    const auto records = static_cast<size_t>(batch.request.records_size());
-    const absl::Status status = SendBatch(&batch.request);
+    const absl::Status status = SendBatch(&batch);
     lock.lock();
-    --under_way_;
-    memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
     if (status.ok()) {
-      partition->answered += records;
+      const auto records = static_cast<size_t>(batch.request.records_size());
+      memory_bytes_ -= records * kRecordMemoryBytes + batch.content_bytes;
+      appended_ += records;
       unconfirmed_ -= records;
-      if (!partition->waiting.empty()) ready_.push_back(partition);
-    } else {
-      partition->waiting.push_front(std::move(batch));
-      if (failure_.ok() || OutcomeIsUnknown(status)) failure_ = status;
+      ++answered_batches_;
+      batches_.pop_front();
     }
-    halted_ = !failure_.ok() && under_way_ == 0;
+    failure_ = status;
+    halted_ = !status.ok();
     answered_.notify_all();
   }
 }
 
-absl::Status LogProducer::SendBatch(log::v1::AppendRequest* request) {
+absl::Status LogProducer::SendBatch(Batch* batch) {
   const auto deliver = [this](auto* message) {
     message->set_collection(options_.collection);
     message->set_stream(options_.stream);
     message->set_durability(options_.durability);
     return log_.Deliver(message);
   };
-  if (!options_.divide_at_node) return deliver(request);
-  log::v1::ProduceRequest undivided;
-  undivided.mutable_records()->Swap(request->mutable_records());
-  absl::Status status = deliver(&undivided);
-  undivided.mutable_records()->Swap(request->mutable_records());
+  if (batch->lane == kLaneOfNode) return deliver(&batch->request);
+  log::v1::AppendRequest append;
+  append.set_partition(batch->lane);
+  append.mutable_records()->Swap(batch->request.mutable_records());
+  absl::Status status = deliver(&append);
+  append.mutable_records()->Swap(batch->request.mutable_records());
   return status;
 }
 
@@ -170,27 +164,18 @@ absl::Status LogProducer::Flush() {
 bool LogProducer::Await(std::chrono::steady_clock::time_point until) {
   if (guard_->IsInherited()) return true;
   std::unique_lock<std::mutex> lock(mutex_);
-  std::vector<uint64_t> wanted;
-  for (const Partition& partition : partitions_) wanted.push_back(partition.queued);
-  for (size_t i = 0; i < wanted.size(); ++i) {
-    const bool ended = answered_.wait_until(lock, until, [&] {
-      return failure_.ok() ? partitions_[i].answered >= wanted[i] : under_way_ == 0;
-    });
-    if (!ended) return false;
-  }
-  return true;
+  const uint64_t wanted = answered_batches_ + batches_.size();
+  return answered_.wait_until(lock, until,
+                              [&] { return !failure_.ok() || answered_batches_ >= wanted; });
 }
 
 std::vector<log::v1::Record> LogProducer::Unconfirmed() {
   if (guard_->IsInherited()) return {};
-  std::unique_lock<std::mutex> lock(mutex_);
+  const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<log::v1::Record> records;
   if (failure_.ok()) return records;
-  answered_.wait(lock, [this] { return under_way_ == 0; });
-  for (const Partition& partition : partitions_) {
-    for (const Batch& batch : partition.waiting)
-      records.insert(records.end(), batch.request.records().begin(), batch.request.records().end());
-  }
+  for (const Batch& batch : batches_)
+    records.insert(records.end(), batch.request.records().begin(), batch.request.records().end());
   return records;
 }
 
@@ -199,9 +184,7 @@ bool LogProducer::has_reported() const { return reported_ || guard_->IsInherited
 uint64_t LogProducer::appended() const {
   if (guard_->IsInherited()) return 0;
   const std::lock_guard<std::mutex> lock(mutex_);
-  uint64_t sum = 0;
-  for (const Partition& partition : partitions_) sum += partition.answered;
-  return sum;
+  return appended_;
 }
 
 }  // namespace rasputin::client

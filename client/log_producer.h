@@ -1,10 +1,10 @@
 // Appends single records to a stream in batches, and keeps their order within each partition.
 //
-// Each partition has one request under way. What gathers meanwhile forms the next one, so no record
-// waits for company. A request is repeated through outages and overload until its deadline. After a
-// failure nothing more is sent, so each partition has a beginning of its records, each of them
-// once, and Unconfirmed has the rest. It owns up to eight threads. If it is still open at the end
-// of the program, it gets five seconds [L-28]. In the child of a fork, it fails at once [L-4].
+// One request is under way at a time [L-16]. What gathers meanwhile forms the next one, so no
+// record waits for company. A request is repeated through outages and overload until its deadline.
+// After a failure nothing more is sent, so each partition has a beginning of its records, each of
+// them once, and Unconfirmed has the rest. It owns one thread. If it is still open at the end of
+// the program, it gets five seconds [L-28]. In the child of a fork, it fails at once [L-4].
 // Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_LOG_PRODUCER_H_
@@ -16,6 +16,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -40,10 +41,9 @@ struct LogProducerOptions {
   type::v1::Durability durability = type::v1::DURABILITY_UNSPECIFIED;
   // Send waits while the unanswered records take this much memory.
   size_t memory_bytes = 16 << 20;
-  // Sends all records through one Log::Produce at a time, which suits streams of many partitions.
-  // Open then makes no call, and Send takes no partition.
+  // Open makes no call, Send takes no partition, and `spread` is implied.
   bool divide_at_node = false;
-  // Records without a key take the partitions in turn instead of 0. `divide_at_node` implies it.
+  // Records without a key are spread over the partitions, instead of staying in order in 0.
   bool spread = false;
   // Each batch is tried for this long. The default is five minutes, or the deadline of the Log if
   // the program has changed that.
@@ -61,7 +61,8 @@ class LogProducer {
   LogProducer& operator=(const LogProducer&) = delete;
 
   // Queues a record for `partition`, or else for that of its key. The error is INVALID_ARGUMENT for
-  // this record, or the failure of an earlier one.
+  // this record, or the failure of an earlier one. Each partition that the program names takes
+  // requests of its own, so keys are faster where there are many.
   absl::Status Send(log::v1::Record record, std::optional<uint32_t> partition = std::nullopt);
   // Waits until all records that were queued before the call are answered. After a failure it
   // returns that; OutcomeIsUnknown (status.h) says whether more than appended() may be there.
@@ -74,42 +75,42 @@ class LogProducer {
   // Returns how many records were answered.
   uint64_t appended() const;
   // After a failure, returns the queued records that are not known to be appended, in their order
-  // within each partition. It waits for the requests under way. Without a failure it is empty.
+  // within each partition. Without a failure it is empty.
   std::vector<log::v1::Record> Unconfirmed();
 
  private:
   struct Batch {
-    log::v1::AppendRequest request;
+    log::v1::ProduceRequest request;
+    uint32_t lane = 0;
     size_t content_bytes = 0;
-  };
-  struct Partition {
-    std::deque<Batch> waiting;
-    uint64_t queued = 0;  // These two count records. While they differ, it is ready or being sent.
-    uint64_t answered = 0;
   };
 
   LogProducer(Log* log, LogProducerOptions options, uint32_t partition_count);
   void SendBatches();
-  absl::Status SendBatch(log::v1::AppendRequest* request);
+  absl::Status SendBatch(Batch* batch);
 
   const std::unique_ptr<const ThreadGuard> guard_;
   Log log_;
   const LogProducerOptions options_;
+  const uint32_t partition_count_;
   mutable std::mutex mutex_;
   std::condition_variable has_work_;
   std::condition_variable answered_;
-  std::vector<Partition> partitions_;
-  std::deque<Partition*> ready_;
-  uint64_t keyless_records_ = 0;
+  std::deque<Batch> batches_;  // The first one is under way, or has failed.
+  // A lane is a partition that was named, or stands for all others, which the node chooses by key.
+  // Each has the batch that takes its next record, or null. A named partition keeps its lane, since
+  // its later records could otherwise join an earlier batch.
+  std::map<uint32_t, Batch*> lanes_;
+  uint64_t answered_batches_ = 0;
+  uint64_t appended_ = 0;
   size_t memory_bytes_ = 0;
-  int under_way_ = 0;
   absl::Status failure_;
   bool closing_ = false;
   // The end of the program reads these three without the lock.
   std::atomic<uint64_t> unconfirmed_{0};
-  std::atomic<bool> halted_{false};    // After a failure, no request is under way any more.
-  std::atomic<bool> reported_{false};  // A call has returned the failure.
-  std::vector<std::thread> senders_;
+  std::atomic<bool> halted_{false};    // There is a failure.
+  std::atomic<bool> reported_{false};  // A call has returned it.
+  std::thread sender_;
   std::unique_ptr<ExitFlush> exit_flush_;
 };
 

@@ -182,12 +182,11 @@ class Node : public Script,
   SCRIPTED(lease, Revoke, Single)
   SCRIPTED(lock, Acquire, Single)
   SCRIPTED(log, Append, Single)
-  SCRIPTED(log, Claim, Single)
   SCRIPTED(log, Describe, Single)
   SCRIPTED(log, Poll, Single)
+  SCRIPTED(log, Produce, Single)
   SCRIPTED(log, SetPosition, Single)
   SCRIPTED(log, Read, grpc::ServerWriter)
-  SCRIPTED(log, Release, Single)
   SCRIPTED(txn, AwaitTurn, Single)
   SCRIPTED(txn, Commit, Single)
   SCRIPTED(txn, Snapshot, Single)
@@ -246,7 +245,11 @@ bool GoOn(const SubscribeResponse&) { return true; }
 class Scripted : public ::testing::Test {
  protected:
   Node node_;
-  ClientOptions options_{{node_.address()}, kLong, kLong};
+  ClientOptions options_ = [this] {
+    ClientOptions options{{node_.address()}, kLong, kLong};
+    options.random_first_endpoint = options.respect_proxies = false;
+    return options;
+  }();
   Client client_{options_};
 };
 
@@ -519,22 +522,35 @@ TEST_F(Scripted, AWaiterWhoseClientIsCancelledStillGivesUpItsPlace) {
   EXPECT_THAT(node_.Requests("Revoke"), ElementsAre("lease_id: 4"));
 }
 
-TEST_F(Scripted, AProducerSpreadsRecordsWithoutAKeyOnlyIfItIsToldTo) {
+// The key "a" belongs to partition 0 of three, and "b" to partition 2.
+TEST_F(Scripted, AProducerLeavesPartitionsToTheNodeUntilTheyAreNamed) {
   node_.On("GetCollection", {Say("collection {options {partitions: 3}}")});
   node_.On("Append", {Say("success: true")});
+  node_.On("Produce", {Say("")});
   for (const bool spread : {false, true}) {
     LogProducerOptions options{"c", "s"};
     options.spread = spread;
     const auto producer = LogProducer::Open(std::make_unique<Log>(options_).get(), options).value();
-    for (int i = 0; i < 6; ++i) ASSERT_EQ(producer->Send({}), absl::OkStatus());
+    for (const char* text : {"key: 'a' value: '1'", "value: '2'", "key: 'b' value: '3'",
+                             "key: 'a' value: '4'", "value: '5'"}) {
+      ASSERT_EQ(producer->Send(Parse<log::v1::Record>(text)), absl::OkStatus());
+    }
+    ASSERT_EQ(producer->Send(Parse<log::v1::Record>("value: '6'"), 1), absl::OkStatus());
     ASSERT_EQ(producer->Flush(), absl::OkStatus());
+    EXPECT_EQ(producer->appended(), 6u);
   }
-  std::array<int, 3> counts{};
+  std::array<std::string, 3> named;
   for (const std::string& text : node_.Requests("Append")) {
     const auto request = Parse<log::v1::AppendRequest>(text);
-    counts.at(request.partition()) += request.records_size();
+    for (const auto& record : request.records()) named.at(request.partition()) += record.value();
   }
-  EXPECT_THAT(counts, ElementsAre(8, 2, 2));
+  EXPECT_THAT(named, ElementsAre("245", "66", ""));
+  std::string divided;
+  for (const std::string& text : node_.Requests("Produce")) {
+    const auto request = Parse<log::v1::ProduceRequest>(text);
+    for (const auto& record : request.records()) divided += record.value();
+  }
+  EXPECT_EQ(divided, "1312345");
 }
 
 TEST_F(Scripted, AMemberKeepsItsMarksUntilANodeHasThemAndDropsThemWithItsLease) {
@@ -578,86 +594,82 @@ TEST_F(Scripted, AMemberDoesNotConfirmADeliveryWhoseTransactionWasCancelled) {
               ElementsAre("lease_id: 4 limit: 500", "lease_id: 4 limit: 500"));
 }
 
-TEST_F(Scripted, AHandlerGetsAPageInPartsOfItsLimit) {
+TEST_F(Scripted, AHandlerGetsTheRestOfWhatItHasTakenInPart) {
+  const std::string stream = "partitions {end_offset: 4}";
   node_.On("Grant", {Say("lease_id: 4")});
-  node_.On("Describe", {Say("partitions {end_offset: 4}")});
-  node_.On("Claim", {Say("success: true")});
-  node_.On("Read", {Reply{{"end_offset: 4",
-                           "batches {records {value: 'a'}} next_offset: 4 batches {first_offset: 1 "
-                           "records {value: 'b'} records {value: 'c'} records {value: 'd'}}"}}});
-  for (const char* method : {"Release", "Revoke"}) node_.On(method, {Say("")});
+  node_.On("Describe", {Say(stream), Say(stream), Say(stream + " positions {next_offset: 4}")});
+  node_.On("Poll", {Say("deliveries {progress {claim: 7 next_offset: 4} failures: 3 "
+                        "batches {records {value: 'a'}} batches {first_offset: 1 "
+                        "records {value: 'b'} records {value: 'c'} records {value: 'd'}}}")});
+  node_.On("SetPosition", {Say("success: true")});
+  node_.On("Revoke", {Say("")});
   Log log(options_);
-  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
-  options.limit = 2;
   std::vector<std::string> parts;
   const auto handler = [&](LogDelivery* delivery) {
+    EXPECT_EQ(delivery->failures, 3u);
+    EXPECT_EQ(delivery->position.expected_offset(), 2 * parts.size());
     parts.emplace_back();
     for (const auto& batch : delivery->records.batches()) {
       for (const auto& record : batch.records()) parts.back() += record.value();
     }
-    if (parts.size() == 1) delivery->position.set_next_offset(1);
-    delivery->committed = true;
+    if (parts.size() == 1) delivery->position.set_next_offset(2);
     return absl::OkStatus();
   };
+  const LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
   EXPECT_EQ(RunLogGroupMember(&client_, &log, options, handler), absl::OkStatus());
-  EXPECT_THAT(parts, ElementsAre("ab", "bc", "d"));
+  EXPECT_THAT(parts, ElementsAre("abcd", "cd"));
+  EXPECT_THAT(node_.Requests("SetPosition"), ElementsAre(HasSubstr("next_offset: 2 claim: 7"),
+                                                         HasSubstr("next_offset: 4 claim: 7")));
 }
 
-TEST_F(Scripted, AHandlerWithIsolationGetsOtherPartitionsDuringAPauseAndThenTheFailures) {
-  const std::string stream = "partitions {end_offset: 1} claims {lease_id: 4}";
+TEST_F(Scripted, AHandlerWithoutFollowWaitsForFreePartitionsButNotForThoseOfOthers) {
+  const std::string stream = "partitions {end_offset: 1} baselines {}";
   node_.On("Grant", {Say("lease_id: 4")});
-  node_.On("Poll", {Say("deliveries {progress {partition: 1 claim: 7 next_offset: 2}} cursor: 'c'"),
-                    Say(""), Say("deliveries {progress {claim: 8 next_offset: 1} failures: 3}")});
-  node_.On("Describe", {Say(stream), Say(stream), Say(stream + " positions {next_offset: 1}")});
-  node_.On("SetPosition", {Say("success: true")});
-  node_.On("Revoke", {Say("")});
+  node_.On("Describe", {Say(stream), Say(stream), Say(stream + " claims {lease_id: 4}"),
+                        Say(stream + " claims {lease_id: 5}")});
+  for (const char* method : {"Poll", "Revoke"}) node_.On(method, {Say("")});
   Log log(options_);
-  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
-  options.isolate_failures = true;
-  std::vector<uint32_t> failures;
+  const LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  EXPECT_EQ(RunLogGroupMember(&client_, &log, options, nullptr), absl::OkStatus());
+  EXPECT_EQ(node_.Requests("Poll").size(), 2u);
+}
+
+TEST_F(Scripted, RecordsThatAHandlerHasLeftOrFailedToCommitComeAgain) {
+  node_.On("Grant", {Say("lease_id: 4")});
+  node_.On("Poll", {Say("deliveries {progress {next_offset: 1} batches {records {}}}")});
+  node_.On("Commit", {Fail(Refusal(grpc::RESOURCE_EXHAUSTED, "QUOTA_EXCEEDED"))});
+  for (const char* method : {"Describe", "Revoke"}) node_.On(method, {Say("")});
+  Log log(options_);
+  int calls = 0;
   const auto handler = [&](LogDelivery* delivery) {
-    failures.push_back(delivery->failures);
+    if (++calls == 3) return absl::AbortedError("enough");
+    if (calls == 1) {
+      delivery->position.set_next_offset(0);
+    } else {
+      Transaction transaction(&client_);
+      transaction.SetPosition(delivery->position);
+      delivery->committed = transaction.Commit().ok();
+    }
     return absl::OkStatus();
   };
-  EXPECT_EQ(RunLogGroupMember(&client_, &log, options, handler), absl::OkStatus());
-  EXPECT_THAT(failures, ElementsAre(0, 3));
-  EXPECT_THAT(node_.Requests("Poll").at(1), HasSubstr("cursor: \"c\" limit: 500"));
-  EXPECT_THAT(node_.Requests("SetPosition"),
-              ElementsAre(HasSubstr("claim: 7"), HasSubstr("claim: 8")));
+  const LogGroupOptions options{"c", "s", "g", /*follow=*/true, /*skip_trimmed=*/false, kLong};
+  EXPECT_TRUE(absl::IsAborted(RunLogGroupMember(&client_, &log, options, handler)));
+  EXPECT_THAT(node_.Requests("SetPosition"), ElementsAre());
+  EXPECT_THAT(node_.Requests("Poll"), ::testing::Each(::testing::Not(HasSubstr("processed"))));
 }
 
 TEST_F(Scripted, AHungHandlerLosesItsLeaseWhileItHangs) {
   node_.On("Grant", {Say("lease_id: 4")});
-  node_.On("Describe", {Say("partitions {end_offset: 1}")});
-  node_.On("Claim", {Say("success: true")});
-  node_.On("Read", {Reply{{"end_offset: 1", "batches {records {}} next_offset: 1"}}});
+  node_.On("Describe", {Say("")});
+  node_.On("Poll", {Say("deliveries {progress {next_offset: 1} batches {records {}}}")});
   Log log(options_);
-  LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
+  LogGroupOptions options{"c", "s", "g", /*follow=*/true, /*skip_trimmed=*/false, kLong};
   options.processing_timeout = milliseconds(1);
   const auto hang = [&](LogDelivery*) {
     EXPECT_TRUE(Eventually([&] { return !node_.Requests("Revoke").empty(); }));
-    return absl::OkStatus();
+    return absl::AbortedError("enough");
   };
-  EXPECT_THAT(RunLogGroupMember(&client_, &log, options, hang).ToString(),
-              HasSubstr("processing timeout"));
-}
-
-TEST_F(Scripted, AHandlerThatIgnoresItsFailedCommitDoesNotMoveTheGroup) {
-  node_.On("Grant", {Say("lease_id: 1")});
-  node_.On("Describe", {Say("partitions {end_offset: 1}")});
-  node_.On("Claim", {Say("success: true")});
-  node_.On("Read", {Reply{{"end_offset: 1", "batches {records {}} next_offset: 1"}}});
-  node_.On("Commit", {Fail(Refusal(grpc::RESOURCE_EXHAUSTED, "QUOTA_EXCEEDED"))});
-  Log log(options_);
-  const auto careless = [&](LogDelivery* delivery) {
-    Transaction transaction(&client_);
-    transaction.SetPosition(delivery->position);
-    delivery->committed = transaction.Commit().ok();
-    return absl::OkStatus();
-  };
-  const LogGroupOptions options{"c", "s", "g", /*follow=*/false, /*skip_trimmed=*/false, kLong};
-  EXPECT_TRUE(absl::IsFailedPrecondition(RunLogGroupMember(&client_, &log, options, careless)));
-  EXPECT_THAT(node_.Requests("SetPosition"), ElementsAre());
+  EXPECT_TRUE(absl::IsAborted(RunLogGroupMember(&client_, &log, options, hang)));
 }
 
 TEST_F(Scripted, ASilentNodeIsNotTakenForTheHolderOfALock) {

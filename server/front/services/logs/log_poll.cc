@@ -175,8 +175,7 @@ class MemberPoll {
     co_return std::move(*group);
   }
 
-  // The first members take the remainder, as in client/log_group_member.cc. Returns nullopt if the
-  // lease is no member.
+  // The first members take the remainder. Returns nullopt if the lease is no member.
   std::optional<uint32_t> ShareIn(const Group& group) const {
     const auto members = static_cast<uint32_t>(group.members.size());
     uint32_t rank = 0;
