@@ -40,6 +40,10 @@ using LockStub = lock::v1::LockService::Stub;
 
 // The answer of a far node may miss a wait for a lock that is shorter than this [L-13].
 constexpr auto kFarLockTime = std::chrono::seconds(1);
+// A shorter watch might end before a node can answer.
+constexpr auto kWatchWaitMin = std::chrono::milliseconds(200);
+// If it has ended so all the same, the node may be far, and gets this long [L-13].
+constexpr auto kFarWatchWait = std::chrono::seconds(2);
 // A node holds a wait for a turn this long.
 constexpr auto kTurnWaitTime = std::chrono::seconds(2);
 
@@ -290,20 +294,10 @@ absl::Status Client::Scan(kv::v1::ScanRequest request,
                           const std::function<bool(const kv::v1::KeyValue&)>& row,
                           uint64_t* read_version) {
   *read_version = 0;
-  return ScanPages(std::move(request), [&](const kv::v1::ScanResponse& page) {
+  return OpenScan(std::move(request))->ForEach([&](const kv::v1::ScanResponse& page) {
     *read_version = page.read_version();
     return std::all_of(page.rows().begin(), page.rows().end(), std::cref(row));
   });
-}
-
-absl::Status Client::ScanPages(kv::v1::ScanRequest request,
-                               const std::function<bool(const kv::v1::ScanResponse&)>& take) {
-  ReplacePrefixByBounds(&request);
-  Clock::time_point end = options().ends_at;
-  if (options().deadline != ClientOptions().deadline) {
-    end = std::min(end, Clock::now() + options().deadline);
-  }
-  return OpenScanStream(impl_->caller(), std::move(request), end)->ForEach(take);
 }
 
 absl::StatusOr<uint64_t> Client::Count(kv::v1::ScanRequest request) {
@@ -427,7 +421,15 @@ absl::StatusOr<change::v1::WatchResponse> Client::Watch(change::v1::WatchRequest
     request.set_to_end(request.end().empty());
     request.clear_prefix();
   }
-  return RunWatch(impl_->caller(), std::move(request), wait);
+  const bool is_short = wait.until < Clock::now() + kFarWatchWait;
+  const Clock::time_point until = std::max(wait.until, Clock::now() + kWatchWaitMin);
+  auto answer = RunWatch(impl_->caller(), request, {wait.cancellation, until});
+  const absl::Status& status = answer.status();
+  if (!is_short || !(absl::IsDeadlineExceeded(status) || absl::IsUnavailable(status)))
+    return answer;
+  // "From now on" must not begin again, which could hide a change.
+  request.set_after(std::max<uint64_t>(request.after(), 1));
+  return RunWatch(impl_->caller(), request, {wait.cancellation, Clock::now() + kFarWatchWait});
 }
 
 absl::StatusOr<uint64_t> Client::GrantLease(std::chrono::milliseconds ttl) {

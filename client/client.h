@@ -80,7 +80,6 @@ class Client {
   // the one up to which all rows so far include every change.
   std::unique_ptr<Reader<kv::v1::ScanResponse>> OpenScan(kv::v1::ScanRequest request);
   // Calls `row`, which may take its time, for each of those rows until it returns false.
-  // ClientOptions::deadline says how long it lasts.
   absl::Status Scan(kv::v1::ScanRequest request,
                     const std::function<bool(const kv::v1::KeyValue&)>& row);
   // Also reports the `read_version`, before `row` is called.
@@ -120,7 +119,8 @@ class Client {
   std::unique_ptr<Reader<change::v1::SubscribeResponse>> OpenSubscription(
       change::v1::SubscribeRequest request, const WaitOptions& wait = {});
   // Waits until something may have changed. `changed` is false if `wait.until` came first.
-  // The deadline limits only the time in which no node serves the call.
+  // The deadline limits only the time in which no node serves the call. A short wait may last
+  // two seconds longer if the node is far [L-13].
   absl::StatusOr<change::v1::WatchResponse> Watch(change::v1::WatchRequest request,
                                                   const WaitOptions& wait = {});
 
@@ -144,13 +144,8 @@ class Client {
   absl::Status ReleaseLock(const lock::v1::ReleaseRequest& request);
 
  private:
-  friend class Transaction;
   class Impl;
   explicit Client(std::unique_ptr<Impl> impl);
-
-  // Works like Scan, but passes whole pages.
-  absl::Status ScanPages(kv::v1::ScanRequest request,
-                         const std::function<bool(const kv::v1::ScanResponse&)>& take);
 
   std::unique_ptr<Impl> impl_;
 };

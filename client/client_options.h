@@ -30,8 +30,7 @@ struct ClientOptions {
   // host:port of client ports; any subset of the nodes, at least one. A host alone has port 8880.
   // What ParseEndpoint (endpoint_text.h) refuses is passed to gRPC as it is.
   std::vector<std::string> endpoints;
-  // For a call with all its repetitions. Client::Scan goes on as long as rows arrive while this is
-  // the default, and ends after so long without any; any other value holds for the whole scan.
+  // For a call with all its repetitions. A scan has it for each response; see `ends_at`.
   std::chrono::milliseconds deadline = std::chrono::seconds(10);
   // For one attempt of a call on single keys: a node that hangs is given up after it. 0: no limit.
   std::chrono::milliseconds attempt_time_max = std::chrono::seconds(3);
@@ -53,9 +52,9 @@ struct ClientOptions {
   // Subscribe and Watch move to another node when theirs has said nothing for this long. It must
   // exceed the few seconds between the marks of an idle subscription.
   std::chrono::milliseconds silence_max = std::chrono::seconds(10);
-  // Calls that any node can answer begin with a random endpoint instead of the first [L-1]. That
-  // spreads the load of many programs with the same list. A Pipeline always does so.
-  bool random_first_endpoint = false;
+  // Calls that any node can answer begin with a random endpoint, which spreads the load [L-1]. With
+  // false, all but a Pipeline prefer the first.
+  bool random_first_endpoint = true;
   // If set, it is told what a call begins to wait for, such as "a leader of range 7", and "" when
   // the call ends. The words are for people and may change. It runs on any thread, and must not
   // block. Pipelines do not report.
@@ -64,8 +63,8 @@ struct ClientOptions {
   // the client learns are always checked [L-18]. With 0, several endpoints are compared [L-37].
   uint64_t cluster_id = 0;
   // The client calls other nodes than its endpoints only if one of these is a node's own address.
-  // So it does not go around a proxy or a balancer [L-17].
-  bool respect_proxies = false;
+  // So it does not go around a proxy or a balancer [L-17]. With false, it calls all leaders.
+  bool respect_proxies = true;
   // It hears of repeats and outages, and by default writes to glog.
   ClientLogger logger{};
   // These see each attempt of each call and stream [L-23]. They must be thread-safe and not null.

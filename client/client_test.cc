@@ -25,6 +25,7 @@ ClientOptions Options(std::vector<std::string> endpoints,
   ClientOptions options;
   options.endpoints = std::move(endpoints);
   options.deadline = deadline;
+  options.random_first_endpoint = options.respect_proxies = false;
   return options;
 }
 
@@ -349,15 +350,15 @@ TEST(Client, AScanGoesOnAsLongAsRowsArrive) {
   EXPECT_EQ(seen, keys);
 }
 
-TEST(Client, ADeadlineThatWasGivenHoldsForTheWholeScan) {
+TEST(Client, OnlyEndsAtLimitsAWholeScan) {
   FakeServer server;
-  for (const char* key : {"a", "b", "c", "d", "e", "f", "g", "h"}) server.Put(key, "v");
+  for (char key = 'a'; key <= 'z'; ++key) server.Put(std::string(1, key), "v");
   server.SlowDownScans(std::chrono::milliseconds(100));
   const auto scan = [](const ClientOptions& options) {
     return Client(options).Scan(kv::v1::ScanRequest(),
                                 [](const kv::v1::KeyValue&) { return true; });
   };
-  EXPECT_TRUE(absl::IsDeadlineExceeded(scan(Options({server.address()}, kShort))));
+  EXPECT_EQ(scan(Options({server.address()}, std::chrono::seconds(2))), absl::OkStatus());
   ClientOptions until = Options({server.address()}, ClientOptions().deadline);
   until.ends_at = std::chrono::steady_clock::now() + kShort;
   EXPECT_TRUE(absl::IsDeadlineExceeded(scan(until)));
@@ -493,12 +494,11 @@ TEST(Client, AScanLeavesANodeThatHoldsItsFirstCall) {
   EXPECT_EQ(healthy.Calls("Scan"), 1);
 }
 
-TEST(Client, BeginsWithARandomEndpointIfToldTo) {
+TEST(Client, BeginsWithARandomEndpoint) {
   FakeServer first;
   FakeServer second;
-  ClientOptions options = Options({first.address(), " " + second.address()});
+  ClientOptions options{{first.address(), " " + second.address()}, kLong};
   options.look_up_leaders = false;
-  options.random_first_endpoint = true;
   for (int i = 0; i < 100 && (first.Calls("Get") == 0 || second.Calls("Get") == 0); ++i) {
     ASSERT_TRUE(Client(options).Get(GetOf("k")).ok());
   }

@@ -174,7 +174,7 @@ class CredentialsTest : public testing::TestWithParam<bool> {
     options_.endpoints = {server_.address()};
     options_.deadline = std::chrono::hours(1);  // No refusal may wait for the deadline.
     options_.attempt_time_max = {};
-    options_.look_up_leaders = false;
+    options_.look_up_leaders = options_.random_first_endpoint = options_.respect_proxies = false;
     options_.certs_dir = authority_.UserFolder("web");
     set_.set_key("k");
   }

@@ -28,6 +28,7 @@ ClientOptions Options(std::vector<std::string> endpoints) {
   options.endpoints = std::move(endpoints);
   options.deadline = std::chrono::seconds(30);
   options.attempt_time_max = {};
+  options.respect_proxies = false;
   return options;
 }
 

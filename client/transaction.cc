@@ -218,7 +218,7 @@ absl::StatusOr<Transaction::Rows> Transaction::Scan(const std::string& start,
     return key_bytes <= kKeyBytesMax;
   };
   std::optional<kv::v1::ScanResponse> first;
-  absl::Status read = client_->ScanPages(request, [&](const kv::v1::ScanResponse& page) {
+  absl::Status read = client_->OpenScan(request)->ForEach([&](const kv::v1::ScanResponse& page) {
     if (!first.has_value()) first = WithoutRows(page);
     return std::all_of(page.rows().begin(), page.rows().end(), take);
   });

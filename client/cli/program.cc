@@ -252,6 +252,8 @@ absl::Status Prepare(const std::string& endpoints, Context* context) {
   }
   if (absl::Status names = CheckNames(line); !names.ok()) return names;
   context->json = output == "json";
+  // An operator chooses the node by the order of the list, and may need any leader.
+  context->options.random_first_endpoint = context->options.respect_proxies = false;
   context->options.endpoints =
       SplitList(line.Has("endpoints") || endpoints.empty() ? line.Text("endpoints") : endpoints);
   for (const std::string& endpoint : context->options.endpoints) {

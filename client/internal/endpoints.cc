@@ -306,17 +306,6 @@ std::optional<Endpoints::Connection> Endpoints::Await(const Candidates& candidat
   }
 }
 
-std::shared_ptr<grpc::Channel> Endpoints::Pick(const std::string& preferred) {
-  const absl::StatusOr<Candidates> candidates = CandidatesFor(preferred, /*waiting=*/false);
-  if (!candidates.ok()) return nullptr;
-  const std::vector<std::shared_ptr<grpc::Channel>>& channels = candidates->channels;
-  const auto chosen = std::find_if_not(channels.begin(), channels.end(), IsFailing);
-  const std::shared_ptr<grpc::Channel>& channel =
-      chosen == channels.end() ? channels.front() : *chosen;
-  WakeChannel(channel);
-  return channel;
-}
-
 std::vector<std::shared_ptr<grpc::Channel>> Endpoints::Channels() {
   absl::StatusOr<Candidates> candidates = CandidatesFor("", /*waiting=*/false);
   if (!candidates.ok()) return {};

@@ -63,10 +63,6 @@ class Endpoints {
                    const Referral* referral = nullptr);
   // Gives the first lookups of names a short time, after which `size` counts their addresses.
   void AwaitNames(const WaitOptions& wait);
-  // Chooses a channel without waiting, and starts to connect it. The candidates are `preferred`,
-  // unless it is empty, and then the configured addresses. Returns the first candidate that is not
-  // failing, or the very first if all are failing. It is null without usable credentials.
-  std::shared_ptr<grpc::Channel> Pick(const std::string& preferred);
   // Returns a channel to each endpoint, the present one first, and connects none. There are none
   // without usable credentials.
   std::vector<std::shared_ptr<grpc::Channel>> Channels();

@@ -36,7 +36,6 @@ std::string AddressAfterLookup(const std::string& endpoint, const std::string& a
 
   ClientOptions options;
   options.endpoints = {endpoint};
-  options.respect_proxies = true;
   LeaderCache cache(options);
   const LeaderCache::Clock::time_point now = LeaderCache::Clock::now();
   cache.Learn(/*endpoint=*/true, "", response, now);

@@ -3,7 +3,6 @@
 // The C++ client resumes them at other nodes.
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
 #include <string>
 #include <tuple>
@@ -30,11 +29,6 @@ struct rasputin_watch
 namespace rasputin::client::c {
 namespace {
 
-// A shorter wait might end before a node can answer.
-constexpr std::chrono::milliseconds kWaitMin(200);
-// If it has ended so all the same, the node may be far, and gets this long [L-13].
-constexpr std::chrono::seconds kFarWait(2);
-
 rasputin_change ChangeOf(const change::v1::Change& change, bool keys_only) {
   const bool has_value = !keys_only && !change.deleted();
   return {{ViewOf(change.key()),
@@ -54,18 +48,9 @@ rasputin_error* WaitForChange(Call* call, change::v1::WatchRequest request, int6
   const rasputin_wait_options& given = call->Options(options);
   request.set_collection(call->Collection(given.collection));
   request.set_after(given.after);
-  WaitOptions wait;
-  wait.until = std::max(call->EndOfWait(wait_ms), std::chrono::steady_clock::now() + kWaitMin);
+  const WaitOptions wait{nullptr, call->EndOfWait(wait_ms)};
   if (rasputin_error* error = call->Begin()) return error;
-  const bool is_short = wait.until < std::chrono::steady_clock::now() + kFarWait;
-  absl::StatusOr<change::v1::WatchResponse> answer = call->keys().Watch(request, wait);
-  if (is_short &&
-      (absl::IsDeadlineExceeded(answer.status()) || absl::IsUnavailable(answer.status()))) {
-    // "From now on" must not begin again, which could hide a change.
-    request.set_after(std::max<uint64_t>(request.after(), 1));
-    wait.until = std::chrono::steady_clock::now() + kFarWait;
-    answer = call->keys().Watch(std::move(request), wait);
-  }
+  const auto answer = call->keys().Watch(std::move(request), wait);
   if (answer.ok()) *result = {answer->changed(), answer->version(), {}};
   return call->End(answer.status());
 }

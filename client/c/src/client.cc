@@ -64,9 +64,8 @@ absl::StatusOr<ClientOptions> ClientOptionsOf(const char* endpoints,
   if (given.certs_dir != nullptr) out.certs_dir = given.certs_dir;
   if (given.token_file != nullptr) out.token_file = given.token_file;
   out.look_up_leaders = !given.no_routing;
-  out.respect_proxies = given.respect_proxies != 0;
+  out.respect_proxies = given.force_routing == 0;
   out.logger = LoggerOf(given.logger, given.logger_context);
-  out.random_first_endpoint = true;  // [L-1]
   for (const absl::string_view typed : absl::StrSplit(endpoints, ',')) {
     const absl::StatusOr<std::string> address = ParseEndpoint(typed);
     if (!address.ok()) return address.status();

@@ -106,6 +106,7 @@ class Rasputin : public ClusterControl {
     ClientOptions options;
     options.cluster_id = cluster_id;
     options.endpoints = endpoints;
+    options.random_first_endpoint = options.respect_proxies = false;
     options.certs_dir = credentials.certs_dir;
     options.secret_file = credentials.secret_file;
     options.token_file = credentials.token_file;

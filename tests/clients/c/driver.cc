@@ -35,8 +35,10 @@ Json Connect(const Fields& in, Session* session) {
   ClientOptions options{in.Milliseconds("timeout_ms"), in.Milliseconds("attempt_timeout_ms"),
                         in.Milliseconds("silence_timeout_ms"), path("certs_dir"),
                         path("token_file")};
-  options.respect_proxies = in.Flag("usual_routing");
-  options.routing = in.Flag("routing") || options.respect_proxies;
+  if (!in.Flag("usual_routing")) {
+    options.respect_proxies = false;
+    options.routing = in.Flag("routing");
+  }
   if (in.Flag("observed")) {
     options.logger = [lines = session->logged](LineSeverity severity, std::string_view line) {
       lines->Add(static_cast<int>(severity), line);

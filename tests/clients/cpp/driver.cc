@@ -75,8 +75,10 @@ absl::Status Connect(const Json& command, DriverState& state) {
   }
   options.certs_dir = command.value("certs_dir", "");
   options.token_file = command.value("token_file", "");
-  options.respect_proxies = Has(command, "usual_routing");
-  options.look_up_leaders = Has(command, "routing") || options.respect_proxies;
+  if (!Has(command, "usual_routing")) {
+    options.respect_proxies = false;
+    options.look_up_leaders = Has(command, "routing");
+  }
   state.logged = std::make_shared<LoggedLines>();
   if (Has(command, "observed")) {
     const auto collect = [lines = state.logged](auto severity, const std::string& line) {
@@ -85,7 +87,6 @@ absl::Status Connect(const Json& command, DriverState& state) {
     options.logger = client::ClientLogger(collect, client::ClientLogger::Severity::kDebug);
     options.interceptors = {std::make_shared<HeaderAdders>()};
   }
-  options.random_first_endpoint = true;
   state.clients = std::make_unique<Clients>(
       Clients{client::Client(options), client::Log(options), client::Objects(options),
               client::Timeseries(options), client::Admin(options)});

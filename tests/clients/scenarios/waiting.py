@@ -78,8 +78,7 @@ def waiting_calls_work_at_a_distance(s):
     version = s.call("snapshot", prefix=s.prefix, **own).version
     stream = dict(collection="log", stream=s.prefix, partition=0)
     s.connect(endpoints=[s.add_relay(s.servers.plain, round_trip=0.4).address])
-    # The wait of the C++ client never outlasts its time, even for a first answer.
-    times = [3000] if s.language == "cpp" else [3000, 100]
+    times = [3000, 100]
     *waits, granted = s.call("parallel", commands=[
         *(dict(op="wait_for_change", key=s.key, after=version, wait_ms=ms, **own) for ms in times),
         dict(op="lease_grant", ttl_ms=9000)])

@@ -89,6 +89,7 @@ class FlipRun {
   client::ClientOptions ClientFor(seconds deadline) const {
     client::ClientOptions options;
     options.endpoints = cluster_.ClientAddresses();
+    options.random_first_endpoint = false;
     options.deadline = deadline;
     return options;
   }

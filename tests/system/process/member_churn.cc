@@ -26,6 +26,7 @@ constexpr uint64_t kMetaRangeId = 1;
 client::ClientOptions AdminOptions(const std::vector<std::string>& endpoints, milliseconds time) {
   client::ClientOptions options;
   options.endpoints = endpoints;
+  options.random_first_endpoint = false;
   options.deadline = time;
   return options;
 }

@@ -156,6 +156,7 @@ class MembersTest : public testing::Test {
   client::Admin admin_{[this] {
     client::ClientOptions options;
     options.endpoints = cluster_.ClientAddresses();
+    options.random_first_endpoint = false;
     options.deadline = kPatience;
     return options;
   }()};

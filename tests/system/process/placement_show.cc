@@ -85,6 +85,7 @@ Show::Show(const PlacementShowOptions& options) : options_(options), cluster_(Cl
   cluster_.Init();
   client::ClientOptions admin;
   admin.endpoints = cluster_.ClientAddresses();
+  admin.random_first_endpoint = false;
   admin.deadline = seconds(60);
   admin_ = std::make_unique<client::Admin>(admin);
   SplitRanges();

@@ -42,6 +42,7 @@ class RecoveryTest : public testing::Test {
                                        std::chrono::milliseconds deadline) {
     client::ClientOptions options;
     options.endpoints = cluster.ClientAddresses();
+    options.random_first_endpoint = false;
     options.deadline = deadline;
     return options;
   }

@@ -65,13 +65,15 @@ typedef struct rasputin_client_options {
   const char* token_file;
   // The client calls only its endpoints, which pass calls on, and does not look for leaders.
   bool no_routing;
-  // Unless this is 0, the client calls leaders only if an endpoint is a node's own address. So it
-  // does not go around a proxy or a balancer [L-17].
+  // It has no effect; see `force_routing`.
   uint64_t respect_proxies;
   // It gets all lines. Without it, all but the debug lines go to standard error.
   rasputin_logger logger;
   void* logger_context;
-  uint64_t reserved[5];
+  // With 0, the client calls leaders only if an endpoint is a node's own address. So it does not go
+  // around a proxy or a balancer [L-17].
+  uint64_t force_routing;
+  uint64_t reserved[4];
 } rasputin_client_options;
 
 // Makes a client without waiting for the network [L-1]. `endpoints` has one or more `host:port`,

@@ -27,7 +27,8 @@ struct ClientOptions {
   std::optional<std::string> token_file{};
   // The client looks for leaders, and calls them directly.
   bool routing = true;
-  bool respect_proxies = false;
+  // It does so only if an endpoint is a node's own address [L-17].
+  bool respect_proxies = true;
   // See rasputin_logger. It must not throw.
   std::function<void(LineSeverity, std::string_view line)> logger{};
 };
@@ -44,7 +45,7 @@ inline Result<ClientHandle> NewClient(const std::string& endpoints, const Client
   if (options.certs_dir) plain.certs_dir = Text(*options.certs_dir);
   if (options.token_file) plain.token_file = Text(*options.token_file);
   plain.no_routing = !options.routing;
-  plain.respect_proxies = options.respect_proxies;
+  plain.force_routing = !options.respect_proxies;
   if (options.logger) {
     plain.logger = [](void* context, rasputin_severity severity, const char* line) noexcept {
       (*static_cast<Logger*>(context))(static_cast<LineSeverity>(severity), line);
