@@ -350,10 +350,10 @@ bool ReplayTotals::ContinueRelative(CellPlace place, const storage::v1::Recorded
   earlier.set_is_superseded(true);
   if (is_later) {
     AddGrowth(total_, &other, point.time_ms(), &scratch_);
-    set_mark(relative->stream, time_ns, other.SerializeAsString());
-    set_mark(point.stream(), time_ns, point.total());
+    set_last_point(relative->stream, time_ns, other.SerializeAsString());
+    set_last_point(point.stream(), time_ns, point.total());
   } else {
-    set_mark(point.stream(), relative->time_ns, total_.SerializeAsString());
+    set_last_point(point.stream(), relative->time_ns, total_.SerializeAsString());
   }
   if (!scratch_.empty()) rows_->Write(key, place, scratch_.Encode());
   return true;

@@ -26,6 +26,12 @@ bool IsOfOlderCommand(const RunningTotal& total) {
 
 // The front end has checked the total, so one that is impossible can be left out.
 CellFate TotalRecorder::Record(CellPlace place, const RecordedCell& cell) {
+  if (WasParted(cell)) {
+    RecordedCell apart = cell;
+    apart.set_stream(cell.former_stream());
+    apart.clear_former_stream();
+    return Record(place, apart);
+  }
   TotalPoint point;
   if (!DecodeTotal(cell.total(), &point.total)) return CellFate::kRecorded;
   point.time_ns = cell.time_ms() * kPointNsPerMs + cell.nanoseconds();
@@ -58,6 +64,15 @@ CellFate TotalRecorder::Record(CellPlace place, const RecordedCell& cell) {
   }
   if (cell.is_gauge()) point.role = PointRole::kUncounted;
   return Put(place, cell, std::move(point), around) ? CellFate::kRecorded : CellFate::kLeftOut;
+}
+
+bool TotalRecorder::WasParted(const RecordedCell& cell) {
+  if (cell.former_stream() == 0 || !rows_->exists() ||
+      rows_->FindLastPoint(cell.stream()) != nullptr)
+    return false;
+  const StreamLastPoint* const shared = rows_->FindLastPoint(ChainOfLineage(cell.lineage()));
+  RunningTotal total;
+  return shared != nullptr && DecodeTotal(shared->total, &total) && total.is_superseded();
 }
 
 TotalRecorder::Neighbours TotalRecorder::Locate(const RecordedCell& cell, uint64_t time_ns) {

@@ -40,6 +40,8 @@ class TotalRecorder {
     bool is_own = false;  // `last` has a total of this stream, from which it can go on.
   };
 
+  // [C-58] Returns whether older commands have found several writers behind the stream's identity.
+  bool WasParted(const storage::v1::RecordedCell& cell);
   Neighbours Locate(const storage::v1::RecordedCell& cell, uint64_t time_ns);
   // Takes a point that is new to its stream, which has a start time. Returns nothing if it fits in.
   std::optional<CellFate> Admit(const storage::v1::RecordedCell& cell, TotalPoint* point,

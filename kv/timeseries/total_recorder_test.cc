@@ -520,10 +520,9 @@ TEST_P(DeclaredTest, ANewStreamOfASharedChainsLineageBeginsWithABaseline) {
 
 TEST_P(DeclaredTest, TheStreamsOfADissolvedChainGoOnFromTheirOwnLastPoints) {
   ForEachUpgrade(Release::k050, [this](auto upgrade) {
-    has_instance_id_ = false;
     Send({{1, 10, 1}, {2, 9000, 2}, {3, 11, 1}});
     upgrade();
-    EXPECT_EQ(Send({{4, 9005, 2}, {5, 12, 1}}), "..");
+    EXPECT_EQ(Send({{4, 12, 1}, {5, 9005, 2}}), "..");
     EXPECT_EQ(Sum(), 9017);
   });
 }

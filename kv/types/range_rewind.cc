@@ -101,7 +101,7 @@ SlicedWork RewindRange(const RangeScope& scope, uint64_t version) {
   const bool has_objects = scope.item_type == &ObjectType();
   const bool has_logs = scope.item_type == &LogType();
   const auto is_piece = [has_objects](absl::string_view user_key) {
-    return has_objects && IsObjectRow(user_key, ObjectRow::kPiece);
+    return has_objects && IsObjectRow(user_key, ObjectRow::kChunk);
   };
   const auto rewind_payload = [=](absl::string_view user_key, std::string* payload) {
     if (has_objects) return RewindObjectRow(user_key, rewind, payload);

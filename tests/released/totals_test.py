@@ -66,11 +66,6 @@ class Sender(NamedTuple):
 
     def growth(self, ticks):
         """Returns the least and the most that may be counted for so many ticks."""
-        if self.kind in ("rising", "falling") and self.has_instance:
-            # They break OTLP's rule of one writer for a stream, which goes on from the first to
-            # report. If that has the lower total, the other's lead counts again, but only once.
-            lead = self.age + OLD_TICKS[-1] + ticks if self.kind == "rising" else 0
-            return ticks, 3 * ticks + lead
         if self.kind == "gateways":
             # The first total may be a baseline, and two further exports may be on their way.
             return ticks - 3, ticks * (1 if self.has_instance else 2)
