@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
+#include "api/restores/restore_note.h"
 #include "kv/format/fingerprint.h"
 #include "kv/timeseries/series_rows.h"
 #include "server/front/calls/admin_message.h"
@@ -53,7 +53,7 @@ std::optional<storage::v1::TimeseriesRead> ReadOfReplaced(const Items::Collectio
 
 // [C-57] A fill notes itself in the options, and clears the times of the levels until it ends.
 bool HasResumedRollUps(const type::v1::CollectionOptions& options) {
-  return absl::StrContains(options.restore_note(), " the ranges that were lost at ") &&
+  return api::RestoreNote::Parse(options.restore_note()).fill.has_value() &&
          std::any_of(options.levels().begin(), options.levels().end(),
                      [](const type::v1::Level& level) { return level.keep_ms() != 0; });
 }
