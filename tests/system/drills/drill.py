@@ -119,7 +119,7 @@ class Drill(unittest.TestCase):
             self.site.insist(manual["backups forget"].replace("NAME", one["name"]))
 
     def restore(self, flags=""):
-        line = Section(BACKUP, "Rights")["restore monday --with-rights"]
+        line = Section(BACKUP, "Permissions")["restore monday --with-rights"]
         self.site.type(f"{line.replace('monday', 'week-12')} {flags}")
 
     def restored_state(self):
