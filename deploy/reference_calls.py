@@ -20,14 +20,14 @@ _PRIVATE = ("archive", "heat", "inspection", "peer", "storage")
 _TITLES = {
     "kv": "Keys", "txn": "Transactions", "change": "Changes", "lease": "Leases", "lock": "Locks",
     "log": "Logs", "object": "Objects", "timeseries": "Time series",
-    "keyspace": "Keyspaces of etcd", "admin": "Administration", "auth": "Users and rights",
+    "keyspace": "Keyspaces of etcd", "admin": "Administration", "auth": "Users and permissions",
     "backup": "Backups", "type": "Shared messages", "error": "Details of errors",
 }
 # These replace the files' own head comments where those do not add up to an introduction.
 _INTRODUCTIONS = {
     "type": "Several services share these messages. They describe collections, ranges, stores and "
-            "their load,\nconsistency checks, users and their rights, and the common parts of "
-            "requests.",
+            "their load,\nconsistency checks, users and their permissions, and the common "
+            "parts of requests.",
 }
 # A path leads to an element of a file, as SourceCodeInfo in descriptor.proto defines it.
 _Path = tuple[int, ...]
