@@ -6,6 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/cli/archive/record.h"
 
 namespace rasputin::client::backup {
@@ -26,7 +27,8 @@ absl::Status Archive::Insist(const std::function<absl::Status()>& attempt) {
     if (--waiting_ == 0 && !absl::IsUnavailable(status)) options_.on_outage(absl::OkStatus());
   }
   // Callers take UNAVAILABLE for a fault of the cluster, and would try again.
-  if (absl::IsUnavailable(status)) return absl::FailedPreconditionError(status.message());
+  if (absl::IsUnavailable(status))
+    return api::Restated(status, absl::StatusCode::kFailedPrecondition, status.message());
   has_answered_ = true;
   return status;
 }

@@ -5,34 +5,26 @@
 #include <algorithm>
 #include <cstdint>
 #include <iterator>
-#include <string>
+#include <utility>
 #include <vector>
 
-#include "absl/strings/numbers.h"
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
-#include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
+#include "api/restores/restore_note.h"
 
 namespace rasputin::client::backup {
 
 type::v1::CollectionOptions OptionsAfterFill(type::v1::CollectionOptions options) {
-  constexpr char kLostAt[] = " the ranges that were lost at ";
-  const std::string note = options.restore_note();
+  api::RestoreNote note = api::RestoreNote::Parse(options.restore_note());
   options.clear_restore_note();
-  absl::string_view rest = note;
-  if (!absl::ConsumePrefix(&rest, absl::StrCat("restoring", kLostAt))) return options;
-  // The first word is the version of the loss.
-  const std::vector<absl::string_view> words = absl::StrSplit(rest, ' ', absl::SkipEmpty());
+  if (!note.is_restoring() || !note.fill.has_value()) return options;
+  const std::vector<uint64_t> keep_ms = std::exchange(note.fill->keep_ms, {});
+  note.stage = api::RestoreNote::Stage::kRestored;
+  note.remark = "in part";
   // Roll-ups now move its values, so another fill would count them twice.
-  if (!options.levels().empty() && !words.empty())
-    options.set_restore_note(absl::StrCat("restored", kLostAt, words[0], " in part"));
+  if (!options.levels().empty()) options.set_restore_note(note.Text());
   // An operator has set these during the fill.
   if (std::ranges::any_of(options.levels(), &type::v1::Level::keep_ms)) return options;
-  for (int i = 0; i < options.levels_size() && i + 1 < std::ssize(words); ++i) {
-    if (uint64_t keep_ms = 0; absl::SimpleAtoi(words[i + 1], &keep_ms))
-      options.mutable_levels(i)->set_keep_ms(keep_ms);
-  }
+  for (int i = 0; i < options.levels_size() && i < std::ssize(keep_ms); ++i)
+    options.mutable_levels(i)->set_keep_ms(keep_ms[i]);
   return options;
 }
 

@@ -5,8 +5,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "absl/strings/match.h"
-#include "client/status.h"
+#include "api/text/reason.h"
 
 namespace rasputin::client::backup {
 namespace {
@@ -28,7 +27,7 @@ absl::Status Cluster::CheckNodesForRestore() {
     kv::v1::ScanRequest scan;
     scan.set_limit(1);
     scan.set_each_page(true);
-    has_old = absl::StrContains(client.Count(scan).status().message(), kUpgradeAdvice);
+    has_old = api::IsBecause(client.Count(scan).status(), api::Reason::kNodeTooOld);
   }
   if (!has_old) return backups.CheckClusterVersion();
   return absl::FailedPreconditionError(

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/cli/archive/backup_reader.h"
 #include "client/cli/archive/pruning.h"
 #include "client/versions.h"
@@ -63,7 +63,7 @@ absl::StatusOr<Manifest> Follower::Run(Source* source, Archive* archive, Publish
       "the backup is good up to restore point ", CheckpointText(follower.durable_checkpoint_),
       absl::IsOutOfRange(status) ? ", but cannot be continued; begin a new one in another folder"
                                  : "; the same command continues it"));
-  if (absl::StrContains(status.message(), "make room") && follower.manifest_.bases_size() > 1)
+  if (api::IsBecause(status, api::Reason::kNoRoom) && follower.manifest_.bases_size() > 1)
     options.on_note("a shorter --window with --shorten-window frees room; delete no file yourself");
   return status;
 }

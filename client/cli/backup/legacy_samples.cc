@@ -12,7 +12,6 @@
 
 #include "absl/hash/hash.h"
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/timeseries/cell_reader.h"

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/cli/backup/group_positions.h"
 #include "client/cli/backup/holes.h"
 #include "client/cli/backup/item_copier.h"
@@ -177,10 +178,11 @@ class LogCopier final : public ItemCopier {
       return status.ok();
     }));
     if (ReasonOf(status) == v1::ERROR_REASON_OFFSET_OUT_OF_RANGE) {
-      return absl::OutOfRangeError(absl::StrCat(
+      const std::string text = absl::StrCat(
           "records of the collection '", name_,
           "' were trimmed before they could be saved, because the history of the backup was ended; "
-          "make room, and repeat the backup"));
+          "make room, and repeat the backup");
+      return api::Because(api::Reason::kNoRoom, absl::OutOfRangeError(text));
     }
     if (!status.ok() || next >= partition.end_offset()) return status;
     // No record is left to tell where the partition ends.

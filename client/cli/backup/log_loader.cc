@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "api/wire/flat_fields.h"
 #include "client/cli/backup/item_copier.h"

@@ -17,10 +17,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/restore_note.h"
 #include "client/cli/backup/abandoned_fill.h"
 #include "client/cli/backup/restore_point.h"
 
@@ -30,7 +29,6 @@ namespace {
 constexpr auto kLossPoll = std::chrono::milliseconds(200);
 constexpr auto kLossNoticedWithin = std::chrono::seconds(10);
 constexpr size_t kLongestCollectionName = 128;
-constexpr char kOccasionWords[] = " after the loss of ";
 constexpr char kSwapAdvice[] =
     "; to put this state in the place of the whole collection, restore it with --collection and "
     "--into, and use `rasputin collection swap`";
@@ -115,13 +113,11 @@ std::optional<LostCollection> AsLost(const type::v1::Collection& live, const Clu
     if (!lost.is_keyspace()) lost.target = FreeTargetName(live, view);
     return lost;
   }
-  const std::pair<std::string, std::string> note =
-      absl::StrSplit(live.options().restore_note(), kOccasionWords);
-  const std::pair<std::string, std::string> numbers = absl::StrSplit(note.second, " at ");
-  const bool is_resumed = lost.is_keyspace() && live.closed_by() != 0 &&
-                          absl::SimpleAtoi(numbers.first, &lost.id) &&
-                          absl::SimpleAtoi(numbers.second, &lost.lost_at);
-  return is_resumed ? std::optional(lost) : std::nullopt;
+  const auto loss = api::RestoreNote::Parse(live.options().restore_note()).loss;
+  if (!lost.is_keyspace() || live.closed_by() == 0 || !loss.has_value()) return std::nullopt;
+  lost.id = loss->collection_id;
+  lost.lost_at = loss->lost_at;
+  return lost;
 }
 
 // Returns why the cluster's list speaks against this backup, or nothing.
@@ -212,10 +208,6 @@ std::string OtherHistoryText(const LostCollection& lost) {
 }
 
 }  // namespace
-
-std::string OccasionOf(const LostCollection& keyspace) {
-  return absl::StrCat(kOccasionWords, keyspace.id, " at ", keyspace.lost_at);
-}
 
 absl::StatusOr<std::vector<LostCollection>> ChooseLost(Cluster* cluster, const BackupReader& reader,
                                                        const RestoreOptions& options,

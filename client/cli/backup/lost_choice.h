@@ -30,10 +30,6 @@ struct LostCollection {
   uint64_t checkpoint = 0;
 };
 
-// Returns the words that end the `restore_note` of a keyspace. Its restore replaces the damaged
-// one, so a repeat knows of the loss only by them.
-std::string OccasionOf(const LostCollection& keyspace);
-
 // Returns the collections that the backup can restore. Adds the others to `result->left_out`, and
 // marks it as incomplete. Right after a recovery, it waits until the cluster has noticed the loss.
 absl::StatusOr<std::vector<LostCollection>> ChooseLost(Cluster* cluster, const BackupReader& reader,

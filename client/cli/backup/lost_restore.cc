@@ -17,8 +17,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/restore_note.h"
 #include "client/cli/archive/threads.h"
 #include "client/cli/backup/cluster.h"
 #include "client/cli/backup/lost_choice.h"
@@ -68,11 +68,12 @@ class LostGroup {
       chosen[member.lost.target] = &member.lost.saved;
     }
     options_.into.clear();
+    options_.advice_on_labels = "change the labels with `rasputin collection update`";
     options_.accepts_aging = true;  // The same would have aged without the loss.
     // A keyspace keeps its options while it loads, so that a repeat still finds them.
     options_.with_options = !is_keyspace_ || !first.live.ready();
     if (is_keyspace_) {
-      options_.occasion = OccasionOf(first);
+      options_.loss = api::RestoreNote::Loss{first.id, first.lost_at};
     } else {
       options_.on_checked = options_.on_loaded = [](uint64_t, uint64_t) {};
       options_.read = std::bind_front(&LostGroup::Read, this);
@@ -245,11 +246,8 @@ class LostRestorer {
       if (!absl::IsFailedPrecondition(status) && !absl::IsDataLoss(status)) return status;
       for (const std::string& sentence : group->result()->left_out)
         all_.left_out.push_back(sentence);
-      all_.left_out.push_back(absl::StrCat(
-          "the collection '", first, others, " not restored: ",
-          absl::StrReplaceAll(status.message(),
-                              {{"restore with --without-options",
-                                "change the labels with `rasputin collection update`"}})));
+      all_.left_out.push_back(
+          absl::StrCat("the collection '", first, others, " not restored: ", status.message()));
       all_.incomplete = true;
     }
     if (!groups_.empty() || !all_.incomplete) return absl::OkStatus();

@@ -59,7 +59,7 @@ bool IsPlaced(const type::v1::RangeDescriptor& range, const std::set<uint64_t>& 
 }  // namespace
 
 absl::Status CheckLabels(Admin* admin, const std::string& name,
-                         const type::v1::CollectionOptions& options) {
+                         const type::v1::CollectionOptions& options, const char* advice) {
   const auto& required = options.placement().required_labels();
   if (required.empty()) return absl::OkStatus();
   const auto stores = admin->ListStores();
@@ -67,8 +67,8 @@ absl::Status CheckLabels(Admin* admin, const std::string& name,
   if (!stores.ok() || !StoresThatFit(*stores, options).empty()) return stores.status();
   return absl::FailedPreconditionError(absl::StrCat(
       "no store has the labels ", absl::StrJoin(required, ",", absl::PairFormatter("=")),
-      ", which the collection '", name,
-      "' requires; start nodes with this --locality, or restore with --without-options"));
+      ", which the collection '", name, "' requires; start nodes with this --locality, or ",
+      advice));
 }
 
 absl::Status AwaitPlacement(Admin* admin, const std::string& name,

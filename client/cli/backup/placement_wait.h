@@ -15,9 +15,9 @@
 namespace rasputin::client::backup {
 
 // Fails with FAILED_PRECONDITION if no store has the required labels. A user who may not list the
-// stores learns that later, from the creation.
+// stores learns that later, from the creation. `advice` says how to do without the labels.
 absl::Status CheckLabels(Admin* admin, const std::string& name,
-                         const type::v1::CollectionOptions& options);
+                         const type::v1::CollectionOptions& options, const char* advice);
 
 // Fails with FAILED_PRECONDITION if no store has the required labels, or if no range of the
 // collection has changed for a minute.

@@ -18,9 +18,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/restore_note.h"
 #include "client/bulk_writer.h"
 #include "client/cli/archive/pruning.h"
 #include "client/cli/archive/threads.h"
@@ -104,7 +104,7 @@ class Restorer final : public RestoreSteps {
       targets_.push_back(std::make_unique<RestoreTarget>(
           &cluster_, &options, name, saved, result->checkpoint,
           absl::StrCat(saved->collection().name(), " of backup ", RowsAt(*saved), " at ",
-                       result->checkpoint, options.occasion)));
+                       result->checkpoint)));
       replay_.collections.push_back(saved);
     }
   }
@@ -275,7 +275,7 @@ class Restorer final : public RestoreSteps {
     replay_.collections.push_back(&target.saved());
     if (target.name() == saved.name()) together_.saved_ids[saved.name()] = saved.id();
     if (!aged.empty()) options_.on_aged(target.name(), aged);
-    if (absl::StartsWith(note, "restoring ")) {
+    if (api::RestoreNote::Parse(note).is_restoring()) {
       result_->incomplete = true;
       result_->left_out.push_back(
           absl::StrCat("the collection '", saved.name(),

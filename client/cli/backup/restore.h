@@ -11,10 +11,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "api/restores/restore_note.h"
 #include "client/cli/archive/backup_reader.h"
 #include "client/client.h"
 
@@ -38,7 +40,8 @@ struct RestoreOptions {
   uint64_t now_ms = 0;         // The time for `on_aged`.
   uint64_t revision_min = 0;   // Keyspaces go on at this revision or above.
 
-  std::string occasion;  // The `restore_note` of a collection with items ends with this.
+  std::optional<api::RestoreNote::Loss> loss;  // It goes into the note of a keyspace.
+  const char* advice_on_labels = "restore with --without-options";  // See CheckLabels.
   // If this is set, it gives the records in place of BackupReader::Read.
   std::function<absl::Status(const Replay&, const std::function<absl::Status(const Batch&)>&,
                              DamagedCollections*)>

@@ -10,11 +10,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
 #include "api/restores/closed_name.h"
 #include "api/restores/idempotency_name.h"
+#include "api/text/reason.h"
 #include "client/cli/archive/saved_options.h"
 #include "client/cli/backup/placement_wait.h"
 #include "client/status.h"
@@ -23,6 +22,7 @@
 namespace rasputin::client::backup {
 namespace {
 
+using api::RestoreNote;
 using google::protobuf::util::MessageDifferencer;
 using type::v1::CollectionOptions;
 
@@ -87,7 +87,8 @@ absl::Status RestoreTarget::Inspect() {
   }
   absl::Status status = IsOpen() ? CheckEmpty() : absl::OkStatus();
   if (status.ok() && IsOpen()) status = CheckNoHistory();
-  return status.ok() ? CheckLabels(&cluster_->admin, name_, FinalOptions()) : status;
+  if (!status.ok()) return status;
+  return CheckLabels(&cluster_->admin, name_, FinalOptions(), options_.advice_on_labels);
 }
 
 // The history of an emptied collection may have the only copy of the writes since the backup.
@@ -139,7 +140,8 @@ absl::Status RestoreTarget::CheckEmpty() {
                      "', which its programs need, and a restore overwrites nothing; name the other "
                      "collections with --collection, or use an empty cluster"));
   }
-  if (!absl::StartsWith(*note, "restoring ") && !absl::StartsWith(*note, "loaded all ")) {
+  const RestoreNote::Stage stage = RestoreNote::Parse(*note).stage;
+  if (stage != RestoreNote::Stage::kRestoring && stage != RestoreNote::Stage::kAllLoaded) {
     return absl::FailedPreconditionError(absl::StrCat(
         "the collection '", name_,
         "' is not empty, and a restore overwrites nothing; use an empty cluster, drop the "
@@ -178,6 +180,11 @@ absl::Status RestoreTarget::Seal() {
   return CheckEmpty();
 }
 
+// A kv collection gets no note.
+std::string RestoreTarget::NoteAt(RestoreNote::Stage stage) const {
+  return copier_ == nullptr ? "" : RestoreNote{stage, std::nullopt, origin_, options_.loss}.Text();
+}
+
 // Partitions, levels and resource attributes belong to the data, so they are always restored.
 CollectionOptions RestoreTarget::FinalOptions() const {
   const CollectionOptions& saved = saved_options_;
@@ -200,7 +207,7 @@ CollectionOptions RestoreTarget::FinalOptions() const {
     options.clear_retention_bytes();
     for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
   }
-  options.set_restore_note(copier_ == nullptr ? "" : "restored " + origin_);
+  options.set_restore_note(NoteAt(RestoreNote::Stage::kRestored));
   return options;
 }
 
@@ -209,7 +216,7 @@ CollectionOptions RestoreTarget::FinalOptions() const {
 CollectionOptions RestoreTarget::OptionsWhileLoading() const {
   CollectionOptions options = FinalOptions();
   for (type::v1::Level& level : *options.mutable_levels()) level.clear_keep_ms();
-  if (copier_ != nullptr) options.set_restore_note("restoring " + origin_);
+  options.set_restore_note(NoteAt(RestoreNote::Stage::kRestoring));
   if (!options_.with_options) return options;
   options.clear_history_retention_ms();
   options.clear_real_time_order();
@@ -242,7 +249,7 @@ absl::Status RestoreTarget::CreateClosed() {
   request.set_replaces(collection_.id());
   request.set_seal(collection_.seal());
   const absl::StatusOr<type::v1::Collection> created = cluster_->backups.CreateClosed(request);
-  if (absl::StrContains(created.status().message(), "no store has the labels")) {
+  if (api::IsBecause(created.status(), api::Reason::kNoSuchLabels)) {
     return absl::FailedPreconditionError(absl::StrCat(
         created.status().message(), "; to do without the labels, restore with --without-options"));
   }
@@ -261,7 +268,7 @@ absl::Status RestoreTarget::CreateInFreeSlot(const std::set<uint32_t>& reserved_
   const auto is_taken = [&](uint32_t slot) {
     slot_ = slot;
     status = CreateClosed();
-    return absl::StrContains(status.message(), "belongs to the keyspace");
+    return api::IsBecause(status, api::Reason::kSlotTaken);
   };
   const bool needs_own = options_.with_options && options_.into.empty();
   if (name_ == saved_->collection().name() && (!is_taken(own) || needs_own)) return status;

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "api/restores/restore_note.h"
 #include "client/cli/backup/item_copier.h"
 #include "client/cli/backup/restore.h"
 
@@ -54,6 +55,7 @@ class RestoreTarget {
   absl::Status CheckNoHistory() const;
   absl::StatusOr<uint64_t> CountKeys(uint64_t limit) const;
   absl::StatusOr<std::string> ReadUnfinishedKey() const;
+  std::string NoteAt(api::RestoreNote::Stage stage) const;
   type::v1::CollectionOptions OptionsWhileLoading() const;
   absl::Status CreateClosed();
   absl::Status CreateInFreeSlot(const std::set<uint32_t>& reserved_slots, uint64_t saved_cluster);

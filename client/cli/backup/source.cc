@@ -7,10 +7,10 @@
 #include <thread>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
+#include "api/text/reason.h"
 #include "client/auth.h"
 #include "client/cli/backup/disowned_writes.h"
 #include "client/cli/backup/idempotency_collection.h"
@@ -23,8 +23,6 @@ using Clock = std::chrono::steady_clock;
 
 constexpr auto kRetryPause = std::chrono::milliseconds(50);
 constexpr size_t kCursorsMax = 256;
-// The ranges use these words too when they refuse a version from before a swap.
-constexpr char kSwapWords[] = "swap of names";
 
 Record RecordOf(const kv::v1::KeyValue& row) {
   Record record;
@@ -50,7 +48,7 @@ absl::Status LossError(const std::string& name) {
 }  // namespace
 
 bool IsOfSwap(const absl::Status& error) {
-  return absl::IsOutOfRange(error) && absl::StrContains(error.message(), kSwapWords);
+  return absl::IsOutOfRange(error) && api::IsBecause(error, api::Reason::kSwapped);
 }
 
 service::Cursor CursorOf(const type::v1::Collection& collection, uint64_t after) {
@@ -274,7 +272,8 @@ absl::Status Source::CheckSame(const type::v1::Collection& collection,
   if (has_id && api::IsDamaged(now)) return LossError(name);
   if (now.fence() != (has_id ? collection.fence() : 0)) {
     return absl::OutOfRangeError(absl::StrCat("the collection '", name, "' took part in a ",
-                                              kSwapWords, " while it was saved; try again"));
+                                              api::PhraseOf(api::Reason::kSwapped),
+                                              " while it was saved; try again"));
   }
   if (has_id && !now.dropping() && now.closed_by() == 0) return absl::OkStatus();
   return absl::NotFoundError(absl::StrCat("the collection '", name, "' was dropped"));

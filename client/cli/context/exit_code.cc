@@ -2,9 +2,9 @@
 
 #include "client/cli/context/exit_code.h"
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "api/text/reason.h"
 #include "client/status.h"
 
 namespace rasputin::client {
@@ -27,7 +27,7 @@ std::string ExplainError(const absl::Status& error, bool mutation) {
   if (message.empty()) message = absl::StatusCodeToString(error.code());
   if (ReasonOf(error) == v1::ERROR_REASON_NOT_INITIALIZED) {
     // The server has said already what to run, or that nothing helps at this node.
-    return absl::StrContains(message, "`rasputin ")
+    return api::IsBecause(error, api::Reason::kAdvisesCommand)
                ? message
                : absl::StrCat(message, "; run: rasputin cluster init");
   }
@@ -36,12 +36,12 @@ std::string ExplainError(const absl::Status& error, bool mutation) {
       return absl::StrCat("the outcome is unknown: ", message,
                           "; read what is there before you try again");
     case kNotReached:
-      if (absl::StrContains(message, kNeedsMajority)) {
+      if (api::IsBecause(error, api::Reason::kNoMajority)) {
         return absl::StrCat(message, "; see `rasputin cluster status`");
       }
       if (ReasonOf(error) == v1::ERROR_REASON_STORE_UNREACHABLE) {
         // The server has said already what to start.
-        if (absl::StrContains(message, "start all seeds")) return message;
+        if (api::IsBecause(error, api::Reason::kSeedsDown)) return message;
         return absl::StrCat(message,
                             "; start the nodes, or name the client ports (default 8880) "
                             "of others with --endpoints");

@@ -225,7 +225,7 @@ class GrpcEtcdLink final : public EtcdLink {
     login.set_password(access_.password);
     etcdserverpb::AuthenticateResponse granted;
     absl::Status status = Attempt("Auth/Authenticate", login, &granted);
-    logged_in_ = status.ok() || status.message() == kEtcdHasNoAuthentication;
+    logged_in_ = status.ok() || NeedsNoLogin(status);
     if (!logged_in_) return status;
     token_ = granted.token();
     return Attempt(method, request, response);
@@ -257,6 +257,10 @@ class GrpcEtcdLink final : public EtcdLink {
 };
 
 }  // namespace
+
+bool NeedsNoLogin(const absl::Status& status) {
+  return status.message() == "etcdserver: authentication is not enabled";
+}
 
 absl::Status EtcdTimeoutError() {
   return absl::DeadlineExceededError("no answer came within --timeout");

@@ -16,7 +16,8 @@
 
 namespace rasputin::client::etcd {
 
-inline constexpr char kEtcdHasNoAuthentication[] = "etcdserver: authentication is not enabled";
+// Returns whether etcd has refused a login because it needs none.
+bool NeedsNoLogin(const absl::Status& status);
 
 // These are the flags of etcdctl. All but the URLs may be empty.
 struct EtcdAccess {

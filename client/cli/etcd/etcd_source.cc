@@ -8,7 +8,6 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "client/cli/storage/file_error.h"
 
 namespace rasputin::client::etcd {
 namespace {
@@ -151,7 +150,7 @@ absl::StatusOr<EtcdSource::Authentication> EtcdSource::ReadAuthentication() {
     // etcd 3.4 tells it only by the error of a login.
     etcdserverpb::AuthenticateResponse granted;
     status = Ask("Auth/Authenticate", etcdserverpb::AuthenticateRequest(), &granted);
-    if (status.message() == kEtcdHasNoAuthentication || absl::IsUnimplemented(status)) {
+    if (NeedsNoLogin(status) || absl::IsUnimplemented(status)) {
       return Authentication();
     }
   }
@@ -184,7 +183,7 @@ absl::Status EtcdSource::Stream(LocalFile* file,
   etcdserverpb::RangeResponse present;
   if (absl::Status status = Range(RequestForRevision(), &present); !status.ok()) return status;
   if (ftruncate(file->descriptor(), 0) != 0 || lseek(file->descriptor(), 0, SEEK_SET) != 0) {
-    *local = storage::FileError("write", file->path());
+    *local = file->Error("write");
   }
   const std::unique_ptr<EtcdStream> stream =
       link_->Open("Maintenance/Snapshot", etcdserverpb::SnapshotRequest(), /*leaves_open=*/false);

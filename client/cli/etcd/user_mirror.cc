@@ -5,11 +5,9 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include <memory>
 #include <random>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/etcd/local_file.h"
 
@@ -79,14 +77,9 @@ absl::Status UserMirror::Store() {
 
 absl::StatusOr<std::vector<keyspace::v1::Users>> UserMirror::Download() {
   LocalFile file(
-      absl::StrCat(options_->scratch_folder, "/rasputin-snapshot-", std::random_device()()));
-  const auto with_advice = [](const absl::Status& error) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        error.message(), "; etcd's users come in a snapshot, for which TMPDIR names the folder"));
-  };
-  if (absl::Status status = file.Open(O_RDWR | O_CREAT | O_EXCL); !status.ok()) {
-    return with_advice(status);
-  }
+      absl::StrCat(options_->scratch_folder, "/rasputin-snapshot-", std::random_device()()),
+      "; etcd's users come in a snapshot, for which TMPDIR names the folder");
+  if (absl::Status status = file.Open(O_RDWR | O_CREAT | O_EXCL); !status.ok()) return status;
   unlink(file.path().c_str());
   const auto show = [&](uint64_t done, uint64_t total) {
     options_->on_progress("bytes of a snapshot read for the users", done, total);
@@ -94,10 +87,7 @@ absl::StatusOr<std::vector<keyspace::v1::Users>> UserMirror::Download() {
                                    : absl::OkStatus();
   };
   const absl::StatusOr<bool> allowed = source_->Download(&file, show);
-  if (!allowed.ok()) {
-    const bool concerns_file = absl::StrContains(allowed.status().message(), file.path());
-    return concerns_file ? with_advice(allowed.status()) : allowed.status();
-  }
+  if (!allowed.ok()) return allowed.status();
   if (!*allowed) {
     return absl::FailedPreconditionError(
         "etcd gives the passwords of its users only in a snapshot, which this caller may not take; "

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
+#include "api/text/reason.h"
 #include "client/cli/storage/s3/object_swap.h"
 
 namespace rasputin::client::storage {
@@ -24,7 +25,7 @@ absl::Status Plain(const absl::Status& status) {
   if (status.ok() || absl::IsUnavailable(status) || absl::IsCancelled(status) ||
       absl::IsAlreadyExists(status))
     return status;
-  return absl::FailedPreconditionError(status.message());
+  return api::Restated(status, absl::StatusCode::kFailedPrecondition, status.message());
 }
 
 void AddNames(const XmlElement& page, const std::string& prefix, std::vector<std::string>* names) {

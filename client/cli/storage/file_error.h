@@ -12,7 +12,7 @@
 
 namespace rasputin::client::storage {
 
-// Describes the present `errno`. `verb` is "read", for example.
+// Describes the present `errno`. `verb` is "read", for example. A full disk has the reason kNoRoom.
 absl::Status FileError(absl::string_view verb, const std::string& path);
 
 // Makes the names in a folder durable.

@@ -3,7 +3,7 @@
 // Files are written whole, and have at most 64 MiB. The class knows nothing of their content. A
 // method gives UNAVAILABLE, after a few quick attempts, for a fault that may pass. Every method may
 // then be repeated. Lasting faults are FAILED_PRECONDITION. Each error names the place and says
-// what to do. The class is thread-safe.
+// what to do. That of a full place has the reason kNoRoom. The class is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CLI_STORAGE_STORAGE_H_
 #define RASPUTIN_CLIENT_CLI_STORAGE_STORAGE_H_

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/restore_note.h"
 #include "api/restores/revision_rule.h"
 #include "client/cli/archive/manifest.h"
 #include "client/cli/backup/abandoned_fill.h"
@@ -42,8 +43,8 @@ absl::StatusOr<type::v1::Collection> MakeReady(backup::Cluster* cluster,
   return cluster->backups.CreateClosed(request);
 }
 
-absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collection& collection) {
-  if (absl::StartsWith(collection.options().restore_note(), "restoring ")) {
+absl::Status RemoveRestoreNote(backup::Cluster* cluster, const type::v1::Collection& collection) {
+  if (api::RestoreNote::Parse(collection.options().restore_note()).is_restoring()) {
     admin::v1::UpdateCollectionRequest update;
     update.set_name(api::ServedName(collection));
     *update.mutable_options() = backup::OptionsAfterFill(collection.options());
@@ -61,7 +62,7 @@ absl::Status RemoveRestoreMark(backup::Cluster* cluster, const type::v1::Collect
 
 absl::Status OpenAsItIs(const ClientOptions& options, backup::Cluster* cluster,
                         const type::v1::Collection& collection) {
-  if (absl::Status status = RemoveRestoreMark(cluster, collection); !status.ok()) return status;
+  if (absl::Status status = RemoveRestoreNote(cluster, collection); !status.ok()) return status;
   if (collection.closed_by() != 0 || collection.sealed()) {
     if (absl::Status status = cluster->backups.Open({collection}); !status.ok()) return status;
   }

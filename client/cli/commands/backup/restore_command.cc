@@ -90,12 +90,12 @@ std::string DescribeLosses(const backup::RestoredLosses& losses, bool dry_run, J
   json->update({{"lost", Json::array()}, {"leases_revoked", losses.leases_revoked}});
   std::string text = dry_run ? "nothing was changed\n" : "";
   for (const backup::RestoredLoss& one : losses.collections) {
-    const uint64_t age_ms = MsOfVersion(one.lost_at - std::min(one.mark, one.lost_at));
+    const uint64_t age_ms = MsOfVersion(one.lost_at - std::min(one.checkpoint, one.lost_at));
     Json entry = {{"name", one.name}, {"age_ms", age_ms}, {"set_aside", one.set_aside}};
-    SetLastPoint(&entry, "", one.mark);
+    SetLastPoint(&entry, "", one.checkpoint);
     (*json)["lost"].push_back(std::move(entry));
     absl::StrAppend(&text, dry_run ? "would restore" : "restored", " the lost ranges of ", one.name,
-                    " as of ", CheckpointText(one.mark), ", ", TimeText(age_ms / 1000),
+                    " as of ", CheckpointText(one.checkpoint), ", ", TimeText(age_ms / 1000),
                     " before the recovery\n");
     if (dry_run || one.set_aside.empty()) continue;
     absl::StrAppend(&text, "  the damaged collection stays until `rasputin collection drop ",
@@ -128,9 +128,9 @@ std::string DescribeRestored(const Context& context, const backup::RestoredLosse
   } else {
     text = absl::StrCat(dry_run ? "nothing was changed; would restore " : "restored ",
                         absl::StrJoin(restored.collections, ", "), " at restore point ",
-                        CheckpointText(restored.mark), "\n");
+                        CheckpointText(restored.checkpoint), "\n");
   }
-  SetLastPoint(json, "", restored.mark);
+  SetLastPoint(json, "", restored.checkpoint);
   if (!dry_run) {
     absl::StrAppend(&text, restored.written,
                     " rows and changes written; left out: ", restored.expired, " expired, ",
@@ -178,7 +178,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
     return kOutcomeUnknown;
   }
   if (const uint64_t later = reader->manifest().partial_mark();
-      !only_lost && options.at == 0 && options.collections.empty() && later > restored.mark) {
+      !only_lost && options.at == 0 && options.collections.empty() && later > restored.checkpoint) {
     context.Note(absl::StrCat("some collections are saved up to ", CheckpointText(later),
                               "; --collection or --at restores them that far"));
   }

@@ -7,7 +7,6 @@
 #include <deque>
 #include <future>
 #include <limits>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -16,10 +15,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/escaping.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "api/restores/closed_name.h"
+#include "api/restores/restore_note.h"
 #include "client/admin.h"
 #include "client/auth.h"
 #include "client/cli/archive/manifest.h"
@@ -310,8 +309,8 @@ int CollectionUpdate(const Context& context) {
   if (!flags.ok()) return context.FailUsage(flags);
   const absl::Status fits = CheckFlagsFitType(context.line, now->collection().type());
   if (!fits.ok()) return context.Fail(fits, false);
-  if (context.line.Has("levels") &&
-      absl::StartsWith(request.options().restore_note(), "restoring the ranges")) {
+  const api::RestoreNote note = api::RestoreNote::Parse(request.options().restore_note());
+  if (context.line.Has("levels") && note.is_restoring() && note.fill.has_value()) {
     return context.Fail(
         absl::FailedPreconditionError("an unfinished `restore --lost` has paused the levels; give "
                                       "it up with `rasputin collection open` first"),
@@ -319,7 +318,7 @@ int CollectionUpdate(const Context& context) {
   }
   // A restore has cleared these for its duration, and cannot see that they are now meant to be.
   const type::v1::CollectionOptions& wanted = request.options();
-  if (absl::StartsWith(wanted.restore_note(), "restoring") &&
+  if (note.is_restoring() &&
       ((context.line.Has("retention") && wanted.retention_ms() == 0) ||
        (context.line.Has("retention-bytes") && wanted.retention_bytes() == 0) ||
        (context.line.Has("levels") && !wanted.levels().empty() &&

@@ -12,7 +12,6 @@
 #include <initializer_list>
 #include <limits>
 #include <map>
-#include <optional>
 #include <string>
 #include <system_error>
 #include <utility>
@@ -25,6 +24,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "api/text/reason.h"
 #include "client/cli/commands/collections/file_download.h"
 #include "client/cli/commands/collections/local_file.h"
 #include "client/cli/commands/collections/object_paths.h"
@@ -301,8 +301,7 @@ int PutFromFile(const Context& context, const object::v1::PutRequest& request,
           : objects.PutFile(request, is_input ? STDIN_FILENO : file.fd(), show, source);
   progress.End();
   if (in.bad()) return context.FailUsage(response.status());
-  if (absl::IsFailedPrecondition(response.status()) &&
-      absl::StrContains(response.status().message(), "allow_empty")) {
+  if (api::IsBecause(response.status(), api::Reason::kEmptyInput)) {
     context.Note(
         "the input gave no byte, so nothing was changed: check the program that writes it, or add "
         "--allow-empty to store an empty object");

@@ -12,6 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/bulk_writer.h"
 #include "client/cli/commands/keys/import_report.h"
 #include "client/cli/commands/keys/repeated_keys.h"
@@ -25,7 +26,6 @@
 #include "client/cli/context/scan_range.h"
 #include "client/cli/context/text_input.h"
 #include "client/internal/socket_poller.h"
-#include "client/status.h"
 #include "client/versions.h"
 
 namespace rasputin::client {
@@ -40,7 +40,7 @@ BulkOptions BulkOptionsOf(const Context& context) {
 // Repeating a command does not help against a lack of permissions.
 std::string AdviceAfter(const absl::Status& status) {
   const bool barred = absl::IsPermissionDenied(status) || absl::IsUnauthenticated(status);
-  if (absl::StrContains(status.message(), kUpgradeAdvice))
+  if (api::IsBecause(status, api::Reason::kNodeTooOld))
     return "upgrade all nodes, and then run the same command again";
   return absl::StrCat(barred ? "once you have access, " : "", "run the same command again");
 }

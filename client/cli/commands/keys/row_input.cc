@@ -3,7 +3,6 @@
 #include "client/cli/commands/keys/row_input.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"

@@ -4,8 +4,8 @@
 
 #include <atomic>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/internal/tls/credentials.h"
 #include "client/internal/tls/probe.h"
 #include "client/internal/tls/tls_session.h"
@@ -105,14 +105,14 @@ EndpointFacts ExamineEndpoint(const ClientOptions& options, const std::string& e
 admin::v1::Problem ProblemOfEndpoint(const EndpointFacts& facts) {
   const std::string& at = facts.endpoint;
   const absl::Status& error = facts.error;
-  if (absl::StrContains(error.message(), "taken off the list")) {
+  if (api::IsBecause(error, api::Reason::kStoreRemoved)) {
     return EndpointProblem("endpoint-removed",
                            absl::StrCat("The node at ", at, " says: ", error.message(), "."),
                            "Name another node with --endpoints.");
   }
   if (HasNoStore(error)) {
     // The node knows best whether a cluster is still to be created.
-    const bool may_be_new = error.ok() || absl::StrContains(error.message(), "cluster init");
+    const bool may_be_new = error.ok() || api::IsBecause(error, api::Reason::kAdvisesInit);
     return EndpointProblem(
         "endpoint-not-initialized",
         absl::StrCat("The node at ", at, " belongs to no cluster yet. It says: ", error.message(),

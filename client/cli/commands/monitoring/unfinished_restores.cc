@@ -13,6 +13,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "api/restores/restore_note.h"
 #include "client/admin.h"
 #include "client/auth.h"
 #include "client/cli/archive/threads.h"
@@ -24,12 +25,12 @@ namespace rasputin::client {
 namespace {
 
 constexpr std::chrono::seconds kRestoreSearchTime{5};
-constexpr size_t kMarksPerThread = 32;
-constexpr size_t kMarkThreadsMax = 16;
+constexpr size_t kRestoreKeysPerThread = 32;
+constexpr size_t kRestoreKeyThreadsMax = 16;
 constexpr int kRestoresNamedMax = 10;
 constexpr size_t kRestoreNoteBytesMax = 200;
 
-bool AllowsReadingMark(const type::v1::Grant& grant, const std::string& collection) {
+bool AllowsUnfinishedKey(const type::v1::Grant& grant, const std::string& collection) {
   absl::string_view pattern = grant.collection();
   const bool fits = absl::ConsumeSuffix(&pattern, "*") ? absl::StartsWith(collection, pattern)
                                                        : collection == pattern;
@@ -38,16 +39,15 @@ bool AllowsReadingMark(const type::v1::Grant& grant, const std::string& collecti
          (grant.end().empty() || backup::kUnfinishedKey < grant.end());
 }
 
-// What a restore has noted of a collection.
-struct RestoreLastPoint {
+// A collection whose restore has not ended, or may not have.
+struct RestoreFinding {
   std::string collection;
-  bool is_in_key = false;  // The note has yet to be read from kUnfinishedKey.
-  std::string note;
+  std::optional<std::string> note;  // Without one, only kUnfinishedKey can tell.
 };
 
 // Asks for the permissions first, because each refused read would be an entry of the audit log.
-absl::StatusOr<std::vector<RestoreLastPoint>> ListRestoreMarks(const Context& context,
-                                                               const ClientOptions& options) {
+absl::StatusOr<std::vector<RestoreFinding>> ListRestoreFindings(const Context& context,
+                                                                const ClientOptions& options) {
   const auto listed = Admin(options).ListCollections();
   if (!listed.ok()) return listed.status();
   std::optional<auth::v1::WhoAmIResponse> me;
@@ -56,20 +56,20 @@ absl::StatusOr<std::vector<RestoreLastPoint>> ListRestoreMarks(const Context& co
     if (!answer.ok()) return answer.status();
     me = *answer;
   }
-  std::vector<RestoreLastPoint> marks;
+  std::vector<RestoreFinding> findings;
   size_t unreadable = 0;
   for (const type::v1::Collection& one : listed->collections()) {
-    const auto allows = [&](const auto& grant) { return AllowsReadingMark(grant, one.name()); };
+    const auto allows = [&](const auto& grant) { return AllowsUnfinishedKey(grant, one.name()); };
     if (one.dropping() || one.has_loss()) continue;
     if (one.closed_by() != 0 || one.sealed()) {
-      marks.push_back(
-          {one.name(), /*is_in_key=*/false,
-           one.sealed() ? "restoring has stopped its writes" : "restoring has closed it"});
-    } else if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready() ||
-               absl::StartsWith(one.options().restore_note(), "restoring ")) {
-      marks.push_back({one.name(), /*is_in_key=*/false, one.options().restore_note()});
+      findings.push_back({one.name(), one.sealed() ? "restoring has stopped its writes"
+                                                   : "restoring has closed it"});
+    } else if (api::RestoreNote::Parse(one.options().restore_note()).is_restoring()) {
+      findings.push_back({one.name(), one.options().restore_note()});
+    } else if (one.type() != type::v1::COLLECTION_TYPE_KV || !one.ready()) {
+      continue;
     } else if (!me.has_value() || std::any_of(me->grants().begin(), me->grants().end(), allows)) {
-      marks.push_back({one.name(), /*is_in_key=*/true, ""});
+      findings.push_back({one.name(), std::nullopt});
     } else {
       ++unreadable;
     }
@@ -78,20 +78,23 @@ absl::StatusOr<std::vector<RestoreLastPoint>> ListRestoreMarks(const Context& co
     context.Note(absl::StrCat("an unfinished restore would not be noticed in ",
                               Counted(unreadable, "collection"), " that you may not read"));
   }
-  return marks;
+  return findings;
 }
 
-absl::Status ReadRestoreMarks(const ClientOptions& options, std::vector<RestoreLastPoint>* marks) {
+absl::Status ReadUnfinishedKeys(const ClientOptions& options,
+                                std::vector<RestoreFinding>* findings) {
   Client client(options);
-  const size_t threads = std::min(1 + marks->size() / kMarksPerThread, kMarkThreadsMax);
-  return backup::InParallel(marks->size(), threads, [&](size_t index) {
-    RestoreLastPoint& mark = (*marks)[index];
-    if (!mark.is_in_key) return absl::OkStatus();
+  const size_t threads =
+      std::min(1 + findings->size() / kRestoreKeysPerThread, kRestoreKeyThreadsMax);
+  return backup::InParallel(findings->size(), threads, [&](size_t index) {
+    RestoreFinding& finding = (*findings)[index];
+    if (finding.note.has_value()) return absl::OkStatus();
     kv::v1::GetRequest get;
-    get.set_collection(mark.collection);
+    get.set_collection(finding.collection);
     get.set_key(backup::kUnfinishedKey);
     const auto found = client.Get(get);
-    if (found.ok()) mark.note = found->value().substr(0, kRestoreNoteBytesMax);
+    if (found.ok() && api::RestoreNote::Parse(found->value()).is_restoring())
+      finding.note = found->value().substr(0, kRestoreNoteBytesMax);
     // The collection may have been dropped meanwhile.
     return absl::IsNotFound(found.status()) ? absl::OkStatus() : found.status();
   });
@@ -110,20 +113,21 @@ void AddUnfinishedRestores(const Context& context, const std::string& endpoint,
   options.look_up_leaders = false;
   options.ends_at =
       std::min(options.ends_at, std::chrono::steady_clock::now() + kRestoreSearchTime);
-  absl::StatusOr<std::vector<RestoreLastPoint>> marks = ListRestoreMarks(context, options);
-  const absl::Status status = marks.ok() ? ReadRestoreMarks(options, &*marks) : marks.status();
+  absl::StatusOr<std::vector<RestoreFinding>> findings = ListRestoreFindings(context, options);
+  const absl::Status status =
+      findings.ok() ? ReadUnfinishedKeys(options, &*findings) : findings.status();
   if (!status.ok()) {
     context.Note(absl::StrCat("not all collections were checked for unfinished restores (",
                               status.message(), "); repeat the command"));
   }
-  if (!marks.ok()) return;
+  if (!findings.ok()) return;
   admin::v1::Problem problem;
   size_t count = 0;
-  for (const RestoreLastPoint& mark : *marks) {
-    if (!absl::StartsWith(mark.note, "restoring ")) continue;
+  for (const RestoreFinding& finding : *findings) {
+    if (!finding.note.has_value()) continue;
     ++count;
     if (problem.details_size() == kRestoresNamedMax) continue;
-    problem.add_details(absl::StrCat(mark.collection, ": ", mark.note));
+    problem.add_details(absl::StrCat(finding.collection, ": ", *finding.note));
   }
   if (count == 0) return;
   problem.set_id("restore-unfinished");

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
+#include "api/text/reason.h"
 #include "client/cli/storage/s3/attempts.h"
 #include "client/cli/storage/s3/signature.h"
 
@@ -53,8 +54,12 @@ absl::StatusCode KindOfRefusal(const BucketRequest& request, int status, absl::s
   return absl::StatusCode::kFailedPrecondition;
 }
 
+bool SaysBucketIsFull(int status, absl::string_view code) {
+  return status == 507 || absl::StrContains(code, "Quota");
+}
+
 const char* AdviceFor(int status, absl::string_view code) {
-  if (status == 507 || absl::StrContains(code, "Quota")) return "make room in the bucket";
+  if (SaysBucketIsFull(status, code)) return "make room in the bucket";
   if (status == 404 && code.empty()) return "check the proxy, the server and AWS_ENDPOINT_URL";
   if (MayPass(status, code)) return "check the server, or try again later";
   if (code == "NoSuchBucket") return "create the bucket, or correct its name";
@@ -90,9 +95,10 @@ absl::Status Judge(const BucketRequest& request, BucketAnswer* answer) {
   answer->document = ParseXml(answer->body);
   if (const XmlElement* error = accepted ? ErrorWithin(answer->document) : &answer->document) {
     const std::string code = (*error)["Code"].text;
-    return {
+    absl::Status refusal(
         KindOfRefusal(request, status, code),
-        absl::StrCat("S3 answers ", DescribeError(status, *error), "; ", AdviceFor(status, code))};
+        absl::StrCat("S3 answers ", DescribeError(status, *error), "; ", AdviceFor(status, code)));
+    return SaysBucketIsFull(status, code) ? api::Because(api::Reason::kNoRoom, refusal) : refusal;
   }
   // Some servers have nothing to say about a batch without errors.
   if (request.method == "POST" && answer->body.empty()) return absl::OkStatus();
@@ -191,9 +197,10 @@ absl::StatusOr<BucketAnswer> Bucket::SendOnce(BucketRequest request) {
     if (!BlamesCredentials(answer.document["Code"].text) || std::exchange(renewed, true)) break;
     credentials_.NoteRefusal();
   }
-  return absl::Status(status.code(), absl::StrCat("cannot ", request.verb, " ",
-                                                  absl::Utf8SafeCEscape(UrlOf(request.key)), ": ",
-                                                  status.message()));
+  return api::Restated(
+      status, status.code(),
+      absl::StrCat("cannot ", request.verb, " ", absl::Utf8SafeCEscape(UrlOf(request.key)), ": ",
+                   status.message()));
 }
 
 absl::StatusOr<BucketAnswer> Bucket::Send(const BucketRequest& request) {
