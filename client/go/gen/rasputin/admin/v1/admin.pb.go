@@ -376,7 +376,7 @@ type ListCollectionsRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The list begins behind the collection with this id. For the next page, pass the last id.
+	// The list begins after the collection with this id. For the next page, pass the last id.
 	AfterId uint64 `protobuf:"varint,1,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
 }
 
@@ -427,7 +427,7 @@ type ListCollectionsResponse struct {
 
 	// At most 1,000 collections, ordered by id.
 	Collections []*v1.Collection `protobuf:"bytes,1,rep,name=collections,proto3" json:"collections,omitempty"`
-	// Further ones follow behind the last.
+	// More follow after the last one.
 	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	// The next collection gets this id. Ids are given out one by one, but a recovery skips 1,000,000.
 	// It is 0 in an answer with `more`.
@@ -714,27 +714,29 @@ func (x *DropCollectionResponse) GetRangesEmptied() uint64 {
 	return 0
 }
 
-// Keeps the old values of a collection for the snapshots, scans and subscriptions of one node.
+// A protected timestamp. It keeps the old values of a collection for the snapshots, scans and
+// subscriptions of one node.
 type HistoryHold struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The store of that node. It is 0 if the hold names no store, as after a merge of ranges.
+	// The store of that node. It is 0 if that is not known, as after a merge of ranges.
 	StoreId uint64 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
 	// The collection stays readable from this version on.
 	FromVersion uint64 `protobuf:"varint,2,opt,name=from_version,json=fromVersion,proto3" json:"from_version,omitempty"`
 	// The age of that version.
 	AgeMs uint64 `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
-	// The hold ends after this time, unless it is renewed.
+	// The protection ends after this time, unless it is renewed.
 	RemainingMs uint64 `protobuf:"varint,4,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
 	// Its readers have finished. It ends by itself if disk space is short.
 	Released bool `protobuf:"varint,5,opt,name=released,proto3" json:"released,omitempty"`
-	// The number of subscriptions that use the hold.
+	// The number of subscriptions that use it.
 	Subscriptions uint64 `protobuf:"varint,6,opt,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	// The number of scans that use the hold. An unreleased hold without a user is a snapshot's.
+	// The number of scans that use it. If nothing uses it and it is not released, it belongs to a
+	// snapshot.
 	Scans uint64 `protobuf:"varint,7,opt,name=scans,proto3" json:"scans,omitempty"`
-	// A backup uses the hold.
+	// A backup uses it.
 	Backup bool `protobuf:"varint,8,opt,name=backup,proto3" json:"backup,omitempty"`
 }
 
@@ -979,7 +981,7 @@ type EndHoldsResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The holds as they were before the call.
+	// The protected timestamps as they were before the call.
 	Holds []*HistoryHold `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
 }
 
@@ -1617,7 +1619,7 @@ type StoreStatus struct {
 	Security *StoreSecurity `protobuf:"bytes,11,opt,name=security,proto3" json:"security,omitempty"`
 	// The version of its program, with the commit in parentheses.
 	Program string `protobuf:"bytes,12,opt,name=program,proto3" json:"program,omitempty"`
-	// What its node's flags ask of the settings of the cluster.
+	// The values that its node's flags give for the cluster's settings.
 	Flags []*v1.Setting `protobuf:"bytes,13,rep,name=flags,proto3" json:"flags,omitempty"`
 }
 
@@ -1834,7 +1836,8 @@ type UpgradeStatus struct {
 
 	// The cluster version, which says which commands and formats the stores may use.
 	ClusterVersion uint32 `protobuf:"varint,1,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
-	// An upgrade is unfinished if this, the newest version any store knows, exceeds cluster_version.
+	// The newest version that any store knows. If it exceeds `cluster_version`, an upgrade is
+	// unfinished.
 	NewestVersion uint32 `protobuf:"varint,2,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	// Why it cannot be finished now, a sentence for each store.
 	Obstacles []string `protobuf:"bytes,3,rep,name=obstacles,proto3" json:"obstacles,omitempty"`
@@ -2755,7 +2758,7 @@ type DescribeRangeResponse struct {
 	OldestVersion uint64 `protobuf:"varint,21,opt,name=oldest_version,json=oldestVersion,proto3" json:"oldest_version,omitempty"`
 	// The retention that is in force in the range.
 	HistoryRetentionMs uint64 `protobuf:"varint,22,opt,name=history_retention_ms,json=historyRetentionMs,proto3" json:"history_retention_ms,omitempty"`
-	// The number of nodes that hold the history for snapshots or subscriptions.
+	// The number of nodes that have a protected timestamp in the range.
 	HistoryHolds uint64 `protobuf:"varint,23,opt,name=history_holds,json=historyHolds,proto3" json:"history_holds,omitempty"`
 }
 
@@ -3229,7 +3232,7 @@ type GetPlanResponse struct {
 	Planned []*v1.Decision `protobuf:"bytes,3,rep,name=planned,proto3" json:"planned,omitempty"`
 	// What is under way.
 	UnderWay []*v1.Decision `protobuf:"bytes,4,rep,name=under_way,json=underWay,proto3" json:"under_way,omitempty"`
-	// What was done or came to nothing lately, newest first, at most 100.
+	// What has recently succeeded or failed, newest first, at most 100.
 	Done []*v1.Decision `protobuf:"bytes,5,rep,name=done,proto3" json:"done,omitempty"`
 	// The stores as the controller sees them.
 	Stores []*StoreStatus `protobuf:"bytes,6,rep,name=stores,proto3" json:"stores,omitempty"`
@@ -3912,7 +3915,7 @@ type TransferLeaseResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The range led by the store asked for.
+	// The range, with the requested store as its leader.
 	Route *RangeRoute `protobuf:"bytes,1,opt,name=route,proto3" json:"route,omitempty"`
 }
 
@@ -4029,7 +4032,7 @@ type ChangeReplicasResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The range, as asked for.
+	// The range after the change.
 	Range *v1.RangeDescriptor `protobuf:"bytes,1,opt,name=range,proto3" json:"range,omitempty"`
 }
 
@@ -4652,7 +4655,7 @@ type ChangeSettingResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The setting as it was understood.
+	// The setting with its parsed value.
 	Setting *v1.Setting `protobuf:"bytes,1,opt,name=setting,proto3" json:"setting,omitempty"`
 }
 

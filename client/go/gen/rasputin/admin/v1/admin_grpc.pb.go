@@ -55,12 +55,12 @@ type CollectionServiceClient interface {
 	// interrupted call to finish it. It fails with NOT_FOUND if the collection does not exist, and
 	// with FAILED_PRECONDITION for `default`, which cannot be dropped.
 	DropCollection(ctx context.Context, in *DropCollectionRequest, opts ...grpc.CallOption) (*DropCollectionResponse, error)
-	// Lists the holds that keep old values of a collection. It fails with NOT_FOUND if the collection
-	// does not exist.
+	// Lists the protected timestamps, which keep old values of a collection for its readers. It fails
+	// with NOT_FOUND if the collection does not exist.
 	ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error)
-	// Ends all holds of a collection, so that their readers may get HISTORY_GONE. The collection's
-	// own history_retention_ms stays. It fails with NOT_FOUND if the collection does not exist.
-	// While a backup uses a hold, the last minute of history stays.
+	// Ends all protected timestamps of a collection, so that their readers may get HISTORY_GONE. The
+	// collection's own history_retention_ms stays. It fails with NOT_FOUND if the collection does not
+	// exist. While a backup uses one, the last minute of history stays.
 	EndHolds(ctx context.Context, in *EndHoldsRequest, opts ...grpc.CallOption) (*EndHoldsResponse, error)
 }
 
@@ -156,12 +156,12 @@ type CollectionServiceServer interface {
 	// interrupted call to finish it. It fails with NOT_FOUND if the collection does not exist, and
 	// with FAILED_PRECONDITION for `default`, which cannot be dropped.
 	DropCollection(context.Context, *DropCollectionRequest) (*DropCollectionResponse, error)
-	// Lists the holds that keep old values of a collection. It fails with NOT_FOUND if the collection
-	// does not exist.
+	// Lists the protected timestamps, which keep old values of a collection for its readers. It fails
+	// with NOT_FOUND if the collection does not exist.
 	ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error)
-	// Ends all holds of a collection, so that their readers may get HISTORY_GONE. The collection's
-	// own history_retention_ms stays. It fails with NOT_FOUND if the collection does not exist.
-	// While a backup uses a hold, the last minute of history stays.
+	// Ends all protected timestamps of a collection, so that their readers may get HISTORY_GONE. The
+	// collection's own history_retention_ms stays. It fails with NOT_FOUND if the collection does not
+	// exist. While a backup uses one, the last minute of history stays.
 	EndHolds(context.Context, *EndHoldsRequest) (*EndHoldsResponse, error)
 	mustEmbedUnimplementedCollectionServiceServer()
 }
@@ -677,9 +677,9 @@ type ClusterServiceClient interface {
 	// Loads of ranges as their leaders measure them, those with most requests first.
 	ListLoads(ctx context.Context, in *ListLoadsRequest, opts ...grpc.CallOption) (*ListLoadsResponse, error)
 	// Raises the cluster version to the newest that all stores know. Older programs cannot run in the
-	// cluster afterwards. It is safe to repeat. FAILED_PRECONDITION: a store is silent, runs an older
-	// program or cannot write its manifest; the message names it. GetStatus shows the state of an
-	// upgrade.
+	// cluster afterwards. It is safe to repeat. It fails with FAILED_PRECONDITION if a store is
+	// silent, runs an older program or cannot write its manifest. The message names that store.
+	// GetStatus shows the state of an upgrade.
 	FinishUpgrade(ctx context.Context, in *FinishUpgradeRequest, opts ...grpc.CallOption) (*FinishUpgradeResponse, error)
 	// Keeps the cluster version from rising by itself, or allows that again. The pause outlasts
 	// restarts, and ends when the version is raised. It needs no quorum. It is safe to repeat.
@@ -690,13 +690,13 @@ type ClusterServiceClient interface {
 	GetOverview(ctx context.Context, in *GetOverviewRequest, opts ...grpc.CallOption) (*GetOverviewResponse, error)
 	// The load of the key space over time, with splits, merges and changes of leaders.
 	GetHeatMap(ctx context.Context, in *GetHeatMapRequest, opts ...grpc.CallOption) (*GetHeatMapResponse, error)
-	// Says whether every range would keep a quorum of sound replicas without some stores. It asks all
-	// leaders, and reserves nothing.
+	// Says whether every range would keep a quorum of healthy replicas without some stores. It asks
+	// all leaders, and reserves nothing.
 	CheckStop(ctx context.Context, in *CheckStopRequest, opts ...grpc.CallOption) (*CheckStopResponse, error)
-	// Lists the settings that hold for the whole cluster.
+	// Lists the settings that apply to the whole cluster.
 	ListSettings(ctx context.Context, in *ListSettingsRequest, opts ...grpc.CallOption) (*ListSettingsResponse, error)
 	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
-	// fails with INVALID_ARGUMENT for an unknown name or an unfit value.
+	// fails with INVALID_ARGUMENT for an unknown name or an invalid value.
 	ChangeSetting(ctx context.Context, in *ChangeSettingRequest, opts ...grpc.CallOption) (*ChangeSettingResponse, error)
 }
 
@@ -1000,9 +1000,9 @@ type ClusterServiceServer interface {
 	// Loads of ranges as their leaders measure them, those with most requests first.
 	ListLoads(context.Context, *ListLoadsRequest) (*ListLoadsResponse, error)
 	// Raises the cluster version to the newest that all stores know. Older programs cannot run in the
-	// cluster afterwards. It is safe to repeat. FAILED_PRECONDITION: a store is silent, runs an older
-	// program or cannot write its manifest; the message names it. GetStatus shows the state of an
-	// upgrade.
+	// cluster afterwards. It is safe to repeat. It fails with FAILED_PRECONDITION if a store is
+	// silent, runs an older program or cannot write its manifest. The message names that store.
+	// GetStatus shows the state of an upgrade.
 	FinishUpgrade(context.Context, *FinishUpgradeRequest) (*FinishUpgradeResponse, error)
 	// Keeps the cluster version from rising by itself, or allows that again. The pause outlasts
 	// restarts, and ends when the version is raised. It needs no quorum. It is safe to repeat.
@@ -1013,13 +1013,13 @@ type ClusterServiceServer interface {
 	GetOverview(context.Context, *GetOverviewRequest) (*GetOverviewResponse, error)
 	// The load of the key space over time, with splits, merges and changes of leaders.
 	GetHeatMap(context.Context, *GetHeatMapRequest) (*GetHeatMapResponse, error)
-	// Says whether every range would keep a quorum of sound replicas without some stores. It asks all
-	// leaders, and reserves nothing.
+	// Says whether every range would keep a quorum of healthy replicas without some stores. It asks
+	// all leaders, and reserves nothing.
 	CheckStop(context.Context, *CheckStopRequest) (*CheckStopResponse, error)
-	// Lists the settings that hold for the whole cluster.
+	// Lists the settings that apply to the whole cluster.
 	ListSettings(context.Context, *ListSettingsRequest) (*ListSettingsResponse, error)
 	// Changes one of them. All nodes follow within about ten seconds. The call is safe to repeat. It
-	// fails with INVALID_ARGUMENT for an unknown name or an unfit value.
+	// fails with INVALID_ARGUMENT for an unknown name or an invalid value.
 	ChangeSetting(context.Context, *ChangeSettingRequest) (*ChangeSettingResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }

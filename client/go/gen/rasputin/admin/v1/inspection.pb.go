@@ -2058,7 +2058,8 @@ type CheckStopRequest struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The stores that would stop together. One that is not listed holds nothing.
+	// The stores that would stop together. An id that the cluster does not list counts as a store
+	// without replicas.
 	StoreIds []uint64 `protobuf:"varint,1,rep,packed,name=store_ids,json=storeIds,proto3" json:"store_ids,omitempty"`
 }
 
@@ -2114,11 +2115,11 @@ type CheckStopResponse struct {
 	MayStop bool `protobuf:"varint,2,opt,name=may_stop,json=mayStop,proto3" json:"may_stop,omitempty"`
 	// Otherwise this phrase says what is in the way.
 	Obstacle string `protobuf:"bytes,3,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
-	// It is like `may_stop`, but also counts replicas that lack files, and overlooks ranges without a
-	// leader that the directory lists only on other stores.
+	// A weaker form of `may_stop`. It also counts replicas that lack files. It ignores a range
+	// without a leader if the directory lists that range only on other stores.
 	KeepsQuorums bool `protobuf:"varint,4,opt,name=keeps_quorums,json=keepsQuorums,proto3" json:"keeps_quorums,omitempty"`
-	// The other stores that must become sound before these may stop. It is empty if waiting does not
-	// help, as with a range that has one replica.
+	// The other stores that must become healthy before these may stop. It is empty if waiting does
+	// not help, as with a range that has one replica.
 	AwaitedStoreIds []uint64 `protobuf:"varint,5,rep,packed,name=awaited_store_ids,json=awaitedStoreIds,proto3" json:"awaited_store_ids,omitempty"`
 	// Those of the named stores that run.
 	RunningStoreIds []uint64 `protobuf:"varint,6,rep,packed,name=running_store_ids,json=runningStoreIds,proto3" json:"running_store_ids,omitempty"`

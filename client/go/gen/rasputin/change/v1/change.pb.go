@@ -41,15 +41,15 @@ type SubscribeRequest struct {
 	ByKey bool `protobuf:"varint,5,opt,name=by_key,json=byKey,proto3" json:"by_key,omitempty"`
 	// Leaves the values out.
 	KeysOnly bool `protobuf:"varint,6,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
-	// Lets samples of Prometheus reach their cells, and so this stream, up to an hour late. Otherwise
-	// they bypass their collection's journal while the stream runs, which is many times slower.
+	// Accepts that samples of Prometheus are delivered up to an hour late. Otherwise they bypass
+	// their collection's journal while the stream runs, which makes writing them many times slower.
 	LateSamples bool `protobuf:"varint,7,opt,name=late_samples,json=lateSamples,proto3" json:"late_samples,omitempty"`
 	// Names all keys that begin with these bytes. It cannot be combined with `start` or `end`.
 	Prefix []byte `protobuf:"bytes,8,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// In a log, also delivers the changes of the groups' baselines, which only a copy of it needs.
 	Baselines bool `protobuf:"varint,9,opt,name=baselines,proto3" json:"baselines,omitempty"`
-	// The `history` that came with the mark `after`. It is optional. If it names another cluster or
-	// an earlier collection, the call fails with HISTORY_GONE.
+	// The `history` that came with the checkpoint `after`. It is optional. If it names another
+	// cluster or an earlier collection, the call fails with HISTORY_GONE.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }
 
@@ -163,14 +163,14 @@ type SubscribeResponse struct {
 
 	// The changes. Those of one transaction have the same version.
 	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// Every change at or below this version has been delivered. This version is called the mark, and
+	// Every change at or below this version has been delivered. This version is the checkpoint, and
 	// it never decreases.
 	CompleteTo uint64 `protobuf:"varint,2,opt,name=complete_to,json=completeTo,proto3" json:"complete_to,omitempty"`
 	// The changes of one version are too large for one response, and the next one continues them.
 	// Keep these changes back until a response comes that is not partial.
 	Partial bool `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`
-	// Save this identifier, and pass it when you resume. It lets the node detect that your mark is
-	// from another cluster or an earlier collection. It begins with the cluster's id and a slash.
+	// Save this identifier, and pass it when you resume. It lets the node detect that your checkpoint
+	// is from another cluster or an earlier collection. It begins with the cluster's id and a slash.
 	// Only the first response has it.
 	History string `protobuf:"bytes,40,opt,name=history,proto3" json:"history,omitempty"`
 }

@@ -255,8 +255,8 @@ type SetRequest struct {
 	// With DURABILITY_QUORUM, the write waits for a quorum even in an asynchronous collection. A
 	// write with a `lease_id` always waits.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
-	// If the key exists, it keeps its expiry and its client lease, and `expires_after_ms` applies
-	// only if it does not. Without that, the call then fails with FAILED_PRECONDITION. This cannot be
+	// An existing key keeps its expiry and its client lease. A missing key is created with
+	// `expires_after_ms`. If that is 0, the call fails with FAILED_PRECONDITION. This cannot be
 	// combined with `lease_id`.
 	KeepExpiry bool `protobuf:"varint,8,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 	// Your own name for this write, which makes it safe to repeat from any process for 24 hours; see
@@ -870,8 +870,8 @@ type ScanRequest struct {
 	PageBytesMax uint32 `protobuf:"varint,8,opt,name=page_bytes_max,json=pageBytesMax,proto3" json:"page_bytes_max,omitempty"`
 	// Reads all responses at this version; see GetRequest.
 	At uint64 `protobuf:"varint,9,opt,name=at,proto3" json:"at,omitempty"`
-	// Lets any replica give a response from a state that is at most this old. Each response then has
-	// a moment of its own, as with `each_page`.
+	// Lets any replica give a response from a state that is at most this old. Each response may then
+	// show a different moment, as with `each_page`.
 	StalenessMaxMs uint64 `protobuf:"varint,10,opt,name=staleness_max_ms,json=stalenessMaxMs,proto3" json:"staleness_max_ms,omitempty"`
 	// Keeps the scan's version readable for ten minutes after its end, so that Subscribe can continue
 	// from it. At most one of `at`, `staleness_max_ms` and `snapshot` may be set.
@@ -884,7 +884,7 @@ type ScanRequest struct {
 	Reverse bool `protobuf:"varint,13,opt,name=reverse,proto3" json:"reverse,omitempty"`
 	// Names all keys that begin with these bytes. It cannot be combined with `start` or `end`.
 	Prefix []byte `protobuf:"bytes,14,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Reads each response at a moment of its own, so the cluster keeps no old values for the scan.
+	// Reads each response from the newest state, so the cluster keeps no old values for the scan.
 	// Such a scan can show a part of a transaction. It cannot be combined with `at` or `snapshot`.
 	EachPage bool `protobuf:"varint,15,opt,name=each_page,json=eachPage,proto3" json:"each_page,omitempty"`
 }
@@ -1537,9 +1537,9 @@ type SetOperation struct {
 	ExpiresAfterMs uint64 `protobuf:"varint,5,opt,name=expires_after_ms,json=expiresAfterMs,proto3" json:"expires_after_ms,omitempty"`
 	// See SetRequest. This field is allowed in a commit, but refused in a batch.
 	LeaseId uint64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// See SetRequest. If the comparisons hold and the key is missing, the whole commit fails. Without
-	// `expires_after_ms`, it is refused in `otherwise`, and a commit that writes in `otherwise` must
-	// compare the key as present. A batch refuses this field.
+	// See SetRequest. A batch refuses this field. Without `expires_after_ms`, a missing key fails the
+	// whole commit, and two more rules apply. The set cannot be in `otherwise`, and if `otherwise`
+	// writes, the commit must compare the key as present.
 	KeepExpiry bool `protobuf:"varint,7,opt,name=keep_expiry,json=keepExpiry,proto3" json:"keep_expiry,omitempty"`
 }
 

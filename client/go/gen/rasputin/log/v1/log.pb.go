@@ -250,7 +250,8 @@ type AppendRequest struct {
 	//
 	//	*AppendRequest_ExpectedOffset
 	Expected isAppendRequest_Expected `protobuf_oneof:"expected"`
-	// Says when the answer may come. An append with a condition always waits for the quorum.
+	// Says whether the leader alone may acknowledge the records. An append with a condition always
+	// waits for the quorum.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// Lets copied records keep their original time. With 0, they get the time of the append's
 	// version. The stored time is never later than the time of the append, and never earlier than the
@@ -386,7 +387,7 @@ type AppendResponse struct {
 	FirstOffset uint64 `protobuf:"varint,2,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The version of the append.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// The answer came before the quorum had the records, so `first_offset` is not known.
+	// Only the leader is known to have the records, so `first_offset` is not known.
 	Early bool `protobuf:"varint,4,opt,name=early,proto3" json:"early,omitempty"`
 }
 
@@ -465,7 +466,7 @@ type ProduceRequest struct {
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// There are 1 to 1,024 records. Their keys, values and encoded headers have at most 1 MiB.
 	Records []*Record `protobuf:"bytes,5,rep,name=records,proto3" json:"records,omitempty"`
-	// Says when the answer may come.
+	// Says whether the leader alone may acknowledge the records.
 	Durability v1.Durability `protobuf:"varint,7,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 }
 
@@ -615,8 +616,8 @@ type ReadRequest struct {
 	// is linearizable.
 	StalenessMaxMs uint64 `protobuf:"varint,11,opt,name=staleness_max_ms,json=stalenessMaxMs,proto3" json:"staleness_max_ms,omitempty"`
 	// Uses the partition's bounds and the group's position as they were at this version, which a
-	// snapshot must hold. 0 means the newest state. Records that were trimmed since then cannot be
-	// read. It cannot be combined with `follow` or `staleness_max_ms`.
+	// snapshot must keep readable. 0 means the newest state. Records that were trimmed since then
+	// cannot be read. It cannot be combined with `follow` or `staleness_max_ms`.
 	At uint64 `protobuf:"varint,12,opt,name=at,proto3" json:"at,omitempty"`
 	// Goes on at the oldest record if the next one is trimmed, instead of failing.
 	SkipTrimmed bool `protobuf:"varint,13,opt,name=skip_trimmed,json=skipTrimmed,proto3" json:"skip_trimmed,omitempty"`
@@ -808,7 +809,7 @@ type ReadRequest_FromEnd struct {
 
 type ReadRequest_FromGroup struct {
 	// Begins at the position of this group, or at the oldest record if it has none. The call fails
-	// with OUT_OF_RANGE if the group is owed records that were trimmed; see Baseline.
+	// with OUT_OF_RANGE if records were trimmed before the group read them; see Baseline.
 	FromGroup string `protobuf:"bytes,8,opt,name=from_group,json=fromGroup,proto3,oneof"`
 }
 
@@ -901,7 +902,7 @@ type ReadResponse struct {
 	EndOffset uint64 `protobuf:"varint,3,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// With `all_partitions`, the fields above belong to this partition.
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
-	// With `all_partitions`, the first response has a place for each partition, in their order.
+	// With `all_partitions`, the first response has an entry for each partition, in their order.
 	Places []*Place `protobuf:"bytes,5,rep,name=places,proto3" json:"places,omitempty"`
 	// Save this identifier with `next_offset`, and pass both when you resume. It lets the node detect
 	// that the offset is from another cluster or from before a recovery.
@@ -1130,8 +1131,8 @@ type DescribeRequest struct {
 	Stream []byte `protobuf:"bytes,2,opt,name=stream,proto3" json:"stream,omitempty"`
 	// Shows only this group. An empty value means all groups.
 	Group string `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
-	// Shows the state at this version, which a snapshot holds. A value of 0 means the newest state of
-	// each partition.
+	// Shows the state at this version, which a snapshot must keep readable. A value of 0 means the
+	// newest state of each partition.
 	At uint64 `protobuf:"varint,5,opt,name=at,proto3" json:"at,omitempty"`
 	// The `next_page_token` of the previous response. An empty value means that the list starts at
 	// the beginning.
@@ -1223,7 +1224,7 @@ type DescribeResponse struct {
 	Members []*Member `protobuf:"bytes,5,rep,name=members,proto3" json:"members,omitempty"`
 	// It is empty on the last page.
 	NextPageToken []byte `protobuf:"bytes,6,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Which records the groups are owed where they have no position.
+	// Where the groups must begin in partitions in which they have no position.
 	Baselines []*Baseline `protobuf:"bytes,7,rep,name=baselines,proto3" json:"baselines,omitempty"`
 }
 
@@ -1464,8 +1465,9 @@ func (x *Position) GetNextOffset() uint64 {
 	return 0
 }
 
-// A group is owed every record that is appended after its first claim or position in any partition.
-// So the end that each partition had then is stored. It counts where the group has no position.
+// The end that a partition had when a group first claimed or set a position in any partition. The
+// group must read all later records. Until it has a position here, the baseline tells whether it
+// has lost some.
 type Baseline struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1533,7 +1535,7 @@ func (x *Baseline) GetOffset() uint64 {
 	return 0
 }
 
-// The right of one member to read a partition for its group.
+// The assignment of a partition to one member of a group.
 type Claim struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1817,8 +1819,8 @@ type SetPositionRequest struct {
 	Partition uint32 `protobuf:"varint,4,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Name of the group.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
-	// The group continues at this offset. 0 means the oldest record, and the group is owed all from
-	// there on.
+	// The group continues at this offset. 0 means the oldest record, and also moves the Baseline
+	// there.
 	NextOffset uint64 `protobuf:"varint,6,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
 	// The position is set only if the partition's current claim has this number. With 0, it is set
 	// only if no member has claimed the partition.

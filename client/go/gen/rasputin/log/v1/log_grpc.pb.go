@@ -52,7 +52,7 @@ type LogServiceClient interface {
 	Read(ctx context.Context, in *ReadRequest, opts ...grpc.CallOption) (LogService_ReadClient, error)
 	// Removes the oldest records of a partition. It is safe to send again.
 	Trim(ctx context.Context, in *TrimRequest, opts ...grpc.CallOption) (*TrimResponse, error)
-	// Describes the partitions of a stream and its groups of readers.
+	// Describes the partitions of a stream and its consumer groups.
 	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeResponse, error)
 	// Lists the streams that are in use, ordered by name.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
@@ -72,8 +72,8 @@ type LogServiceClient interface {
 	// partitions until the member has its share.
 	//
 	// Make one call at a time, and process its records before you make the next. The call is safe to
-	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
-	// group is owed records that were trimmed.
+	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that
+	// records were trimmed before the group read them.
 	Poll(ctx context.Context, in *PollRequest, opts ...grpc.CallOption) (*PollResponse, error)
 }
 
@@ -225,7 +225,7 @@ type LogServiceServer interface {
 	Read(*ReadRequest, LogService_ReadServer) error
 	// Removes the oldest records of a partition. It is safe to send again.
 	Trim(context.Context, *TrimRequest) (*TrimResponse, error)
-	// Describes the partitions of a stream and its groups of readers.
+	// Describes the partitions of a stream and its consumer groups.
 	Describe(context.Context, *DescribeRequest) (*DescribeResponse, error)
 	// Lists the streams that are in use, ordered by name.
 	List(context.Context, *ListRequest) (*ListResponse, error)
@@ -245,8 +245,8 @@ type LogServiceServer interface {
 	// partitions until the member has its share.
 	//
 	// Make one call at a time, and process its records before you make the next. The call is safe to
-	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that the
-	// group is owed records that were trimmed.
+	// send again, at any node. NOT_FOUND means that the lease has ended. OUT_OF_RANGE means that
+	// records were trimmed before the group read them.
 	Poll(context.Context, *PollRequest) (*PollResponse, error)
 	mustEmbedUnimplementedLogServiceServer()
 }

@@ -514,7 +514,7 @@ type GetRequest struct {
 	// The maximum number of bytes. A value of 0 means all up to the end.
 	Length uint64 `protobuf:"varint,6,opt,name=length,proto3" json:"length,omitempty"`
 	// Reads only the object with this ObjectInfo.version, to continue an earlier Get. If the object
-	// was written in pieces, this still works for the collection's `keep_ms` after it was replaced or
+	// was written in chunks, this still works for the collection's `keep_ms` after it was replaced or
 	// deleted. It cannot be combined with `at`.
 	Version uint64 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
 }
@@ -1225,9 +1225,9 @@ type BeginUploadResponse struct {
 
 	// Names the upload among those of its object.
 	UploadId uint64 `protobuf:"varint,1,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
-	// The size of all pieces but the last, which may be shorter.
+	// The size of all chunks but the last, which may be shorter.
 	PieceBytes uint32 `protobuf:"varint,2,opt,name=piece_bytes,json=pieceBytes,proto3" json:"piece_bytes,omitempty"`
-	// Send a piece or ProlongUpload this often. The upload expires after a silence of about ten times
+	// Send a chunk or ProlongUpload this often. The upload expires after a silence of about ten times
 	// this interval.
 	ProlongEveryMs uint64 `protobuf:"varint,3,opt,name=prolong_every_ms,json=prolongEveryMs,proto3" json:"prolong_every_ms,omitempty"`
 	// For a resumed upload, the number of bytes at the start of the object that are already stored.
@@ -1304,7 +1304,7 @@ func (x *BeginUploadResponse) GetPresentCrc32C() uint32 {
 	return 0
 }
 
-// One piece.
+// One chunk.
 type PutPieceRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1318,7 +1318,7 @@ type PutPieceRequest struct {
 	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
 	// See BeginUploadResponse.
 	UploadId uint64 `protobuf:"varint,5,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
-	// Where the piece lies in the object: a multiple of `piece_bytes`.
+	// Where the chunk lies in the object: a multiple of `piece_bytes`.
 	Offset uint64 `protobuf:"varint,6,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Optional.
 	//
@@ -1414,13 +1414,13 @@ type isPutPieceRequest_Checksum interface {
 }
 
 type PutPieceRequest_Crc32C struct {
-	// The piece is refused unless `data` has this checksum.
+	// The chunk is refused unless `data` has this checksum.
 	Crc32C uint32 `protobuf:"varint,7,opt,name=crc32c,proto3,oneof"`
 }
 
 func (*PutPieceRequest_Crc32C) isPutPieceRequest_Checksum() {}
 
-// The piece is durable on a quorum.
+// The chunk is durable on a quorum.
 type PutPieceResponse struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

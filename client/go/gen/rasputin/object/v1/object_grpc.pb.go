@@ -53,11 +53,11 @@ type ObjectServiceClient interface {
 	// though PutPiece may still succeed for a while (up to `prolong_every_ms` of this call's
 	// response).
 	BeginUpload(ctx context.Context, in *BeginUploadRequest, opts ...grpc.CallOption) (*BeginUploadResponse, error)
-	// Writes one piece of an upload. Pieces may be sent in any order, and again with the same bytes.
+	// Writes one chunk of an upload. Chunks may be sent in any order, and again with the same bytes.
 	PutPiece(ctx context.Context, in *PutPieceRequest, opts ...grpc.CallOption) (*PutPieceResponse, error)
-	// Keeps an upload open while there is no piece to send.
+	// Keeps an upload open while there is no chunk to send.
 	ProlongUpload(ctx context.Context, in *ProlongUploadRequest, opts ...grpc.CallOption) (*ProlongUploadResponse, error)
-	// Turns the pieces into the object. If they do not add up to the given size and checksum, it
+	// Turns the chunks into the object. If they do not add up to the given size and checksum, it
 	// fails with FAILED_PRECONDITION. The upload stays open then, as after a failed condition.
 	Publish(ctx context.Context, in *PublishRequest, opts ...grpc.CallOption) (*PublishResponse, error)
 	// Gives an upload up and frees its space. It does nothing unless the upload is open.
@@ -231,11 +231,11 @@ type ObjectServiceServer interface {
 	// though PutPiece may still succeed for a while (up to `prolong_every_ms` of this call's
 	// response).
 	BeginUpload(context.Context, *BeginUploadRequest) (*BeginUploadResponse, error)
-	// Writes one piece of an upload. Pieces may be sent in any order, and again with the same bytes.
+	// Writes one chunk of an upload. Chunks may be sent in any order, and again with the same bytes.
 	PutPiece(context.Context, *PutPieceRequest) (*PutPieceResponse, error)
-	// Keeps an upload open while there is no piece to send.
+	// Keeps an upload open while there is no chunk to send.
 	ProlongUpload(context.Context, *ProlongUploadRequest) (*ProlongUploadResponse, error)
-	// Turns the pieces into the object. If they do not add up to the given size and checksum, it
+	// Turns the chunks into the object. If they do not add up to the given size and checksum, it
 	// fails with FAILED_PRECONDITION. The upload stays open then, as after a failed condition.
 	Publish(context.Context, *PublishRequest) (*PublishResponse, error)
 	// Gives an upload up and frees its space. It does nothing unless the upload is open.

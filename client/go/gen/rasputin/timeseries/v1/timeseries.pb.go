@@ -407,7 +407,7 @@ type RecordRequest struct {
 	Cells []*Cell `protobuf:"bytes,2,rep,name=cells,proto3" json:"cells,omitempty"`
 	// Makes it safe to repeat the unchanged request for 10 minutes. It takes one sequence number.
 	RequestId *v1.RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// When the answer may come.
+	// Says whether the leader alone may acknowledge the cells.
 	Durability v1.Durability `protobuf:"varint,4,opt,name=durability,proto3,enum=rasputin.type.v1.Durability" json:"durability,omitempty"`
 	// Each cell replaces the stored one of its time and level, and a cell without values deletes it.
 	// This is meant for writing back what Scan has read, so no cell is refused for its age or for the
@@ -418,10 +418,10 @@ type RecordRequest struct {
 	// Without `replace`, a cell whose `exact` has only packed samples adds those that its series
 	// lacks, even beyond the limit of series. Its time is that of the last sample.
 	KeepSamples bool `protobuf:"varint,6,opt,name=keep_samples,json=keepSamples,proto3" json:"keep_samples,omitempty"`
-	// With `replace`, a stored cell keeps its samples. If it has other values that no request with
-	// this field wrote, the new cell is refused. So is the deletion of a cell with a sender's samples
-	// or totals. In a collection whose levels have times, and whose `restore_note` says that it was
-	// filled, each request is refused. This is meant for writing back beside live senders.
+	// Makes `replace` safe while senders write to the collection. A stored cell keeps its samples. If
+	// it has other values, the new cell is refused, unless a request with this field wrote them. The
+	// deletion of a cell with a sender's samples or totals is refused too. In a collection whose
+	// levels have times, and whose `restore_note` says that it was filled, each request is refused.
 	KeepRecorded bool `protobuf:"varint,7,opt,name=keep_recorded,json=keepRecorded,proto3" json:"keep_recorded,omitempty"`
 }
 
@@ -514,7 +514,7 @@ type Refusal struct {
 
 	// The reason.
 	Reason RefusalReason `protobuf:"varint,1,opt,name=reason,proto3,enum=rasputin.timeseries.v1.RefusalReason" json:"reason,omitempty"`
-	// Their places in the request, from 0, in ascending order.
+	// Their indexes in the request, from 0, in ascending order.
 	Cells []uint32 `protobuf:"varint,2,rep,packed,name=cells,proto3" json:"cells,omitempty"`
 	// A sentence that says what to do.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
@@ -583,7 +583,7 @@ type RecordResponse struct {
 	Version uint64 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// These cells were left out. All others count.
 	Refusals []*Refusal `protobuf:"bytes,2,rep,name=refusals,proto3" json:"refusals,omitempty"`
-	// The answer came before a quorum had all cells; see rasputin.type.v1.Durability.
+	// Only their leader is known to have some of the cells; see rasputin.type.v1.Durability.
 	Early bool `protobuf:"varint,3,opt,name=early,proto3" json:"early,omitempty"`
 }
 
@@ -650,7 +650,7 @@ type Condition struct {
 	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	// The label has one of these values.
 	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
-	// The label has none of them instead.
+	// Inverts the condition.
 	Negated bool `protobuf:"varint,3,opt,name=negated,proto3" json:"negated,omitempty"`
 	// Instead of `values`, a regular expression in the syntax of RE2 that matches the whole value.
 	Pattern string `protobuf:"bytes,4,opt,name=pattern,proto3" json:"pattern,omitempty"`
@@ -742,7 +742,7 @@ type QueryRequest struct {
 	GroupBy []string `protobuf:"bytes,9,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
 	// The points include their buckets.
 	WithBuckets bool `protobuf:"varint,10,opt,name=with_buckets,json=withBuckets,proto3" json:"with_buckets,omitempty"`
-	// Reads the state at this version, which a snapshot must hold. 0 means the newest state.
+	// Reads the state at this version, which a snapshot must keep readable. 0 means the newest state.
 	At uint64 `protobuf:"varint,11,opt,name=at,proto3" json:"at,omitempty"`
 	// Waits until the ranges have caught up to this version. To read your own asynchronous write,
 	// pass its version.
@@ -999,8 +999,8 @@ type QueryResponse struct {
 	Series uint64 `protobuf:"varint,4,opt,name=series,proto3" json:"series,omitempty"`
 	// The number of cells that the whole query has added.
 	Cells uint64 `protobuf:"varint,5,opt,name=cells,proto3" json:"cells,omitempty"`
-	// Sentences for people about what may surprise, such as a label that no series has. They come
-	// with the last page.
+	// Warnings for people, for example that no series has a requested label. They come with the last
+	// page.
 	Notes []string `protobuf:"bytes,6,rep,name=notes,proto3" json:"notes,omitempty"`
 }
 
@@ -1088,8 +1088,8 @@ type ScanRequest struct {
 	Collection string `protobuf:"bytes,1,opt,name=collection,proto3" json:"collection,omitempty"`
 	// Selects the metrics whose names begin with this text.
 	Prefix string `protobuf:"bytes,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Reads the state at this version, which a snapshot must hold. With 0, each page is of the newest
-	// state, so the scan can miss values that a roll-up moves between two pages.
+	// Reads the state at this version, which a snapshot must keep readable. With 0, each page is of
+	// the newest state, so the scan can miss values that a roll-up moves between two pages.
 	At uint64 `protobuf:"varint,4,opt,name=at,proto3" json:"at,omitempty"`
 	// The `next_page_token` of the page before, or empty.
 	PageToken []byte `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`

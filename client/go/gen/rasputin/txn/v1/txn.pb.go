@@ -334,7 +334,7 @@ func (x *LogAppended) GetFirstOffset() uint64 {
 	return 0
 }
 
-// The new position of a group of readers in a log; see rasputin.log.v1.SetPositionRequest.
+// The new position of a consumer group in a log; see rasputin.log.v1.SetPositionRequest.
 type LogPosition struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -610,7 +610,8 @@ type Comparison_Present struct {
 }
 
 type Comparison_Unchanged struct {
-	// Stands for earlier reads; see `summary` in CommitResponse. It needs `within_run`.
+	// The keys of earlier reads have not changed. Do not build this condition yourself: it comes
+	// from CommitResponse.summary, and needs `within_run`.
 	Unchanged []byte `protobuf:"bytes,8,opt,name=unchanged,proto3,oneof"`
 }
 
@@ -897,9 +898,9 @@ type CommitResponse struct {
 	// This may be set if a comparison has failed in a commit with writes, or with `within_run`. Pass
 	// it to AwaitTurn before reading again.
 	Queue []byte `protobuf:"bytes,6,opt,name=queue,proto3" json:"queue,omitempty"`
-	// With `within_run`, these may stand for all reads so far. The next such call can send them in
-	// place of those reads, which is much cheaper. If one of them fails, the reads may still hold, so
-	// call again with the reads themselves.
+	// With `within_run`, this may be a shorter list of comparisons that covers all reads so far. The
+	// next such call can send it in place of those reads, which is much cheaper. It can fail although
+	// the reads are still valid, so then call again with the reads themselves.
 	Summary []*Comparison `protobuf:"bytes,7,rep,name=summary,proto3" json:"summary,omitempty"`
 	// This sentence is set if the transaction has lost although it had a turn, and takes too long to
 	// ever win against steady writes.

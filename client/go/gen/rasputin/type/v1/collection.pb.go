@@ -435,8 +435,8 @@ type CollectionOptions struct {
 	// Type etcd: its port and its limits.
 	Keyspace *KeyspaceOptions `protobuf:"bytes,14,opt,name=keyspace,proto3" json:"keyspace,omitempty"`
 	// Type timeseries: the attributes of OpenTelemetry's resources that become labels. There are up
-	// to 64 names, each with at most one `*` for any text. "default" stands for the usual ones, and
-	// "none" for none.
+	// to 64 names, each with at most one `*` for any text. "default" means the usual ones, and "none"
+	// means no attribute.
 	ResourceAttributes []string `protobuf:"bytes,15,rep,name=resource_attributes,json=resourceAttributes,proto3" json:"resource_attributes,omitempty"`
 	// When an update last changed `resource_attributes`, in ms since 1970. The cluster sets it.
 	ResourceAttributesChangedMs uint64 `protobuf:"varint,16,opt,name=resource_attributes_changed_ms,json=resourceAttributesChangedMs,proto3" json:"resource_attributes_changed_ms,omitempty"`
@@ -628,7 +628,8 @@ type Collection struct {
 	Seal uint64 `protobuf:"varint,11,opt,name=seal,proto3" json:"seal,omitempty"`
 	// The ids of earlier collections of this name, which are emptied before it becomes ready.
 	Replaces []uint64 `protobuf:"varint,12,rep,packed,name=replaces,proto3" json:"replaces,omitempty"`
-	// Grows when a swap has renamed it, or has been given up. See RangeDescriptor.
+	// A counter that grows with each swap of the collection, even an abandoned one. It keeps nodes
+	// from using an old name; see RangeDescriptor.fence.
 	Fence uint64 `protobuf:"varint,13,opt,name=fence,proto3" json:"fence,omitempty"`
 	// Some of its ranges have lost all replicas. Such a collection is *damaged*, and is also closed.
 	Loss *Loss `protobuf:"bytes,14,opt,name=loss,proto3" json:"loss,omitempty"`

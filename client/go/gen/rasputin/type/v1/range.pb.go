@@ -372,8 +372,8 @@ type RangeDescriptor struct {
 	// A recovery has made the range anew at this version, because all its replicas were lost. Until
 	// this is 0 again, it serves only under the closed name of its collection.
 	LostAt uint64 `protobuf:"varint,13,opt,name=lost_at,json=lostAt,proto3" json:"lost_at,omitempty"`
-	// A node must not use the range while the `fence` that it knows of the collection is lower,
-	// because the name under which it knows the collection may be out of date.
+	// A node must not use the range while its own copy of Collection.fence is lower than this,
+	// because a swap may have renamed the collection.
 	Fence uint64 `protobuf:"varint,14,opt,name=fence,proto3" json:"fence,omitempty"`
 }
 
@@ -609,7 +609,7 @@ func (x *StoreDescriptor) GetEtcdPort() uint32 {
 	return 0
 }
 
-// A setting that holds for the whole cluster.
+// A setting that applies to the whole cluster.
 type Setting struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

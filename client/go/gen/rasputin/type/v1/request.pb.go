@@ -132,7 +132,8 @@ func (Durability) EnumDescriptor() ([]byte, []int) {
 }
 
 // Makes a write safe to send again: a repeat gets the result of the first execution and changes
-// nothing. That also holds if the result was a failed condition.
+// nothing. That also holds if the result was a failed condition. To repeat a write from another
+// process or much later, use its `idempotency_key`.
 //
 // Each range keeps up to 1,024 results for each client. It forgets them when the client confirms
 // them with `acked_below`, or has been idle for 10 minutes. A request that is older than what the

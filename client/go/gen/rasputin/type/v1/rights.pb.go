@@ -37,7 +37,7 @@ const (
 	Action_ACTION_INSPECT Action = 4
 	// Allows changing ranges, stores and placement.
 	Action_ACTION_OPERATE Action = 5
-	// Allows changing users, roles and tokens. Its holder can thus obtain every other right.
+	// Allows changing users, roles and tokens. Its holder can thus obtain every other permission.
 	Action_ACTION_ADMIN Action = 6
 )
 
@@ -103,10 +103,10 @@ type Grant struct {
 	Collection string `protobuf:"bytes,2,opt,name=collection,proto3" json:"collection,omitempty"`
 	// The first key of the interval, for READ and WRITE only.
 	Start []byte `protobuf:"bytes,3,opt,name=start,proto3" json:"start,omitempty"`
-	// The first key beyond the interval. An empty one stands for the end of the collection.
+	// The first key beyond the interval. An empty one means the end of the collection.
 	End []byte `protobuf:"bytes,4,opt,name=end,proto3" json:"end,omitempty"`
-	// Names all keys that begin with these bytes. It cannot be combined with `start` or `end`, as
-	// which it is stored and shown.
+	// Names all keys that begin with these bytes. It cannot be combined with `start` or `end`. The
+	// cluster stores and shows it as those two fields.
 	Prefix []byte `protobuf:"bytes,5,opt,name=prefix,proto3" json:"prefix,omitempty"`
 }
 
@@ -244,7 +244,8 @@ func (x *Role) GetRevision() uint64 {
 	return 0
 }
 
-// A person or program that may call the cluster. The user `root` has all rights and no record.
+// A person or program that may call the cluster. The user `root` has all permissions, and is not
+// stored.
 type User struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -319,7 +320,7 @@ type Token struct {
 
 	// The ID in `rsp_ID_SECRET`, which is 16 hexadecimal digits. It is no secret.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The user for whom the token stands.
+	// The user whom the token authenticates.
 	User string `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	// When the token was made, in seconds since 1970-01-01 UTC.
 	CreatedAtSeconds uint64 `protobuf:"varint,3,opt,name=created_at_seconds,json=createdAtSeconds,proto3" json:"created_at_seconds,omitempty"`
