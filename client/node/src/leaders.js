@@ -7,7 +7,7 @@ const { lookup: lookUpName } = require('node:dns/promises');
 const { AVOID_MS } = require('./cluster');
 const { Endpoint } = require('./endpoint');
 const { ignore } = require('./errors');
-const { Routes, intervalOf, isBelow, leaderOf } = require('./routes');
+const { Routes, addressesIn, intervalOf, isBelow, leaderOf } = require('./routes');
 const { startTimer } = require('./scope');
 const { service, toBigInt } = require('./wire');
 
@@ -22,7 +22,7 @@ const { LookupRange } = service('admin', 'DirectoryService');
 const LOOKUP_MS = 3000;
 // A lookup has this time together with the connection that it leads to.
 const SEARCH_MS = 5000;
-// While lookups bring no news, only one in so many requests may begin one, and only after this
+// While lookups bring no news, only one in this many requests may begin one, and only after this
 // time. The number is a prime, so that a program which takes its keys in turn has each chosen.
 const USES_PER_LOOKUP = 61;
 const MS_PER_LOOKUP = 50;
@@ -57,7 +57,7 @@ class Leaders {
   #eagerUntil = 0;
   // The first lookup waits too, because a link to a leader costs more than a few calls save.
   #usesLeft = USES_PER_LOOKUP;
-  #forced;
+  #mayRoute;
   #cluster;
   #files;
   #scope;
@@ -68,14 +68,14 @@ class Leaders {
    * @param {CredentialFiles} files
    * @param {Scope} scope is that of the client.
    * @param {Interceptor[]} interceptors
-   * @param {boolean} forced Leaders are also called if they are not among the endpoints.
+   * @param {boolean} forced Leaders are also called if all endpoints may be proxies.
    */
   constructor(cluster, files, scope, interceptors, forced) {
     this.#cluster = cluster;
     this.#files = files;
     this.#scope = scope;
     this.#interceptors = interceptors;
-    this.#forced = forced;
+    this.#mayRoute = forced;
   }
 
   /**
@@ -127,9 +127,10 @@ class Leaders {
       const [start, end] = intervalOf(answer);
       if (isBelow(question.key, start) || (end.length > 0 && !isBelow(question.key, end))) return;
       const cluster = toBigInt(answer.clusterId);
-      // Without an id, nothing could prove where an address leads.
-      const leader = cluster ? leaderOf(answer) : undefined;
       this.#dropLinks(cluster);
+      this.#mayRoute ||= await scope.race(this.#namesAnEndpoint(answer));
+      // Without an id, nothing could prove where an address leads.
+      const leader = cluster && this.#mayRoute ? leaderOf(answer) : undefined;
       const news = this.#routes.learn(question.collection, [start, end], leader?.text ?? '');
       this.#eagerLookups = news ? LOOKUPS_AFTER_NEWS : Math.max(this.#eagerLookups - 1, 0);
       if (news) this.#eagerUntil = performance.now() + MS_AFTER_NEWS;
@@ -154,12 +155,27 @@ class Leaders {
     return link.unary(LookupRange, LookupRange.encode(question), credentials, LOOKUP_MS, scope);
   }
 
-  /** @param {Address} leader */
-  async #isEndpoint(leader) {
+  /**
+   * An address that is no endpoint is avoided, so its name is not looked up each time.
+   * @param {Message} answer
+   */
+  async #namesAnEndpoint(answer) {
+    for (const address of addressesIn(answer)) {
+      if (this.#avoidedUntil.has(address.text)) continue;
+      this.#avoidedUntil.set(address.text, performance.now() + AVOID_MS);
+      if (!(await this.#isEndpoint(address))) continue;
+      this.#avoidedUntil.clear();
+      return true;
+    }
+    return false;
+  }
+
+  /** @param {Address} address */
+  async #isEndpoint(address) {
     const { addresses } = this.#cluster;
-    if (addresses.some(({ text }) => text === leader.text)) return true;
+    if (addresses.some(({ text }) => text === address.text)) return true;
     for (const endpoint of addresses) {
-      if (!this.#scope.ended && (await shareAddress(leader, endpoint))) return true;
+      if (!this.#scope.ended && (await shareAddress(address, endpoint))) return true;
     }
     return false;
   }
@@ -190,7 +206,6 @@ class Leaders {
   async #connect(leader, cluster, question, scope) {
     const endpoint = new Endpoint(leader, this.#scope, this.#interceptors);
     try {
-      if (!this.#forced && !(await scope.race(this.#isEndpoint(leader)))) return;
       const credentials = this.#files.current();
       await scope.race(endpoint.dial(credentials.tls));
       const link = endpoint.link(credentials.tls, false);

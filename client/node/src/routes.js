@@ -2,8 +2,8 @@
 // network.
 'use strict';
 
-const { parseAddress } = require('./address');
-const { EMPTY, toBigInt, toBuffer } = require('./wire');
+const { joinAddress, parseAddress } = require('./address');
+const { EMPTY, toBigInt, toBuffer, toTexts } = require('./wire');
 
 /** @import { Address } from './address' */
 /** @import { Message } from './wire' */
@@ -118,4 +118,21 @@ function leaderOf({ route, stores }) {
   return addressOf(stores.find((/** @type {Message} */ each) => toBigInt(each.storeId) === id));
 }
 
-module.exports = { Routes, intervalOf, isBelow, leaderOf };
+/**
+ * Returns the addresses of the stores and of their nodes, whose stores' ports are adjacent.
+ * @param {Message} lookup
+ * @returns {Address[]}
+ */
+function addressesIn({ stores }) {
+  return stores.flatMap((/** @type {Message} */ store) => {
+    const address = addressOf(store);
+    if (!address) return [];
+    const labels = toTexts(store.locality);
+    const number = Number(labels['rasputin/store-number']);
+    if (!('rasputin/node' in labels && number > 1)) return [address];
+    const port = address.port - number + 1;
+    return [address, { host: address.host, port, text: joinAddress(address.host, port) }];
+  });
+}
+
+module.exports = { Routes, addressesIn, intervalOf, isBelow, leaderOf };

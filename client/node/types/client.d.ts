@@ -88,7 +88,7 @@ export interface ClientOptions {
   interceptors?: readonly Interceptor[] | undefined;
   /**
    * Says whether calls on single keys go straight to the node that leads the key. By default they
-   * do if that node's address is one of the endpoints.
+   * do if an endpoint is a node's own address, and so not a proxy's.
    */
   routing?: boolean | undefined;
 }

@@ -12,9 +12,6 @@ from tests.clients.scene import same, scenario, until
 LOOKUP = "Directory/LookupRange"
 UNTOLD = 0
 OURS, THEIRS = 2**63 + 1, 2
-# By default, these libraries call no node that is not among their endpoints.
-KEEP_TO_ENDPOINTS = ("python", "node", "ruby")
-OTHERS = ("go", "java", "c", "cpp")
 
 
 def name_leader(s, address, clusters, followers=()):
@@ -155,24 +152,7 @@ def a_node_in_a_leaders_place_gets_no_request_without_the_clusters_id(s):
     same({call.cluster for call in requests_at(s, stranger)} - {str(OURS)}, set())
 
 
-@scenario(without=OTHERS)
-def only_leaders_among_the_endpoints_are_called_by_default(s):
-    endpoint, leader = s.nodes[:2]
-    name_leader(s, leader.address, {endpoint: OURS, leader: OURS},
-                followers=[(endpoint.address, 1)])
-    s.connect([endpoint], usual_routing=True)
-    use_until_the_next_lookups(s, endpoint)
-    same(requests_at(s, leader) + requests_at(s, leader, [LOOKUP]), [])
-    for host in ("127.0.0.1", "localhost"):
-        s.always(LOOKUP, faults.refuse("NOT_FOUND"))
-        s.connect(usual_routing=True)
-        used = s.node_in_use()
-        leader = next(node for node in s.nodes if node is not used)
-        name_leader(s, f"{host}:{leader.relay.port}", dict.fromkeys(s.nodes, OURS))
-        until(lambda: write(s) or s.calls("Kv/Set")[-1].node is leader, "a call at the leader")
-
-
-@scenario(without=KEEP_TO_ENDPOINTS)
+@scenario
 def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     name_leader(s, leader.address, {endpoint: OURS, leader: OURS})
@@ -186,7 +166,7 @@ def leaders_are_called_by_default_only_if_an_endpoint_is_no_proxy(s):
         reach(s, leader)
 
 
-@scenario(without=KEEP_TO_ENDPOINTS)
+@scenario
 def the_node_of_a_further_store_is_no_proxy(s):
     endpoint, leader = s.nodes[:2]
     port, clusters = endpoint.relay.port, dict.fromkeys(s.nodes, OURS)

@@ -83,3 +83,17 @@ def leader_of(lookup: Message) -> str:
     """Returns the address of the leader, or nothing if the answer has none."""
     leaders = (one for one in lookup.stores if one.store_id == lookup.route.leader_store_id)
     return next(map(_client_address, leaders), "")
+
+
+def addresses_in(lookup: Message) -> list[str]:
+    """Returns the addresses of the stores and of their nodes, whose stores' ports are adjacent."""
+    addresses = []
+    for store in lookup.stores:
+        if not (address := _client_address(store)):
+            continue
+        addresses.append(address)
+        host, _, port = address.rpartition(":")
+        number = store.locality.get("rasputin/store-number", "")
+        if "rasputin/node" in store.locality and number.isdecimal():
+            addresses.append(f"{host}:{int(port) - int(number) + 1}")
+    return addresses

@@ -39,7 +39,7 @@ module Rasputin
     #   but 300 for the batches of a producer, the operations of a pipeline, and a transaction
     #   that awaits its turn
     # @param attempt_timeout [Numeric] the seconds of one attempt
-    # @param silence_timeout [Numeric] after so many silent seconds, a stream leaves its node
+    # @param silence_timeout [Numeric] after this many silent seconds, a stream leaves its node
     # @param certs_dir [String, Pathname, nil] a folder with +ca.crt+, and with +tls.crt+ and
     #   +tls.key+ unless a token is used; it switches TLS on
     # @param token_file [String, Pathname, nil] a file with a token; it needs +certs_dir+
@@ -48,7 +48,7 @@ module Rasputin
     # @param interceptors [Array<GRPC::ClientInterceptor>] they surround each attempt, or the
     #   beginning of a lasting stream; they may add metadata, but cannot change messages
     # @param routing [Boolean, nil] whether calls on single keys go straight to the node that leads
-    #   the key; by default they do if that node's address is one of the endpoints
+    #   the key; by default they do if an endpoint is a node's own address, and so not a proxy's
     # @raise [InvalidArgumentError] if an endpoint or a file cannot be used
     def initialize(endpoints, timeout: nil, attempt_timeout: 3, silence_timeout: 10, certs_dir: nil,
                    token_file: nil, logger: nil, interceptors: [], routing: nil)

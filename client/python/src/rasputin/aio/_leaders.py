@@ -22,8 +22,9 @@ from rasputin.aio._scope import Scope
 
 _LOOKUP_SECONDS = 3.0
 _NAME_POLL_SECONDS = 0.005
-# While lookups bring no news, only one in so many requests may begin one, and only after this time.
-# The number is a prime, so that a program which takes its keys in turn has each of them chosen.
+# While lookups bring no news, only one in this many requests may begin one, and only after this
+# time. The number is a prime, so that a program which takes its keys in turn has each of them
+# chosen.
 _USES_PER_LOOKUP = 61
 _SECONDS_PER_LOOKUP = 0.05
 # Leaders often move together, so after news this many lookups follow without those pauses.
@@ -35,14 +36,13 @@ _SECONDS_AFTER_NEWS = 2.0
 class Leaders:
     """The routes of a client in one process, and its links to leaders.
 
-    Unless it is `forced`, it connects only to leaders that are among the endpoints.
+    Unless it is `forced`, it calls leaders only once an endpoint has proved to be no proxy.
     """
 
     def __init__(self, nodes: Nodes, roll_call: RollCall, scope: Scope, *, forced: bool) -> None:
         self._nodes = nodes
         self._roll_call = roll_call
         self._scope = scope
-        self._forced = forced
         self._routes = _routes.Routes()
         self._lock = runtime.Lock()
         self._worker: runtime.Worker | None = None
@@ -52,6 +52,7 @@ class Leaders:
         self._calm_until = -math.inf
         self._calm = False
         # Only the worker changes what follows.
+        self._may_route = forced
         self._links: dict[str, Link] = {}
         self._avoided_until: dict[str, float] = {}
         self._eager_lookups = 0
@@ -125,9 +126,10 @@ class Leaders:
         if request.key < start or (end and request.key >= end):
             return
         cluster = answer.cluster_id
-        # Without an id, nothing could prove where an address leads.
-        leader = _routes.leader_of(answer) if cluster else ""
         await self._drop_links(cluster)
+        self._may_route = self._may_route or await self._names_an_endpoint(answer)
+        # Without an id, nothing could prove where an address leads.
+        leader = _routes.leader_of(answer) if cluster and self._may_route else ""
         news = self._routes.learn(request.collection, start, end, leader, time.monotonic())
         if leader and leader not in self._links and leader not in self._avoided_until:
             await self._connect(leader, cluster, request)
@@ -137,18 +139,30 @@ class Leaders:
         if self._eager_lookups and time.monotonic() < self._eager_until:
             self._calm, self._uses_left = False, 0
 
+    async def _names_an_endpoint(self, answer: Message) -> bool:
+        """An address that is no endpoint is avoided, so its name is not looked up each time."""
+        rotation = self._nodes.rotation
+        ports = {one.rpartition(":")[2] for one in rotation.endpoints}
+        targets = {one.target for one in rotation.addresses}
+        for address in _routes.addresses_in(answer):
+            if address.rpartition(":")[2] not in ports or address in self._avoided_until:
+                continue
+            if address in rotation.endpoints or any(
+                one.target in targets for one in await self._addresses_of(address)
+            ):
+                self._avoided_until.clear()
+                return True
+            self._avoided_until[address] = time.monotonic() + _endpoints.AVOID_SECONDS
+        return False
+
     async def _ways_to(self, leader: str) -> list[Address]:
         """Returns the addresses at which a leader may be called, and prefers the endpoints'."""
         rotation = self._nodes.rotation
         if leader in rotation.endpoints:
             return await self._addresses_of(leader)
-        port = ":" + leader.rpartition(":")[2]
-        if not self._forced and not any(one.endswith(port) for one in rotation.endpoints):
-            return []
         found = await self._addresses_of(leader)
         targets = {one.target for one in found}
-        given = [one for one in rotation.addresses if one.target in targets]
-        return given + found if self._forced else given
+        return [one for one in rotation.addresses if one.target in targets] + found
 
     async def _addresses_of(self, endpoint: str) -> list[Address]:
         found, end = _endpoints.begin_lookup(endpoint), time.monotonic() + _LOOKUP_SECONDS

@@ -56,7 +56,7 @@ class Client(KeyCalls, TransactionCalls):
         token_file: The file holds a token. It needs `certs_dir`.
         interceptors: Client interceptors of gRPC. They see each attempt, with messages as bytes.
         routing: Says whether calls on single keys go straight to the node that leads the key. By
-            default they do if that node's address is one of the endpoints.
+            default they do if an endpoint is a node's own address, and so not a proxy's.
     """
 
     def __init__(

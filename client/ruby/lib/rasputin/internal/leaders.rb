@@ -9,8 +9,9 @@ module Rasputin
     # reveals a stale route. It is thread-safe, and belongs to one process.
     class Leaders
       LOOKUP_SECONDS = 3
-      # While lookups bring no news, only one in so many requests may begin one, and only after this
-      # time. The number is a prime, so that a program which takes its keys in turn has each chosen.
+      # While lookups bring no news, only one in this many requests may begin one, and only after
+      # this time. The number is a prime, so that a program which takes its keys in turn has each
+      # chosen.
       USES_PER_LOOKUP = 61
       SECONDS_PER_LOOKUP = 0.05
       # Leaders often move together, so after news this many lookups follow without those pauses.
@@ -18,7 +19,7 @@ module Rasputin
       # They must do so within this time, or rare bursts would spend them all on their first key.
       SECONDS_AFTER_NEWS = 2
 
-      # Unless it is forced, it connects only to leaders that are among the endpoints.
+      # Unless it is forced, it calls leaders only once an endpoint has proved to be no proxy.
       def initialize(endpoints, connections, credentials, interceptors, scope, roll_call:, forced:)
         @roll_call = roll_call
         @endpoints = endpoints
@@ -26,7 +27,6 @@ module Rasputin
         @credentials = credentials
         @interceptors = interceptors
         @scope = scope
-        @forced = forced
         @routes = Routes.new
         @lock = Mutex.new
         @task = nil
@@ -36,6 +36,7 @@ module Rasputin
         @calm_until = 0
         @calm = false
         # Only the task changes what follows.
+        @may_route = forced
         @connected = {}
         @avoided_until = {}
         @eager_lookups = @eager_until = 0
@@ -103,13 +104,38 @@ module Rasputin
         start, stop = Routes.interval_of(answer)
         return if question[:key] < start || Interval.empty?(question[:key], stop)
 
-        # Without an id, nothing could prove where an address leads.
-        leader = Routes.leader_of(answer) if answer.cluster_id.nonzero?
         drop_connections(answer.cluster_id)
+        leader = leader_to_call(answer)
         news = @routes.learn(question[:collection], start, stop, leader)
         wanted = leader && !@connected.key?(leader) && !@avoided_until.key?(leader)
         connect(leader, answer.cluster_id, question) if wanted
         pace(news)
+      end
+
+      def leader_to_call(answer)
+        @may_route ||= names_an_endpoint?(answer)
+        # Without an id, nothing could prove where an address leads.
+        Routes.leader_of(answer) if @may_route && answer.cluster_id.nonzero?
+      end
+
+      # An address that is no endpoint is avoided, so its name is not looked up each time.
+      def names_an_endpoint?(answer)
+        found = (Routes.addresses_in(answer) - @avoided_until.keys).any? do |address|
+          @avoided_until[address] = Clock.now + Endpoints::AVOID_SECONDS
+          endpoint?(address)
+        end
+        @avoided_until.clear if found
+        found
+      end
+
+      def endpoint?(address)
+        return true if @endpoints.given.include?(address)
+
+        port = address[/:[^:]+\z/]
+        return false if @endpoints.given.none? { |one| one.end_with?(port) }
+
+        targets = Endpoints.addresses_of(address).map(&:target)
+        @endpoints.addresses.any? { |one| targets.include?(one.target) }
       end
 
       def pace(news)
@@ -134,13 +160,9 @@ module Rasputin
       def ways_to(leader)
         return Endpoints.addresses_of(leader) if @endpoints.given.include?(leader)
 
-        port = leader[/:\d+\z/]
-        return [] unless @forced || @endpoints.given.any? { |one| one.end_with?(port) }
-
         found = Endpoints.addresses_of(leader)
         targets = found.map(&:target)
-        given = @endpoints.addresses.select { |one| targets.include?(one.target) }
-        @forced ? given + found : given
+        @endpoints.addresses.select { |one| targets.include?(one.target) } + found
       end
 
       # Drops those that have failed, and those of a cluster that the endpoints have left.

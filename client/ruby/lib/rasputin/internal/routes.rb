@@ -32,6 +32,18 @@ module Rasputin
           store && address_of(store)
         end
 
+        # Returns the addresses of the stores and of their nodes, whose stores' ports are adjacent.
+        def addresses_in(lookup)
+          lookup.stores.flat_map do |store|
+            address = address_of(store) or next []
+            number = store.locality["rasputin/store-number"].to_i
+            next address unless store.locality["rasputin/node"] && number > 1
+
+            host, _, port = address.rpartition(":")
+            [address, "#{host}:#{port.to_i - number + 1}"]
+          end
+        end
+
         private
 
         def address_of(store)
