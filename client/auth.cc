@@ -182,7 +182,7 @@ absl::StatusOr<auth::v1::SavedRights> Auth::ReadRights() {
     }
     if (permissions.state().SerializeAsString() == before->SerializeAsString()) return permissions;
   }
-  return absl::AbortedError("the rights changed whenever they were read; try again");
+  return absl::AbortedError("the permissions changed whenever they were read; try again");
 }
 
 }  // namespace rasputin::client

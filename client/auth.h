@@ -48,8 +48,8 @@ class Auth {
   absl::StatusOr<std::vector<type::v1::Token>> ListTokens(const std::string& user = "");
   absl::StatusOr<std::vector<type::v1::RefusedCertificate>> ListRefusedCertificates();
 
-  // Reads all permissions as of one revision, with the hashes of the tokens. It needs the right
-  // admin. Returns ABORTED if they keep changing.
+  // Reads all permissions as of one revision, with the hashes of the tokens. It needs the
+  // permission `admin`. Returns ABORTED if they keep changing.
   absl::StatusOr<auth::v1::SavedRights> ReadRights();
   // Returns the state that ReadRights would read now.
   absl::StatusOr<auth::v1::RightsState> ReadRightsState();

@@ -88,7 +88,7 @@ class BulkWriter {
   // `whole`: the batch is to be sent again as it is, since some outcome is unknown.
   absl::Status TakeResults(const kv::v1::BatchResponse& response, bool whole, Batch* batch);
   void Divide(Batch batch, const absl::Status& status);
-  // After so many failures of a batch that was begun then. False: it is over.
+  // After this many failures of a batch that was begun then. False: it is over.
   bool WaitAfter(const absl::Status& status, std::chrono::steady_clock::time_point begun,
                  uint32_t failures);
 

@@ -179,7 +179,7 @@ class Reading : public Reader<ReadResponse> {
   ReadRequest request_;
   const bool must_finish_;
   const bool expects_one_;
-  uint64_t left_;                              // The limit allows so many further offsets.
+  uint64_t left_;                              // The limit allows this many further offsets.
   std::map<uint32_t, log::v1::Place> places_;  // The first response fills it.
 };
 

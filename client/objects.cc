@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/reason.h"
 #include "client/internal/caller.h"
 #include "client/internal/object_transfer.h"
 #include "client/internal/request_stamp.h"
@@ -46,11 +47,11 @@ class Input {
     return true;
   }
 
-  absl::Status Read(size_t size, std::string* piece) {
-    piece->resize(size);
-    const size_t copied = first_.copy(piece->data(), size, taken_);
+  absl::Status Read(size_t size, std::string* chunk) {
+    chunk->resize(size);
+    const size_t copied = first_.copy(chunk->data(), size, taken_);
     taken_ += copied;
-    return Fill(copied, piece);
+    return Fill(copied, chunk);
   }
 
  private:
@@ -100,7 +101,7 @@ std::string ResumeKeyOf(const SourceFile& file, const object::v1::PutOptions& op
                       api::Crc32c(texts));
 }
 
-// A node counts the pieces of an upload range after range.
+// A node counts the chunks of an upload range after range.
 CallPlan WithTimeToCount(CallPlan plan, uint64_t size) {
   plan.time_added = std::chrono::milliseconds(500) * (size >> 30);
   return plan;
@@ -184,9 +185,9 @@ class Objects::Impl {
     auto publish = transfer.NewRequest<PublishRequest>();
     publish.set_upload_id(upload.upload_id());
     *publish.mutable_options() = request.options();
-    const auto read = [&](size_t size, std::string* piece) {
+    const auto read = [&](size_t size, std::string* chunk) {
       const bool too_long = request.size() != 0 && publish.size() > request.size();
-      return too_long ? CheckAnnounced(request, publish) : input->Read(size, piece);
+      return too_long ? CheckAnnounced(request, publish) : input->Read(size, chunk);
     };
     absl::Status status = transfer.SendChunks(upload, read, &publish);
     if (status.ok()) status = CheckAnnounced(request, publish);
@@ -219,9 +220,11 @@ absl::StatusOr<PutResponse> Objects::Impl::Put(PutRequest request, const Source&
   if (!small.ok()) return AsNotExecuted(small.status());
   if (*small) {
     if (request.data().empty() && source != nullptr && !allow_empty) {
-      return UnmetConditionError(
-          "the source gave no byte, so nothing was stored; rewind it or make it anew, or set "
-          "`allow_empty` to store an empty object");
+      return api::Because(
+          api::Reason::kEmptyInput,
+          UnmetConditionError(
+              "the source gave no byte, so nothing was stored; rewind it or make it anew, or set "
+              "`allow_empty` to store an empty object"));
     }
     if (!request.has_crc32c()) request.set_crc32c(api::Crc32c(request.data()));
     return Write<PutResponse>(transfer, transfer.PatientPlan(/*mutation=*/true), "Put", &request);

@@ -51,6 +51,7 @@ class Objects {
   // Writes `request.data`, which may have any size, followed by the bytes of `source` if there is
   // one. The client sets the request id and the checksums. A failed condition is an answer, so
   // check `success`. After an error the object is unchanged, unless OutcomeIsUnknown (status.h).
+  // Rewind a Source or a Sink yourself before you repeat a call.
   absl::StatusOr<object::v1::PutResponse> Put(object::v1::PutRequest request,
                                               const Source& source = nullptr,
                                               const SourceOptions& options = {});
@@ -59,7 +60,7 @@ class Objects {
   // change meanwhile gives FAILED_PRECONDITION. If an earlier call without a condition has left an
   // upload of the same file open, that one goes on. `on_progress` gets the number of bytes that
   // have been read. Unless the object is stored, `fd` goes back to its position. If it cannot seek
-  // and was read, later puts refuse it with FAILED_PRECONDITION [L-27].
+  // and was read, it is marked by F_SETSIG, and later puts refuse it [L-27].
   absl::StatusOr<object::v1::PutResponse> PutFile(
       object::v1::PutRequest request, int fd,
       const std::function<void(uint64_t bytes)>& on_progress = nullptr,

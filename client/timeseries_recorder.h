@@ -2,7 +2,8 @@
 //
 // Adding a value never waits for the cluster. One thread sends the finished intervals. While the
 // cluster cannot be reached, they wait in bounded memory, and none counts twice. If the recorder is
-// still open at the end of the program, it gets five seconds [L-28]. Thread-safe.
+// still open at the end of the program, it gets five seconds [L-28]. In the child of a fork, it
+// only warns. Thread-safe.
 
 #ifndef RASPUTIN_CLIENT_TIMESERIES_RECORDER_H_
 #define RASPUTIN_CLIENT_TIMESERIES_RECORDER_H_

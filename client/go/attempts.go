@@ -71,7 +71,7 @@ func (a *attempts) outOfTime() *Error {
 	return a.end(a.last.because(context.DeadlineExceeded))
 }
 
-// waitBeforeRepeat returns the wait that follows so many earlier ones, or false if there is no
+// waitBeforeRepeat returns the wait that follows this many earlier ones, or false if there is no
 // time.
 func waitBeforeRepeat(waits int, most, advice, left time.Duration) (time.Duration, bool) {
 	if advice >= left {

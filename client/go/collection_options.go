@@ -52,7 +52,8 @@ type Durability int32
 const (
 	// DurabilityQuorum waits for a quorum, as the zero value does.
 	DurabilityQuorum = Durability(typev1.Durability_DURABILITY_QUORUM)
-	// DurabilityAsync allows early answers, whose writes are lost if the leader fails at once.
+	// DurabilityAsync allows leader-only acknowledgements, whose writes are lost if the leader
+	// fails at once.
 	DurabilityAsync = Durability(typev1.Durability_DURABILITY_ASYNC)
 )
 

@@ -33,7 +33,8 @@ type follower[R any] struct {
 	link   link
 	stream grpc.ClientStream
 	cancel context.CancelFunc
-	// Since the last call of served, so many streams broke, and next took so long after the first.
+	// Since the last call of served, this many streams broke, and next took so long after the
+	// first.
 	breaks  int
 	failing time.Duration
 	// opening is the response that begin has received, until next returns it.

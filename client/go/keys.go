@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// Only sets can be answered early, so the other writes have the quorum that they may ask for.
+	// Only sets can be acknowledged by the leader alone, so the other writes have the quorum that
+	// they may ask for.
 	deleteOptions = collectionOption | quorumOption
 	setOptions    = deleteOptions | expiryOption | leaseOption | keepExpiryOption
 )

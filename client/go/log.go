@@ -84,7 +84,7 @@ func WithRecordTime(t time.Time) Option {
 // so a copy can keep the offsets of its original.
 func WithBeyondEnd() Option { return Option{name: "WithBeyondEnd", kind: beyondEndOption} }
 
-// PartitionOf returns the partition of a key among so many, as all clients of Rasputin choose it.
+// PartitionOf returns the partition of a key among this many, as all clients of Rasputin choose it.
 // The count must be positive.
 func PartitionOf(key string, count int) int {
 	return int(crc32.ChecksumIEEE([]byte(key)) % uint32(count))

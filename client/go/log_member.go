@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// A commit has room for two keys for each of so many records, and for the position.
+	// A commit has room for two keys for each of this many records, and for the position.
 	deliveryRecords = 500
 	// Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
 	pollAgainAfter = time.Second

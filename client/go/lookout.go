@@ -18,7 +18,7 @@ const (
 	lastChance   = 50 * time.Millisecond
 	// On a slow network, a health check would wait behind a larger request.
 	watchedBytesMax = 64 << 10
-	witnessesMax    = 5
+	standbysMax     = 5
 )
 
 // A lookout is the state of one channel's watched calls.
@@ -69,13 +69,13 @@ func (c *Client) keepLookout(l link) {
 	}
 }
 
-// examine leaves the node if it is silent while another one answers. Without that witness, the
+// examine leaves the node if it is silent while another one answers. Without that standby, the
 // cause may be this process, its network, or a load on all nodes.
 func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 	silent := func(limit time.Duration) bool {
 		return c.ping(l, limit) == codes.DeadlineExceeded && quiet()
 	}
-	others := c.endpoints.witnessesFor(l.node)
+	others := c.endpoints.standbysFor(l.node)
 	if len(others) == 0 || l.isKept() {
 		return
 	}
@@ -85,9 +85,9 @@ func (c *Client) examine(l link, patience time.Duration, quiet func() bool) {
 	if !silent(patience) {
 		return
 	}
-	witness, took := c.firstToAnswer(ctx, others, patience)
-	if witness != nil && silent(took+lastChance) {
-		for _, ch := range c.endpoints.abandon(l, witness) {
+	standby, took := c.firstToAnswer(ctx, others, patience)
+	if standby != nil && silent(took+lastChance) {
+		for _, ch := range c.endpoints.abandon(l, standby) {
 			ch.conn.Close()
 		}
 	}
@@ -106,7 +106,7 @@ func (c *Client) firstToAnswer(ctx context.Context, others []*endpoint, patience
 	answered := make(chan testimony, len(others))
 	for i, node := range others {
 		_ = c.spawn(func() {
-			c.sleep(ctx, time.Duration(i)*patience/witnessesMax)
+			c.sleep(ctx, time.Duration(i)*patience/standbysMax)
 			if began := time.Now(); ctx.Err() == nil && c.answersTwice(ctx, node, patience) {
 				answered <- testimony{node, time.Since(began)}
 			}
@@ -160,21 +160,21 @@ func (c *Client) ping(l link, limit time.Duration) codes.Code {
 	return codes.OK
 }
 
-// witnessesFor returns the next few endpoints that are neither this one nor avoided.
-func (e *endpoints) witnessesFor(suspect *endpoint) []*endpoint {
+// standbysFor returns the next few endpoints that are neither this one nor avoided.
+func (e *endpoints) standbysFor(suspect *endpoint) []*endpoint {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	others := slices.DeleteFunc(slices.Concat(e.all[e.current:], e.all[:e.current]),
 		func(node *endpoint) bool {
 			return node.String() == suspect.String() || time.Now().Before(node.avoidedUntil)
 		})
-	return others[:min(len(others), witnessesMax)]
+	return others[:min(len(others), standbysMax)]
 }
 
 // abandon avoids the link's node as an endpoint and as a leader. It returns its channels for short
 // calls, which the caller must close so that those are repeated. Channels with transfers stay.
-func (e *endpoints) abandon(l link, witness *endpoint) []*channel {
-	e.moveTo(witness)
+func (e *endpoints) abandon(l link, standby *endpoint) []*channel {
+	e.moveTo(standby)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.lookUp()

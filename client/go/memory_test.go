@@ -177,7 +177,7 @@ func TestASourceThatIsCutOffIsNotPublished(t *testing.T) {
 	}
 }
 
-// zeros serves an object of so many MiB, with this checksum of the whole.
+// zeros serves an object of this many MiB, with this checksum of the whole.
 func zeros(size uint64, whole uint32) fakeNode {
 	piece := make([]byte, mib)
 	const method = objectv1.ObjectService_Get_FullMethodName

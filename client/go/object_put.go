@@ -1,4 +1,4 @@
-// This file writes objects. A small one is a single Put, and a larger one is an upload in pieces.
+// This file writes objects. A small one is a single Put, and a larger one is an upload in chunks.
 
 package rasputin
 
@@ -21,7 +21,7 @@ const (
 	piecesUnderWay      = 8
 	// An upload that cannot be aborted in this time is left to end by itself.
 	abortTime = time.Second
-	// The node counts the pieces of a large object range after range.
+	// The node counts the chunks of a large object range after range.
 	publishTimePerGiB = 500 * time.Millisecond
 )
 
@@ -180,7 +180,7 @@ func (u *upload) run(ctx context.Context, how *objectv1.PutOptions, size uint64,
 	return putResultOf(response.Result), err
 }
 
-// sendPieces returns the first error of the source or of any piece, when no piece is under way.
+// sendPieces returns the first error of the source or of any chunk, when no chunk is under way.
 func (u *upload) sendPieces(outer context.Context, source io.Reader) error {
 	ctx, cancel := context.WithCancel(outer)
 	defer cancel()
@@ -245,7 +245,7 @@ func (u *upload) startPiece(ctx context.Context, data []byte, done func(error)) 
 	})
 }
 
-// prolong keeps the upload open while the source is slow. If a failure matters, the next piece or
+// prolong keeps the upload open while the source is slow. If a failure matters, the next chunk or
 // Publish will tell.
 func (u *upload) prolong(ctx context.Context) {
 	for {
@@ -259,7 +259,7 @@ func (u *upload) prolong(ctx context.Context) {
 	}
 }
 
-// abort frees the space of the pieces, also after a cancellation.
+// abort frees the space of the chunks, also after a cancellation.
 func (u *upload) abort(ctx context.Context) {
 	p := u.plan
 	p.timeout = min(p.timeout, abortTime)

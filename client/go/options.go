@@ -174,7 +174,7 @@ func At(version Version) Option {
 		func(s *settings) { s.at = uint64(version) }}
 }
 
-// AtLeast waits until the data has passed a version, such as that of an early answer.
+// AtLeast waits until the data has passed a version, such as that of a leader-only acknowledgement.
 func AtLeast(version Version) Option {
 	return Option{"AtLeast", atLeastOption, nil, func(s *settings) { s.atLeast = uint64(version) }}
 }
@@ -209,14 +209,14 @@ func WithLease(id LeaseID) Option {
 // [ErrFailedPrecondition]. It excludes [WithLease], and a batch refuses it.
 func WithKeepExpiry() Option { return Option{name: "WithKeepExpiry", kind: keepExpiryOption} }
 
-// WithQuorum waits for a quorum even in a collection that allows early answers.
+// WithQuorum waits for a quorum even in a collection that allows leader-only acknowledgements.
 func WithQuorum() Option {
 	return Option{"WithQuorum", quorumOption, nil,
 		func(s *settings) { s.durability = typev1.Durability_DURABILITY_QUORUM }}
 }
 
-// WithLimit ends a scan after so many keys, or a read of a log after so many offsets. With 0 there
-// is no limit.
+// WithLimit ends a scan after this many keys, or a read of a log after this many offsets. With 0
+// there is no limit.
 func WithLimit(count int) Option {
 	return Option{"WithLimit", limitOption, checkNotNegative("the limit", count),
 		func(s *settings) { s.limit = uint64(count) }}
@@ -228,7 +228,7 @@ func WithKeysOnly() Option { return Option{name: "WithKeysOnly", kind: keysOnlyO
 // WithReverse makes a scan descend from the end of its interval, where [WithLimit] then begins.
 func WithReverse() Option { return Option{name: "WithReverse", kind: reverseOption} }
 
-// WithPageSize makes a scan fetch at most so many keys at a time. The default and the most is
+// WithPageSize makes a scan fetch at most this many keys at a time. The default and the most is
 // 1,000.
 func WithPageSize(count int) Option {
 	return Option{"WithPageSize", pageSizeOption, checkNotNegative("the size of a page", count),
@@ -271,7 +271,8 @@ func WithMaxWait(wait time.Duration) Option {
 		func(s *settings) { s.maxWait = wait }}
 }
 
-// WithPartitions gives each stream of a new log collection so many partitions. The default is one.
+// WithPartitions gives each stream of a new log collection this many partitions. The default is
+// one.
 func WithPartitions(count int) Option {
 	return Option{"WithPartitions", partitionsOption,
 		cmp.Or(checkNotNegative("the number of partitions", count), checkPartition(count)),

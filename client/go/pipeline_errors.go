@@ -8,7 +8,7 @@ import (
 	"fmt"
 )
 
-// Beyond so many unread errors of a kind, only their number and the latest one are kept.
+// Beyond this many unread errors of a kind, only their number and the latest one are kept.
 const unreadKeptMax = 1024
 
 // An errorTally has the unread errors of one kind since the last report.

@@ -12,7 +12,7 @@ import (
 	typev1 "rasputin.example/rasputin.git/client/go/gen/rasputin/type/v1"
 )
 
-// The cluster remembers so many numbers of a client.
+// The cluster remembers this many numbers of a client.
 const numbersRemembered = 1024
 
 // After a longer pause between two writes, the process may be a clone of a memory snapshot.
@@ -35,7 +35,7 @@ type requestIDs struct {
 	lastMs  int64 // The last write began then, by the wall clock.
 }
 
-// begin takes so many numbers of the first client id with room, and draws one if none has any.
+// begin takes this many numbers of the first client id with room, and draws one if none has any.
 // After a pause, it drops all ids. Open writes keep theirs in their requests.
 func (r *requestIDs) begin(count int, now time.Time) *typev1.RequestId {
 	r.mu.Lock()

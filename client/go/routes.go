@@ -16,7 +16,7 @@ import (
 
 const (
 	routeTrustTime = 500 * time.Millisecond
-	// While nothing changes, so much time and so many requests lie between two lookups. The
+	// While nothing changes, so much time and this many requests lie between two lookups. The
 	// first one waits too, because a connection to a leader costs more than a few calls save.
 	timePerLookup = 10 * time.Millisecond
 	usesPerLookup = 64
@@ -64,7 +64,7 @@ type routes struct {
 
 	lookingUp bool
 	alert     bool // The last lookups have brought news.
-	eager     int  // So many further ones must bring none before that ends.
+	eager     int  // This many further ones must bring none before that ends.
 	uses      int
 	lookedUp  time.Time
 	newsAt    time.Time

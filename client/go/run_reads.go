@@ -17,7 +17,7 @@ type runReads struct {
 	client *Client
 	turn   *turn
 	all    []Comparison
-	// The summary stands for so many of the first reads.
+	// The summary stands for this many of the first reads.
 	summary    []*txnv1.Comparison
 	summarised int
 	// lost is set once a read is out of date, which ends the run.
@@ -87,7 +87,7 @@ func (r *runReads) add(ctx context.Context, s *settings, reads ...Comparison) er
 	return nil
 }
 
-// note takes a success that covers so many reads.
+// note takes a success that covers this many reads.
 func (r *runReads) note(response *txnv1.CommitResponse, count int) {
 	r.summary, r.summarised = response.Summary, 0
 	if len(r.summary) > 0 {

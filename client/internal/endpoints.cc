@@ -79,8 +79,8 @@ Endpoints::Endpoints(const ClientOptions& options)
       book_(addresses_, options.random_first_endpoint),
       size_(book_.size()),
       lookout_(options.attempt_time_max,
-               {[this](const grpc::Channel* quiet) { return WitnessesFor(quiet); },
-                [this](const grpc::Channel* witness) { PassOverTo(witness); }}) {}
+               {[this](const grpc::Channel* quiet) { return StandbysFor(quiet); },
+                [this](const grpc::Channel* standby) { PassOverTo(standby); }}) {}
 
 std::shared_ptr<Endpoints::Lane> Endpoints::LaneTo(const std::string& address, bool waiting,
                                                    const Referral* referral) {
@@ -312,7 +312,7 @@ std::vector<std::shared_ptr<grpc::Channel>> Endpoints::Channels() {
   return std::move(candidates->channels);
 }
 
-std::optional<Lookout::Witnesses> Endpoints::WitnessesFor(const grpc::Channel* channel) {
+std::optional<Lookout::Standbys> Endpoints::StandbysFor(const grpc::Channel* channel) {
   const std::string address = AddressOf(channel);
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto node = nodes_.find(address);
@@ -320,12 +320,12 @@ std::optional<Lookout::Witnesses> Endpoints::WitnessesFor(const grpc::Channel* c
   for (const std::shared_ptr<Lane>& lane : node->second.lanes) {
     if (lane->channel.get() == channel && Clock::now() < lane->kept_until) return std::nullopt;
   }
-  Lookout::Witnesses witnesses{NewChannelWith(*credentials_, address), {}};
+  Lookout::Standbys standbys{NewChannelWith(*credentials_, address), {}};
   for (size_t rank = 0; rank < book_.size(); ++rank) {
-    if (book_.at(rank) != address && witnesses.others.size() < Lookout::kWitnessesMax)
-      witnesses.others.push_back(ChannelTo(book_.at(rank), /*waiting=*/false));
+    if (book_.at(rank) != address && standbys.others.size() < Lookout::kStandbysMax)
+      standbys.others.push_back(ChannelTo(book_.at(rank), /*waiting=*/false));
   }
-  return witnesses;
+  return standbys;
 }
 
 void Endpoints::SetLate(const grpc::Channel* channel, bool late) {

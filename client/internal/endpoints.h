@@ -66,7 +66,7 @@ class Endpoints {
   // Returns a channel to each endpoint, the present one first, and connects none. There are none
   // without usable credentials.
   std::vector<std::shared_ptr<grpc::Channel>> Channels();
-  // Returns the address of a channel from Connect or Pick, or "" if it has been replaced.
+  // Returns the address of a channel from Connect, or "" if it has been replaced.
   std::string AddressOf(const grpc::Channel* channel);
   // Returns whether the user has named this address.
   bool IsEndpoint(const std::string& address);
@@ -144,7 +144,7 @@ class Endpoints {
   RollCall* Roll();
   // Waits for the roll call. Returns no value if another endpoint should be tried.
   std::optional<Connection> Admit(Connection connection, const WaitOptions& wait);
-  std::optional<Lookout::Witnesses> WitnessesFor(const grpc::Channel* channel);
+  std::optional<Lookout::Standbys> StandbysFor(const grpc::Channel* channel);
   void SetLate(const grpc::Channel* channel, bool late);
   // Keeps the connections the longer, the longer a call has waited for one of them.
   void NoteWait(std::chrono::steady_clock::duration waited);

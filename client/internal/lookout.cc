@@ -15,7 +15,7 @@ namespace {
 
 constexpr Lookout::Clock::duration kQuietTimeMin = std::chrono::milliseconds(500);
 constexpr auto kLastChanceOfSilentNode = std::chrono::milliseconds(50);
-constexpr auto kWitnessPollInterval = std::chrono::milliseconds(2);
+constexpr auto kStandbyPollInterval = std::chrono::milliseconds(2);
 
 // Asks one channel after another, without waiting for the former ones. Returns the first to answer
 // and the time at which it was asked, or null.
@@ -23,7 +23,7 @@ std::pair<Lookout::Channel, Lookout::Clock::time_point> FirstToAnswer(
     const std::vector<Lookout::Channel>& channels, Lookout::Clock::duration patience,
     const Cancellation& closing, const HealthCheck* beside) {
   using Clock = Lookout::Clock;
-  const Clock::duration head_start = patience / int{Lookout::kWitnessesMax};
+  const Clock::duration head_start = patience / int{Lookout::kStandbysMax};
   const Clock::time_point end = Clock::now() + 3 * patience;
   std::deque<HealthCheck> checks;
   std::vector<Clock::time_point> asked_at;
@@ -35,7 +35,7 @@ std::pair<Lookout::Channel, Lookout::Clock::time_point> FirstToAnswer(
     }
     bool has_waited = false;
     for (size_t i = 0; i < checks.size(); ++i) {
-      if (!checks[i].EndsWithin(kWitnessPollInterval)) {
+      if (!checks[i].EndsWithin(kStandbyPollInterval)) {
         has_waited = true;
       } else if (checks[i].Await().ok()) {
         return {channels[i], asked_at[i]};
@@ -136,42 +136,42 @@ void Lookout::Patrol(Clock::time_point first_due) {
 }
 
 void Lookout::Examine(Line* line, Channel channel, Clock::time_point since) {
-  const Channel witness = Convict(channel, [&] {
+  const Channel standby = Convict(channel, [&] {
     const std::lock_guard<std::mutex> lock(mutex_);
     return line->quiet_since == since && line->transfers == 0;
   });
-  if (witness != nullptr) ports_.move_to(witness.get());
+  if (standby != nullptr) ports_.move_to(standby.get());
   const std::lock_guard<std::mutex> lock(mutex_);
   line->quiet_since = Clock::now();
   line->examined = false;
-  if (witness == nullptr) return;
+  if (standby == nullptr) return;
   for (Watched& call : line->calls) {
     call.abandoned = true;
     call.context->TryCancel();
   }
 }
 
-// Without a witness, the cause may be this process, its network, or a load on all nodes.
+// Without a standby, the cause may be this process, its network, or a load on all nodes.
 Lookout::Channel Lookout::Convict(const Channel& channel,
                                   const std::function<bool()>& is_quiet) const {
-  const std::optional<Witnesses> witnesses = ports_.witnesses_for(channel.get());
-  if (!witnesses.has_value()) return nullptr;
+  const std::optional<Standbys> standbys = ports_.standbys_for(channel.get());
+  if (!standbys.has_value()) return nullptr;
   HealthCheck first(channel, patience_, &closing_);
   if (first.EndsWithin(patience_ / 2)) return nullptr;
   // The checks on the old connection may wait behind a large response, which no request foretells.
   // The fresh one connects while this thread waits for any of them.
-  HealthCheck fresh(witnesses->fresh, 10 * patience_, &closing_, &first);
+  HealthCheck fresh(standbys->fresh, 10 * patience_, &closing_, &first);
   const auto stays_silent = [&](HealthCheck* check) {
     return check->Await().error_code() == grpc::StatusCode::DEADLINE_EXCEEDED && is_quiet() &&
-           witnesses->fresh->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY;
+           standbys->fresh->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY;
   };
   if (!stays_silent(&first)) return nullptr;
-  const auto [witness, began] = FirstToAnswer(witnesses->others, patience_, closing_, &first);
+  const auto [standby, began] = FirstToAnswer(standbys->others, patience_, closing_, &first);
   // With the second check, the fresh connection has had time for four round trips.
-  if (witness == nullptr || !HealthCheck(witness, patience_, &closing_, &first).Await().ok())
+  if (standby == nullptr || !HealthCheck(standby, patience_, &closing_, &first).Await().ok())
     return nullptr;
   HealthCheck last(channel, Clock::now() - began + kLastChanceOfSilentNode, &closing_, &first);
-  return stays_silent(&last) ? witness : nullptr;
+  return stays_silent(&last) ? standby : nullptr;
 }
 
 }  // namespace rasputin::client

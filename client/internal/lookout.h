@@ -32,10 +32,10 @@ class Lookout {
 
   // On a slow network, a health check would wait behind a larger request.
   static constexpr size_t kWatchedBytesMax = 64 << 10;
-  static constexpr size_t kWitnessesMax = 5;
+  static constexpr size_t kStandbysMax = 5;
 
   // These channels need not be connected yet.
-  struct Witnesses {
+  struct Standbys {
     Channel fresh;                // It is a new one to the address of the quiet channel.
     std::vector<Channel> others;  // They lead to the next endpoints, which may be the same node.
   };
@@ -43,7 +43,7 @@ class Lookout {
   // They are called on the lookout's threads.
   struct Ports {
     // Returns no value if the client must stay with this channel.
-    std::function<std::optional<Witnesses>(const grpc::Channel*)> witnesses_for;
+    std::function<std::optional<Standbys>(const grpc::Channel*)> standbys_for;
     std::function<void(const grpc::Channel*)> move_to;
   };
 

@@ -50,15 +50,15 @@ std::string RowKey(absl::string_view name, char kind) {
   return key.append({'\0', '\1', kind});
 }
 
-std::string PieceKey(const PutPieceRequest& piece) {
-  std::string key = RowKey(piece.name(), '\3');
-  for (const uint64_t number : {piece.upload_id(), piece.offset()}) {
+std::string PieceKey(const PutPieceRequest& chunk) {
+  std::string key = RowKey(chunk.name(), '\3');
+  for (const uint64_t number : {chunk.upload_id(), chunk.offset()}) {
     for (int shift = 56; shift >= 0; shift -= 8) key.push_back(static_cast<char>(number >> shift));
   }
   return key;
 }
 
-// Threads that send the pieces of one upload, and prolong it while none come.
+// Threads that send the chunks of one upload, and prolong it while none come.
 class PieceSenders {
  public:
   PieceSenders(const ObjectTransfer* transfer, const object::v1::BeginUploadResponse& upload)
@@ -67,17 +67,17 @@ class PieceSenders {
       threads_.push_back(StartQuietThread("object-put", [this] { Run(); }));
   }
 
-  // Waits for a free thread, and exchanges `piece` for a used one, whose memory serves again.
-  // Returns the first error of any piece.
-  absl::Status Send(PutPieceRequest* piece) {
+  // Waits for a free thread, and exchanges `chunk` for a used one, whose memory serves again.
+  // Returns the first error of any chunk.
+  absl::Status Send(PutPieceRequest* chunk) {
     std::unique_lock<std::mutex> lock(mutex_);
-    offered_ = piece;
+    offered_ = chunk;
     work_.notify_one();
     taken_.wait(lock, [this] { return offered_ == nullptr; });
     return status_;
   }
 
-  // Waits for all pieces. It must be called once.
+  // Waits for all chunks. It must be called once.
   absl::Status Finish() {
     {
       const std::lock_guard<std::mutex> lock(mutex_);
@@ -91,29 +91,29 @@ class PieceSenders {
  private:
   void Run() {
     const std::chrono::milliseconds idle_max(upload_.prolong_every_ms());
-    PutPieceRequest piece;
+    PutPieceRequest chunk;
     std::unique_lock<std::mutex> lock(mutex_);
     while (true) {
       work_.wait_for(lock, idle_max, [this] { return offered_ != nullptr || finished_; });
       if (finished_) return;
-      const bool has_piece = offered_ != nullptr;
-      if (has_piece) piece.Swap(std::exchange(offered_, nullptr));
+      const bool has_chunk = offered_ != nullptr;
+      if (has_chunk) chunk.Swap(std::exchange(offered_, nullptr));
       taken_.notify_one();
       if (!status_.ok()) continue;
       lock.unlock();
-      const absl::Status status = has_piece ? Put(piece) : Prolong();
+      const absl::Status status = has_chunk ? Put(chunk) : Prolong();
       lock.lock();
       // If a failure to prolong matters, the next call will tell.
-      if (has_piece) status_.Update(status);
+      if (has_chunk) status_.Update(status);
     }
   }
 
-  absl::Status Put(const PutPieceRequest& piece) const {
-    const std::string key = PieceKey(piece);
+  absl::Status Put(const PutPieceRequest& chunk) const {
+    const std::string key = PieceKey(chunk);
     CallPlan plan = transfer_->PatientPlan(/*mutation=*/false);
     plan.key = &key;
     object::v1::PutPieceResponse response;
-    return transfer_->Call(plan, "PutPiece", piece, &response);
+    return transfer_->Call(plan, "PutPiece", chunk, &response);
   }
 
   absl::Status Prolong() const {
@@ -255,20 +255,20 @@ absl::Status ObjectTransfer::SendChunks(const object::v1::BeginUploadResponse& u
                                         const ReadChunk& read,
                                         object::v1::PublishRequest* publish) const {
   PieceSenders senders(this, upload);
-  PutPieceRequest piece;
+  PutPieceRequest chunk;
   absl::Status status;
   while (status.ok()) {
-    status = read(upload.piece_bytes(), piece.mutable_data());
-    if (!status.ok() || piece.data().empty()) break;
-    piece.set_collection(collection_);
-    piece.set_name(name_);
-    piece.set_upload_id(upload.upload_id());
-    piece.set_offset(publish->size());
-    piece.set_crc32c(api::Crc32c(piece.data()));
-    publish->set_crc32c(api::JoinCrc32c(publish->crc32c(), piece.crc32c(), piece.data().size()));
-    publish->set_size(publish->size() + piece.data().size());
+    status = read(upload.piece_bytes(), chunk.mutable_data());
+    if (!status.ok() || chunk.data().empty()) break;
+    chunk.set_collection(collection_);
+    chunk.set_name(name_);
+    chunk.set_upload_id(upload.upload_id());
+    chunk.set_offset(publish->size());
+    chunk.set_crc32c(api::Crc32c(chunk.data()));
+    publish->set_crc32c(api::JoinCrc32c(publish->crc32c(), chunk.crc32c(), chunk.data().size()));
+    publish->set_size(publish->size() + chunk.data().size());
     if (publish->size() > upload.present_bytes()) {
-      status = senders.Send(&piece);
+      status = senders.Send(&chunk);
     } else if (publish->size() == upload.present_bytes() &&
                publish->crc32c() != upload.present_crc32c()) {
       status = absl::AlreadyExistsError("the upload has other bytes: begin another one");

@@ -23,8 +23,8 @@ namespace rasputin::client {
 // Makes calls of ObjectService that concern one object.
 class ObjectTransfer {
  public:
-  // Replaces `piece` by the next `size` bytes. It gives fewer only at the end.
-  using ReadChunk = std::function<absl::Status(size_t size, std::string* piece)>;
+  // Replaces `chunk` by the next `size` bytes. It gives fewer only at the end.
+  using ReadChunk = std::function<absl::Status(size_t size, std::string* chunk)>;
 
   ObjectTransfer(Caller caller, std::string collection, std::string name);
 
@@ -45,7 +45,7 @@ class ObjectTransfer {
                     const google::protobuf::MessageLite& request,
                     google::protobuf::MessageLite* response) const;
 
-  // Sends the pieces that an upload lacks, and adds all to the size and the checksum of `publish`.
+  // Sends the chunks that an upload lacks, and adds all to the size and the checksum of `publish`.
   // If the upload has other bytes than those that are read, the error is ALREADY_EXISTS.
   absl::Status SendChunks(const object::v1::BeginUploadResponse& upload, const ReadChunk& read,
                           object::v1::PublishRequest* publish) const;

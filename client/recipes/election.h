@@ -32,7 +32,7 @@ class Election {
   // `options.holder` names this candidate. The client must outlive the election and its locks.
   Election(Client* client, LockOptions options) : client_(client), options_(std::move(options)) {}
 
-  // Waits until this candidate leads. He does so until the lock is lost or released.
+  // Waits until this candidate leads. It leads until the lock is lost or released.
   absl::StatusOr<std::unique_ptr<Lock>> Campaign(const WaitOptions& wait = {}) const;
   // Returns the present leader, if there is one.
   absl::StatusOr<std::optional<Leader>> Current() const;

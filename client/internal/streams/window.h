@@ -24,8 +24,8 @@ namespace rasputin::client {
 
 class Window {
  public:
-  // `wake` interrupts the sleep of the pipeline's thread. It is not called again before
-  // EndSleep(true).
+  // `wake` interrupts the sleep of the pipeline's thread. It is called once
+  // until EndSleep(true) allows the next call.
   Window(size_t operations_max, size_t bytes_max, std::function<void()> wake);
 
   // Waits for room, unless the caller is a callback.

@@ -3,7 +3,7 @@
 
 const { refusal } = require('./errors');
 
-// Each row counts with so many further bytes.
+// Each row counts with this many further bytes.
 const ROW_BYTES = 128;
 // Expired rows are looked for about once a second. The upper 48 bits of a version are milliseconds.
 const SWEEP_STEP = 1000n << 16n;

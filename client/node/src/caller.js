@@ -196,7 +196,7 @@ class Caller {
    * @param {Method} method
    * @param {Message} request
    * @param {Plan} plan
-   * @param {number} count The request takes so many numbers.
+   * @param {number} count The request takes this many numbers.
    */
   async write(method, request, plan, count = 1) {
     request.requestId = this.ids.begin(count);

@@ -43,7 +43,7 @@ function infoOf({ id, name, type, ready, dropping, overQuota, options }) {
 }
 
 class PartitionCounts {
-  /** So many appends without a key have taken their turn among the partitions. */
+  /** This many appends without a key have taken their turn among the partitions. */
   turns = 0;
   /** @type {Map<string, {count: number, askedAt: number}>} */
   #known = new Map();

@@ -27,7 +27,7 @@ const REDIAL_FIRST_MS = 25;
 const REDIAL_MAX_MS = 400;
 // A node takes 1,024 calls on a connection, and lets further ones wait without a word [L-12].
 const LASTING_CALLS_MAX = 500;
-// A host that hangs up in so many handshakes in a row refuses them.
+// A host that hangs up in this many handshakes in a row refuses them.
 const HANG_UPS_MAX = 3;
 
 class Endpoint {

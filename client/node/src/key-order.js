@@ -9,7 +9,7 @@ const { RasputinError, unmet } = require('./errors');
 
 // Beyond this, the pipeline refuses all keys instead of remembering further ones.
 const BARRED_BYTES_MAX = 16 << 20;
-// Each barred key counts with so many further bytes.
+// Each barred key counts with this many further bytes.
 const KEY_BYTES = 256;
 
 /** @param {unknown} error */

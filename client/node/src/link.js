@@ -82,7 +82,7 @@ class Link {
   keptUntil = 0;
   /** The link carries only calls that last, or only others. Its first call decides [L-12]. */
   forLasting = /** @type {boolean | undefined} */ (undefined);
-  /** So many calls are open that may last for ever. */
+  /** This many calls are open that may last for ever. */
   lasting = 0;
   /** A single call or a pipeline has got an answer. */
   answered = false;
@@ -90,7 +90,7 @@ class Link {
   cluster = 0n;
   /** The link then had its last answer, or got a watched call while it had none [L-35]. */
   quietSince = 0;
-  /** So many streams and large requests are under way. They explain any silence. */
+  /** This many streams and large requests are under way. They explain any silence. */
   transfers = 0;
   /** @type {Set<grpc.ClientUnaryCall | undefined>} */
   #singleCalls = new Set();

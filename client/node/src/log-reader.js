@@ -58,7 +58,7 @@ function recordsOf(response, partition, until = LAST_OFFSET) {
 class Places {
   /** @type {Map<number, {next: bigint, end: bigint}>} */
   #places = new Map();
-  /** So many partitions have not reached their end. */
+  /** This many partitions have not reached their end. */
   #open = 0;
   #follow;
   #left;

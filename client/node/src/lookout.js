@@ -19,7 +19,7 @@ const { probe } = require('./probe');
 
 const QUIET_MIN_MS = 500;
 const LAST_CHANCE_MS = 50;
-const WITNESSES_MAX = 5;
+const STANDBYS_MAX = 5;
 
 /**
  * @param {Link} link
@@ -79,7 +79,7 @@ class Lookout {
   }
 
   /**
-   * Leaves the node if it is silent while another one answers. Without that witness, the cause may
+   * Leaves the node if it is silent while another one answers. Without that standby, the cause may
    * be this process, its network, or a load on all nodes.
    * @param {OpenRoute} route
    * @param {Scope} scope ends afterwards.
@@ -93,27 +93,27 @@ class Lookout {
       const outcome = await ping(link, ms).catch((failure) => failure.details?.code);
       return outcome === 'DEADLINE_EXCEEDED' && isQuiet(link, since);
     };
-    const ask = async (/** @type {Endpoint} */ witness, /** @type {number} */ rank) => {
-      await race.sleep((rank * this.#patienceMs) / WITNESSES_MAX, false);
+    const ask = async (/** @type {Endpoint} */ standby, /** @type {number} */ rank) => {
+      await race.sleep((rank * this.#patienceMs) / STANDBYS_MAX, false);
       const began = performance.now();
-      if (!witness.link(credentials.tls, false)) await race.race(witness.dial(credentials.tls));
-      const other = witness.link(credentials.tls, false);
+      if (!standby.link(credentials.tls, false)) await race.race(standby.dial(credentials.tls));
+      const other = standby.link(credentials.tls, false);
       if (!other) throw new Error('no link');
       await ping(other, this.#patienceMs);
       // With this second check, the fresh connection has had time for four round trips.
       await ping(other, this.#patienceMs);
-      return { witness, ms: performance.now() - began };
+      return { standby, ms: performance.now() - began };
     };
     const race = scope.child();
-    const others = this.#cluster.othersThan(endpoint).slice(0, WITNESSES_MAX);
+    const others = this.#cluster.othersThan(endpoint).slice(0, STANDBYS_MAX);
     if (others.length === 0 || performance.now() < link.keptUntil) return;
     this.#connectAfresh(route, scope).catch(ignore);
     if (!(await isSilent(this.#patienceMs))) return;
     // Any of them may be a further address of the silent node, so none waits for the former.
-    const { witness, ms } = await Promise.any(others.map(ask));
+    const { standby, ms } = await Promise.any(others.map(ask));
     race.end();
     if (!(await isSilent(ms + LAST_CHANCE_MS))) return;
-    this.#cluster.moveTo(witness);
+    this.#cluster.moveTo(standby);
     link.abandon();
   }
 

@@ -15,7 +15,7 @@ const { toBigInt } = require('./wire');
 /** @import { Caller, Plan } from './caller' */
 /** @import { Message } from './wire' */
 
-// A commit has room for two keys for each of so many records, and for the position.
+// A commit has room for two keys for each of this many records, and for the position.
 const DELIVERY_RECORDS = 500;
 // Only a poll stores the marks and shares the partitions, so it comes before older deliveries.
 const POLL_AGAIN_MS = 1000;

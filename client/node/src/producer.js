@@ -16,7 +16,7 @@ const { EMPTY, root } = require('./wire');
 const CALL_RECORDS_MAX = 1024;
 const CALL_BYTES_MAX = 1 << 20;
 const UNANSWERED_BYTES_MAX = 16 << 20;
-// Each record counts with so many further bytes, so that empty ones cannot pile up without end.
+// Each record counts with this many further bytes, so that empty ones cannot pile up without end.
 const RECORD_BYTES = 128;
 const RECORD = root.lookupType('rasputin.log.v1.Record');
 

@@ -5,7 +5,7 @@ const { randomBytes } = require('node:crypto');
 const { closeSync, openSync, readSync } = require('node:fs');
 const { toLong } = require('./wire');
 
-// The cluster remembers so many requests of each client id.
+// The cluster remembers this many requests of each client id.
 const WINDOW = 1024;
 // After a longer pause between two writes, the process may be a clone of a memory snapshot.
 const PAUSE_MS_MAX = 5000;
@@ -94,7 +94,7 @@ class RequestIds {
   #sessions = [];
   #lastMs = 0;
 
-  /** Says whether a write of so many numbers can do without a further client id. */
+  /** Says whether a write of this many numbers can do without a further client id. */
   hasRoom(count = 1) {
     return this.#sessions.length === 0 || this.#sessions.some((session) => session.hasRoom(count));
   }

@@ -51,7 +51,7 @@ class RunReads {
   defeat;
   /** @type {Message[]} */
   #summary = [];
-  /** The summary stands for so many of the first reads. */
+  /** The summary stands for this many of the first reads. */
   #summarised = 0;
   /** @type {WaitingGet[]} */
   #waiting = [];

@@ -1,4 +1,4 @@
-// Writes an object: a small one with one Put, a larger one as an upload of pieces [L-11].
+// Writes an object: a small one with one Put, a larger one as an upload of chunks [L-11].
 'use strict';
 
 const { inScope } = require('./caller');
@@ -16,7 +16,7 @@ const SMALL_BYTES_MAX = 1 << 20;
 const PIECES_UNDER_WAY = 8;
 // An upload that cannot be aborted in this time is left to end by itself.
 const ABORT_MS = 1000;
-// The node counts the pieces of an object range after range.
+// The node counts the chunks of an object range after range.
 const PUBLISH_MS_PER_GIB = 500;
 
 /**
@@ -37,18 +37,18 @@ function patient(plan) {
 async function keepOpen(caller, upload, everyMs, plan) {
   for (;;) {
     await plan.scope.sleep(everyMs, false);
-    // If a failure to prolong matters, the next piece will tell.
+    // If a failure to prolong matters, the next chunk will tell.
     await caller.call(objects.ProlongUpload, upload, plan).catch(ignore);
   }
 }
 
 /**
- * Sends all pieces, and returns the size and checksum of the object.
+ * Sends all chunks, and returns the size and checksum of the object.
  * @param {Caller} caller
  * @param {Message} upload names the upload.
  * @param {number} pieceBytes
  * @param {ByteSource} source
- * @param {Plan} plan Its scope ends with the error of the first piece that fails.
+ * @param {Plan} plan Its scope ends with the error of the first chunk that fails.
  */
 async function sendPieces(caller, upload, pieceBytes, source, plan) {
   const { scope } = plan;

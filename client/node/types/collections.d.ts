@@ -17,7 +17,7 @@ export interface Level {
   intervalMs: number;
   /** At this age a cell moves to the next level, or is deleted. With 0 it stays. */
   keepMs?: number | undefined;
-  /** So many buckets of a histogram count as one. */
+  /** This many buckets of a histogram count as one. */
   bucketsJoined?: number | undefined;
 }
 
@@ -52,7 +52,7 @@ export interface CollectionSettings {
   retentionMs?: number | undefined;
   /** The oldest records of a partition are trimmed beyond this size. */
   retentionBytes?: number | undefined;
-  /** Each stream of a log has so many partitions. The default is 1, and it cannot change. */
+  /** Each stream of a log has this many partitions. The default is 1, and it cannot change. */
   partitions?: number | undefined;
   /** Members of a log's groups get whole batches even after crashes, and no failures count. */
   noRecordIsolation?: boolean | undefined;

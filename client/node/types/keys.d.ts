@@ -29,7 +29,7 @@ export interface ReadOptions extends CallOptions, InCollection {
   stalenessMs?: number | undefined;
   /** The leader asks a quorum first, so that the read relies on no clock. */
   readIndex?: boolean | undefined;
-  /** The read waits for this version, such as that of an early answer. */
+  /** The read waits for this version, such as that of a leader-only acknowledgement. */
   atLeastVersion?: bigint | undefined;
 }
 
@@ -67,7 +67,7 @@ export interface Idempotent {
 
 /** Says when a write may be answered. */
 export interface Durability {
-  /** The answer waits for a quorum, even if the collection allows early answers. */
+  /** The answer waits for a quorum, even if the collection allows leader-only acknowledgements. */
   quorum?: boolean | undefined;
 }
 
@@ -133,7 +133,7 @@ export interface DeleteResult {
 
 /** The options of a scan. */
 export interface ScanOptions extends Interval, ReadOptions {
-  /** The scan has at most so many entries. The limit must be above 0. */
+  /** The scan has at most this many entries. The limit must be above 0. */
   limit?: number | undefined;
   /** The entries descend from the end of the interval, and `limit` counts from there. */
   reverse?: boolean | undefined;
@@ -146,7 +146,7 @@ export interface ScanOptions extends Interval, ReadOptions {
    * for the scan. It can then show a part of a transaction.
    */
   eachPage?: boolean | undefined;
-  /** One page has at most so many entries. The default and the most is 1,000. */
+  /** One page has at most this many entries. The default and the most is 1,000. */
   pageSize?: number | undefined;
 }
 

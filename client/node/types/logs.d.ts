@@ -46,7 +46,7 @@ export interface AppendResult {
   /** It is false if `expectedOffset` was not the next offset. */
   success: boolean;
   partition: number;
-  /** Without `success` this is the partition's next offset. An early answer does not know it. */
+  /** Without `success` this is the partition's next offset. It is unknown before a quorum. */
   firstOffset: bigint | undefined;
   version: bigint;
   /** The records are durable at the leader only, as the collection allows. */
@@ -67,7 +67,7 @@ export interface LogReadOptions extends Omit<ReadOptions, 'collection' | 'readIn
   fromGroup?: string | undefined;
   /** The read waits for new records, instead of stopping at the end that it saw first. */
   follow?: boolean | undefined;
-  /** The read stops after so many offsets of all its partitions. The limit must be above 0. */
+  /** The read stops after this many offsets of all its partitions. The limit must be above 0. */
   limit?: number | undefined;
   /** The read goes on at the oldest record if the next one is trimmed, instead of failing. */
   skipTrimmed?: boolean | undefined;
@@ -126,7 +126,7 @@ export interface ClaimResult {
  * order. After a failure it sends nothing more, and every call rejects with that error.
  */
 export interface Producer extends AsyncDisposable {
-  /** So many of the first records are known to be appended. */
+  /** This many of the first records are known to be appended. */
   readonly appended: number;
   /**
    * After a failure, this has the other accepted records in their order, and otherwise none. If the
@@ -152,7 +152,7 @@ export interface MemberOptions extends CallOptions, Pick<LogReadOptions, 'skipTr
    * that position then fails, and asking for the next delivery joins again. The default is never.
    */
   processingTimeoutMs?: number | undefined;
-  /** A delivery has at most so many records. The default is 500, which fit into one commit. */
+  /** A delivery has at most this many records. The default is 500, which fit into one commit. */
   limit?: number | undefined;
 }
 
@@ -162,7 +162,7 @@ export interface Delivery {
   records: LogRecord[];
   /** A transaction or commit that sets this position makes its writes happen exactly once. */
   position: LogPosition;
-  /** So many members have ended with the first record in hand. The client always sets it. */
+  /** This many members have ended with the first record in hand. The client always sets it. */
   failures?: number;
 }
 

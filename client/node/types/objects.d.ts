@@ -45,7 +45,7 @@ export interface ObjectReadOptions extends CallOptions, Pick<ReadOptions, 'at' |
 export interface DownloadOptions extends ObjectReadOptions {
   /** This is the first byte to read. */
   offset?: number | undefined;
-  /** At most so many bytes are read. The length must be above 0. */
+  /** At most this many bytes are read. The length must be above 0. */
   length?: number | undefined;
 }
 

@@ -17,9 +17,9 @@ export interface Summary {
 export interface Histogram extends Summary {
   /** These buckets have values, in ascending order. */
   buckets: number[];
-  /** Each of `buckets` has so many values. */
+  /** Each of `buckets` has this many values. */
   counts: number[];
-  /** So many of the finest buckets count as one. A histogram to record has 1, the default. */
+  /** This many of the finest buckets count as one. A histogram to record has 1, the default. */
   bucketsJoined?: number | undefined;
 }
 
@@ -111,9 +111,9 @@ export interface QueryResult {
   fromMs: number;
   /** This is the query's step after rounding. */
   stepMs: number;
-  /** So many series meet the conditions. */
+  /** This many series meet the conditions. */
   series: number;
-  /** So many cells were added up. */
+  /** This many cells were added up. */
   cells: number;
   /** These tell people what may surprise, such as a label that no series has. */
   notes: string[];

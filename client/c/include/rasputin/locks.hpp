@@ -104,7 +104,7 @@ inline std::optional<Leader> From(const rasputin_leader& in) {
 // Elects one leader among processes. Client::election makes it.
 class Election {
  public:
-  // Waits until the candidate `name` leads. He does so until the lock is lost or released.
+  // Waits until the candidate `name` leads. It leads until the lock is lost or released.
   Result<Lock> Campaign(std::string_view name, const CampaignOptions& options = {}) const {
     return Lock::Certain(TryCampaign(name, kForever, options));
   }

@@ -26,7 +26,7 @@ typedef struct rasputin_pipeline_options {
   // The timeout applies to each operation, and the cancellation ends all of them. The timeout is
   // five minutes, unless these options or those of the client name one.
   rasputin_call_options call;
-  // Starting an operation waits while so many have no result. The default is 4,096.
+  // Starting an operation waits while this many have no result. The default is 4,096.
   size_t operations_max;
   // It also waits while those have this many bytes. The default is 16 MiB.
   size_t bytes_max;

@@ -22,7 +22,7 @@ _random = random.SystemRandom()
 
 
 def next_wait(waits: int, advice: float, left: float, most: float = _WAIT_MAX) -> float | None:
-    """Returns the seconds before a repeat that follows so many waits, or None if the call ends."""
+    """Returns the seconds to wait after this many earlier waits, or None if the call ends."""
     if advice >= left:
         return None
     backoff: float = min(_FIRST_WAIT * 2 ** min(waits, 16), most) * _random.uniform(0.5, 1)
@@ -45,7 +45,7 @@ class Attempts:
     outlasts_overload = False
     # A conflict or a burst moves the deadline on to this time [L-21].
     queued_deadline = -math.inf
-    # The program has named no timeout, so a queue that advances may add so many seconds [L-2].
+    # The program has named no timeout, so a queue that advances may add this many seconds [L-2].
     queue_seconds = 0.0
     # The first attempt goes to the leader of this request's key [L-17].
     target: Message = None

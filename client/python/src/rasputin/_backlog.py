@@ -28,7 +28,7 @@ _OPEN_BYTES_MAX = 16 << 20
 # Beyond this, a pipeline refuses all keys instead of remembering further ones.
 _BARRED_BYTES_MAX = 16 << 20
 _BARRED_KEY_BYTES = 512
-# The id of an operation, its request id and their tags take at most so many bytes.
+# The id of an operation, its request id and their tags take at most this many bytes.
 _ENVELOPE_BYTES = 64
 # A look at all timers takes long, so it happens at most this often.
 _CHECK_EVERY_SECONDS = 0.004

@@ -5,9 +5,9 @@ import heapq
 from rasputin.errors import CacheTooLargeError
 from rasputin.results import ChangeBatch
 
-# The objects of a row take about so many bytes beside its key and value.
+# The objects of a row take about this many bytes beside its key and value.
 _ROW_BYTES = 200
-# A version has so many bits below its milliseconds.
+# A version has this many bits below its milliseconds.
 _COUNTER_BITS = 16
 
 

@@ -15,7 +15,7 @@ from rasputin._outages import logger
 
 SECONDS = 5.0
 
-# This sends what waits, and waits at most so many seconds for the answers.
+# This sends what waits, and waits at most this many seconds for the answers.
 Finish = Callable[[float], None]
 # This says what is unconfirmed. It learns whether no later run follows.
 Report = Callable[[bool], None]

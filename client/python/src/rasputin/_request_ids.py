@@ -35,7 +35,7 @@ class Numbering:
         return self._next + count - self._lowest_open <= _WINDOW
 
     def begin(self, request_id: Message, count: int, issued_at_ms: int) -> int:
-        """Fills the RequestId of a write that takes so many numbers, and returns the first."""
+        """Fills the RequestId of a write that takes this many numbers, and returns the first."""
         sequence = self._next
         if not self._client_id:
             self._client_id = secrets.randbelow(2**64 - 1) + 1
@@ -69,7 +69,7 @@ class RequestIds:
         self._last_ms = 0
 
     def begin(self, request_id: Message, count: int) -> Ticket:
-        """Fills the RequestId of a write that takes so many numbers. Pass the result to `end`."""
+        """Fills the RequestId of a write that takes this many numbers. Pass the result to `end`."""
         with self._lock:
             now = now_ms()
             if not -PAUSE_MS_MAX <= now - self._last_ms <= PAUSE_MS_MAX:

@@ -42,7 +42,7 @@ class SourceFile:
         return cls(file) if stat.S_ISREG(os.fstat(file.fileno()).st_mode) else None
 
     def read(self, size: int) -> bytes:
-        """Returns up to so many bytes."""
+        """Returns up to this many bytes."""
         if not self.size:  # The files of /proc have content but no size.
             return self._file.read(size)
         data = self._file.read(min(size, self._left))

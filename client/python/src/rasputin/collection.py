@@ -28,7 +28,7 @@ class Level:
     Attributes:
         interval: A cell covers so much time.
         keep: At this age a cell moves to the next level, or is deleted. With 0 it stays.
-        buckets_joined: So many buckets of a histogram count as one.
+        buckets_joined: This many buckets of a histogram count as one.
     """
 
     interval: Duration
@@ -61,7 +61,7 @@ class CollectionOptions(TypedDict, total=False):
         quota_bytes: Beyond this size, writes that add data are refused. 0 is no limit.
         retention: Records of a log are trimmed at this age. With 0 they stay.
         retention_bytes: A partition is trimmed beyond this size. 0 is no limit.
-        partitions: Each stream of a log has so many, by default one. It cannot change.
+        partitions: Each stream of a log has this many, by default one. It cannot change.
         no_record_isolation: Members get whole batches even after crashes, and no failures count.
         keep: Readers of a replaced or deleted object get so long to finish.
         levels: The resolutions of time series, from fine to coarse.

@@ -75,7 +75,7 @@ class AppendResult(Conditional):
 
     Attributes:
         partition: The partition.
-        first_offset: The offset of the first record, or None after an early answer. Without
+        first_offset: The offset of the first record, or None before a quorum has it. Without
             success, this is the partition's next offset.
         version: The version of the append.
         early: Only the leader has the records so far, as their collection allows.

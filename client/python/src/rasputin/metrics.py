@@ -21,7 +21,7 @@ class Histogram:
         last: The value with the latest time.
         buckets: The number of values in each bucket that has any. A value v has the number
             round(100 ln(1 + |v|)) with the sign of v. Its bucket is number // buckets_joined.
-        buckets_joined: So many numbers count as one bucket.
+        buckets_joined: This many numbers count as one bucket.
         last_time: The time of `last`. Only results have it.
     """
 

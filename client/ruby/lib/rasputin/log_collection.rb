@@ -6,7 +6,7 @@ module Rasputin
   # The streams of one collection. It is made by {Client#log}, and is thread-safe. A stream needs no
   # creation. Each method takes +timeout+, the seconds for a call with all its attempts.
   class LogCollection
-    # A commit has room for two keys for each of so many records, and for the position.
+    # A commit has room for two keys for each of this many records, and for the position.
     DELIVERY_RECORDS = 500
     private_constant :DELIVERY_RECORDS
 
@@ -29,7 +29,7 @@ module Rasputin
     # @param spread [Boolean] lets those take the partitions in turn, unless they expect an offset
     # @param expected_offset [Integer, nil] appends only if the first record gets this offset
     # @param time [Time, nil] gives copied records their original time
-    # @param quorum [Boolean] rules out an early answer
+    # @param quorum [Boolean] rules out a leader-only acknowledgement
     # @param idempotency_key [String, nil] see {Client#set}; not with +expected_offset+ or +time+
     # @return [AppendResult]
     def append(stream, records, partition: nil, expected_offset: nil, time: nil, quorum: false,
@@ -48,8 +48,8 @@ module Rasputin
     # Makes a producer. With a block, it closes the producer afterwards, which waits for all
     # records. If the block raises, it cancels the producer instead. After +exit+ or SIGTERM, it
     # first waits up to five seconds.
-    # @param quorum [Boolean] rules out early answers
-    # @param timeout [Numeric, nil] each batch is repeated through outages for so many seconds; the
+    # @param quorum [Boolean] rules out leader-only acknowledgements
+    # @param timeout [Numeric, nil] each batch is tried through outages for this many seconds; the
     #   default is 300, unless the client names a timeout
     # @yieldparam producer [Producer]
     # @return [Object] the value of the block, or else the {Producer}, which you must close
@@ -62,7 +62,7 @@ module Rasputin
     # Makes a member of a group, which joins when it is asked for its first delivery. With a block,
     # it yields each delivery, and closes the member when the block is left.
     # @param group [String] its members share the partitions evenly
-    # @param ttl [Numeric] others take the partitions of a dead member after so many seconds
+    # @param ttl [Numeric] others take the partitions of a dead member after this many seconds
     # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
     # @param limit [Integer, nil] the most records in one delivery; the default is 500
     # @param processing_timeout [Numeric, nil] if a delivery is in hand for more seconds, the member
@@ -92,7 +92,7 @@ module Rasputin
     # @param from_end [Boolean] begins behind the newest record before this call returns
     # @param from_group [String, nil] begins at the position of this group
     # @param follow [Boolean] waits for new records instead of ending
-    # @param limit [Integer, nil] ends after so many offsets of all partitions together
+    # @param limit [Integer, nil] ends after this many offsets of all partitions together
     # @param skip_trimmed [Boolean] passes over trimmed records instead of failing
     # @param at [Integer, nil] see {Client#get}, also for +max_staleness+ and +at_least_version+
     # @yieldparam record [LogRecord]

@@ -79,7 +79,7 @@ module Rasputin
   # @!attribute [r] position
   #   @return [LogPosition] the position behind them
   # @!attribute [r] failures
-  #   @return [Integer] so many members have ended with the first record in hand
+  #   @return [Integer] this many members have ended with the first record in hand
   class Delivery < Value
     fields :partition, :records, :position, :failures
 

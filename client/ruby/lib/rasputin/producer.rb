@@ -12,7 +12,8 @@ module Rasputin
     CALL_RECORDS = 1024
     CALL_BYTES = 1 << 20
     UNANSWERED_BYTES = 16 << 20
-    # Each record counts with so many further bytes, so that empty ones cannot pile up without end.
+    # Each record counts with this many further bytes, so that empty ones cannot pile up without
+    # end.
     RECORD_BYTES = 128
     private_constant :CALL_RECORDS, :CALL_BYTES, :UNANSWERED_BYTES, :RECORD_BYTES
 

@@ -20,7 +20,7 @@ module Rasputin
     #   metrics.record("latency", [12, 20, 31], labels: { host: "web1" })
     # @param values [Numeric, Array<Numeric>, Histogram] single values, or ones that are counted
     # @param time [Time, nil] the time of the values; the default is now, by the cluster's clock
-    # @param quorum [Boolean] rules out an early answer
+    # @param quorum [Boolean] rules out a leader-only acknowledgement
     # @return [RecordResult] a result that names a refused cell, which is not an error
     def record(metric, values, labels: {}, time: nil, quorum: false, timeout: nil)
       record_all([{ metric:, values:, labels:, time: }], quorum:, timeout:)

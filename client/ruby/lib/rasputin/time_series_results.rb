@@ -119,7 +119,7 @@ module Rasputin
   class MetricList < Value
     fields :metrics, :series, :incomplete?
 
-    # The +metric+ has so many +series+. The Hash +labels+ counts the values of up to ten labels.
+    # The +metric+ has this many +series+. The Hash +labels+ counts the values of up to ten labels.
     class Metric < Value
       fields :metric, :series, :labels
     end

@@ -28,7 +28,7 @@ from rasputin.aio._scope import Scope
 from rasputin.aio._turn_lines import TurnLines
 
 T = TypeVar("T")
-# It waits for the results of a producer, a pipeline or a recorder, at most for so many seconds.
+# It waits for the results of a producer, a pipeline or a recorder, at most for this many seconds.
 Finish = Callable[[float], Awaitable[None]]
 
 _CALL_SECONDS = 10.0

@@ -19,7 +19,7 @@ from rasputin.results import Change, ChangeBatch, Entry, WaitResult
 _ASK_SECONDS_MIN = 0.05
 # The answer of a far node may miss a call that is shorter than this [L-13].
 _FAR_ASK_SECONDS = 1.0
-# A version has so many bits below its milliseconds.
+# A version has this many bits below its milliseconds.
 _COUNTER_BITS = 16
 
 

@@ -47,7 +47,7 @@ class KeyCalls:
             at: Reads the state at this version, such as that of a snapshot.
             staleness: Lets any replica answer from a state that is at most this old.
             read_index: Asks a quorum instead of relying on the leader's clock.
-            at_least_version: Waits until this version has passed, such as that of an early answer.
+            at_least_version: Waits until this version has passed, such as that of an earlier write.
             timeout: Replaces the client's timeout.
         """
         key = arguments.key(key)
@@ -79,7 +79,7 @@ class KeyCalls:
             keep_expiry: An existing key keeps its expiry and its lease. `expires_after` then
                 applies only to a new key. Without it, an absent key raises
                 `FailedPreconditionError`.
-            quorum: Waits for a quorum also in a collection that allows early answers.
+            quorum: Rules out a leader-only acknowledgement.
             idempotency_key: Your own name for this write, of up to 256 bytes. For 24 hours, a
                 repeat from any process changes nothing and gets the first answer. Another write
                 with this name raises `AlreadyExistsError`.

@@ -1,4 +1,4 @@
-"""Writes an object: a small one with one call, and a large one in pieces.
+"""Writes an object: a small one with one call, and a large one in chunks.
 
 The caller reads the source, and a few workers send the pieces. So memory does not grow with the
 object.
@@ -34,7 +34,7 @@ class _Reader:
         self._rest = memoryview(b"")
 
     async def read(self, size: int) -> bytes:
-        """Returns so many bytes, or fewer at the end."""
+        """Returns this many bytes, or fewer at the end."""
         data = bytearray()
         while len(data) < size:
             if not self._rest:
@@ -90,7 +90,7 @@ async def _put(
 
 
 class _Upload:
-    """One upload in pieces."""
+    """One upload in chunks."""
 
     def __init__(self, caller: Caller, put_request: Message, timeout: float) -> None:
         self._caller = caller
@@ -144,7 +144,7 @@ class _Upload:
         )
 
     async def _offer(self, piece: Message) -> None:
-        """Hands a piece to a worker. With None, it waits for the answers to all pieces."""
+        """Hands a chunk to a worker. With None, it waits for the answers to all chunks."""
 
         def may_go_on() -> bool:
             return self._offered is None if piece is not None else not self._unanswered

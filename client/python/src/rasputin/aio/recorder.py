@@ -59,7 +59,7 @@ class Recorder:
 
     @property
     def lost(self) -> int:
-        """So many values were refused, dropped, or given up with an unknown outcome."""
+        """This many values were refused, dropped, or given up with an unknown outcome."""
         return self._tally.lost
 
     def series(self, metric: str, labels: Mapping[str, str] | None = None) -> Series:

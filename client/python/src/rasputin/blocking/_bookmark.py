@@ -31,7 +31,7 @@ class Bookmark:
         self.moved = self.seeks = False
         self._stream = stream
         self._start: object = None
-        # A sink had this size, and was offered so many bytes since.
+        # A sink had this size, and was offered this many bytes since.
         self._size: int | None = None
         self._offered = 0
 

@@ -29,7 +29,7 @@ from rasputin.blocking._scope import Scope
 from rasputin.blocking._turn_lines import TurnLines
 
 T = TypeVar("T")
-# It waits for the results of a producer, a pipeline or a recorder, at most for so many seconds.
+# It waits for the results of a producer, a pipeline or a recorder, at most for this many seconds.
 Finish = Callable[[float], None]
 
 _CALL_SECONDS = 10.0

@@ -18,7 +18,7 @@ from rasputin.errors import Code
 
 _QUIET_SECONDS_MIN = 0.5
 _LAST_CHANCE_SECONDS = 0.05
-_WITNESSES_MAX = 5
+_STANDBYS_MAX = 5
 
 
 class Lookout:
@@ -71,9 +71,9 @@ class Lookout:
     def _examine(self, link: Link, since: float, scope: Scope) -> None:
         """Leaves the node if it is silent while another one answers.
 
-        Without that witness, the cause may be this process, its network, or a load on all nodes.
+        Without that standby, the cause may be this process, its network, or a load on all nodes.
         """
-        others = self._nodes.rotation.others_than(link.address)[:_WITNESSES_MAX]
+        others = self._nodes.rotation.others_than(link.address)[:_STANDBYS_MAX]
         if not others or link.is_kept():
             return
         afresh = functools.partial(self._connect_afresh, link, scope)
@@ -85,12 +85,12 @@ class Lookout:
         answers: list[tuple[Address, float]] = []
         for rank, other in enumerate(others):
             ask = functools.partial(self._ask, other, race, answers)
-            runtime.start_later(race, rank * self._patience / _WITNESSES_MAX, ask, "lookout")
+            runtime.start_later(race, rank * self._patience / _STANDBYS_MAX, ask, "lookout")
         race.pause(3 * self._patience)
         if answers:
-            witness, seconds = answers[0]
+            standby, seconds = answers[0]
             if _is_silent(link, since, seconds + _LAST_CHANCE_SECONDS):
-                self._nodes.abandon(link, witness)
+                self._nodes.abandon(link, standby)
 
     def _ask(self, other: Address, race: Scope, answers: list[tuple[Address, float]]) -> None:
         """Ends the race if this address answers, and notes how long that took."""
@@ -104,7 +104,7 @@ class Lookout:
                 link.connection.call(protocol.HEALTH_CHECK_PATH, b"", self._patience)
         except Exception as error:
             # It may be that of an interceptor.
-            logger.debug("%s is no witness: %r", other, error)
+            logger.debug("%s is no standby: %r", other, error)
             return
         answers.append((other, time.monotonic() - began))
         race.end()

@@ -341,13 +341,13 @@ class Nodes:
             self.rotation.move_on(turn)
         return False
 
-    def abandon(self, silent: Link, witness: Address) -> None:
+    def abandon(self, silent: Link, standby: Address) -> None:
         """Leaves a node as an endpoint and as a leader, and has its short calls repeated."""
         target = silent.address.target
         present, turn = self.rotation.present
         if present.target == target:
             self.rotation.move_on(turn)
-        self.rotation.move_to(witness)
+        self.rotation.move_to(standby)
         with self._lock:
             links = {silent, *self._links.values(), *self._direct_links}
         links = {link for link in links if link.address.target == target and not link.transfers}

@@ -1,5 +1,5 @@
 # Generated from aio/_upload.py by client/python/generate.sh. Do not edit.
-"""Writes an object: a small one with one call, and a large one in pieces.
+"""Writes an object: a small one with one call, and a large one in chunks.
 
 The caller reads the source, and a few workers send the pieces. So memory does not grow with the
 object.
@@ -35,7 +35,7 @@ class _Reader:
         self._rest = memoryview(b"")
 
     def read(self, size: int) -> bytes:
-        """Returns so many bytes, or fewer at the end."""
+        """Returns this many bytes, or fewer at the end."""
         data = bytearray()
         while len(data) < size:
             if not self._rest:
@@ -91,7 +91,7 @@ def _put(
 
 
 class _Upload:
-    """One upload in pieces."""
+    """One upload in chunks."""
 
     def __init__(self, caller: Caller, put_request: Message, timeout: float) -> None:
         self._caller = caller
@@ -145,7 +145,7 @@ class _Upload:
         )
 
     def _offer(self, piece: Message) -> None:
-        """Hands a piece to a worker. With None, it waits for the answers to all pieces."""
+        """Hands a chunk to a worker. With None, it waits for the answers to all chunks."""
 
         def may_go_on() -> bool:
             return self._offered is None if piece is not None else not self._unanswered

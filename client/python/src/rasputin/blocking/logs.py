@@ -36,7 +36,7 @@ from rasputin.logs import (
 )
 from rasputin.operations import SetPosition
 
-# A commit has room for two keys for each of so many records, and for the position.
+# A commit has room for two keys for each of this many records, and for the position.
 _DELIVERY_RECORDS = 500
 
 
@@ -76,7 +76,7 @@ class Logs:
             spread: Lets appends without keys and `expected_offset` take the partitions in turn.
             expected_offset: Appends only if the first record gets this offset.
             time: Gives copied records their original time.
-            quorum: Rules out an early answer.
+            quorum: Rules out a leader-only acknowledgement.
             idempotency_key: See `Client.set`. It excludes `expected_offset` and `time`.
             timeout: Replaces the client's timeout.
         """

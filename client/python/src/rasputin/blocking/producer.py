@@ -25,7 +25,7 @@ T = TypeVar("T")
 _CALL_RECORDS_MAX = 1024
 _CALL_BYTES_MAX = 1 << 20
 _UNANSWERED_BYTES_MAX = 16 << 20
-# Each record counts with so many further bytes, so that empty ones cannot pile up without end.
+# Each record counts with this many further bytes, so that empty ones cannot pile up without end.
 _RECORD_BYTES = 128
 
 
@@ -62,7 +62,7 @@ class Producer:
 
     @property
     def appended(self) -> int:
-        """So many of the first records are known to be appended."""
+        """This many of the first records are known to be appended."""
         return self._appended
 
     @property

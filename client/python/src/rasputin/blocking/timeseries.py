@@ -46,7 +46,7 @@ class TimeSeries:
     ) -> RecordResult:
         """Records up to 1,024 measurements. The result names those that were refused.
 
-        The call is not atomic. `quorum` rules out an early answer.
+        The call is not atomic. `quorum` rules out a leader-only acknowledgement.
         """
         request = protocol.TIMESERIES_RECORD.request(
             collection=self._collection,

@@ -16,7 +16,7 @@ module Rasputin
       # @option options [Integer] :replication_factor 1, 3, 5 or 7, or 0 for the cluster's default
       # @option options [Integer] :quota_bytes writes are refused beyond this size; 0 is no limit
       # @option options [Numeric] :history_retention the seconds for which old values stay readable
-      # @option options [:quorum, :async] :durability +:async+ allows early answers
+      # @option options [:quorum, :async] :durability +:async+ allows leader-only acknowledgements
       # @option options [Boolean] :real_time_order lets versions follow real time
       # @option options [Hash] :split a range splits beyond +:size_bytes+, +:requests_per_second+,
       #   +:cpu_millicores+, +:read_bytes_per_second+ or +:written_bytes_per_second+

@@ -11,7 +11,7 @@ module Rasputin
       # @param at [Integer, nil] reads the state at this version, which a snapshot holds
       # @param max_staleness [Numeric, nil] lets any replica answer from a state of this age
       # @param read_index [Boolean] asks a quorum, and so relies on no clock
-      # @param at_least_version [Integer, nil] waits for this version, as of an early answer
+      # @param at_least_version [Integer, nil] waits for this version, as of an earlier write
       # @return [Entry, nil] nil if the key is absent
       def get(key, collection: nil, at: nil, max_staleness: nil, read_index: false,
               at_least_version: nil, timeout: nil)
@@ -36,7 +36,7 @@ module Rasputin
       # @param keep_expiry [Boolean] lets an existing key keep its expiry and its lease;
       #   +expires_in+ then applies only to a new key, and without it an absent key raises
       #   {FailedPreconditionError}
-      # @param quorum [Boolean] rules out an early answer
+      # @param quorum [Boolean] rules out a leader-only acknowledgement
       # @param idempotency_key [String, nil] your own name for this write, of up to 256 bytes; for
       #   24 hours, a repeat from any process changes nothing and gets the first answer
       # @return [SetResult]
@@ -144,7 +144,7 @@ module Rasputin
       # @example
       #   a, b = client.batch { |batch| batch.get("a").get("b") }
       # @param read_index [Boolean] see {#get}; it applies to a batch that only reads
-      # @param quorum [Boolean] rules out early answers
+      # @param quorum [Boolean] rules out leader-only acknowledgements
       # @yieldparam batch [Batch]
       # @return [Array] for each operation its result or its {Error}, which is not raised
       # @raise [Error] if no node has answered the batch

@@ -13,7 +13,7 @@ module Rasputin
       #     client.set("workers/1", "alive", lease:)
       #     work until lease.lost?
       #   end
-      # @param ttl [Numeric] the lease ends when it was not renewed for so many seconds, at least 1
+      # @param ttl [Numeric] the lease ends after this many seconds without a renewal, at least 1
       # @yieldparam lease [ClientLease]
       # @return [Object] the value of the block, or else the {ClientLease}
       def grant_lease(ttl, timeout: nil)

@@ -13,7 +13,7 @@ module Rasputin
       #     client.commit { |commit| commit.compare(lock.guard).set("report", report) }
       #   end
       # @param holder [String] the value of the key while the lock is held, of up to 64 KiB
-      # @param ttl [Numeric] the lock of a holder that has died is free after so many seconds
+      # @param ttl [Numeric] the lock of a holder that has died is free after this many seconds
       # @param wait [Numeric, nil] about the most seconds to wait, by default for ever and through
       #   outages; with 0, only a free lock is taken, and an outage is an error
       # @yieldparam lock [HeldLock]

@@ -13,7 +13,7 @@ module Rasputin
       # Programs may seed Kernel#rand, and then all their processes would wait in step.
       CHANCE = SecureRandom
 
-      # Returns the seconds to wait after so many earlier waits, or nil if the call ends.
+      # Returns the seconds to wait after this many earlier waits, or nil if the call ends.
       def self.wait(waits, retry_after, left, most: WAIT_MAX, chance: CHANCE.rand)
         return if retry_after >= left
 

@@ -6,7 +6,7 @@ module Rasputin
   module Internal
     # It is not thread-safe.
     class CachedRows
-      # Each row counts with so many further bytes.
+      # Each row counts with this many further bytes.
       ROW_BYTES = 128
       # Expired rows are looked for once a second. The upper 48 bits of a version are milliseconds.
       SWEEP_STEP = 1000 << 16

@@ -34,7 +34,7 @@ module Rasputin
         @line = {}
       end
 
-      # Yields a Place when one is free or the scope has ended. It fails after so many seconds.
+      # Yields a Place when one is free or the scope has ended. It fails after this many seconds.
       def pass(scope, seconds)
         place = Place.new(self)
         waiting = locked { enter(place, scope) }

@@ -53,7 +53,7 @@ module Rasputin
           crc
         end
 
-        # Cancels the first STEP units, each of so many bits.
+        # Cancels the first STEP units, each of this many bits.
         def fold(number, bits)
           head = number & ((1 << (STEP * bits)) - 1)
           spread = head ^ (head << ((SECOND - THIRD) * bits)) ^ (head << (SECOND * bits))

@@ -11,7 +11,7 @@ module Rasputin
     # Each get has a request of its own, so it is as linearizable as a single call, and never waits
     # for another. Only its caller gets its error, because the pipeline is not enlisted.
     class Crowd
-      # A get is crowded if so many are under way, and a crowd lasts after so many crowded gets.
+      # A get is crowded if this many are under way, and a crowd lasts after this many crowded gets.
       GETS_MIN = 16
       LASTING_GETS = 512
 

@@ -72,7 +72,7 @@ module Rasputin
         @settled = given.all?(NUMERIC)
       end
 
-      # Begins the first lookups, and gives them at most so many seconds.
+      # Begins the first lookups, and gives them at most this many seconds.
       def settle(seconds, scope)
         return if @settled
 

@@ -13,7 +13,7 @@ module Rasputin
         given.respond_to?(method) && !(defined?(::Pathname) && given.is_a?(::Pathname))
       end
 
-      # A regular file had so many bytes left. It is 0 for other sources.
+      # A regular file had this many bytes left. It is 0 for other sources.
       attr_reader :size
 
       def initialize(source, bookmark, allow_empty:)
@@ -38,7 +38,7 @@ module Rasputin
 
       def more_than?(size) = fill(size + 1) > size
 
-      # Returns so many bytes, or fewer at the end.
+      # Returns this many bytes, or fewer at the end.
       def take(size)
         fill(size)
         piece = @buffer

@@ -11,7 +11,7 @@ module Rasputin
     # Two keys with one slot would keep their order, and never get each other's values.
     class PipelineOrder
       NOBODY = [].freeze
-      # Beyond so many barred keys, all keys are barred.
+      # Beyond this many barred keys, all keys are barred.
       BARRED_MAX = 16_384
 
       # The block ends an operation that is not sent, and takes it with its outcome.

@@ -8,7 +8,7 @@ module Rasputin
     class PipelineStream
       # A node says with these that it has executed none of the operations without a result.
       UNEXECUTED = %i[unauthenticated permission_denied unimplemented not_initialized].freeze
-      # While a pipeline is owed so many results, a stream is busy for so long after a message.
+      # While a pipeline is owed this many results, a stream is busy for so long after a message.
       BUSY_OPERATIONS = 256
       BUSY_SECONDS = 0.003
 

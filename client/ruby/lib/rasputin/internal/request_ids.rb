@@ -25,7 +25,8 @@ module Rasputin
         @last_ms = 0
       end
 
-      # Yields the fields of a RequestId with so many numbers, which are open while the block runs.
+      # Yields the fields of a RequestId with this many numbers, which are open while the block
+      # runs.
       def with(count)
         id = {}
         take(count, id)

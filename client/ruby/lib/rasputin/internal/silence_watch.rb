@@ -9,7 +9,7 @@ module Rasputin
     class SilenceWatch
       QUIET_SECONDS_MIN = 0.5
       LAST_CHANCE_SECONDS = 0.05
-      WITNESSES_MAX = 5
+      STANDBYS_MAX = 5
       # On a slow network, a health check would wait behind a larger request.
       BYTES_MAX = 64 << 10
 
@@ -91,7 +91,7 @@ module Rasputin
         end
       end
 
-      # Leaves the node if it is silent while another one answers. Without that witness, the cause
+      # Leaves the node if it is silent while another one answers. Without that standby, the cause
       # may be this process, its network, or a load on all nodes.
       def examine(connection, line, since)
         quiet = -> { line.quiet_since == since && !connection.transfers? }
@@ -101,10 +101,10 @@ module Rasputin
         later(@patience / 2, scope) { connect_afresh(connection, line, scope) }
         return unless silent?(connection, @patience, scope) && quiet.call
 
-        witness, seconds = first_to_answer(connection, scope.child)
-        return unless witness && silent?(connection, seconds + LAST_CHANCE_SECONDS, scope)
+        standby, seconds = first_to_answer(connection, scope.child)
+        return unless standby && silent?(connection, seconds + LAST_CHANCE_SECONDS, scope)
 
-        abandon(connection, line, witness) if quiet.call
+        abandon(connection, line, standby) if quiet.call
       ensure
         scope&.cancel
       end
@@ -132,9 +132,9 @@ module Rasputin
       # further address of the silent node. It also returns the time that the answers took.
       def first_to_answer(connection, race)
         answers = []
-        others = @endpoints.others_than(connection.address).first(WITNESSES_MAX)
+        others = @endpoints.others_than(connection.address).first(STANDBYS_MAX)
         others.each_with_index do |to, rank|
-          later(rank * @patience / WITNESSES_MAX, race) do
+          later(rank * @patience / STANDBYS_MAX, race) do
             began = Clock.now
             next unless answers_twice?(to, connection.tls, race)
 
@@ -154,9 +154,9 @@ module Rasputin
         end
       end
 
-      def abandon(connection, line, witness)
+      def abandon(connection, line, standby)
         @endpoints.move_on(connection.address)
-        @endpoints.move_to(witness)
+        @endpoints.move_to(standby)
         connection.leave
         calls = @lock.synchronize { line.calls.transform_values! { true }.keys }
         calls.each(&:cancel)

@@ -94,7 +94,7 @@ module Rasputin
         run(attempts, scope, attempt_timeout, target:) { |attempt| attempt.unary(rpc, request) }
       end
 
-      # Makes a call with one response and a request id of so many numbers.
+      # Makes a call with one response and a request id of this many numbers.
       def write(rpc, fields, timeout, count: 1, **options)
         with_id(count) do |id|
           fields[:request_id] = id

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# This file writes one object, as one Put or in pieces.
+# This file writes one object, as one Put or in chunks.
 
 module Rasputin
   module Internal
@@ -10,7 +10,7 @@ module Rasputin
       PIECES_UNDER_WAY = 6
       # An upload that cannot be aborted in this time is left to end by itself.
       ABORT_SECONDS = 1
-      # A node counts the pieces range after range when it publishes them.
+      # A node counts the chunks range after range when it publishes them.
       PUBLISH_SECONDS_PER_GIB = 0.5
 
       def initialize(transport, place, options, timeout)

@@ -43,7 +43,7 @@ public final class AppendOptions {
     return with(request.toBuilder().setExpectedOffset(Limits.notNegative("the offset", offset)));
   }
 
-  /** Waits for a quorum even in a collection that allows early answers. */
+  /** Waits for a quorum even in a collection that allows leader-only acknowledgements. */
   public AppendOptions quorum() {
     return with(request.toBuilder().setDurability(RequestProto.Durability.DURABILITY_QUORUM));
   }

@@ -72,7 +72,7 @@ record Caller(Cluster cluster, String collection, long timeout, long deliveryTim
     return numbered(1, id -> new UnaryCall<>(this, method, true, request.apply(id), convert));
   }
 
-  /** Starts a call that holds so many numbers until it ends. */
+  /** Starts a call that holds this many numbers until it ends. */
   <T> Work<T> numbered(int numbers, Function<RequestId, Call<?, T>> make) {
     RequestId id = cluster.session.begin(numbers, System.currentTimeMillis());
     Call<?, T> call;

@@ -69,7 +69,7 @@ public final class Catalog {
     caller.await(() -> startCreate(name, type, options));
   }
 
-  /** Creates a collection of logs whose streams have so many partitions, from 1 to 1,024. */
+  /** Creates a collection of logs whose streams have this many partitions, from 1 to 1,024. */
   public void createLog(String name, int partitions) {
     caller.await(() -> startCreateLog(name, partitions));
   }

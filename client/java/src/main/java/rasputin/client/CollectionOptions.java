@@ -18,7 +18,7 @@ public final class CollectionOptions {
    *
    * @param interval The time that a cell covers.
    * @param keep The age at which a cell moves to the next level, or is deleted. With 0 it stays.
-   * @param bucketsJoined So many buckets of a histogram count as one.
+   * @param bucketsJoined This many buckets of a histogram count as one.
    */
   public record Level(Duration interval, Duration keep, int bucketsJoined) {}
 

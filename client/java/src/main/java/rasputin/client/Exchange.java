@@ -155,7 +155,7 @@ final class Exchange<R> {
     }
   }
 
-  /** Allows so many further responses. Until then, flow control holds them back at the node. */
+  /** Allows this many further responses. Until then, flow control holds them back at the node. */
   void request(int responses) {
     if (!over) {
       call.request(responses);

@@ -37,7 +37,7 @@ public final class GetOperation extends Operation<Optional<Entry>> {
         request.toBuilder().setConsistency(RequestProto.Consistency.CONSISTENCY_READ_INDEX));
   }
 
-  /** Waits until the key's range has passed a version, such as that of an early answer. */
+  /** Waits until the key's range has passed a version, such as that of an earlier write. */
   public GetOperation atLeastVersion(long version) {
     return with(request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));
   }

@@ -215,7 +215,7 @@ public sealed class KeyCollection implements Operations permits RasputinClient {
 
   /**
    * Loads the keys with a prefix into memory, and then follows their changes. The cache stops if it
-   * grows beyond about so many bytes. While it loads anew, it holds the old state too. Close it.
+   * grows beyond about this many bytes. While it loads anew, it holds the old state too. Close it.
    */
   public KeyCache cache(Bytes prefix, long bytesMax) {
     return KeyCache.open(caller, prefix, bytesMax);

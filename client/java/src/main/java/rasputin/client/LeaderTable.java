@@ -17,7 +17,7 @@ import java.util.concurrent.TimeUnit;
  */
 final class LeaderTable {
   private static final long TRUST_NANOS = TimeUnit.MILLISECONDS.toNanos(500);
-  /** While nothing changes, so much time and so many requests lie between two lookups. */
+  /** While nothing changes, so much time and this many requests lie between two lookups. */
   private static final long NANOS_PER_LOOKUP = TimeUnit.MILLISECONDS.toNanos(10);
   private static final int USES_PER_LOOKUP = 64;
   /** Leaders often move together, so after news this many lookups follow without those pauses. */

@@ -158,7 +158,7 @@ public final class Leases {
     private final int shares;
     private Stopwatch sinceSent;
 
-    /** An attempt gets one of so many shares of the time that is left. */
+    /** An attempt gets one of this many shares of the time that is left. */
     DatedCall(Caller caller, Method<R> method, MessageLite request, int shares) {
       super(caller, method, false, request, null);
       this.shares = shares;

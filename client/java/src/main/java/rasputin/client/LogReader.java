@@ -16,7 +16,7 @@ final class LogReader extends Cursor<LogEntry> {
   private final LogProto.ReadRequest.Builder request;
   /** This has each partition that is read, in their order, once a node has answered. */
   private final List<LogProto.Place.Builder> places = new ArrayList<>();
-  /** The limit allows so many further offsets. */
+  /** The limit allows this many further offsets. */
   private long left;
 
   LogReader(Caller caller, LogProto.ReadRequest.Builder request) {

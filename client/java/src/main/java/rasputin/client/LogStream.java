@@ -54,7 +54,7 @@ public final class LogStream {
     return new LogProducer(caller, calls.stream(), RequestProto.Durability.DURABILITY_UNSPECIFIED);
   }
 
-  /** Makes a producer that waits for a quorum even in a collection that allows early answers. */
+  /** Makes a producer that waits for a quorum even in an asynchronous collection. */
   public LogProducer quorumProducer() {
     return new LogProducer(caller, calls.stream(), RequestProto.Durability.DURABILITY_QUORUM);
   }

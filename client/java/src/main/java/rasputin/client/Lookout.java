@@ -20,12 +20,12 @@ final class Lookout {
 
   private static final long QUIET_MIN = TimeUnit.MILLISECONDS.toNanos(500);
   private static final long LAST_CHANCE = TimeUnit.MILLISECONDS.toNanos(50);
-  private static final int WITNESSES_MAX = 5;
+  private static final int STANDBYS_MAX = 5;
 
   /** This node has answered two checks in this time. */
-  private record Witness(Node node, long nanos) {}
+  private record Standby(Node node, long nanos) {}
 
-  /** So many streams and large requests are under way. They explain any silence. */
+  /** This many streams and large requests are under way. They explain any silence. */
   final AtomicInteger transfers = new AtomicInteger();
 
   private final AtomicInteger calls = new AtomicInteger();
@@ -75,7 +75,7 @@ final class Lookout {
   }
 
   /**
-   * Leaves the node if it is silent while another one answers. Without that witness, the cause may
+   * Leaves the node if it is silent while another one answers. Without that standby, the cause may
    * be this process, its network, or a load on all nodes.
    */
   private void examine(Cluster cluster, Route route, long patience, long since) {
@@ -94,10 +94,10 @@ final class Lookout {
       if (!silent.test(patience)) {
         return;
       }
-      Witness witness = firstToAnswer(cluster, others, patience);
-      if (witness != null && silent.test(witness.nanos + LAST_CHANCE)) {
+      Standby standby = firstToAnswer(cluster, others, patience);
+      if (standby != null && silent.test(standby.nanos + LAST_CHANCE)) {
         cluster.moveOn(route);
-        cluster.rotation.moveTo(witness.node);
+        cluster.rotation.moveTo(standby.node);
         route.connection.abandon();
       }
     } catch (InterruptedException e) {
@@ -111,18 +111,18 @@ final class Lookout {
    * Asks one node after another, without waiting for the former ones, because any may be a further
    * address of the silent node. Returns null if none answers.
    */
-  private static Witness firstToAnswer(Cluster cluster, List<Node> others, long patience)
+  private static Standby firstToAnswer(Cluster cluster, List<Node> others, long patience)
       throws InterruptedException {
-    BlockingQueue<Witness> answered = new ArrayBlockingQueue<>(WITNESSES_MAX);
-    for (Node node : others.subList(0, Math.min(others.size(), WITNESSES_MAX))) {
+    BlockingQueue<Standby> answered = new ArrayBlockingQueue<>(STANDBYS_MAX);
+    for (Node node : others.subList(0, Math.min(others.size(), STANDBYS_MAX))) {
       cluster.threads.submit(() -> {
         long began = System.nanoTime();
         // With the second check, the fresh connection has had time for four round trips.
         if (ping(cluster, node, 2 * patience) == null && ping(cluster, node, patience) == null) {
-          answered.add(new Witness(node, System.nanoTime() - began));
+          answered.add(new Standby(node, System.nanoTime() - began));
         }
       });
-      Witness first = answered.poll(patience / WITNESSES_MAX, TimeUnit.NANOSECONDS);
+      Standby first = answered.poll(patience / STANDBYS_MAX, TimeUnit.NANOSECONDS);
       if (first != null) {
         return first;
       }

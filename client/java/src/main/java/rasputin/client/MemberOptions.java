@@ -8,7 +8,7 @@ import rasputin.client.internal.LogProto;
 
 /** Immutable options of a member of a group of readers. Each method returns a changed copy. */
 public final class MemberOptions {
-  /** A commit has room for two keys for each of so many records, and for the position. */
+  /** A commit has room for two keys for each of this many records, and for the position. */
   private static final int RECORDS = 500;
 
   final LogProto.PollRequest request;
@@ -39,7 +39,7 @@ public final class MemberOptions {
     return new MemberOptions(request.toBuilder().setSkipTrimmed(true), timeToLive, processingNanos);
   }
 
-  /** Puts at most so many records into one delivery. The default is 500. */
+  /** Puts at most this many records into one delivery. The default is 500. */
   public MemberOptions limit(int records) {
     Limits.positive("the limit", records);
     return new MemberOptions(request.toBuilder().setLimit(records), timeToLive, processingNanos);

@@ -13,7 +13,7 @@ final class PipelineStream implements Exchange.Observer<KvProto.PipelineResponse
       Method.of("kv.v1.KvService/Pipeline", KvProto.PipelineResponse.parser());
 
   final Route route;
-  /** So many operations wait for their results from this stream. */
+  /** This many operations wait for their results from this stream. */
   int owed;
   boolean connected;
   boolean used;

@@ -81,7 +81,7 @@ public final class Query {
     return new Query(request.toBuilder().setAt(Limits.positive("the version", version)));
   }
 
-  /** Waits until the ranges have passed a version, such as that of an early answer. */
+  /** Waits until the ranges have passed a version, such as that of an earlier write. */
   public Query atLeastVersion(long version) {
     return new Query(
         request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));

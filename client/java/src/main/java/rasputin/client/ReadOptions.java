@@ -51,7 +51,7 @@ public final class ReadOptions {
     return new ReadOptions(request.toBuilder().setFollow(true));
   }
 
-  /** Stops after so many offsets in all, including skipped ones. It must be above 0. */
+  /** Stops after this many offsets in all, including skipped ones. It must be above 0. */
   public ReadOptions limit(long offsets) {
     return new ReadOptions(request.toBuilder().setLimit(Limits.positive("the limit", offsets)));
   }
@@ -72,7 +72,7 @@ public final class ReadOptions {
     return new ReadOptions(request.toBuilder().setAt(Limits.positive("the version", version)));
   }
 
-  /** Waits until the partition has passed a version, such as that of an early answer. */
+  /** Waits until the partition has passed a version, such as that of an earlier write. */
   public ReadOptions atLeastVersion(long version) {
     return new ReadOptions(
         request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));

@@ -12,7 +12,7 @@ import rasputin.client.internal.TxnProto;
 final class Reads {
   private final Turn turn;
   private final List<Condition> all = new ArrayList<>();
-  /** The summary stands for so many of the first reads. */
+  /** The summary stands for this many of the first reads. */
   private int summarised;
   private List<TxnProto.Comparison> summary = List.of();
   private boolean lost;
@@ -68,7 +68,7 @@ final class Reads {
     parts.forEach(part -> all.add(part.in(caller.collection())));
   }
 
-  /** Takes a success that covers so many reads. */
+  /** Takes a success that covers this many reads. */
   private void note(TxnProto.CommitResponse response, int count) {
     summary = response.getSummaryList();
     summarised = summary.isEmpty() ? 0 : count;

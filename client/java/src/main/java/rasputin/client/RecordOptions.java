@@ -13,12 +13,12 @@ public final class RecordOptions {
     this.request = request.build();
   }
 
-  /** Returns the options that take an early answer if the collection allows one. */
+  /** Returns the options that take a leader-only acknowledgement if the collection allows one. */
   public static RecordOptions defaults() {
     return new RecordOptions(SeriesProto.RecordRequest.newBuilder());
   }
 
-  /** Waits for a quorum even in a collection that allows early answers. */
+  /** Waits for a quorum even in a collection that allows leader-only acknowledgements. */
   public RecordOptions quorum() {
     return new RecordOptions(
         request.toBuilder().setDurability(RequestProto.Durability.DURABILITY_QUORUM));

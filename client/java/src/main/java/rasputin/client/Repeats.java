@@ -42,7 +42,7 @@ final class Repeats {
     attemptMin = Math.min(ATTEMPT_MIN, timeout / 8);
   }
 
-  /** Returns the wait after so many earlier waits, or {@link #END}. */
+  /** Returns the wait after this many earlier waits, or {@link #END}. */
   static long pause(int waits, long advice, long left) {
     if (advice >= left) {
       return END;

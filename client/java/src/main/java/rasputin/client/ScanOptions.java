@@ -22,7 +22,7 @@ public final class ScanOptions {
     return DEFAULTS;
   }
 
-  /** Stops after so many keys, which must be above 0. */
+  /** Stops after this many keys, which must be above 0. */
   public ScanOptions limit(long keys) {
     return new ScanOptions(request.toBuilder().setLimit(Limits.positive("the limit", keys)));
   }
@@ -55,7 +55,7 @@ public final class ScanOptions {
     return new ScanOptions(request.toBuilder().setAt(Limits.positive("the version", version)));
   }
 
-  /** Fetches so many keys at a time. More than 1,000 count as 1,000. */
+  /** Fetches this many keys at a time. More than 1,000 count as 1,000. */
   public ScanOptions pageSize(int keys) {
     int rows = (int) Math.min(Limits.positive("the page size", keys), PAGE_ROWS_MAX);
     return new ScanOptions(request.toBuilder().setPageRowsMax(rows));
@@ -73,7 +73,7 @@ public final class ScanOptions {
         request.toBuilder().setConsistency(RequestProto.Consistency.CONSISTENCY_READ_INDEX));
   }
 
-  /** Waits until each range has passed a version, such as that of an early answer. */
+  /** Waits until each range has passed a version, such as that of a leader-only acknowledgement. */
   public ScanOptions atLeastVersion(long version) {
     return new ScanOptions(
         request.toBuilder().setAtLeastVersion(Limits.notNegative("the version", version)));

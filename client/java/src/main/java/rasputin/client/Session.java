@@ -36,7 +36,7 @@ final class Session {
     }
   }
 
-  /** Tells whether a write of so many numbers would get the first client id. */
+  /** Tells whether a write of this many numbers would get the first client id. */
   synchronized boolean fits(int numbers) {
     return windows.isEmpty() || windows.get(0).fits(numbers);
   }

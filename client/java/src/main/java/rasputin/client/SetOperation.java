@@ -30,7 +30,7 @@ public final class SetOperation extends Operation<SetResult> {
     return with(request.toBuilder().setLeaseId(Limits.lease(id)));
   }
 
-  /** Waits for a quorum even in a collection that allows early answers. */
+  /** Waits for a quorum even in a collection that allows leader-only acknowledgements. */
   public SetOperation quorum() {
     return with(request.toBuilder().setDurability(RequestProto.Durability.DURABILITY_QUORUM));
   }

@@ -74,7 +74,7 @@ final class SourceFile {
     return size() == 0 ? wanted : (int) Math.min(wanted, size() - read);
   }
 
-  /** Returns to the first position after so many bytes were read, and tells whether it could. */
+  /** Returns to the first position after this many bytes were read, and tells whether it could. */
   boolean moveBack(long read) throws IOException {
     // A device may accept any position without moving.
     if (channel == null || channel.position() != position + read) {

@@ -8,7 +8,7 @@ import rasputin.client.internal.LogProto;
 /**
  * Describes the partitions of a stream and its groups of readers.
  *
- * @param partitionCount The stream has so many partitions.
+ * @param partitionCount The stream has this many partitions.
  * @param partitions The bounds of those that have ever had a record.
  * @param positions How far the groups have read.
  * @param claims Which member reads which partition.

@@ -85,7 +85,7 @@ public final class Transaction {
     return scan(range, Integer.MAX_VALUE);
   }
 
-  /** Returns at most so many keys with their values, and protects the interval up to the last. */
+  /** Returns at most this many keys with their values, and protects the interval up to the last. */
   public NavigableMap<Bytes, Bytes> scan(KeyRange range, int limit) {
     Limits.positive("the limit", limit);
     return run.read(() -> run.snapshot == null

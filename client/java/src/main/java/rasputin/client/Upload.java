@@ -1,4 +1,4 @@
-// Writes an object, in one call or in pieces [L-11].
+// Writes an object, in one call or in chunks [L-11].
 
 package rasputin.client;
 
@@ -154,7 +154,7 @@ final class Upload {
         .setOptions(options)
         .setSize(size)
         .setCrc32C((int) crc.getValue());
-    // The node counts the pieces range after range, which takes up to half a second for each GiB.
+    // The node counts the chunks range after range, which takes up to half a second for each GiB.
     Duration time = Duration.ofNanos(caller.timeout()).plusMillis(500 * (size >> 30));
     return caller.withTimeout(time).patient().write(PUBLISH,
         id -> request.setRequestId(id).build(), response -> PutResult.of(response.getResult()));
