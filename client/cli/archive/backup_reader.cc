@@ -219,7 +219,6 @@ absl::StatusOr<BackupReader> BackupReader::Open(Archive* archive) {
   reader.manifest_ = std::move(index->manifest).value_or(Manifest());
   reader.damage_ = WithLastGoodCheckpoint(index->damage, reader.manifest_.last_mark());
   reader.spare_ = index->spare;
-  reader.has_earlier_format_ = index->file.has_value() && HasEarlierFormat(*index->file);
   if (absl::Status status = ReadRetired(archive, &reader.manifest_); !status.ok()) return status;
   return reader;
 }

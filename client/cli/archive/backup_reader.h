@@ -65,8 +65,6 @@ class BackupReader {
   // See Index for these two.
   const absl::Status& damage() const { return damage_; }
   const absl::Status& spare() const { return spare_; }
-  // Returns whether the backup has one of the formats 1 to 5.
-  bool has_earlier_format() const { return has_earlier_format_; }
   // It includes the retired collections.
   const Manifest& manifest() const { return manifest_; }
   // Returns the newest base from which a restore point can be reached.
@@ -97,7 +95,6 @@ class BackupReader {
   Manifest manifest_;
   absl::Status damage_;
   absl::Status spare_;
-  bool has_earlier_format_ = false;
   std::unique_ptr<ReaderLease> lease_;
 };
 

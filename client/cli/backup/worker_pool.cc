@@ -16,7 +16,7 @@ void WorkerPool::Enqueue(std::function<void()> job) {
   const std::lock_guard<std::mutex> lock(mutex_);
   jobs_.push_back(std::move(job));
   if (jobs_.size() > idle_ && threads_.size() < threads_max_)
-    threads_.push_back(Spawn("backup-job", [this] { Work(); }));
+    threads_.push_back(Spawn(name_, [this] { Work(); }));
   changed_.notify_one();
 }
 

@@ -19,7 +19,8 @@ namespace rasputin::client::backup {
 
 class WorkerPool {
  public:
-  explicit WorkerPool(size_t threads_max) : threads_max_(threads_max) {}
+  explicit WorkerPool(size_t threads_max, const char* name = "backup-job")
+      : threads_max_(threads_max), name_(name) {}
   ~WorkerPool();
 
   template <typename Job>
@@ -35,6 +36,7 @@ class WorkerPool {
   void Work();
 
   const size_t threads_max_;
+  const char* const name_;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<std::function<void()>> jobs_;

@@ -6,6 +6,7 @@
 
 #include "client/cli/context/exit_code.h"
 #include "client/internal/tls/credentials.h"
+#include "client/status.h"
 
 namespace rasputin::client {
 
@@ -37,6 +38,15 @@ void Context::Note(const std::string& sentence) const {
 int Context::Fail(const absl::Status& error, bool mutation) const {
   Note(ExplainError(error, mutation));
   return ExitCodeOf(error, mutation);
+}
+
+int Context::FailTransfer(const absl::Status& error, bool mutation) const {
+  const bool own =
+      ReasonOf(error) == v1::ERROR_REASON_UNSPECIFIED &&
+      (absl::IsFailedPrecondition(error) || absl::IsDataLoss(error) || absl::IsCancelled(error));
+  if (!own) return Fail(error, mutation);
+  Note(std::string(error.message()));
+  return absl::IsDataLoss(error) ? kNo : kRefused;
 }
 
 int Context::FailUsage(const absl::Status& error) const {

@@ -33,6 +33,8 @@ struct Context {
   void Note(const std::string& sentence) const;
   // Explains an error of the cluster and returns its exit code.
   int Fail(const absl::Status& error, bool mutation) const;
+  // Works like Fail for a backup, an import or an export, whose error may be that of a file.
+  int FailTransfer(const absl::Status& error, bool mutation = false) const;
   // Explains a mistake of the user and returns its exit code.
   int FailUsage(const absl::Status& error) const;
   bool hex() const { return line.Has("hex"); }

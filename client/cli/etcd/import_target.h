@@ -32,8 +32,6 @@ class ImportTarget {
 
   // Reads the state and the options. It comes before all other calls.
   absl::Status Inspect();
-  // This is the state that Inspect has found.
-  const keyspace::v1::DescribeResponse& found() const { return found_; }
   // Returns a sentence with the command that raises the quota, or nothing if the quota suffices.
   std::string AdviceOnQuota(uint64_t bytes) const;
   // Notes the option to raise if programs could not write so large a key and value again.

@@ -15,9 +15,9 @@
 #include "absl/strings/match.h"
 #include "api/identity/cluster_secret.h"
 #include "api/identity/secret_file.h"
-#include "client/cli/kubernetes/http_answer.h"
 #include "client/cli/kubernetes/pod_start.h"
 #include "client/cli/kubernetes/shared_record.h"
+#include "client/cli/storage/s3/http.h"
 #include "gtest/gtest.h"
 
 namespace rasputin::client::kubernetes {
@@ -33,16 +33,17 @@ class PodSecretTest : public ::testing::Test {
   }
 
   AskForRecord Serve(nlohmann::json* object) {
-    return [this, object](const std::string& text) -> absl::StatusOr<HttpAnswer> {
+    return [this, object](const std::string& text) -> absl::StatusOr<storage::HttpAnswer> {
       if (--requests_until_rival_ == 0) std::exchange(rival_, nullptr)();
-      if (code_ != 200) return HttpAnswer{code_, ""};
-      if (text.empty()) return HttpAnswer{200, object->dump()};
+      if (code_ != 200) return storage::HttpAnswer{code_, {}, ""};
+      if (text.empty()) return storage::HttpAnswer{200, {}, object->dump()};
       nlohmann::json patch = nlohmann::json::parse(text);
       nlohmann::json& version = patch["metadata"]["resourceVersion"];
-      if (version != (*object)["metadata"]["resourceVersion"]) return HttpAnswer{409, ""};
+      if (version != (*object)["metadata"]["resourceVersion"])
+        return storage::HttpAnswer{409, {}, ""};
       version = version.get<std::string>() + "1";
       object->merge_patch(patch);
-      return HttpAnswer{200, object->dump()};
+      return storage::HttpAnswer{200, {}, object->dump()};
     };
   }
 

@@ -16,12 +16,12 @@ class PodStartTest : public ::testing::Test {
   PodStartTest() { std::filesystem::remove_all(folder_); }
 
   absl::Status Start(int ordinal) {
-    const auto ask = [this](const std::string& text) -> absl::StatusOr<HttpAnswer> {
-      if (text.empty()) return HttpAnswer{get_code_, record_.dump()};
+    const auto ask = [this](const std::string& text) -> absl::StatusOr<storage::HttpAnswer> {
+      if (text.empty()) return storage::HttpAnswer{get_code_, {}, record_.dump()};
       const nlohmann::json patch = nlohmann::json::parse(text);
       EXPECT_EQ(patch.at("metadata").at("resourceVersion"), "7");
       record_.merge_patch(patch);
-      return HttpAnswer{patch_code_, record_.dump()};
+      return storage::HttpAnswer{patch_code_, {}, record_.dump()};
     };
     return PrepareStart(ordinal, folder_, ask).status();
   }

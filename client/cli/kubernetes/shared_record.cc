@@ -43,19 +43,21 @@ std::optional<std::string> SharedRecord::TextAt(const std::string& path) const {
 
 absl::Status SharedRecord::Ask(const std::string& merge_patch) {
   record_ = nullptr;
-  const absl::StatusOr<HttpAnswer> answer = ask_(merge_patch);
-  has_lost_race_ = answer.ok() && answer->code == 409;
+  const absl::StatusOr<storage::HttpAnswer> answer = ask_(merge_patch);
+  has_lost_race_ = answer.ok() && answer->status == 409;
   if (!answer.ok()) return answer.status();
-  if (answer->code == 400 || answer->code == 422) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "it answers ", answer->code, "; let the rules of admission allow changes of the ", kind_));
-  }
-  if (answer->code == 401 || answer->code == 403 || answer->code == 404) {
+  if (answer->status == 400 || answer->status == 422) {
     return absl::FailedPreconditionError(
-        absl::StrCat("it answers ", answer->code, "; apply the ", kind_,
+        absl::StrCat("it answers ", answer->status,
+                     "; let the rules of admission allow changes of the ", kind_));
+  }
+  if (answer->status == 401 || answer->status == 403 || answer->status == 404) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("it answers ", answer->status, "; apply the ", kind_,
                      ", and a Role that allows `get` and `patch` on it"));
   }
-  if (answer->code != 200) return absl::UnavailableError(absl::StrCat("it answers ", answer->code));
+  if (answer->status != 200)
+    return absl::UnavailableError(absl::StrCat("it answers ", answer->status));
   record_ = nlohmann::json::parse(answer->body, nullptr, /*allow_exceptions=*/false);
   if (!TextAt(kRecordVersionPath).has_value() ||
       !(record_["data"].is_null() || record_["data"].is_object())) {

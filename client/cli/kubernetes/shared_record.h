@@ -13,12 +13,13 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "client/cli/kubernetes/http_answer.h"
+#include "client/cli/storage/s3/http.h"
 
 namespace rasputin::client::kubernetes {
 
 // Returns the object, after applying the patch unless that is empty.
-using AskForRecord = std::function<absl::StatusOr<HttpAnswer>(const std::string& merge_patch)>;
+using AskForRecord =
+    std::function<absl::StatusOr<storage::HttpAnswer>(const std::string& merge_patch)>;
 
 class SharedRecord {
  public:

@@ -6,7 +6,6 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
@@ -54,9 +53,11 @@ absl::StatusOr<std::string> ReadAccountWord(const std::string& path) {
       path, " cannot be read; mount the service account there, or name it with --account-dir"));
 }
 
-absl::StatusOr<HttpAnswer> SendToApiServer(const ApiServer& server, const std::string& method,
-                                           const std::string& api, const std::string& object,
-                                           const std::string& body) {
+absl::StatusOr<storage::HttpAnswer> SendToApiServer(const ApiServer& server,
+                                                    const std::string& method,
+                                                    const std::string& api,
+                                                    const std::string& object,
+                                                    const std::string& body) {
   const absl::StatusOr<std::string> token = ReadAccountWord(server.account_dir + "/token");
   if (!token.ok()) return token.status();
   const absl::StatusOr<std::string> space = ReadAccountWord(server.account_dir + "/namespace");
@@ -77,7 +78,7 @@ absl::StatusOr<HttpAnswer> SendToApiServer(const ApiServer& server, const std::s
                   "check KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT",
                   "it does not answer, so see that no network policy is in the way"});
   absl::StatusOr<storage::HttpAnswer> answer = http.Send(request);
-  if (answer.ok()) return HttpAnswer{answer->status, std::move(answer->body)};
+  if (answer.ok()) return answer;
   // The callers name the server.
   return absl::Status(answer.status().code(),
                       absl::StripPrefix(answer.status().message(), request.origin + ": "));
@@ -109,12 +110,12 @@ absl::StatusOr<nlohmann::json> BackupClaimOf(const nlohmann::json& set, const st
 }
 
 // Returns why the API server has not done what it was asked.
-absl::Status RefusalOfApiServer(const absl::StatusOr<HttpAnswer>& answer) {
+absl::Status RefusalOfApiServer(const absl::StatusOr<storage::HttpAnswer>& answer) {
   if (!answer.ok()) return answer.status();
   const std::string reason = TextOfField(
       nlohmann::json::parse(answer->body, nullptr, /*allow_exceptions=*/false), "message");
   return absl::UnavailableError(
-      absl::StrCat("the API server answers ", answer->code, reason.empty() ? "" : ", ", reason));
+      absl::StrCat("the API server answers ", answer->status, reason.empty() ? "" : ", ", reason));
 }
 
 }  // namespace
@@ -131,15 +132,16 @@ absl::StatusOr<Pod> PodOfName(const std::string& name) {
   return pod;
 }
 
-absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer) {
-  if (answer.code == 404) return Fate::kSetStops;
-  if (answer.code == 401 || answer.code == 403) {
-    return absl::PermissionDeniedError(absl::StrCat("it answers ", answer.code,
+absl::StatusOr<Fate> FateOf(const Pod& pod, const storage::HttpAnswer& answer) {
+  if (answer.status == 404) return Fate::kSetStops;
+  if (answer.status == 401 || answer.status == 403) {
+    return absl::PermissionDeniedError(absl::StrCat("it answers ", answer.status,
                                                     "; give the pod a valid token, and a Role that "
                                                     "allows `get` on the StatefulSet ",
                                                     pod.stateful_set));
   }
-  if (answer.code != 200) return absl::UnavailableError(absl::StrCat("it answers ", answer.code));
+  if (answer.status != 200)
+    return absl::UnavailableError(absl::StrCat("it answers ", answer.status));
   const auto set = nlohmann::json::parse(answer.body, nullptr, /*allow_exceptions=*/false);
   const nlohmann::json& spec = FieldOf(set, "spec");
   const nlohmann::json& first = FieldOf(FieldOf(spec, "ordinals"), "start");
@@ -153,8 +155,9 @@ absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer) {
   return pod.ordinal < *start + *replicas ? Fate::kWanted : Fate::kScaledAway;
 }
 
-absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
-                                        const std::string& object, const std::string& merge_patch) {
+absl::StatusOr<storage::HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
+                                                 const std::string& object,
+                                                 const std::string& merge_patch) {
   if (!object.empty() && !IsObjectName(object.substr(object.find('/') + 1))) {
     return absl::InvalidArgumentError(absl::StrCat("'", object, "' names no object"));
   }
@@ -162,13 +165,13 @@ absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::stri
 }
 
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod) {
-  const absl::StatusOr<HttpAnswer> answer =
+  const absl::StatusOr<storage::HttpAnswer> answer =
       AskForObject(server, "apis/apps/v1", "statefulsets/" + pod.stateful_set, "");
   absl::StatusOr<Fate> fate = answer.ok() ? FateOf(pod, *answer) : answer.status();
   if (fate.ok() && *fate != Fate::kSetStops) {
     // The deletion of a namespace begins with its pods, and leaves the set until they are gone.
-    const absl::StatusOr<HttpAnswer> space = AskForObject(server, "api/v1", "", "");
-    if (space.ok() && space->code == 200 &&
+    const absl::StatusOr<storage::HttpAnswer> space = AskForObject(server, "api/v1", "", "");
+    if (space.ok() && space->status == 200 &&
         IsBeingDeleted(nlohmann::json::parse(space->body, nullptr, /*allow_exceptions=*/false))) {
       return Fate::kSetStops;
     }
@@ -180,22 +183,22 @@ absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod) {
 }
 
 absl::StatusOr<std::string> ClaimBackupVolume(const ApiServer& server, const Pod& pod) {
-  absl::StatusOr<HttpAnswer> answer =
+  absl::StatusOr<storage::HttpAnswer> answer =
       AskForObject(server, "apis/apps/v1", "statefulsets/" + pod.stateful_set, "");
-  if (!answer.ok() || answer->code != 200) return RefusalOfApiServer(answer);
+  if (!answer.ok() || answer->status != 200) return RefusalOfApiServer(answer);
   const auto set = nlohmann::json::parse(answer->body, nullptr, /*allow_exceptions=*/false);
   const std::string name =
       TextOfField(FieldOf(FieldOf(set, "metadata"), "annotations"), "rasputin-backup-claim");
   if (name.empty()) return "";
   // A full quota would refuse the creation even of a claim that exists.
   answer = AskForObject(server, "api/v1", "persistentvolumeclaims/" + name, "");
-  if (answer.ok() && answer->code == 200) return "";
-  if (!answer.ok() || answer->code != 404) return RefusalOfApiServer(answer);
+  if (answer.ok() && answer->status == 200) return "";
+  if (!answer.ok() || answer->status != 404) return RefusalOfApiServer(answer);
   const absl::StatusOr<nlohmann::json> claim = BackupClaimOf(set, name);
   if (!claim.ok()) return claim.status();
   answer = SendToApiServer(server, "POST", "api/v1", "persistentvolumeclaims", claim->dump());
-  if (answer.ok() && answer->code == 409) return "";  // Another pod was faster.
-  if (!answer.ok() || answer->code != 201) return RefusalOfApiServer(answer);
+  if (answer.ok() && answer->status == 409) return "";  // Another pod was faster.
+  if (!answer.ok() || answer->status != 201) return RefusalOfApiServer(answer);
   return absl::StrCat("This pod has made the claim ", name, " for the backups.");
 }
 

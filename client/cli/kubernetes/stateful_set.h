@@ -12,7 +12,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "client/cli/kubernetes/http_answer.h"
+#include "client/cli/storage/s3/http.h"
 
 namespace rasputin::client::kubernetes {
 
@@ -39,14 +39,15 @@ struct ApiServer {
 absl::StatusOr<Pod> PodOfName(const std::string& name);
 
 // Judges by the API server's answer for the set. UNAVAILABLE says that it is worth asking again.
-absl::StatusOr<Fate> FateOf(const Pod& pod, const HttpAnswer& answer);
+absl::StatusOr<Fate> FateOf(const Pod& pod, const storage::HttpAnswer& answer);
 
 // Asks once, for at most 5 s, for an object of the pod's namespace, such as "configmaps/a" of the
 // API "api/v1". An empty `object` is the namespace itself. It reads the account's files each time,
 // because they are renewed. It trusts only the account's authority, follows no redirection and uses
 // no proxy, so the token goes nowhere else. UNAVAILABLE says that another attempt may succeed.
-absl::StatusOr<HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
-                                        const std::string& object, const std::string& merge_patch);
+absl::StatusOr<storage::HttpAnswer> AskForObject(const ApiServer& server, const std::string& api,
+                                                 const std::string& object,
+                                                 const std::string& merge_patch);
 
 // Asks once for the pod's set and namespace, and judges by the answers.
 absl::StatusOr<Fate> AskForFate(const ApiServer& server, const Pod& pod);

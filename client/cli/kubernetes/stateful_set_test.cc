@@ -10,8 +10,10 @@ namespace rasputin::client::kubernetes {
 namespace {
 
 absl::StatusOr<Fate> Judge(int64_t ordinal, const std::string& spec, const std::string& meta = "") {
-  return FateOf({"rasputin", ordinal}, {200, R"({"kind": "StatefulSet", "metadata": {)" + meta +
-                                                 R"(}, "spec": {)" + spec + "}}"});
+  return FateOf({"rasputin", ordinal}, {200,
+                                        {},
+                                        R"({"kind": "StatefulSet", "metadata": {)" + meta +
+                                            R"(}, "spec": {)" + spec + "}}"});
 }
 
 TEST(StatefulSet, ThePodsNameGivesTheSetAndTheOrdinal) {
@@ -38,7 +40,7 @@ TEST(StatefulSet, ASetThatIsDeletedOrLosesASeedRemovesNobody) {
   EXPECT_EQ(Judge(4, R"("replicas": 2)").value(), Fate::kSetStops);
   EXPECT_EQ(Judge(4, R"("replicas": 3)", R"("deletionTimestamp": "2026-01-01T00:00:00Z")").value(),
             Fate::kSetStops);
-  EXPECT_EQ(FateOf({"rasputin", 4}, {404, ""}).value(), Fate::kSetStops);
+  EXPECT_EQ(FateOf({"rasputin", 4}, {404, {}, ""}).value(), Fate::kSetStops);
 }
 
 TEST(StatefulSet, AnUnclearAnswerDecidesNothing) {
@@ -47,10 +49,10 @@ TEST(StatefulSet, AnUnclearAnswerDecidesNothing) {
     EXPECT_TRUE(absl::IsUnavailable(Judge(4, spec).status())) << spec;
   }
   for (const char* body : {"", "[]", "3", R"({"kind": "Scale", "spec": {"replicas": 3}})"}) {
-    EXPECT_FALSE(FateOf({"rasputin", 4}, {200, body}).ok()) << body;
+    EXPECT_FALSE(FateOf({"rasputin", 4}, {200, {}, body}).ok()) << body;
   }
-  EXPECT_TRUE(absl::IsUnavailable(FateOf({"rasputin", 4}, {429, ""}).status()));
-  EXPECT_TRUE(absl::IsPermissionDenied(FateOf({"rasputin", 4}, {403, ""}).status()));
+  EXPECT_TRUE(absl::IsUnavailable(FateOf({"rasputin", 4}, {429, {}, ""}).status()));
+  EXPECT_TRUE(absl::IsPermissionDenied(FateOf({"rasputin", 4}, {403, {}, ""}).status()));
 }
 
 }  // namespace

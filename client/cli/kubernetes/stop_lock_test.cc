@@ -12,17 +12,17 @@ namespace {
 
 class StopLockTest : public ::testing::Test {
  protected:
-  absl::StatusOr<HttpAnswer> Answer(const std::string& text) {
+  absl::StatusOr<storage::HttpAnswer> Answer(const std::string& text) {
     if (!text.empty()) {
       const nlohmann::json patch = nlohmann::json::parse(text);
       if (patch["metadata"]["resourceVersion"] != std::to_string(version_)) {
-        return HttpAnswer{409, ""};
+        return storage::HttpAnswer{409, {}, ""};
       }
       record_.merge_patch(patch);
       ++version_;
     }
     record_["metadata"]["resourceVersion"] = std::to_string(version_);
-    return HttpAnswer{200, record_.dump()};
+    return storage::HttpAnswer{200, {}, record_.dump()};
   }
   void TakeFirst() {
     ASSERT_EQ(first_.FindOtherHolder(now_).value(), "");

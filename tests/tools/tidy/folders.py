@@ -38,7 +38,7 @@ ORDER = {
     "client/c/include": "rasputin",
     "client/cli": "output|storage archive bench|backup|kubernetes etcd syntax context commands",
     "client/cli/storage": "s3",
-    "client/cli/commands": "backup|collections|etcd|keys|monitoring|security cluster",
+    "client/cli/commands": ". backup|bench|collections|etcd|keys|monitoring|security cluster",
 }
 
 # The public headers of the C++ library that its inner folders need.

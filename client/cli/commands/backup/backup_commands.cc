@@ -1,6 +1,6 @@
-// The commands `backup` and `verify-backup`; see backup_commands.h.
-
-#include "client/cli/commands/backup/backup_commands.h"
+// The commands `backup` and `verify-backup`.
+//
+// They read the flags and word the result. client/cli/backup does the work.
 
 #include <signal.h>
 #include <unistd.h>
@@ -26,6 +26,7 @@
 #include "client/cli/backup/series.h"
 #include "client/cli/commands/backup/backup_flags.h"
 #include "client/cli/commands/backup/backup_permissions.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/admin_right.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
@@ -169,7 +170,7 @@ std::string DescribeLacks(const Manifest& manifest, Json* json) {
 
 int FailUnlessWhole(const Context& context, const Manifest& manifest) {
   const absl::Status whole = backup::CheckWhole(manifest);
-  return whole.ok() ? kDone : FailOnBackup(context, whole);
+  return whole.ok() ? kDone : context.FailTransfer(whole);
 }
 
 int Describe(const Context& context, backup::Archive* archive, const Manifest& manifest,
@@ -210,7 +211,7 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
   marks += DescribeLacks(manifest, &json);
   const absl::StatusOr<std::string> permissions =
       DescribeSavedPermissions(archive, manifest, &json);
-  if (!permissions.ok()) return FailOnBackup(context, permissions.status());
+  if (!permissions.ok()) return context.FailTransfer(permissions.status());
   const int code = context.Print({json, table.text + marks + *permissions});
   return code == kDone ? FailUnlessWhole(context, manifest) : code;
 }
@@ -228,14 +229,14 @@ class BackupCommand {
     signal(SIGXFSZ, SIG_IGN);  // A limit on file sizes is then reported like a full disk.
     Interrupt interrupt;
     if (absl::Status up = backup::AwaitCluster(context_.options, options_); !up.ok())
-      return FailOnBackup(context_, up);
+      return context_.FailTransfer(up);
     absl::StatusOr<backup::BackedUp> done = Save();
     if (reporter_.has_value()) {
       ReportEnd(done);
     } else if (!options_.should_stop()) {
       ReportFailedStart(done.status());
     }
-    if (!done.ok()) return FailOnBackup(context_, done.status());
+    if (!done.ok()) return context_.FailTransfer(done.status());
     if (options_.follow) return FailUnlessWhole(context_, done->manifest);
     const int code = Describe(context_, archive(), done->manifest, std::move(done->amounts));
     const bool lacks_named = !options_.collections.empty() && !done->manifest.closures().empty();
@@ -411,12 +412,12 @@ int VerifyBackup(const Context& context) {
   const auto archive = OpenForReading(context);
   if (!archive.ok()) return context.FailUsage(archive.status());
   const absl::StatusOr<backup::BackupReader> reader = backup::BackupReader::Open(archive->get());
-  if (!reader.ok()) return FailOnBackup(context, reader.status());
+  if (!reader.ok()) return context.FailTransfer(reader.status());
   Progress progress(context, "rows and changes checked");
   absl::StatusOr<backup::Amounts> amounts =
       reader->Verify([&](uint64_t done, uint64_t total) { progress.Show(done, total); });
   progress.End();
-  if (!amounts.ok()) return FailOnBackup(context, amounts.status());
+  if (!amounts.ok()) return context.FailTransfer(amounts.status());
   if (!reader->spare().ok()) context.Note(std::string(reader->spare().message()));
   return Describe(context, archive->get(), reader->manifest(), *std::move(amounts));
 }

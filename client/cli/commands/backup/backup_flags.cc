@@ -10,7 +10,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/context/exit_code.h"
-#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
@@ -32,15 +31,6 @@ absl::Status ReadCollectionNames(const CommandLine& line, std::vector<std::strin
   std::sort(names->begin(), names->end());
   names->erase(std::unique(names->begin(), names->end()), names->end());
   return absl::OkStatus();
-}
-
-int FailOnBackup(const Context& context, const absl::Status& error) {
-  const bool own =
-      ReasonOf(error) == v1::ERROR_REASON_UNSPECIFIED &&
-      (absl::IsFailedPrecondition(error) || absl::IsDataLoss(error) || absl::IsCancelled(error));
-  if (!own) return context.Fail(error, /*mutation=*/false);
-  context.Note(std::string(error.message()));
-  return absl::IsDataLoss(error) ? kNo : kRefused;
 }
 
 void NoteInTurn(const Context& context, const std::string& sentence) {

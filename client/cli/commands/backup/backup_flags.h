@@ -24,8 +24,6 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const Context& cont
 absl::StatusOr<std::unique_ptr<backup::Archive>> OpenForReading(const Context& context);
 
 void NoteInTurn(const Context& context, const std::string& sentence);
-// Explains an error of the files or of the cluster, and returns its exit code.
-int FailOnBackup(const Context& context, const absl::Status& error);
 // Sets the fields PREFIXmark and PREFIXtime.
 void SetLastPoint(Json* json, const std::string& prefix, uint64_t mark);
 

@@ -1,6 +1,6 @@
-// See backup_list_commands.h.
-
-#include "client/cli/commands/backup/backup_list_commands.h"
+// The commands `backups ls` and `backups forget`, about the backups that a cluster knows.
+//
+// They touch no files of a backup.
 
 #include <algorithm>
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include "api/checksum/crc32.h"
 #include "client/cli/archive/manifest.h"
 #include "client/cli/backup/backup_client.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/time_flags.h"

@@ -1,4 +1,4 @@
-// The command `collection open`; see backup_commands.h.
+// The command `collection open`.
 //
 // It is the way out of a restore that cannot be finished, and for lost ranges without a backup
 // . Each step can be repeated, and the collection stays closed until the last one.
@@ -22,8 +22,8 @@
 #include "client/cli/backup/cluster.h"
 #include "client/cli/backup/keyspace_client.h"
 #include "client/cli/backup/restore.h"
-#include "client/cli/commands/backup/backup_commands.h"
 #include "client/cli/commands/backup/loss_report.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/question.h"
 

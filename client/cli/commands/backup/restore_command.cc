@@ -1,4 +1,4 @@
-// The command `restore`; see backup_commands.h.
+// The command `restore`.
 //
 // It reads the flags and words the result. client/cli/backup/restore.h does the work.
 
@@ -16,9 +16,9 @@
 #include "client/cli/backup/lost_restore.h"
 #include "client/cli/backup/restore.h"
 #include "client/cli/backup/restore_point.h"
-#include "client/cli/commands/backup/backup_commands.h"
 #include "client/cli/commands/backup/backup_flags.h"
 #include "client/cli/commands/backup/backup_permissions.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/progress.h"
@@ -149,7 +149,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
                        backup::RestoreOptions options, Json* json, std::string* text) {
   const bool only_lost = context.line.Has("lost");
   const absl::StatusOr<backup::BackupReader> reader = backup::BackupReader::Open(archive);
-  if (!reader.ok()) return FailOnBackup(context, reader.status());
+  if (!reader.ok()) return context.FailTransfer(reader.status());
   std::optional<Progress> progress(std::in_place, context, "rows and changes checked");
   bool loads = false;
   options.on_checked = [&](uint64_t done, uint64_t total) { progress->Show(done, total); };
@@ -170,7 +170,7 @@ int RestoreCollections(const Context& context, backup::Archive* archive,
   progress.reset();
   for (const std::string& sentence : restored.left_out) context.Note(sentence);
   if (!status.ok()) {
-    const int code = FailOnBackup(context, status);
+    const int code = context.FailTransfer(status);
     if (!restored.begun) return code;
     context.Note(
         "the restore is unfinished, and `rasputin doctor` names its collections; the same command "
@@ -197,7 +197,7 @@ int Restore(const Context& context) {
   if (!archive.ok()) return context.FailUsage(archive.status());
   PermissionsRestore permissions(&context);
   if (absl::Status fit = permissions.Check(archive->get()); !fit.ok())
-    return FailOnBackup(context, fit);
+    return context.FailTransfer(fit);
   Json json = Json::object();
   std::string text;
   int code = kDone;
@@ -207,11 +207,11 @@ int Restore(const Context& context) {
   } else if (const absl::Status recent =
                  backup::BackupClient(context.options).CheckClusterVersion();
              !recent.ok()) {
-    return FailOnBackup(context, recent);
+    return context.FailTransfer(recent);
   }
   const absl::StatusOr<std::string> line = permissions.Run(&json);
   if (!line.ok()) {
-    FailOnBackup(context, line.status());
+    context.FailTransfer(line.status());
     context.Note("the restore of the rights is unfinished; --only-rights finishes it");
     return kOutcomeUnknown;
   }

@@ -1,6 +1,6 @@
-// The commands on ranges; see admin_commands.h.
-
-#include "client/cli/commands/cluster/admin_commands.h"
+// The commands `range ls`, `describe`, `split` and `merge`, and `lease transfer`.
+//
+// None of them changes which stores have a replica; member_commands.cc does that.
 
 #include <algorithm>
 #include <map>
@@ -11,6 +11,7 @@
 #include "api/route/full_key.h"
 #include "api/text/amounts.h"
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/placement_labels.h"

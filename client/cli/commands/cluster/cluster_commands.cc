@@ -1,6 +1,6 @@
-// See cluster_commands.h.
-
-#include "client/cli/commands/cluster/cluster_commands.h"
+// The commands `cluster init`, `status` and `upgrade`.
+//
+// cluster_report.h words their warnings.
 
 #include <pthread.h>
 
@@ -18,6 +18,7 @@
 #include "client/cancellation.h"
 #include "client/cli/commands/cluster/cluster_report.h"
 #include "client/cli/commands/cluster/store_table.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/monitoring/endpoint_clusters.h"
 #include "client/cli/commands/monitoring/problem_text.h"
 #include "client/cli/context/exit_code.h"

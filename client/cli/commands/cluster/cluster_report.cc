@@ -16,18 +16,6 @@ namespace {
 
 using admin::v1::StoreSecurity;
 
-template <typename Values>
-Json ArrayOf(const Values& values) {
-  Json array = Json::array();
-  for (const auto& value : values) array.push_back(value);
-  return array;
-}
-
-template <typename Ids>
-std::string StoresText(const Ids& ids) {
-  return absl::StrCat(ids.size() == 1 ? "store " : "stores ", absl::StrJoin(ids, ", "));
-}
-
 const char* ModeName(admin::v1::TlsMode mode) {
   switch (mode) {
     case admin::v1::TLS_MODE_UNSPECIFIED:
@@ -113,10 +101,10 @@ Json UpgradeJson(const admin::v1::GetStatusResponse& status) {
   json["finished"] = upgrade.newest_version() <= upgrade.cluster_version();
   json["finishes_in_seconds"] =
       upgrade.has_finishes_in_seconds() ? Json(upgrade.finishes_in_seconds()) : Json();
-  json["obstacles"] = ArrayOf(upgrade.obstacles());
-  json["holding_store_ids"] = ArrayOf(upgrade.holding_store_ids());
-  json["held_store_ids"] = ArrayOf(HeldStores(status));
-  json["prepared_store_ids"] = ArrayOf(upgrade.prepared_store_ids());
+  json["obstacles"] = upgrade.obstacles();
+  json["holding_store_ids"] = upgrade.holding_store_ids();
+  json["held_store_ids"] = HeldStores(status);
+  json["prepared_store_ids"] = upgrade.prepared_store_ids();
   return json;
 }
 
@@ -155,13 +143,13 @@ std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status) {
 }
 
 std::string HoldText(const std::vector<uint64_t>& stores) {
-  return absl::StrCat("an operator's hold at ", StoresText(stores),
+  return absl::StrCat("an operator's hold at ", StoreIdsText(stores),
                       " keeps the way back open; `rasputin cluster upgrade --release` ends it");
 }
 
 std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool release) {
   const admin::v1::UpgradeStatus& upgrade = response.upgrade();
-  const std::string stores = StoresText(response.saved_store_ids());
+  const std::string stores = StoreIdsText(response.saved_store_ids());
   if (!release) {
     return absl::StrCat("cluster version ", upgrade.cluster_version(), " is held at ", stores,
                         "; no upgrade finishes until `rasputin cluster upgrade --release` or "
@@ -170,7 +158,7 @@ std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool 
   std::string text = absl::StrCat("the hold has ended at ", stores);
   if (!upgrade.holding_store_ids().empty()) {
     absl::StrAppend(&text, "; the version is still kept by ",
-                    StoresText(upgrade.holding_store_ids()),
+                    StoreIdsText(upgrade.holding_store_ids()),
                     ", and `rasputin cluster upgrade` says why");
   } else if (upgrade.has_finishes_in_seconds()) {
     absl::StrAppend(&text, "; the way back closes by itself in ",
@@ -199,12 +187,12 @@ std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& sta
     warnings.push_back(
         absl::StrCat("finishing has begun and ",
                      held.empty() ? "goes on by itself" : "waits for --finish or --release",
-                     "; the way back is closed at ", StoresText(upgrade.prepared_store_ids())));
+                     "; the way back is closed at ", StoreIdsText(upgrade.prepared_store_ids())));
     return warnings;
   }
   if (!held.empty()) warnings.push_back(HoldText(held));
   if (!flagged.empty()) {
-    warnings.push_back(absl::StrCat("--finish-upgrade-after-seconds=0 at ", StoresText(flagged),
+    warnings.push_back(absl::StrCat("--finish-upgrade-after-seconds=0 at ", StoreIdsText(flagged),
                                     " keeps the way back open"));
   }
   if (upgrade.has_finishes_in_seconds()) {
@@ -220,7 +208,7 @@ std::vector<std::string> ClusterWarnings(const admin::v1::GetStatusResponse& sta
   std::vector<std::string> warnings = UpgradeWarnings(status);
   for (const NodeStores& node : ListNodes(status.stores())) {
     for (const std::string& warning : SecurityWarnings(SecurityOfNode(node), now_seconds)) {
-      warnings.push_back(absl::StrCat(StoresText(StoreIdsOf(node)), ": ", warning));
+      warnings.push_back(absl::StrCat(StoreIdsText(StoreIdsOf(node)), ": ", warning));
     }
   }
   return warnings;

@@ -1,6 +1,7 @@
-// See kubernetes_commands.h.
-
-#include "client/cli/commands/cluster/kubernetes_commands.h"
+// The commands `kubernetes start` and `stop`, a pod's init container and its preStop hook.
+//
+// They take the pod's name and the API server's address from the environment. client/cli/kubernetes
+// has the logic, and docs/operate/kubernetes.md describes the whole.
 
 #include <netdb.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "api/route/host_port.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/kubernetes/cluster_look.h"
 #include "client/cli/kubernetes/pod_secret.h"

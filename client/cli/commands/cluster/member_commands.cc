@@ -1,8 +1,6 @@
-// The commands on members and stores; see member_commands.h.
+// The commands that change which stores hold what.
 //
 // Whatever takes several steps goes on where it ended when it is repeated: nothing is kept here.
-
-#include "client/cli/commands/cluster/member_commands.h"
 
 #include <algorithm>
 #include <map>
@@ -14,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
 #include "client/cli/commands/cluster/store_table.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/records.h"

@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "rasputin/admin/v1/admin.pb.h"
 
 namespace rasputin::client {
@@ -26,6 +28,12 @@ std::vector<uint64_t> StoreIdsOf(const NodeStores& node);
 absl::StatusOr<NodeStores> FindNode(const StoreStatusList& stores, const std::string& name);
 // Returns INVALID_ARGUMENT if the stores are those of a lost node and of its successor.
 absl::Status CheckIsOneNode(const NodeStores& found, const std::string& name);
+
+// Returns a text such as "store 1" or "stores 1, 2".
+template <typename Ids>
+std::string StoreIdsText(const Ids& ids) {
+  return absl::StrCat(ids.size() == 1 ? "store " : "stores ", absl::StrJoin(ids, ", "));
+}
 
 }  // namespace rasputin::client
 

@@ -1,8 +1,6 @@
-// Draining, decommissioning and the plan; see placement_commands.h.
+// The commands on what the cluster moves by itself: draining, decommissioning and the plan.
 //
 // What is wanted is a call for each store. The waiting only watches, and can be repeated.
-
-#include "client/cli/commands/cluster/placement_commands.h"
 
 #include <algorithm>
 #include <chrono>
@@ -13,10 +11,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "api/nodes/node_of_store.h"
 #include "client/admin.h"
 #include "client/cli/commands/cluster/node_list.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/records.h"
@@ -139,10 +137,6 @@ int ConcludeWish(const Context& context, Admin* admin, const StateWish& wish,
   return kDone;
 }
 
-std::string StoreIdsText(const std::vector<uint64_t>& ids) {
-  return absl::StrCat(ids.size() == 1 ? "store " : "stores ", absl::StrJoin(ids, ", "));
-}
-
 // The command has succeeded, so it does not fail for lack of the list.
 void NoteSiblings(const Context& context, Admin* admin, const type::v1::StoreDescriptor& store) {
   const auto listed = admin->ListStores();
@@ -166,7 +160,8 @@ int WantOfStore(const Context& context, uint64_t store, const StateWish& wish) {
   NoteSiblings(context, &admin, response->store());
   Json json;
   json["store_id"] = store;
-  return ConcludeWish(context, &admin, wish, {StoreIdsText({store}), {store}}, *response, json);
+  return ConcludeWish(context, &admin, wish, {absl::StrCat("store ", store), {store}}, *response,
+                      json);
 }
 
 void RestoreStates(const Context& context, Admin* admin, const NodeStores& changed) {

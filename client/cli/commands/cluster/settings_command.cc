@@ -1,11 +1,12 @@
-// See settings_command.h.
-
-#include "client/cli/commands/cluster/settings_command.h"
+// The command `cluster settings`, which lists or changes the settings of the cluster.
+//
+// The server knows their names and values.
 
 #include <string>
 #include <vector>
 
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/output/output.h"
 
 namespace rasputin::client {

@@ -1,6 +1,6 @@
-// See stop_command.h.
-
-#include "client/cli/commands/cluster/stop_command.h"
+// The command `store ok-to-stop`, which asks whether the cluster can do without some stores.
+//
+// It changes nothing.
 
 #include <algorithm>
 #include <cstdint>
@@ -14,6 +14,7 @@
 #include "absl/strings/string_view.h"
 #include "client/admin.h"
 #include "client/cli/commands/cluster/node_list.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 

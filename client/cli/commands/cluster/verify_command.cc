@@ -1,6 +1,6 @@
-// See verify_command.h.
-
-#include "client/cli/commands/cluster/verify_command.h"
+// The command `range verify`, which compares replicas and waits until wrong ones are replaced.
+//
+// The cluster computes the hashes and replaces the replicas.
 
 #include <algorithm>
 #include <chrono>
@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/status_line.h"
 #include "client/cli/output/output.h"

@@ -1,9 +1,8 @@
-// The commands `store withdraw` and `store audit`; see withdraw_commands.h.
+// The commands `store withdraw` and `store audit`.
 //
-// A wrong withdrawal allows stale reads, so the command demands a confirmation and prints a
-// warning.
-
-#include "client/cli/commands/cluster/withdraw_commands.h"
+// The first makes all stores withdraw the lease promises that they gave to a store that is proved
+// dead. A wrong withdrawal allows stale reads, so it demands a confirmation and prints a warning.
+// The second prints the audit log of each store, which records such interventions.
 
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 

@@ -1,6 +1,6 @@
-// The commands about collections; see collection_commands.h.
-
-#include "client/cli/commands/collections/collection_commands.h"
+// The commands of the group `collection`, except `swap` and `open`.
+//
+// collection_flags.h reads the options, and collection_losses.h says what a change would delete.
 
 #include <algorithm>
 #include <cstdint>
@@ -25,6 +25,7 @@
 #include "client/cli/backup/keyspace_client.h"
 #include "client/cli/commands/collections/collection_flags.h"
 #include "client/cli/commands/collections/collection_losses.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/placement_labels.h"

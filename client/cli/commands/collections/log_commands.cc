@@ -1,6 +1,6 @@
-// See log_commands.h.
-
-#include "client/cli/commands/collections/log_commands.h"
+// The commands `log append`, `read`, `trim`, `describe`, `ls` and `set-position`.
+//
+// log_group_text.h words the positions of groups.
 
 #include <pthread.h>
 
@@ -28,6 +28,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "client/cli/commands/collections/log_group_text.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/async_flags.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/idempotency_flag.h"

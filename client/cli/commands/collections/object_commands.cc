@@ -1,6 +1,6 @@
-// See object_commands.h.
-
-#include "client/cli/commands/collections/object_commands.h"
+// The commands of the group `object`.
+//
+// object_trees.h transfers whole folders.
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -30,6 +30,7 @@
 #include "client/cli/commands/collections/object_paths.h"
 #include "client/cli/commands/collections/object_trees.h"
 #include "client/cli/commands/collections/target_file.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"

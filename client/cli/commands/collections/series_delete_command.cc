@@ -1,6 +1,6 @@
-// See series_delete_command.h.
-
-#include "client/cli/commands/collections/series_delete_command.h"
+// The command `metrics delete`.
+//
+// label_flags.h reads the conditions that choose the series.
 
 #include <cstdint>
 #include <optional>
@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/commands/collections/label_flags.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/question.h"

@@ -1,4 +1,4 @@
-// The command `collection swap`; see collection_commands.h.
+// The command `collection swap`.
 //
 // It turns each name into NAME@ID before it asks, so the answer holds for the collections that the
 // question has described.
@@ -19,8 +19,8 @@
 #include "api/restores/swap_rule.h"
 #include "client/admin.h"
 #include "client/cli/backup/backup_client.h"
-#include "client/cli/commands/collections/collection_commands.h"
 #include "client/cli/commands/collections/collection_losses.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/copied_flags.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/question.h"

@@ -19,6 +19,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "api/base/files/durable_file.h"
 #include "api/checksum/crc32c.h"
 #include "api/identity/file_permissions.h"
 #include "client/cli/commands/collections/object_paths.h"
@@ -200,12 +201,8 @@ absl::Status TargetFile::Write(absl::string_view bytes) {
     escaped = EscapeForTerminal(bytes);
     bytes = escaped;
   }
-  while (!bytes.empty()) {
-    const ssize_t written = write(file_.fd(), bytes.data(), bytes.size());
-    if (written < 0) return Check(false);
-    bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  return absl::OkStatus();
+  errno = api::WriteFully(file_.fd(), bytes);
+  return Check(errno == 0);
 }
 
 void TargetFile::SetTime(uint64_t version) const {

@@ -1,6 +1,6 @@
-// See timeseries_commands.h.
-
-#include "client/cli/commands/collections/timeseries_commands.h"
+// The commands `metrics record`, `query` and `series`.
+//
+// timeseries_text.h prints the points.
 
 #include <algorithm>
 #include <cstddef>
@@ -22,6 +22,7 @@
 #include "api/timeseries/value_counter.h"
 #include "client/cli/commands/collections/label_flags.h"
 #include "client/cli/commands/collections/timeseries_text.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/async_flags.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/line_reader.h"

@@ -1,6 +1,6 @@
-// See etcd_commands.h.
-
-#include "client/cli/commands/etcd/etcd_commands.h"
+// The commands `etcd export` and `etcd delete`.
+//
+// client/cli/etcd does the work of the first.
 
 #include <signal.h>
 
@@ -10,12 +10,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "client/cli/backup/keyspace_client.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/commands/etcd/content_text.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"
 #include "client/cli/context/question.h"
 #include "client/cli/etcd/export.h"
-#include "client/status.h"
 
 namespace rasputin::client {
 namespace {
@@ -45,22 +46,6 @@ absl::StatusOr<uint64_t> CountKeyspacePrefix(const Context& context,
 
 }  // namespace
 
-int FailTransfer(const Context& context, const absl::Status& error, bool mutation) {
-  const bool own =
-      ReasonOf(error) == v1::ERROR_REASON_UNSPECIFIED &&
-      (absl::IsFailedPrecondition(error) || absl::IsDataLoss(error) || absl::IsCancelled(error));
-  if (!own) return context.Fail(error, mutation);
-  context.Note(std::string(error.message()));
-  return absl::IsDataLoss(error) ? kNo : kRefused;
-}
-
-std::string ContentText(uint64_t keys, uint64_t leases, uint64_t revision, uint64_t users,
-                        uint64_t roles) {
-  std::string text = absl::StrCat(keys, " keys and ", leases, " leases of revision ", revision);
-  if (users + roles > 0) absl::StrAppend(&text, ", with ", users, " users and ", roles, " roles");
-  return text;
-}
-
 int EtcdExport(const Context& context) {
   const std::string path = context.line.Operand(1);
   if (path.empty()) return context.FailUsage(absl::InvalidArgumentError("name a FILE to write"));
@@ -74,7 +59,7 @@ int EtcdExport(const Context& context) {
         return absl::FailedPreconditionError("the export was stopped, and has left no file");
       });
   progress.End();
-  if (!exported.ok()) return FailTransfer(context, exported.status(), /*mutation=*/false);
+  if (!exported.ok()) return context.FailTransfer(exported.status());
   context.Write({{"keys", exported->keys},
                  {"leases", exported->leases},
                  {"revision", absl::StrCat(exported->revision)},

@@ -1,4 +1,4 @@
-// The command `etcd import`, which etcd_commands.h declares.
+// The command `etcd import`.
 //
 // It reads the flags, and connects client/cli/etcd/import.h to the terminal and to signals.
 
@@ -16,7 +16,8 @@
 #include "api/identity/secret_file.h"
 #include "api/restores/revision_rule.h"
 #include "client/cli/backup/keyspace_client.h"
-#include "client/cli/commands/etcd/etcd_commands.h"
+#include "client/cli/commands/commands.h"
+#include "client/cli/commands/etcd/content_text.h"
 #include "client/cli/commands/etcd/finish_order.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
@@ -196,7 +197,7 @@ int EtcdImport(const Context& context) {
   etcd::Imported imported;
   const absl::Status status = RunImport(context, *options, link->get(), &imported);
   if (status.ok()) return ShowImported(context, imported);
-  const int code = FailTransfer(context, status, /*mutation=*/true);
+  const int code = context.FailTransfer(status, /*mutation=*/true);
   if (imported.begun) {
     context.Note("the keyspace refuses its clients until an import succeeds; run this one again");
   }

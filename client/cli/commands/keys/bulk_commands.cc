@@ -1,6 +1,6 @@
-// See bulk_commands.h.
-
-#include "client/cli/commands/keys/bulk_commands.h"
+// The commands on many keys at once: copy, export, import, and removing what begins with a prefix.
+//
+// row_input.h and row_output.h know the formats of the files.
 
 #include <algorithm>
 #include <chrono>
@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/text/reason.h"
 #include "client/bulk_writer.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/keys/import_report.h"
 #include "client/cli/commands/keys/repeated_keys.h"
 #include "client/cli/commands/keys/row_input.h"

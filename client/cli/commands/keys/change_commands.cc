@@ -1,6 +1,6 @@
-// See change_commands.h.
-
-#include "client/cli/commands/keys/change_commands.h"
+// The commands `watch` and `subscribe`.
+//
+// They wait for changes, and print each as it comes.
 
 #include <cstdint>
 #include <limits>
@@ -12,6 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/records.h"
 #include "client/cli/context/scan_range.h"

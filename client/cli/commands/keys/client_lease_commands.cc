@@ -1,6 +1,6 @@
-// See client_lease_commands.h.
-
-#include "client/cli/commands/keys/client_lease_commands.h"
+// The commands of the group `client-lease`.
+//
+// These are the leases with which keys expire, and not those of leaders.
 
 #include <chrono>
 #include <cstdint>
@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/time_flags.h"
 #include "client/cli/output/output.h"

@@ -1,6 +1,6 @@
-// The commands on keys; see kv_commands.h.
-
-#include "client/cli/commands/keys/kv_commands.h"
+// The commands `kv get`, `set`, `cas`, `add`, `del`, `scan` and `count`.
+//
+// bulk_commands.cc has those that write many keys.
 
 #include <array>
 #include <fstream>
@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "client/cli/commands/keys/bulk_commands.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/keys/row_output.h"
 #include "client/cli/context/async_flags.h"
 #include "client/cli/context/exit_code.h"

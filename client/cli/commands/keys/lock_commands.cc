@@ -1,6 +1,6 @@
-// See lock_commands.h.
-
-#include "client/cli/commands/keys/lock_commands.h"
+// The commands `lock` and `elect`, which hold a lock of client/recipes.
+//
+// If they run a program, they return its exit code.
 
 #include <pthread.h>
 #include <unistd.h>
@@ -20,6 +20,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "client/cancellation.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/keys/child_process.h"
 #include "client/cli/commands/keys/signal_tally.h"
 #include "client/cli/context/exit_code.h"

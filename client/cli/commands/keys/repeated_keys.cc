@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
+#include "api/base/files/durable_file.h"
 
 namespace rasputin::client {
 namespace {
@@ -115,11 +115,8 @@ void RepeatedKeys::Spill() {
     file_ = mkostemp(path.data(), O_CLOEXEC);
     if (file_ < 0 || unlink(path.c_str()) != 0) spilled_ = SpillError(errno);
   }
-  for (absl::string_view rest = run; !rest.empty() && spilled_.ok();) {
-    const ssize_t written = write(file_, rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) spilled_ = SpillError(errno);
-    if (written > 0) rest.remove_prefix(static_cast<size_t>(written));
-  }
+  if (const int error = spilled_.ok() ? api::WriteFully(file_, run) : 0)
+    spilled_ = SpillError(error);
   run_ends_.push_back((run_ends_.empty() ? 0 : run_ends_.back()) + run.size());
   // A full disk gets its room back at once.
   if (!spilled_.ok() && file_ >= 0) close(std::exchange(file_, -1));

@@ -1,6 +1,6 @@
-// See txn_commands.h.
-
-#include "client/cli/commands/keys/txn_commands.h"
+// The commands `txn` and `snapshot`.
+//
+// txn_text.h reads the text of a transaction.
 
 #include <algorithm>
 #include <chrono>
@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/keys/txn_text.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/idempotency_flag.h"

@@ -3,15 +3,9 @@
 #include "client/cli/commands/monitoring/console_calls.h"
 
 #include <glog/logging.h>
-#include <pthread.h>
 
 #include <chrono>
-#include <condition_variable>
-#include <deque>
-#include <functional>
-#include <mutex>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "api/console/data_question.h"
@@ -144,43 +138,6 @@ class ConsoleCalls::DataReader {
   Timeseries series_;
 };
 
-// Runs tasks one after another. The console limits how many wait.
-class ConsoleCalls::Lane {
- public:
-  Lane() : thread_([this] { Run(); }) {}
-
-  ~Lane() {
-    Add(nullptr);
-    thread_.join();
-  }
-
-  // An empty task ends the thread.
-  void Add(std::function<void()> task) {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    tasks_.push_back(std::move(task));
-    added_.notify_one();
-  }
-
- private:
-  void Run() {
-    pthread_setname_np(pthread_self(), "console");
-    while (const std::function<void()> task = Take()) task();
-  }
-
-  std::function<void()> Take() {
-    std::unique_lock<std::mutex> lock(mutex_);
-    added_.wait(lock, [this] { return !tasks_.empty(); });
-    std::function<void()> task = std::move(tasks_.front());
-    tasks_.pop_front();
-    return task;
-  }
-
-  std::mutex mutex_;
-  std::condition_variable added_;
-  std::deque<std::function<void()>> tasks_;
-  std::thread thread_;
-};
-
 ConsoleCalls::ConsoleCalls(const Admin& admin, const ClientOptions& options)
     : admin_(admin.With({kConsoleCallTimeout, &stop_})),
       data_(std::make_unique<DataReader>(options, CallOptions{kConsoleCallTimeout, &stop_})) {}
@@ -192,9 +149,10 @@ ConsoleCalls::~ConsoleCalls() {
 
 void ConsoleCalls::Start(const std::string& rpc_path, std::string request,
                          api::Console::Done done) {
-  std::unique_ptr<Lane>& lane = lanes_[rpc_path];
-  if (lane == nullptr) lane = std::make_unique<Lane>();
-  lane->Add([this, rpc_path, request = std::move(request), done = std::move(done)] {
+  // The console limits how many calls wait.
+  backup::WorkerPool& lane =
+      lanes_.try_emplace(rpc_path, /*threads_max=*/1, "console").first->second;
+  lane.Add([this, rpc_path, request = std::move(request), done = std::move(done)] {
     auto data = data_->Read(rpc_path, request);
     done(data.has_value() ? *std::move(data) : AskCluster(&admin_, rpc_path, request));
   });

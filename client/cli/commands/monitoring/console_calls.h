@@ -13,6 +13,7 @@
 #include "api/console/console.h"
 #include "client/admin.h"
 #include "client/cancellation.h"
+#include "client/cli/backup/worker_pool.h"
 #include "client/client_options.h"
 
 namespace rasputin::client {
@@ -20,7 +21,7 @@ namespace rasputin::client {
 class ConsoleCalls {
  public:
   ConsoleCalls(const Admin& admin, const ClientOptions& options);
-  // Cancels the calls and joins the threads.
+  // Cancels the calls and joins the threads. A call that has not begun gets no answer.
   ~ConsoleCalls();
 
   // This is a Console::Call. Its errors say what to do.
@@ -28,12 +29,11 @@ class ConsoleCalls {
 
  private:
   class DataReader;
-  class Lane;
 
   Cancellation stop_;
   Admin admin_;
   const std::unique_ptr<DataReader> data_;
-  std::map<std::string, std::unique_ptr<Lane>> lanes_;  // The key is the path.
+  std::map<std::string, backup::WorkerPool> lanes_;  // The key is the path.
 };
 
 }  // namespace rasputin::client

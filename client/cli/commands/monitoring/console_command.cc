@@ -1,6 +1,7 @@
-// Implements console_command.h.
-
-#include "client/cli/commands/monitoring/console_command.h"
+// The command `console`, which serves a node's console on this machine's loopback.
+//
+// It reads through gRPC with the user's credentials, so it shows the keys that the HTTP port of a
+// node with TLS hides. It runs until a signal comes.
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -21,6 +22,7 @@
 #include "api/console/console_secret.h"
 #include "api/console/http/http_server.h"
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/monitoring/console_calls.h"
 #include "client/cli/commands/monitoring/console_gate.h"
 #include "client/cli/context/exit_code.h"

@@ -1,6 +1,6 @@
-// See doctor_command.h.
-
-#include "client/cli/commands/monitoring/doctor_command.h"
+// The command `doctor`, which lists what needs an operator.
+//
+// A node finds the problems of the cluster. The command adds those of endpoints and restores.
 
 #include <pthread.h>
 
@@ -13,6 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/monitoring/endpoint_check.h"
 #include "client/cli/commands/monitoring/endpoint_clusters.h"
 #include "client/cli/commands/monitoring/endpoint_race.h"
@@ -52,8 +53,7 @@ std::string ComparisonsText(const admin::v1::ComparisonSummary& summary) {
 int ReportProblems(const Context& context, const std::string& endpoint,
                    const ListProblemsResponse& list) {
   const std::string checked =
-      absl::StrCat(list.stores(), list.stores() == 1 ? " store and " : " stores and ",
-                   list.ranges(), list.ranges() == 1 ? " range" : " ranges");
+      Counted(list.stores(), "store") + " and " + Counted(list.ranges(), "range");
   Json json = ProblemsJson(list);
   json["endpoint"] = endpoint;
   json["comparisons"] = {{"compared_ranges", list.comparisons().compared_ranges()},

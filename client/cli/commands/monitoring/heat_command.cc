@@ -1,6 +1,6 @@
-// See heat_command.h.
-
-#include "client/cli/commands/monitoring/heat_command.h"
+// The command `top --heatmap`.
+//
+// It needs no quorum, unless a collection is named.
 
 #include <algorithm>
 #include <chrono>
@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "client/admin.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/monitoring/endpoint_clusters.h"
 #include "client/cli/commands/monitoring/endpoint_race.h"
 #include "client/cli/commands/monitoring/heat_text.h"

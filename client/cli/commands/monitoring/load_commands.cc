@@ -1,6 +1,6 @@
-// See load_commands.h.
-
-#include "client/cli/commands/monitoring/load_commands.h"
+// The commands `top` and `explain`.
+//
+// They say what ranges have to do, and why they are as they are.
 
 #include <chrono>
 #include <string>
@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "client/admin.h"
-#include "client/cli/commands/monitoring/heat_command.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/load_text.h"
 #include "client/cli/context/placement_labels.h"

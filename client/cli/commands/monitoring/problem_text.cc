@@ -30,11 +30,8 @@ bool TakesFlags(const std::string& command) {
 }
 
 std::string LossesText(const admin::v1::FaultTolerance& tolerance) {
-  const auto counted = [](uint32_t count, const char* noun) {
-    return absl::StrCat(count, " ", noun, count == 1 ? "" : "s");
-  };
-  return absl::StrCat(counted(tolerance.nodes(), "node"), ", ", counted(tolerance.hosts(), "host"),
-                      " or ", counted(tolerance.zones(), "zone"));
+  return absl::StrCat(Counted(tolerance.nodes(), "node"), ", ", Counted(tolerance.hosts(), "host"),
+                      " or ", Counted(tolerance.zones(), "zone"));
 }
 
 Json LossesJson(const admin::v1::FaultTolerance& tolerance) {

@@ -1,6 +1,6 @@
-// See certs_commands.h.
-
-#include "client/cli/commands/security/certs_commands.h"
+// The commands that make and show certificates.
+//
+// They call no server. api/identity/certificate_tree.h writes the files.
 
 #include <algorithm>
 #include <cstdint>
@@ -19,6 +19,7 @@
 #include "api/identity/certificate_report.h"
 #include "api/identity/certificate_tree.h"
 #include "api/identity/hosts.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 

@@ -1,6 +1,6 @@
-// See credential_commands.h.
-
-#include "client/cli/commands/security/credential_commands.h"
+// The commands that ask the cluster about tokens and certificates.
+//
+// These are the group `token`, `certs refuse` and `whoami`.
 
 #include <sys/stat.h>
 #include <unistd.h>
@@ -22,6 +22,7 @@
 #include "api/identity/secret_file.h"
 #include "api/identity/token.h"
 #include "client/auth.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/grant_text.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/admin_right.h"

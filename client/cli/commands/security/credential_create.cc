@@ -1,6 +1,7 @@
-// See credential_create.h.
-
-#include "client/cli/commands/security/credential_create.h"
+// The command that gives an application all that it needs: role, user, and token or certificate.
+//
+// It checks everything before its first change, and each change leaves a state from which the same
+// command goes on. It never alters the grants of a role or user that exists.
 
 #include <sys/stat.h>
 
@@ -28,6 +29,7 @@
 #include "api/identity/secret_file.h"
 #include "api/identity/token.h"
 #include "client/auth.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/credential_files.h"
 #include "client/cli/commands/security/grant_text.h"
 #include "client/cli/commands/security/permissions_change.h"

@@ -1,6 +1,7 @@
-// See secret_commands.h.
-
-#include "client/cli/commands/security/secret_commands.h"
+// The commands that make and replace a cluster's secret.
+//
+// They call no server, and show no secret. `rotate` and `ca` work on the file that
+// `context.options.secret_file` names.
 
 #include <cstdlib>
 #include <memory>
@@ -13,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/identity/cluster_secret.h"
 #include "api/identity/secret_file.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 

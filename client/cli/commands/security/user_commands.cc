@@ -1,6 +1,6 @@
-// See user_commands.h.
-
-#include "client/cli/commands/security/user_commands.h"
+// The commands about users and roles.
+//
+// grant_text.h reads and writes their grants.
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +16,7 @@
 #include "api/identity/identity.h"
 #include "api/identity/names.h"
 #include "client/auth.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/grant_text.h"
 #include "client/cli/commands/security/permissions_change.h"
 #include "client/cli/context/exit_code.h"

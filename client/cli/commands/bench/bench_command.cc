@@ -1,6 +1,6 @@
-// See bench_command.h.
-
-#include "client/cli/bench_command.h"
+// The command `bench`: flags to options, progress, and where the result goes.
+//
+// client/cli/bench makes the load and measures it.
 
 #include <algorithm>
 #include <chrono>
@@ -19,6 +19,7 @@
 #include "client/cli/bench/clusters.h"
 #include "client/cli/bench/operation_source.h"
 #include "client/cli/bench/report.h"
+#include "client/cli/commands/commands.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/named_descriptor.h"
