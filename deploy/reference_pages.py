@@ -60,8 +60,8 @@ _METRIC_SECTIONS = (
      "All ranges of a store write to one shared log. The storage engine keeps the data in sorted\n"
      "files, called tables. Its debt is the work of merging tables (compaction) still to do."),
     ("Large values", "bulk_",
-     "Large values of logs and objects lie in bulk files, and a row in the engine points to\n"
-     "each. A background task, the sweeper, frees the values to which no row points any more."),
+     "Large values of logs and objects lie in blob files, which these metrics call `bulk`.\n"
+     "A background task, the sweeper, frees the values to which no row points any more."),
     ("Backups", "backup_", "Only the store that leads the meta range has these."),
     ("Connections", "connections|stranger", ""),
     ("Security", "access_|rights_|tls_",
@@ -70,7 +70,7 @@ _METRIC_SECTIONS = (
     ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
     ("Changes", "change_|subscription|watches", ""),
     ("Asynchronous writes", "async_",
-     "An [early write](../guide/async.md) is one that was answered before a quorum had it."),
+     "An early write is one with a [leader-only acknowledgement](../guide/async.md)."),
     ("Logs", "records_|group_", ""),
     ("Objects", "object_", ""),
     ("Time series", "timeseries_", "A cell is the histogram of one series for one interval."),
@@ -188,7 +188,8 @@ def _metrics() -> list[str]:
         sources = sources.replace(f"{constant},", literals + ",")
     helps = {name: "".join(re.findall('"([^"]*)"', literals))
              for name, literals in _METRIC.findall(sources)}
-    missing = set(re.findall(_METRIC_NAME, sources)) - set(helps)
+    labels = re.findall(r"Label\[\] = " + _METRIC_NAME, sources)
+    missing = set(re.findall(_METRIC_NAME, sources)) - set(helps) - set(labels)
     if missing:
         sys.exit(f"reference_pages.py: let the help follow the name of {sorted(missing)}")
     rows = {name.removeprefix("rasputin_"): _metric_row(name, helps[name])
