@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/internal/attempts.h"
 #include "client/internal/endpoints.h"
 #include "client/internal/fork_guard.h"
@@ -191,8 +192,10 @@ class Admin::Impl {
     };
     const absl::Status status = RunAttempts(options, endpoints_.get(), hooks);
     if (too_old && absl::IsUnimplemented(status)) {
-      return UnmetConditionError(
-          absl::StrCat("the node is too old for history and real-time order; ", kUpgradeAdvice));
+      return api::Because(
+          api::Reason::kNodeTooOld,
+          UnmetConditionError(absl::StrCat("the node is too old for history and real-time order; ",
+                                           kUpgradeAdvice)));
     }
     if (!status.ok()) return status;
     return response;
@@ -286,7 +289,9 @@ absl::StatusOr<admin::v1::ListCollectionsResponse> Admin::ListCollections() {
     if (!page.ok()) return page.status();
     auto& listed = *page->mutable_collections();
     if (all.more() && !listed.empty() && listed[0].id() <= request.after_id())
-      return UnmetConditionError(absl::StrCat("the node repeats a page; ", kUpgradeAdvice));
+      return api::Because(
+          api::Reason::kNodeTooOld,
+          UnmetConditionError(absl::StrCat("the node repeats a page; ", kUpgradeAdvice)));
     for (type::v1::Collection& one : listed) *all.add_collections() = std::move(one);
     all.set_more(page->more());
     all.set_next_id(page->next_id());

@@ -5,12 +5,15 @@
 #include <glog/logging.h>
 
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "api/text/reason.h"
 #include "client/internal/error_payloads.h"
 #include "google/rpc/status.pb.h"
 
@@ -18,8 +21,7 @@ namespace rasputin::client {
 namespace {
 
 constexpr char kReasonUrl[] = "rasputin.v1.ErrorReason";
-// A node ends its refusal of an unknown field with these words.
-constexpr char kUnknownField[] = "is the client newer?";
+static_assert(std::string_view(kNeedsMajority) == api::PhraseOf(api::Reason::kNoMajority));
 
 absl::Status WithReason(absl::Status status, v1::ErrorReason reason) {
   status.SetPayload(kReasonUrl, absl::Cord(absl::StrCat(static_cast<int>(reason))));
@@ -108,8 +110,12 @@ absl::Status ToAbslStatus(const CallError& error) {
     return WithReason({error.code, error.message}, v1::ERROR_REASON_PERMISSION_DENIED);
   }
   if (error.detail.has_value() && error.detail->reason() == v1::ERROR_REASON_INVALID_ARGUMENT &&
-      absl::EndsWith(error.message, kUnknownField)) {
-    return InvalidRequestError(absl::StrCat(error.message, " Then ", kUpgradeAdvice));
+      api::GivesReason(error.message, api::Reason::kUnknownField)) {
+    // The error of an operation may pass here twice.
+    const std::string advice = absl::StrCat(" Then ", kUpgradeAdvice);
+    return api::Because(
+        api::Reason::kNodeTooOld,
+        InvalidRequestError(absl::StrCat(absl::StripSuffix(error.message, advice), advice)));
   }
   const bool broken = !error.detail.has_value() && error.code == absl::StatusCode::kUnavailable;
   absl::Status out(broken ? absl::StatusCode::kUnknown : error.code,
@@ -134,10 +140,11 @@ absl::Status NoLeaderError(const v1::ErrorDetail& detail) {
 }
 
 absl::Status NotAClientPortError(const std::string& address) {
-  return absl::UnimplementedError(absl::StrCat(
-      address,
-      " is not a client port of rasputind (default 8880), or its node is too old; in that case, ",
-      kUpgradeAdvice));
+  return api::Because(api::Reason::kNodeTooOld, absl::UnimplementedError(absl::StrCat(
+                                                    address,
+                                                    " is not a client port of rasputind (default "
+                                                    "8880), or its node is too old; in that case, ",
+                                                    kUpgradeAdvice)));
 }
 
 absl::Status NotReachedError(const std::string& message) {

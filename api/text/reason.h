@@ -71,7 +71,7 @@ enum class Reason : uint8_t {
 };
 
 // A released phrase never changes, nor does it leave the beginning or the end of its sentence. Of
-// two that can share a sentence, the narrower one stands first.
+// two that can share a sentence, the narrower one stands first. Add new ones at the end.
 inline constexpr std::pair<Reason, const char*> kFrozenPhrases[] = {
     {Reason::kEngineBehind, "flushes or compactions are behind at store "},
     {Reason::kCopyBehind, "a new copy of the range is catching up at store "},

@@ -5,8 +5,8 @@
 #include <chrono>
 #include <optional>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "client/internal/error_table.h"
 #include "client/internal/repeat_status.h"
 #include "rasputin/v1/error.pb.h"
@@ -69,7 +69,7 @@ AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::stri
   if (OutcomeIsUnknown(result.failure)) outcome_unknown_ = true;
   // A halted range has its majority, so the server's own advice is better.
   if (error.detail.has_value() && SaysNoLeader(*error.detail) &&
-      !absl::StrContains(error.message, "has halted")) {
+      !api::GivesReason(error.message, api::Reason::kHalted)) {
     no_leader_ = NoLeaderError(*error.detail);
   } else if (result.failure == api::Failure::kFinal ||
              (error.detail.has_value() && result.failure != api::Failure::kNoRoute)) {

@@ -10,7 +10,7 @@
 #include <tuple>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "api/text/reason.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/error_table.h"
 #include "client/internal/grpc_error.h"
@@ -23,12 +23,11 @@ namespace {
 using kv::v1::BatchResponse;
 using kv::v1::OperationError;
 
-// A node ends its refusal of a get that does not fit into the answer with these words. The reason
-// is OVERLOADED, but each repeat would bring the same 16 MiB and the same refusal.
-constexpr char kDoesNotFit[] = "get this key by itself";
-
+// A get that does not fit into the answer is OVERLOADED, but each repeat would bring the same
+// 16 MiB and the same refusal.
 bool AllowsRepeat(const CallError& error) {
-  return error.code != absl::StatusCode::kOk && !absl::EndsWith(error.message, kDoesNotFit) &&
+  return error.code != absl::StatusCode::kOk &&
+         !api::GivesReason(error.message, api::Reason::kAnswerTooLarge) &&
          (AttemptJudge::ExecutesNothing(error) || FailureOfAttempt(error) != api::Failure::kFinal);
 }
 

@@ -2,22 +2,14 @@
 
 #include "client/internal/repeat_status.h"
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "client/status.h"
 #include "rasputin/v1/error.pb.h"
 
 namespace rasputin::client {
-namespace {
-
-// Code and reason must say "unknown" in both cases, and an OperationError has no other payload.
-// So the sentence tells them apart.
-constexpr char kFailed[] = "an earlier attempt may have been executed; its repeat failed: ";
-constexpr char kRefused[] = "an earlier attempt may have been executed; its repeat was refused: ";
-
-}  // namespace
 
 std::string CauseWithoutDenial(const absl::Status& status) {
   const absl::string_view message = status.message();
@@ -39,8 +31,10 @@ absl::Status StatusOfRepeat(const absl::Status& status) {
       ReasonOf(status) == v1::ERROR_REASON_INVALID_ARGUMENT) {
     return status;
   }
-  return OutcomeUnknownError(
-      absl::StrCat(MayPass(status) ? kFailed : kRefused, CauseWithoutDenial(status)));
+  return OutcomeUnknownError(absl::StrCat(
+      "an earlier attempt may have been executed; ",
+      MayPass(status) ? "its repeat failed: " : api::PhraseOf(api::Reason::kRepeatRefused),
+      CauseWithoutDenial(status)));
 }
 
 bool MayPass(const absl::Status& status) {
@@ -51,7 +45,7 @@ bool MayPass(const absl::Status& status) {
     case absl::StatusCode::kResourceExhausted:
       return true;
     default:
-      return OutcomeIsUnknown(status) && !absl::StartsWith(status.message(), kRefused);
+      return OutcomeIsUnknown(status) && !api::IsBecause(status, api::Reason::kRepeatRefused);
   }
 }
 

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "api/route/prefix.h"
+#include "api/text/reason.h"
 #include "client/internal/attempt_judge.h"
 #include "client/internal/attempts.h"
 #include "client/internal/error_table.h"
@@ -142,8 +143,9 @@ class ScanStream : public Reader<ScanResponse> {
     const uint64_t version = page->read_version();
     if (!request_.each_page() && request_.staleness_max_ms() == 0) {
       if (read_version_.value_or(version) != version) {
-        return UnmetConditionError(
-            absl::StrCat("the node cannot show a scan at one moment; ", kUpgradeAdvice));
+        return api::Because(api::Reason::kNodeTooOld,
+                            UnmetConditionError(absl::StrCat(
+                                "the node cannot show a scan at one moment; ", kUpgradeAdvice)));
       }
       if (request_.at() == 0) request_.set_at(version);
       request_.clear_snapshot();

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
 #include "consensus/log/frame.h"
 #include "consensus/log/segment_set.h"
@@ -15,11 +14,6 @@ namespace rasputin::consensus::log {
 namespace {
 
 constexpr uint64_t kWindowBytes = 256 << 10;
-
-absl::Status Damaged(uint32_t segment, uint64_t offset) {
-  return absl::DataLossError(
-      absl::StrCat("the log is damaged: ", SegmentName(segment), " at offset ", offset));
-}
 
 }  // namespace
 
@@ -30,7 +24,7 @@ absl::Status Cleaner::CopyFrame(absl::string_view body, const Limits& limits, Is
   while (body_skipped_ < body.size()) {
     RecordView record;
     const uint64_t at = offset_ + kFrameHeaderBytes + body_skipped_;
-    if (!DecodeRecord(body.substr(body_skipped_), &record)) return Damaged(segment_, at);
+    if (!DecodeRecord(body.substr(body_skipped_), &record)) return LogDamagedAt(segment_, at);
     RecordKey key;
     key.type = record.type;
     key.id = record.id;
@@ -38,7 +32,7 @@ absl::Status Cleaner::CopyFrame(absl::string_view body, const Limits& limits, Is
     key.bytes = record.bytes;
     if (record.type == RecordType::kEntry) {
       Entry entry;
-      if (!DecodeEntryHeader(record.payload, &entry)) return Damaged(segment_, at);
+      if (!DecodeEntryHeader(record.payload, &entry)) return LogDamagedAt(segment_, at);
       key.index = entry.index;
     }
     const Place place{segment_, static_cast<uint32_t>(at)};
@@ -71,7 +65,7 @@ absl::Status Cleaner::Step(uint32_t segment, const SegmentFile& file, const Limi
   const uint64_t suspect = offset_;
   at_end_ = false;
   absl::Status status = Walk(file, &SegmentFile::Reread, limits, is_current, buffer, copied);
-  return at_end_ && offset_ == suspect ? Damaged(segment_, offset_) : status;
+  return at_end_ && offset_ == suspect ? LogDamagedAt(segment_, offset_) : status;
 }
 
 absl::Status Cleaner::Walk(const SegmentFile& file, ReadMethod read, const Limits& limits,
@@ -82,7 +76,7 @@ absl::Status Cleaner::Walk(const SegmentFile& file, ReadMethod read, const Limit
   for (uint64_t scanned = 0; scanned < limits.scan_bytes;) {
     uint64_t begin = offset_;
     absl::Status status = (file.*read)(begin, std::min(kWindowBytes, size - begin), &window);
-    if (absl::IsOutOfRange(status)) return Damaged(segment_, begin);  // Cut short meanwhile.
+    if (absl::IsOutOfRange(status)) return LogDamagedAt(segment_, begin);  // Cut short meanwhile.
     if (!status.ok()) return status;
     FrameHeader frame;
     while (true) {
@@ -93,16 +87,16 @@ absl::Status Cleaner::Walk(const SegmentFile& file, ReadMethod read, const Limit
         return absl::OkStatus();
       }
       const uint64_t whole = kFrameHeaderBytes + uint64_t{frame.body_bytes};
-      if (whole > size - offset_) return Damaged(segment_, offset_);
+      if (whole > size - offset_) return LogDamagedAt(segment_, offset_);
       if (whole > rest.size()) {
         if (offset_ != begin) break;  // The next window begins with it.
         status = (file.*read)(begin, whole, &window);
-        if (absl::IsOutOfRange(status)) return Damaged(segment_, begin);
+        if (absl::IsOutOfRange(status)) return LogDamagedAt(segment_, begin);
         if (!status.ok()) return status;
         rest = window;
       }
       const absl::string_view body = rest.substr(kFrameHeaderBytes, frame.body_bytes);
-      if (api::Crc32c(body) != frame.body_crc) return Damaged(segment_, offset_);
+      if (api::Crc32c(body) != frame.body_crc) return LogDamagedAt(segment_, offset_);
       bool finished = false;
       status = CopyFrame(body, limits, is_current, buffer, copied, &finished);
       if (!status.ok() || !finished) return status;

@@ -18,11 +18,6 @@
 namespace rasputin::consensus::log {
 namespace {
 
-absl::Status Corruption(uint64_t segment, uint64_t offset, absl::string_view what) {
-  return absl::DataLossError(absl::StrCat("the log is damaged: ", SegmentName(segment),
-                                          " at offset ", offset, ": ", what));
-}
-
 // Records of one range, whatever their order in the files (copies come late).
 struct GatheredRange {
   struct GatheredEntry {
@@ -50,7 +45,7 @@ class Gatherer {
   absl::Status Add(const RecordView& record, const Place& place) {
     next_sequence_ = std::max(next_sequence_, record.sequence + 1);
     const RecordRef ref{record.sequence, place};
-    if (!Take(record, ref)) return Corruption(place.segment, place.offset, "a malformed record");
+    if (!Take(record, ref)) return LogDamagedAt(place.segment, place.offset, "a malformed record");
     return absl::OkStatus();
   }
 
@@ -178,9 +173,9 @@ absl::Status Gatherer::FinishRange(RangeId id, GatheredRange* range, LogIndex* i
   Term term = start.term;
   for (size_t i = 0; i < entries.size(); ++i) {
     if (indexes[i] != start.index.Plus(i + 1) || entries[i].term < term) {
-      return Corruption(entries[i].place.segment, entries[i].place.offset,
-                        absl::StrCat("entry ", indexes[i].value(), " of range ", id.value(),
-                                     " does not follow the one before it"));
+      return LogDamagedAt(entries[i].place.segment, entries[i].place.offset,
+                          absl::StrCat("entry ", indexes[i].value(), " of range ", id.value(),
+                                       " does not follow the one before it"));
     }
     term = entries[i].term;
   }
@@ -275,13 +270,13 @@ absl::Status Scanner::List() {
   std::sort(segments_.begin(), segments_.end());
   for (size_t i = 1; i < segments_.size(); ++i) {
     if (segments_[i] != segments_[i - 1] + 1) {
-      return Corruption(segments_[i - 1] + 1, 0,
-                        "the file is missing; if this directory was copied over an earlier copy, "
-                        "copy it again into an empty one");
+      return LogDamagedAt(segments_[i - 1] + 1, 0,
+                          "the file is missing; if this directory was copied over an earlier copy, "
+                          "copy it again into an empty one");
     }
   }
   if (!segments_.empty() && (segments_.front() == 0 || segments_.back() >= UINT32_MAX)) {
-    return Corruption(segments_.front(), 0, "no log has such a segment");
+    return LogDamagedAt(segments_.front(), 0, "no log has such a segment");
   }
   return absl::OkStatus();
 }
@@ -319,7 +314,7 @@ absl::StatusOr<SegmentScan> Scanner::Scan(uint64_t sequence, std::optional<uint6
   if (scan.ok() && scan->end != stated_end.value_or(scan->end))
     scan = scan_by(&SegmentFile::Reread);
   if (absl::IsDataLoss(scan.status())) {
-    return Corruption(sequence, 0, scan.status().message());
+    return LogDamagedAt(sequence, 0, scan.status().message());
   }
   if (scan.ok() && scan->started && !stated_end.has_value()) {
     last_written_ = bytes_.substr(scan->last_write, scan->end - scan->last_write);
@@ -330,24 +325,24 @@ absl::StatusOr<SegmentScan> Scanner::Scan(uint64_t sequence, std::optional<uint6
 absl::Status Scanner::TakeScan(uint64_t sequence, uint64_t file_bytes,
                                std::optional<uint64_t> stated_end, const SegmentScan& scan) {
   if (scan.witness.has_value()) {
-    return Corruption(sequence, scan.end,
-                      absl::StrCat("the frame there was synced before the one at offset ",
-                                   *scan.witness, " was written"));
+    return LogDamagedAt(sequence, scan.end,
+                        absl::StrCat("the frame there was synced before the one at offset ",
+                                     *scan.witness, " was written"));
   }
   if (scan.flipped.has_value()) {
-    return Corruption(sequence, *scan.flipped,
-                      "a bit of a frame that was written whole is flipped");
+    return LogDamagedAt(sequence, *scan.flipped,
+                        "a bit of a frame that was written whole is flipped");
   }
   if (!scan.started) return absl::OkStatus();
   if (scan.cut_short) {
-    return Corruption(sequence, file_bytes,
-                      absl::StrCat("the file ends there, it had ", scan.header.file_bytes,
-                                   " bytes when it was begun"));
+    return LogDamagedAt(sequence, file_bytes,
+                        absl::StrCat("the file ends there, it had ", scan.header.file_bytes,
+                                     " bytes when it was begun"));
   }
   begun_bytes_ = scan.header.file_bytes;
   if (stated_end.has_value() && scan.end != *stated_end) {
-    return Corruption(sequence, scan.end,
-                      absl::StrCat("a frame is damaged; the segment ends at ", *stated_end));
+    return LogDamagedAt(sequence, scan.end,
+                        absl::StrCat("a frame is damaged; the segment ends at ", *stated_end));
   }
   result_->tail.sequence = sequence;
   result_->tail.end = scan.end;
@@ -384,24 +379,25 @@ absl::Status Scanner::ScanAll(LogIndex* index, Gatherer* gatherer) {
     if (!scan->started) {
       // Fine for a file that was to become the next segment, and nothing but that.
       if (!newest || (i == 0 && sequence != 1)) {
-        return Corruption(sequence, 0, "the header is damaged");
+        return LogDamagedAt(sequence, 0, "the header is damaged");
       }
       // It has its whole size before it gets its name; flags may have changed since.
       uint64_t least = options_.segment_bytes;
       if (begun_bytes_ != 0) least = std::min(least, begun_bytes_);
       if (size < least) {
-        return Corruption(sequence, size,
-                          absl::StrCat("the file ends there, it was made with ", least, " bytes"));
+        return LogDamagedAt(
+            sequence, size,
+            absl::StrCat("the file ends there, it was made with ", least, " bytes"));
       }
       result_->tail.next = files[i];
       continue;
     }
     if (!newest && !stated_end.has_value() && scan->torn_bytes != 0) {
       // The next file got its name after every write to this one was synced.
-      return Corruption(sequence, scan->end, "the last frame is damaged");
+      return LogDamagedAt(sequence, scan->end, "the last frame is damaged");
     }
     if (!newest && i + 2 < segments_.size() && !stated_end.has_value()) {
-      return Corruption(sequence + 1, 0, "the header is damaged");
+      return LogDamagedAt(sequence + 1, 0, "the header is damaged");
     }
     index->AddSegment(static_cast<uint32_t>(sequence));
     result_->files[static_cast<uint32_t>(sequence)] = files[i];

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/reason.h"
 
 namespace rasputin::consensus::log {
 namespace {
@@ -41,6 +42,12 @@ bool ParseName(absl::string_view name, absl::string_view prefix, uint64_t* numbe
 }
 
 }  // namespace
+
+absl::Status LogDamagedAt(uint64_t segment, uint64_t offset, absl::string_view what) {
+  return absl::DataLossError(absl::StrCat(api::PhraseOf(api::Reason::kLogDamaged),
+                                          SegmentName(segment), " at offset ", offset,
+                                          what.empty() ? "" : ": ", what));
+}
 
 std::string SegmentName(uint64_t sequence) {
   return absl::StrFormat("%s%016x", kSegmentPrefix, sequence);

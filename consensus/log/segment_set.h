@@ -29,6 +29,9 @@ std::string SpareName(uint64_t number);
 bool ParseSegmentName(absl::string_view name, uint64_t* sequence);
 bool ParseSpareName(absl::string_view name, uint64_t* number);
 
+// Returns the verdict on a damaged place. `rasputind verify` reads the place back from it.
+absl::Status LogDamagedAt(uint64_t segment, uint64_t offset, absl::string_view what = "");
+
 // Room to be left before the records in a buffer handed to WriteFrame.
 inline constexpr uint32_t kBufferHeadBytes = kSegmentHeaderBytes + kFrameHeaderBytes;
 

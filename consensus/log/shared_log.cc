@@ -573,11 +573,8 @@ absl::Status SharedLog::Impl::ReadFromDisk(ReadMethod read, RangeId range,
       end = offset + reads[next].bytes;
     }
     absl::Status status = (*reads[i].file.*read)(begin, end - begin, &bytes);
-    if (absl::IsOutOfRange(status)) {
-      return absl::DataLossError(
-          absl::StrCat("the log is damaged: ", SegmentName(reads[i].place.segment), " at offset ",
-                       begin, ": ", status.message()));
-    }
+    if (absl::IsOutOfRange(status))
+      return LogDamagedAt(reads[i].place.segment, begin, status.message());
     if (!status.ok()) return status;
     for (; i < next; ++i) {
       Entry& entry = (*entries)[reads[i].slot];
@@ -587,9 +584,9 @@ absl::Status SharedLog::Impl::ReadFromDisk(ReadMethod read, RangeId range,
           record.type != RecordType::kEntry || record.id != range.value() ||
           record.sequence != reads[i].sequence || !DecodeEntry(record.payload, &found) ||
           found.index != entry.index || found.term != entry.term) {
-        return absl::DataLossError(absl::StrCat(
-            "the log is damaged: ", SegmentName(reads[i].place.segment), " at offset ",
-            reads[i].place.offset, ": entry ", entry.index.value(), " of range ", range.value()));
+        return LogDamagedAt(
+            reads[i].place.segment, reads[i].place.offset,
+            absl::StrCat("entry ", entry.index.value(), " of range ", range.value()));
       }
       entry.payload = std::move(found.payload);
     }

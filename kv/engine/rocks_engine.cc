@@ -28,6 +28,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "absl/types/span.h"
+#include "api/text/reason.h"
 #include "kv/engine/engine_view.h"
 #include "kv/engine/reread.h"
 #include "kv/engine/rocks_caches.h"
@@ -56,6 +57,7 @@ constexpr char kFormatFile[] = "/FORMAT";
 constexpr char kCurrentFile[] = "/CURRENT";
 constexpr char kStagingDirectory[] = "/staged";
 constexpr char kFlushFile[] = "/flush.sst";  // It lies in the staging directory.
+constexpr const char* kTheFolder = api::PhraseOf(api::Reason::kEngineFolder);
 constexpr char kFormatText[] = "rasputin engine, format 1\n";
 // In this format, rows may name values in bulk files.
 constexpr char kSeparatedFormatText[] = "rasputin engine, format 2\n";
@@ -564,7 +566,7 @@ rocksdb::Options RocksDbOptions(const RocksOptions& options) {
 
 absl::Status Unusable(const RocksOptions& options, const rocksdb::Status& status) {
   const std::string text =
-      absl::StrCat("the engine directory ", options.path, " cannot be used (", status.ToString(),
+      absl::StrCat(kTheFolder, options.path, " cannot be used (", status.ToString(),
                    "): check that it is a writable directory with free space");
   if (status.IsNoSpace() || IsCausedBy(status, ENOSPC)) return absl::ResourceExhaustedError(text);
   if (status.IsPathNotFound() || status.IsNotFound()) return absl::NotFoundError(text);
@@ -617,9 +619,8 @@ absl::Status CheckCurrentIsThere(const RocksOptions& options, rocksdb::Env* env)
   for (const std::string& child : children) {
     const bool later = absl::StartsWith(child, "MANIFEST-") && child != "MANIFEST-000001";
     if (!later && !absl::EndsWith(child, ".sst")) continue;
-    return absl::DataLossError(absl::StrCat("the engine directory ", options.path,
-                                            " is damaged: CURRENT is missing but ", child,
-                                            " is there"));
+    return absl::DataLossError(absl::StrCat(
+        kTheFolder, options.path, " is damaged: CURRENT is missing but ", child, " is there"));
   }
   return absl::OkStatus();
 }
@@ -635,10 +636,10 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
   if (status.ok()) {
     if (format == kFormatText || format == kSeparatedFormatText) return absl::OkStatus();
     if (!IsOtherFormat(format) && env->FileExists(options.path + kCurrentFile).ok()) {
-      return absl::DataLossError(absl::StrCat(format_path, " is damaged"));
+      return absl::DataLossError(options.path + api::PhraseOf(api::Reason::kFormatDamaged));
     }
     return absl::FailedPreconditionError(
-        absl::StrCat("the engine directory ", options.path, " says '",
+        absl::StrCat(kTheFolder, options.path, " says '",
                      absl::StripSuffix(absl::string_view(format).substr(0, 60), "\n"),
                      "'; this program knows '", absl::StripSuffix(kSeparatedFormatText, "\n"),
                      "': use the program that wrote it, or a newer one"));
@@ -660,7 +661,7 @@ absl::Status ClaimDirectory(const RocksOptions& options, rocksdb::Env* env) {
                                         std::ranges::none_of(names, has_values))
       continue;
     return absl::FailedPreconditionError(
-        absl::StrCat("the engine directory ", options.path, " holds ", child,
+        absl::StrCat(kTheFolder, options.path, " holds ", child,
                      " and no FORMAT file: it is not Rasputin's; give an empty directory"));
   }
   if (!options.read_only) status = WriteFormat(options.path, kFormatText, env);
@@ -718,12 +719,12 @@ absl::StatusOr<std::unique_ptr<Engine>> OpenOnce(const RocksOptions& options) {
   if (!status.ok()) {
     if (IsLocked(status)) {
       return absl::UnavailableError(
-          absl::StrCat("the engine directory ", options.path,
+          absl::StrCat(kTheFolder, options.path,
                        " is in use by another process: stop it, or give another directory"));
     }
     if (ShowsDamage(status)) {
       return absl::DataLossError(
-          absl::StrCat("the engine directory ", options.path, " is damaged: ", status.ToString()));
+          absl::StrCat(kTheFolder, options.path, " is damaged: ", status.ToString()));
     }
     return Unusable(options, status);
   }

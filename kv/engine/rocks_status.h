@@ -15,6 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 
 namespace rasputin::kv {
 
@@ -73,7 +74,7 @@ inline absl::Status ToReadStatus(const rocksdb::Status& status) {
   if (status.IsIOError() && absl::NullSafeStringView(status.getState()) == kNotInMemory) {
     return absl::UnavailableError(kNotInMemory);
   }
-  const absl::Status read = ToStatus(status, "reading the engine");
+  const absl::Status read = ToStatus(status, api::PhraseOf(api::Reason::kEngineUnreadable));
   if (status.IsPathNotFound()) return absl::DataLossError(read.message());
   if (!LacksDescriptors(status)) return read;
   return absl::Status(read.code(), absl::StrCat(read.message(),

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "absl/strings/cord.h"
+#include "api/text/reason.h"
 
 namespace rasputin::kv {
 
@@ -34,6 +35,7 @@ struct Outcome {
   // the end of the collection.
   std::string scanned_to{};
   uint64_t version = 0;  // See kHistoryGone and kNotClosed.
+  api::Reason reason = api::Reason::kNone;
 };
 
 }  // namespace rasputin::kv

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/format/key.h"
 #include "kv/format/range_row_kind.h"
 
@@ -15,9 +15,8 @@ namespace {
 
 constexpr char kStartFormat = 1;
 constexpr size_t kStartRowBytes = 10;
-constexpr char kOtherHistory[] = " belongs to another history: ";
 
-const char* TextOfCause(HistoryStart::Cause cause) {
+std::string TextOfCause(HistoryStart::Cause cause) {
   switch (cause) {
     case HistoryStart::Cause::kNewCluster:
       return "this cluster was created or restored later";
@@ -26,7 +25,8 @@ const char* TextOfCause(HistoryStart::Cause cause) {
     case HistoryStart::Cause::kRewound:
       return "the versions of a range were taken back from the future since";
     case HistoryStart::Cause::kSwapped:
-      return "the collection took part in a swap of names since";
+      return absl::StrCat("the collection took part in a ", api::PhraseOf(api::Reason::kSwapped),
+                          " since");
     default:
       return "a range has lost all its replicas since, and was made anew";
   }
@@ -65,19 +65,12 @@ bool HistoryStart::Disowns(uint64_t position) const {
 Outcome HistoryStart::Refuse(uint64_t position, uint64_t horizon) const {
   return {OutcomeCode::kHistoryGone,
           {},
-          absl::StrCat("the history at version ", position, " is gone, or", kOtherHistory,
-                       TextOfCause(cause),
+          absl::StrCat("the history at version ", position, " is gone, or",
+                       api::PhraseOf(api::Reason::kOtherHistory), TextOfCause(cause),
                        "; discard what you have read, and begin with a new snapshot"),
           "",
-          std::max(horizon, version)};
-}
-
-bool HistoryStart::IsRefusal(absl::string_view message) {
-  return absl::StrContains(message, kOtherHistory);
-}
-
-bool HistoryStart::IsRefusalAfterLoss(absl::string_view message) {
-  return IsRefusal(message) && !absl::StrContains(message, TextOfCause(Cause::kSwapped));
+          std::max(horizon, version),
+          cause == Cause::kSwapped ? api::Reason::kSwapped : api::Reason::kOtherHistory};
 }
 
 }  // namespace rasputin::kv

@@ -45,10 +45,6 @@ struct HistoryStart {
   bool Disowns(uint64_t position) const;
   // Returns kHistoryGone for such a position, with the cause.
   Outcome Refuse(uint64_t position, uint64_t horizon) const;
-  // Returns whether Refuse has worded this message.
-  static bool IsRefusal(absl::string_view message);
-  // Returns whether it has done so for a cause that may have lost writes.
-  static bool IsRefusalAfterLoss(absl::string_view message);
 
   Cause cause = Cause::kNone;
   uint64_t version = 0;

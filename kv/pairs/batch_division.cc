@@ -3,6 +3,7 @@
 #include "kv/pairs/batch_division.h"
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
 
@@ -84,7 +85,7 @@ absl::Cord GetWithoutRoom() {
   AppendNumberField(1, 3, &detail);  // ERROR_REASON_OVERLOADED.
   return ErrorResult(kResourceExhausted,
                      absl::StrCat("the answers of the batch would have over ", kBatchAnswerBytesMax,
-                                  " bytes: get this key by itself"),
+                                  " bytes: ", api::PhraseOf(api::Reason::kAnswerTooLarge)),
                      absl::Cord(detail));
 }
 

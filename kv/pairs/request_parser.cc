@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 
 namespace rasputin::kv {
 namespace {
@@ -30,9 +31,9 @@ absl::Status Malformed(absl::string_view message) {
 }
 
 absl::Status UnknownField(absl::string_view message, uint32_t field) {
-  return absl::InvalidArgumentError(
-      absl::StrCat("field ", field, " of ", message,
-                   " is unknown to this server or has a wrong type: is the client newer?"));
+  return absl::InvalidArgumentError(absl::StrCat("field ", field, " of ", message,
+                                                 " is unknown to this server or has a wrong type: ",
+                                                 api::PhraseOf(api::Reason::kUnknownField)));
 }
 
 absl::Status Repeated(absl::string_view message, uint32_t field) {

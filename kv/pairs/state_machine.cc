@@ -8,6 +8,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/format/fingerprint.h"
 #include "kv/format/key.h"
 #include "kv/history/row_reader.h"
@@ -32,7 +33,7 @@ Outcome Refuse(OutcomeCode code, absl::string_view message) {
 Outcome RefuseRest() {
   return Refuse(
       OutcomeCode::kResourceExhausted,
-      absl::StrCat("the batch has moved ", kKeptBytesMax >> 20,
+      absl::StrCat(api::PhraseOf(api::Reason::kBatchTooLarge), kKeptBytesMax >> 20,
                    " MiB of old values to the history: send this operation again; not executed"));
 }
 
@@ -59,7 +60,7 @@ Outcome AnswerGetOfBatch(std::optional<OwnedRow> row, uint64_t budget) {
   if (row.has_value() && row->payload_size() > budget) {
     return Refuse(OutcomeCode::kResourceExhausted,
                   absl::StrCat("the answers of the batch would have over ", kBatchResponseBytesMax,
-                               " bytes: get this key by itself"));
+                               " bytes: ", api::PhraseOf(api::Reason::kAnswerTooLarge)));
   }
   return Answer(EncodeGetResponse(std::move(row)));
 }

@@ -14,7 +14,7 @@
 
 namespace rasputin::kv {
 
-// The gets of one branch may return so many bytes. A branch that reads more is refused.
+// The gets of one branch may return this many bytes. A branch that reads more is refused.
 inline constexpr uint64_t kTxnGetBytesMax = 16 << 20;
 inline constexpr char kTxnTooLargeMessage[] =
     "the gets of the transaction would return over 16 MiB: read fewer keys in it, or read them at "
@@ -22,15 +22,13 @@ inline constexpr char kTxnTooLargeMessage[] =
 inline constexpr char kCannotAddMessage[] =
     "an add has found a value that is no decimal integer, or its sum would not fit into 64 bits: "
     "set the key to digits without spaces or a line break; not executed";
-inline constexpr char kGuardFailedMessage[] =
-    "the client lease has ended: grant a new one; not executed";
 
 // Says how long a single value in an answer may be. Longer ones are left out.
 struct ValueLimits {
   uint64_t get_bytes_max = 0;
   uint64_t deleted_bytes_max = 0;
 };
-// These return the limits for a branch with so many gets and deletions: for the answer that the
+// These return the limits for a branch with this many gets and deletions: for the answer that the
 // client gets, and for the one that a range remembers.
 ValueLimits FirstAnswerLimits(uint64_t gets, uint64_t deletes);
 ValueLimits RememberedLimits(uint64_t gets, uint64_t deletes);

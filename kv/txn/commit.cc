@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/format/key.h"
 #include "kv/log/log_commands.h"
 #include "kv/range_state/apply_once.h"
@@ -24,7 +25,8 @@ using Branch = google::protobuf::RepeatedPtrField<TxnOperation>;
 
 // A real answer is never empty, because it has a version.
 Outcome OutcomeOf(std::string answer) {
-  if (answer.empty()) return {OutcomeCode::kNotFound, {}, kGuardFailedMessage};
+  constexpr api::Reason kEnded = api::Reason::kLeaseEnded;
+  if (answer.empty()) return {OutcomeCode::kNotFound, {}, api::PhraseOf(kEnded), "", 0, kEnded};
   return {OutcomeCode::kOk, absl::Cord(std::move(answer)), ""};
 }
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
+#include "api/text/reason.h"
 #include "kv/client_leases/lease_keys.h"
 #include "kv/types/options.h"
 #include "kv/types/table.h"
@@ -115,7 +116,7 @@ absl::StatusOr<std::string> SettleSlot(const kv::IndexedBatch& batch, Collection
                         " slots for keyspaces: drop a keyspace, and take its slot");
   }
   if (const auto owner = owners.find(number); owner != owners.end()) {
-    return absl::StrCat("slot ", number - 1, " belongs to the keyspace ", owner->second,
+    return absl::StrCat("slot ", number - 1, api::PhraseOf(api::Reason::kSlotTaken), owner->second,
                         ": choose another slot, or move that keyspace first");
   }
   collection->mutable_options()->mutable_keyspace()->set_slot_number(number);

@@ -9,6 +9,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/command.h"
 #include "kv/format/key.h"
@@ -268,9 +269,9 @@ absl::Status ValueRepairer::CountRepair(const ClockReading& now) {
     return absl::OkStatus();
   repaired_at_.pop_front();
   if (!MayGiveUp(now)) return absl::OkStatus();
-  return absl::DataLossError(absl::StrCat("more than ", options_->repairs_per_day_max,
-                                          " values in bulk files were damaged within a day: check "
-                                          "the disk"));
+  return absl::DataLossError(absl::StrCat("more than ", options_->repairs_per_day_max, " ",
+                                          api::PhraseOf(api::Reason::kBlobsDamaged),
+                                          " within a day: check the disk"));
 }
 
 // Counter-example without these conditions: two stores of three lose a file each. Both give up,

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/format/key.h"
 
 namespace rasputin::range {
@@ -21,11 +22,13 @@ Response RefuseLocked(consensus::Duration retry_after) {
 
 Response RefuseAhead(StoreId store, uint64_t version, uint64_t clock, uint64_t limit) {
   constexpr uint64_t kRetryAfterMaxMs = 3'600'000;
-  Response response = Refuse(Outcome::kClocksDiffer,
-                             absl::StrCat("version ", version, " is ", (version - clock) >> 16,
-                                          " ms ahead of the clock of store ", store.value(),
-                                          ": if the cluster gave this version, set the clock that "
-                                          "is wrong and try again; not executed"));
+  Response response =
+      Refuse(Outcome::kClocksDiffer,
+             absl::StrCat("version ", version, " is ", (version - clock) >> 16,
+                          " ms ahead of the clock of store ", store.value(), ": ",
+                          api::PhraseOf(api::Reason::kVersionAhead),
+                          ", set the clock that is wrong and try again; not executed"),
+             api::Reason::kVersionAhead);
   response.retry_after =
       std::chrono::milliseconds(std::min(((version - limit) >> 16) + 1, kRetryAfterMaxMs));
   return response;
@@ -35,6 +38,7 @@ Response ToResponse(const kv::Outcome& outcome) {
   Response response;
   response.body = outcome.response;
   response.message = outcome.message;
+  response.reason = outcome.reason;
   switch (outcome.code) {
     case kv::OutcomeCode::kOk:
       response.outcome = Outcome::kOk;

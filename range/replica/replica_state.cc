@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/pairs/fields.h"
 #include "kv/range_state/slice.h"
 #include "range/replica/damaged_values.h"
@@ -69,8 +70,10 @@ Response ReplicaState::Mismatch() const {
 Response ReplicaState::RefuseHalted() const {
   Response response = NotLeader();
   response.message =
-      absl::StrCat("store ", context->store.value(), " has halted its replica of range ",
-                   range().value(), ": `rasputin doctor` says what to do; not executed");
+      absl::StrCat("store ", context->store.value(), " has ", api::PhraseOf(api::Reason::kHalted),
+                   " its replica of range ", range().value(),
+                   ": `rasputin doctor` says what to do; not executed");
+  response.reason = api::Reason::kHalted;
   return response;
 }
 

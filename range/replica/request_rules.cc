@@ -9,6 +9,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/text/amounts.h"
+#include "api/text/reason.h"
 #include "kv/engine/value_watch.h"
 #include "kv/format/key.h"
 #include "kv/range_state/session_table.h"
@@ -65,9 +66,11 @@ std::optional<Response> RefuseClosed(const ReplicaState& state, const Request& r
         !state.group->core().MayServeRead(state.context->ports->clock->Now())) {
       return state.NotLeader();
     }
-    return Refuse(Outcome::kNotFound, state.descriptor.replaced() && !other_collection
-                                          ? kReplacedText
-                                          : "the collection was dropped");
+    // [T-92] Clients are told to try again.
+    if (state.descriptor.replaced() && !other_collection)
+      return Refuse(Outcome::kNotFound, api::PhraseOf(api::Reason::kReplaced),
+                    api::Reason::kReplaced);
+    return Refuse(Outcome::kNotFound, "the collection was dropped");
   }
   return std::nullopt;
 }

@@ -13,6 +13,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "range/types/descriptor.h"
 #include "range/types/file_checksum.h"
 #include "range/types/formats.h"
@@ -60,7 +61,7 @@ absl::StatusOr<StoreManifest> LoadManifest(consensus::log::SegmentDirectory* dir
   if (!content.ok()) return content.status();
   StoreManifest manifest;
   if (!ParseManifest(*content, &manifest)) {
-    return absl::DataLossError(absl::StrCat("log/", kManifestFile, " is damaged"));
+    return absl::DataLossError(api::PhraseOf(api::Reason::kManifestDamaged));
   }
   if (manifest.format() > kStoreFormat) {
     return absl::FailedPreconditionError(

@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/history/history_start.h"
 #include "kv/range_state/range_rows.h"
 #include "range/meta/meta_state.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
 #include "range/types/former_versions.h"
-#include "range/types/rollback.h"
 
 namespace rasputin::range {
 namespace {
@@ -38,9 +38,9 @@ absl::Status WriteLogNow(consensus::log::SharedLog* log) {
 }
 
 absl::Status LacksRange(RangeId range, LogPosition log_start) {
-  return absl::DataLossError(absl::StrCat("state/ ", kWentBack, ": it lacks range ", range.value(),
-                                          ", whose log begins after index ",
-                                          log_start.index.value()));
+  return absl::DataLossError(
+      absl::StrCat("state/ ", api::PhraseOf(api::Reason::kRolledBack), ": it lacks range ",
+                   range.value(), ", whose log begins after index ", log_start.index.value()));
 }
 
 }  // namespace
@@ -173,9 +173,10 @@ absl::Status StoreRecovery::RecoverReplica(const RangeDescriptor& descriptor,
     HardState& hard_state = found->second.hard_state;
     // No crash breaks [H-19], but programs that wrote no notes may have.
     if (hard_state.term < position.term && !recovered->notes.empty()) {
-      return absl::DataLossError(absl::StrCat(
-          "log/ ", kWentBack, ": range ", range.value(), " is in term ", hard_state.term.value(),
-          " there, but state/ holds entries of term ", position.term.value()));
+      return absl::DataLossError(
+          absl::StrCat("log/ ", api::PhraseOf(api::Reason::kRolledBack), ": range ", range.value(),
+                       " is in term ", hard_state.term.value(),
+                       " there, but state/ holds entries of term ", position.term.value()));
     }
     if (hard_state.term < position.term) {
       hard_state.term = position.term;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "range/replica/disk_rules.h"
 #include "range/replica/replica.h"
 #include "range/types/descriptor.h"
@@ -39,9 +40,11 @@ void RequestIntake::Submit(const ClockReading& now, Request request) {
   if (pacer_->stalled() && kv::IsWrite(request.operation) && replicas_->Leads(request.range)) {
     Response response = RefusePaced(replicas_->store(), kWaitMax / 3);
     if (HasFullDisk(replicas_->context())) {
-      response.message = absl::StrCat("the disk of store ", replicas_->store().value(),
-                                      ", which leads the range, is full: writes are refused until "
-                                      "space is freed there or another store leads; not executed");
+      response.reason = api::Reason::kDiskFull;
+      response.message = absl::StrCat(
+          api::PhraseOf(api::Reason::kDiskShort), replicas_->store().value(),
+          ", which leads the range, ", api::PhraseOf(response.reason),
+          " are refused until space is freed there or another store leads; not executed");
     }
     outbox_->answers()->push_back({request.completion, std::move(response)});
     return;

@@ -24,8 +24,6 @@ inline constexpr uint64_t kMetaRangeId = 1;
 inline constexpr uint64_t kMetaCollectionId = 1;
 // The collection `default` has this id until a restore replaces it.
 inline constexpr uint64_t kDefaultCollectionId = 2;
-// [T-92] A replaced range gives this text with kNotFound, and clients are told to try again.
-inline constexpr char kReplacedText[] = "a restore has replaced the collection: try again";
 // When an operator recovers a range from one survivor [H-14], generations and ids jump by this
 // much, to get past any that the lost replicas gave out.
 inline constexpr uint64_t kIdsSkipped = 1'000'000;

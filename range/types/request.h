@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/strings/cord.h"
+#include "api/text/reason.h"
 #include "consensus/core/types.h"
 #include "consensus/wire/forward_request.h"
 #include "kv/format/command.h"
@@ -57,12 +58,15 @@ struct Response {
   StoreId leader_store;               // With kNotLeader, this is the leader, or 0 if unknown.
   consensus::Duration retry_after{};  // This is 0 if the store has no advice.
   consensus::Duration took{};         // The time that a scan took. It is not sent to other nodes.
+  api::Reason reason = api::Reason::kNone;  // Code branches on this, and never on `message`.
 };
 
-inline Response Refuse(Outcome outcome, std::string message = "") {
+inline Response Refuse(Outcome outcome, std::string message = "",
+                       api::Reason reason = api::Reason::kNone) {
   Response response;
   response.outcome = outcome;
   response.message = std::move(message);
+  response.reason = reason;
   return response;
 }
 

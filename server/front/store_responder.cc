@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "api/wire/big_endian.h"
 #include "server/front/load_report.h"
 #include "server/front/ports/replica_report.h"
@@ -176,7 +177,8 @@ Response StoreResponder::DescribeRange(const ClockReading& now, RangeId range, b
   }
   for (auto& decision : decisions) *report.add_decisions() = std::move(decision);
   Response response = Success(report);
-  if (replica->halted) response.message = kReportOfHalted;
+  if (replica->halted) response.reason = api::Reason::kHalted;
+  response.message = api::PhraseOf(response.reason);
   return response;
 }
 

@@ -7,9 +7,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "kv/pairs/fields.h"
 #include "rasputin/storage/v1/client_lease.pb.h"
 
@@ -31,7 +31,7 @@ constexpr uint64_t kCombinedSetBytesMin = 256;
 // when that is empty, and then keep all others out. Each node sends few such at a time [E-10].
 constexpr uint64_t kKeyspaceItemBytesMax = 4 << 20;
 // Other nodes recognise the refusals of the queue by this end.
-constexpr char kSpreadAdvice[] = ", or spread it over more ranges; not executed, retry later";
+constexpr const char* kSpreadAdvice = api::PhraseOf(api::Reason::kQueueFull);
 constexpr size_t kFreeMax = 1024;
 // With more collections than this, the averages are forgotten and learnt again.
 constexpr size_t kCollectionsMax = 4096;
@@ -149,6 +149,7 @@ void Admission::Refuse(Entry* entry, const FairRefusal& refusal) {
   ++counters_->refused[static_cast<size_t>(refusal.limit)];
   Response response;
   response.outcome = Outcome::kOverloaded;
+  response.reason = api::Reason::kQueueFull;
   response.retry_after = refusal.retry_after;
   response.message = DescribeRefusal(refusal, entry->item, StoreId(store_->manifest().store_id()));
   entry->completion->Done(std::move(response));
@@ -212,8 +213,7 @@ void Admission::Release(uint64_t id) {
 }
 
 bool IsQueueRefusal(const Response& response) {
-  return response.outcome == Outcome::kOverloaded &&
-         absl::EndsWith(response.message, kSpreadAdvice);
+  return response.outcome == Outcome::kOverloaded && response.reason == api::Reason::kQueueFull;
 }
 
 std::string DescribeRefusal(const FairRefusal& refusal, const FairItem& item, StoreId store) {

@@ -6,6 +6,7 @@
 #include <deque>
 #include <string>
 
+#include "api/text/reason.h"
 #include "gtest/gtest.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "rasputin/kv/v1/kv.pb.h"
@@ -315,16 +316,9 @@ TEST(DescribeRefusal, SaysForEachLimitWhichFlagSetsIt) {
     for (const char* part : {one.whose, one.flag, "1234", "store 3", "not executed"}) {
       EXPECT_NE(text.find(part), std::string::npos) << part << " in: " << text;
     }
-    EXPECT_TRUE(IsQueueRefusal(range::Refuse(range::Outcome::kOverloaded, text))) << text;
+    // Released nodes look for the phrase at the end.
+    EXPECT_TRUE(text.ends_with(api::PhraseOf(api::Reason::kQueueFull))) << text;
   }
-}
-
-TEST(IsQueueRefusal, KnowsTheWordsOfReleasedNodes) {
-  const auto is_of_queue = [](const char* text) {
-    return IsQueueRefusal(range::Refuse(range::Outcome::kOverloaded, text));
-  };
-  EXPECT_TRUE(is_of_queue("send less, or spread it over more ranges; not executed, retry later"));
-  EXPECT_FALSE(is_of_queue("the disk is full; not executed, retry later"));
 }
 
 }  // namespace

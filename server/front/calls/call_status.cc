@@ -7,6 +7,7 @@
 
 #include <glog/logging.h>
 
+#include "api/text/reason.h"
 #include "api/wire/big_endian.h"
 #include "range/types/descriptor.h"
 
@@ -138,7 +139,7 @@ CodeAndReason ClassifyOutcome(Outcome outcome, bool unreachable) {
 google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& router) {
   CHECK(answer.response.outcome != Outcome::kOk);
   const bool is_replaced =
-      answer.outcome() == Outcome::kNotFound && answer.response.message == range::kReplacedText;
+      answer.outcome() == Outcome::kNotFound && answer.response.reason == api::Reason::kReplaced;
   const CodeAndReason as =
       ClassifyOutcome(is_replaced ? Outcome::kRangeMismatch : answer.outcome(), answer.unreachable);
   std::string message = answer.response.message;

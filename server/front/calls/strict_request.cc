@@ -6,6 +6,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "google/protobuf/io/coded_stream.h"
 #include "google/protobuf/wire_format.h"
 #include "google/protobuf/wire_format_lite.h"
@@ -36,9 +37,9 @@ absl::Status CheckFields(const Descriptor& type, absl::string_view encoded) {
     const int number = WireFormatLite::GetTagFieldNumber(tag);
     const FieldDescriptor* field = type.FindFieldByNumber(number);
     if (field == nullptr || !HasTypeOf(*field, tag)) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("field ", number, " of ", type.name(),
-                       " is unknown to this server or has a wrong type: is the client newer?"));
+      return absl::InvalidArgumentError(absl::StrCat(
+          "field ", number, " of ", type.name(), " is unknown to this server or has a wrong type: ",
+          api::PhraseOf(api::Reason::kUnknownField)));
     }
     if (!field->is_repeated() && !seen.insert(number).second) {
       return absl::InvalidArgumentError(

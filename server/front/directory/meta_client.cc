@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "api/restores/closed_name.h"
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
@@ -45,8 +46,8 @@ bool TimedOut(const ClockReading& now, Instant ends, const RangeAnswer& answer) 
 
 RangeAnswer DirectoryIsLate() {
   return RefusedAnswer(Outcome::kNotLeader,
-                       "the directory (range 1) did not answer in time: it needs a majority of its "
-                       "stores up and connected");
+                       absl::StrCat("the directory (range 1) did not answer in time: ",
+                                    api::PhraseOf(api::Reason::kNoMajority)));
 }
 
 const RangeDescriptor* RangeHolding(const storage::v1::MetaQueryResult& result,
@@ -272,9 +273,10 @@ Task<AnswerOr<Collection>> MetaClient::ReadCollection(std::string name, Instant 
                                           " is closed until its restore ends: try again, or repeat "
                                           "the restore if it has broken off; not executed"));
   } else if (!found->ready()) {
-    found.response = range::Refuse(Outcome::kFailedPrecondition,
-                                   "the collection is being created: wait, or create it again to "
-                                   "learn what holds it up");
+    found.response =
+        range::Refuse(Outcome::kFailedPrecondition,
+                      absl::StrCat(api::PhraseOf(api::Reason::kBeingCreated),
+                                   ": wait, or create it again to learn what holds it up"));
   }
   co_return found;
 }

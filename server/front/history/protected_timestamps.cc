@@ -12,6 +12,7 @@
 
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "api/wire/big_endian.h"
 #include "kv/history/history_start.h"
 #include "server/front/history/version_time.h"
@@ -48,8 +49,9 @@ std::string SecondsText(Duration time) {
   return absl::StrCat(std::chrono::ceil<std::chrono::seconds>(time).count(), " s");
 }
 
-RangeAnswer HistoryGone(uint64_t horizon, std::string message) {
-  RangeAnswer answer = RefusedAnswer(Outcome::kHistoryGone, std::move(message));
+RangeAnswer HistoryGone(uint64_t horizon, std::string message,
+                        api::Reason reason = api::Reason::kNone) {
+  RangeAnswer answer = RefusedAnswer(Outcome::kHistoryGone, std::move(message), reason);
   answer.response.body = api::BigEndian(horizon, sizeof(horizon));
   return answer;
 }
@@ -64,7 +66,7 @@ bool IsDisowned(uint64_t position, const RangeCloser::Result& closed) {
 
 RangeAnswer RefuseDisowned(uint64_t position, const RangeCloser::Result& closed) {
   const kv::Outcome gone = closed.start.Refuse(position, closed.horizon);
-  return HistoryGone(gone.version, gone.message);
+  return HistoryGone(gone.version, gone.message, gone.reason);
 }
 
 RangeAnswer JudgePosition(uint64_t after, uint64_t present) {
@@ -440,9 +442,9 @@ absl::Status ProtectedTimestamps::CheckNotAhead(const ClockReading& now, uint64_
         absl::StrCat(text, " in the future: use a version that this cluster has given"));
   }
   return absl::UnavailableError(
-      absl::StrCat(text, " in the future by the clock of store ", self_.value(),
-                   ": if the cluster gave this version, try again, and set the clock that is "
-                   "wrong; not executed"));
+      absl::StrCat(text, " in the future by the clock of store ", self_.value(), ": ",
+                   api::PhraseOf(api::Reason::kVersionAhead),
+                   ", try again, and set the clock that is wrong; not executed"));
 }
 
 Task<RangeAnswer> ProtectedTimestamps::CheckPosition(CollectionInterval interval, uint64_t after,
@@ -476,7 +478,8 @@ RangeAnswer ProtectedTimestamps::CheckProlonging(const ClockReading& now, uint64
 void ProtectedTimestamps::Explain(const ClockReading& now, const Hold* hold, uint64_t version,
                                   RangeAnswer* answer) const {
   if (answer->outcome() != Outcome::kHistoryGone) return;
-  if (kv::HistoryStart::IsRefusal(answer->response.message)) return;
+  const api::Reason reason = answer->response.reason;
+  if (reason == api::Reason::kOtherHistory || reason == api::Reason::kSwapped) return;
   std::string why;
   if (hold != nullptr && hold->ended_) {
     why = "an operator has ended its hold";

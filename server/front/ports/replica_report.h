@@ -10,9 +10,6 @@
 
 namespace rasputin::server {
 
-// The report on a replica that has halted comes with this as the response's message.
-inline constexpr char kReportOfHalted[] = "halted";
-
 admin::v1::DescribeRangeResponse ReportReplica(StoreId store, const ReplicaSummary& replica);
 
 }  // namespace rasputin::server

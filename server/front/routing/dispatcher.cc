@@ -8,7 +8,9 @@
 #include <chrono>
 #include <optional>
 
+#include "absl/strings/str_cat.h"
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "range/types/paced.h"
 #include "server/front/admission/admission.h"
 #include "server/front/routing/fence_check.h"
@@ -232,9 +234,8 @@ void Dispatcher::LookUp(PendingCall* pending) {
             if (range != nullptr) return TrySend(when, waiting, range);
             Response none;
             none.outcome = Outcome::kNotLeader;
-            none.message =
-                "the directory (range 1) has no leader: it needs a majority of its stores up and "
-                "connected";
+            none.message = absl::StrCat("the directory (range 1) has no leader: ",
+                                        api::PhraseOf(api::Reason::kNoMajority));
             OnFailure(when, waiting, Failure::kNoRoute, false, std::move(none));
           });
 }

@@ -9,6 +9,8 @@
 #include <string>
 #include <utility>
 
+#include "api/text/reason.h"
+
 namespace rasputin::server {
 
 namespace wire = consensus::wire;
@@ -63,6 +65,7 @@ ForwardReply FromFrame(const wire::ForwardReply& frame) {
       known ? static_cast<range::Outcome>(frame.outcome) : range::Outcome::kOutcomeUnknown;
   reply.response.body = frame.body;
   reply.response.message = frame.message;
+  reply.response.reason = api::ReasonIn(frame.message);
   reply.response.descriptors = frame.descriptors;
   reply.response.leader_store = frame.leader_store;
   reply.response.retry_after = frame.retry_after;

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "api/text/reason.h"
 #include "consensus/wire/frame.h"
 #include "gtest/gtest.h"
 
@@ -60,7 +61,7 @@ TEST(ForwardFrame, AReplyArrivesAsItWasSent) {
   ForwardReply sent;
   sent.id = 12;
   sent.response.outcome = range::Outcome::kRangeMismatch;
-  sent.response.message = "why";
+  sent.response.message = "send less, or spread it over more ranges; not executed, retry later";
   sent.response.descriptors.emplace_back().set_range_id(77);
   sent.response.leader_store = StoreId(3);
   sent.response.retry_after = std::chrono::milliseconds(20);
@@ -71,6 +72,7 @@ TEST(ForwardFrame, AReplyArrivesAsItWasSent) {
   EXPECT_EQ(got.id, sent.id);
   EXPECT_EQ(got.response.outcome, sent.response.outcome);
   EXPECT_EQ(got.response.message, sent.response.message);
+  EXPECT_EQ(got.response.reason, api::Reason::kQueueFull);
   ASSERT_EQ(got.response.descriptors.size(), 1u);
   EXPECT_EQ(got.response.descriptors[0].range_id(), 77u);
   EXPECT_EQ(got.response.leader_store, StoreId(3));

@@ -8,15 +8,13 @@
 #include <chrono>
 #include <cstdint>
 
-#include "absl/strings/match.h"
+#include "api/text/reason.h"
 #include "kv/format/operation.h"
 #include "range/types/paced.h"
 
 namespace rasputin::server {
 namespace {
 
-// A range that refuses a write for lack of room begins its message with these words [C-8].
-constexpr char kDiskRefusalPrefix[] = "the disk of store ";
 constexpr Duration kCrowdedPauseMin = std::chrono::milliseconds(10);
 constexpr Duration kCrowdedPauseMax = std::chrono::milliseconds(100);
 // A deadline is moved when it is this near, which leaves time for any pause.
@@ -36,7 +34,7 @@ bool IsCrowdedOut(const RangeCall& call, const range::Response& response) {
     return call.patient_until != Instant::min();
   }
   return response.outcome == range::Outcome::kOverloaded && kv::IsOfKeyspaces(call.operation) &&
-         !absl::StartsWith(response.message, kDiskRefusalPrefix);
+         response.reason != api::Reason::kDiskFull && response.reason != api::Reason::kDiskShort;
 }
 
 range::Response AsShortWait(range::Response response) {

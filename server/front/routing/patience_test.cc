@@ -4,6 +4,7 @@
 
 #include <chrono>
 
+#include "api/text/reason.h"
 #include "gtest/gtest.h"
 #include "server/front/routing/testing/routing_bench.h"
 
@@ -59,7 +60,7 @@ TEST_F(PatienceTest, AFullQueueOfAKeyspaceIsAShortWaitButAFullDiskIsNot) {
   EXPECT_TRUE(IsCrowdedOut(call_, full));
   EXPECT_EQ(AsShortWait(full).outcome, range::Outcome::kDeadlineExceeded);
   EXPECT_EQ(AsShortWait(full).retry_after, milliseconds(100));
-  full.message = "the disk of store 2 is full";
+  full.reason = api::Reason::kDiskFull;
   EXPECT_FALSE(IsCrowdedOut(call_, full));
 }
 

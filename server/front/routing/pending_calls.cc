@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "kv/pairs/fields.h"
 #include "server/front/admission/admission.h"
 #include "server/front/ports/wait_tally.h"
@@ -185,6 +186,7 @@ void PendingCalls::Finish(PendingCall* pending, Response response) {
     } else {
       response.outcome = Outcome::kOutcomeUnknown;
       response.message = "the request may or may not have been executed";
+      response.reason = api::Reason::kNone;
     }
   }
   answer.response = std::move(response);

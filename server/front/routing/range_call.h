@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "api/text/reason.h"
 #include "google/protobuf/message_lite.h"
 #include "range/types/request.h"
 #include "server/front/ports/ports.h"
@@ -104,9 +105,10 @@ AnswerOr<Message> DecodeAnswer(RangeAnswer answer, bool mutates = false) {
 }
 
 // Returns a failure that the front end has found itself.
-inline RangeAnswer RefusedAnswer(range::Outcome outcome, std::string message) {
+inline RangeAnswer RefusedAnswer(range::Outcome outcome, std::string message,
+                                 api::Reason reason = api::Reason::kNone) {
   RangeAnswer answer;
-  answer.response = range::Refuse(outcome, std::move(message));
+  answer.response = range::Refuse(outcome, std::move(message), reason);
   return answer;
 }
 

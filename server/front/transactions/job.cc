@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/txn/answer.h"
 #include "server/front/directory/meta_client.h"
 #include "server/front/ports/wait_tally.h"
@@ -51,7 +52,8 @@ RangeAnswer TooWide() {
 }
 
 RangeAnswer AnswerOf(std::string encoded) {
-  if (encoded.empty()) return RefusedAnswer(Outcome::kNotFound, kv::kGuardFailedMessage);
+  constexpr api::Reason kEnded = api::Reason::kLeaseEnded;
+  if (encoded.empty()) return RefusedAnswer(Outcome::kNotFound, api::PhraseOf(kEnded), kEnded);
   RangeAnswer answer;
   answer.response.body = absl::Cord(std::move(encoded));
   return answer;
@@ -63,7 +65,7 @@ void AdmitUnknown(RangeAnswer* answer) {
   range::Response& response = answer->response;
   // The primary gives these three for the request as a whole.
   if (response.outcome == Outcome::kOk || response.outcome == Outcome::kSessionExpired ||
-      response.message == kv::kGuardFailedMessage) {
+      response.reason == api::Reason::kLeaseEnded) {
     return;
   }
   response.outcome = Outcome::kOutcomeUnknown;

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/text/reason.h"
 
 namespace rasputin::server {
 namespace {
@@ -99,7 +100,8 @@ std::string Arrival::WaitsForRanges() {
     if (!goes_on && unasked_.size() + lagging_ > 0) break;
   }
   const size_t left = unasked_.size() + lagging_;
-  return absl::StrCat(kCatchingUp, left, left == 1 ? " range is left" : " ranges are left");
+  return absl::StrCat(api::PhraseOf(api::Reason::kCatchingUp), left,
+                      left == 1 ? " range is left" : " ranges are left");
 }
 
 bool Arrival::BeginRound() {

@@ -39,8 +39,6 @@ struct PeerContact {
 
 class Arrival {
  public:
-  // The text begins with these words, in all releases, while replicas lag.
-  static constexpr char kCatchingUp[] = "catching up with the others: ";
   // A silent store is waited for so long while most of the others are there.
   static constexpr consensus::Duration kSilenceMax = std::chrono::seconds(15);
   static constexpr consensus::Duration kWaitMax = std::chrono::minutes(10);

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "kv/engine/table_waits.h"
 #include "rasputin/type/v1/comparison.pb.h"
 #include "server/front/routing/forward_frame.h"
@@ -492,7 +493,7 @@ absl::Status EventLoop::Greet(uint64_t stream, const wire::Hello& hello) {
 
 absl::Status EventLoop::OnFrame(uint64_t stream, bool first, const absl::Cord& frame) {
   if (store_ == nullptr) {
-    return absl::FailedPreconditionError("this node does not belong to a cluster yet");
+    return absl::FailedPreconditionError(api::PhraseOf(api::Reason::kNotJoined));
   }
   absl::StatusOr<wire::Frame> decoded = wire::DecodeFrame(frame);
   if (!decoded.ok()) return decoded.status();

@@ -9,6 +9,7 @@
 #include <set>
 #include <utility>
 
+#include "api/text/reason.h"
 #include "server/net/peer/peer_caller.h"
 #include "server/net/transport/event_queue.h"
 #include "server/os/clock/clock.h"
@@ -295,7 +296,7 @@ absl::Status LeaseThread::Greet(uint64_t stream, const wire::LeaseFrame& frame) 
           << "Store " << hello.store << " of cluster " << hello.cluster << " expects store "
           << hello.to_store << " here, which is not open. event=store-expected";
       storeless_greeting_ = {Now(), hello};
-      return absl::FailedPreconditionError("this node does not belong to a cluster yet");
+      return absl::FailedPreconditionError(api::PhraseOf(api::Reason::kNotJoined));
     }
     const storage::v1::StoreManifest& manifest = store_->manifest();
     const bool is_known = known_.contains(hello.store);

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "api/text/reason.h"
 #include "range/types/formats.h"
 #include "server/front/routing/forward_frame.h"
 #include "server/os/clock/clock.h"
@@ -116,7 +116,7 @@ void ReplicateLink::OnUp() {
 void ReplicateLink::OnDown(const std::string& reason) {
   nobody_listens_ = SaysNobodyListens(reason);
   const bool starts = Now() < starts_until_ &&
-                      (nobody_listens_ || absl::StrContains(reason, "belong to a cluster yet"));
+                      (nobody_listens_ || api::GivesReason(reason, api::Reason::kNotJoined));
   if (!stopped_ && !starts && !std::exchange(reported_down_, true)) {
     LOG(WARNING) << "Store " << hello_.to_store << " cannot be reached: " << reason
                  << ". This node keeps trying. event=store-unreachable";

@@ -17,7 +17,6 @@
 #include <map>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "server/net/accept/limit_tally.h"
 #include "server/net/accept/listen.h"
@@ -53,7 +52,7 @@ bool IsOpen(int fd, uint64_t id) { return InodeOf(fd) == id; }
 
 int OpenSpare() { return open("/dev/null", O_RDONLY | O_CLOEXEC); }
 
-// What accept(2) reports of the listener; everything else is of one connection, and gone with it.
+// These errors of accept(2) concern the listening socket. All others concern only one connection.
 bool IsOfListener(int error) {
   return error == EINVAL || error == EBADF || error == ENOTSOCK || error == EFAULT;
 }
@@ -107,9 +106,10 @@ struct AcceptLoop::Listener {
   HandOver hand_over;           // Empty: does not serve.
   Places places;
   std::string failure;           // Why it could not be opened again.
-  consensus::Instant full_at{};  // When a newcomer was refused last.
+  consensus::Instant full_at{};  // When a new connection was last refused.
 
-  // The key is the listener. A change takes both mutexes of the loop, so either guards a reader.
+  // The key is the descriptor of the listening socket. A change takes both mutexes of the loop, so
+  // either guards a reader.
   std::map<int, Side> sides;
 
   // The loop's own.
@@ -467,11 +467,7 @@ void AcceptLoop::Report(Listener* listener, consensus::Instant now) {
   const std::string limited = listener->tally->TakeReport(now);
   LOG_IF(WARNING, !limited.empty())
       << "At " << listener->Text() << ", " << limited
-      << ". Correct those programs, or block their addresses."
-      << (absl::StrContains(limited, "to free memory")
-              ? " If they are many sound clients, raise --client-memory-bytes."
-              : "")
-      << " event=connections-limited";
+      << ". Correct those programs, or block their addresses. event=connections-limited";
   const uint64_t ended = listener->ended->value() - listener->ended_reported;
   const uint64_t refused = listener->refused->value() - listener->refused_reported;
   if (ended + refused == 0 || now - listener->reported_at < kReportInterval) return;

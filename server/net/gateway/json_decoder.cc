@@ -13,6 +13,7 @@
 #include "google/protobuf/util/json_util.h"
 #include "google/protobuf/util/type_resolver.h"
 #include "google/protobuf/util/type_resolver_util.h"
+#include "server/net/transport/message_reader.h"
 
 namespace rasputin::server {
 namespace {
@@ -155,8 +156,7 @@ absl::Status JsonDecoder::CheckBounds(size_t message_bytes_max) const {
     return absl::InvalidArgumentError("etcdserver: request is too large");
   }
   if (text_.size() <= kTextBytesPerByte * message_bytes_max) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat("grpc: received message larger than max (",
-                                                   text_.size(), " vs. ", message_bytes_max, ")"));
+  return MessageReader::TooLarge(text_.size(), message_bytes_max, /*words_of_go=*/true);
 }
 
 absl::StatusOr<absl::Cord> JsonDecoder::Convert(absl::Cord text) const {

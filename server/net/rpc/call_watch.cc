@@ -10,6 +10,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "api/wire/cord_fields.h"
 #include "api/wire/flat_fields.h"
 #include "rasputin/v1/error.pb.h"
@@ -68,10 +69,9 @@ const char* ReasonOfTrouble(absl::StatusCode code, absl::string_view message,
       return "limit";
     case absl::StatusCode::kUnavailable:
       // If a clock is to blame instead of the caller, `doctor` names that clock.
-      return absl::StrContains(message, "if the cluster gave this version") ? nullptr
-                                                                            : "unavailable";
+      return api::GivesReason(message, api::Reason::kVersionAhead) ? nullptr : "unavailable";
     case absl::StatusCode::kFailedPrecondition:
-      return absl::StartsWith(message, "the collection is being created") ? "unavailable" : nullptr;
+      return api::GivesReason(message, api::Reason::kBeingCreated) ? "unavailable" : nullptr;
     case absl::StatusCode::kUnknown:
     case absl::StatusCode::kInternal:
     case absl::StatusCode::kDataLoss:
@@ -194,10 +194,10 @@ void CallWatch::OnGone(Instant now, Instant deadline) {
 
 void CallWatch::OnBatchResponse(Instant now, const absl::Cord& response) {
   for (const auto& [code, failed] : FindFailedOperations(response, kBatchErrorField)) {
-    // A batch that asks for too much gets this code too, with a text that says so.
-    const bool is_too_large = code == static_cast<int>(absl::StatusCode::kResourceExhausted) &&
-                              absl::StrContains(api::FindBytes(failed.first_error, 2), "the batch");
-    if (!is_too_large) JudgeOperations(now, failed.first_error, failed.count);
+    // A batch that asks for too much is the mistake of its caller.
+    const api::Reason reason = api::ReasonIn(api::FindBytes(failed.first_error, 2));
+    if (reason != api::Reason::kAnswerTooLarge && reason != api::Reason::kBatchTooLarge)
+      JudgeOperations(now, failed.first_error, failed.count);
   }
 }
 

@@ -43,9 +43,8 @@ CallResult WordAccessForEtcd(const absl::Status& refusal, const CallCredentials&
 
 bool ProvesNoUser(const CallResult& result) {
   if (result.code == absl::StatusCode::kUnauthenticated) return true;
-  return result.code == absl::StatusCode::kInvalidArgument &&
-         (result.message == EtcdRefusal(EtcdError::kAuthFailed).message ||
-          result.message == EtcdRefusal(EtcdError::kUserEmpty).message);
+  return IsEtcdRefusal(result, EtcdError::kAuthFailed) ||
+         IsEtcdRefusal(result, EtcdError::kUserEmpty);
 }
 
 CallResult WordIntakeForEtcd(CallResult result) {

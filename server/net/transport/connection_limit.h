@@ -45,7 +45,9 @@ inline constexpr ConnectionLimitText kConnectionLimitTexts[] = {
     {"too_many_refusals", "were ended because all of their many calls were refused"},
     {"answers_unread", "were ended because they sent but did not read"},
     {"stranger_bytes", "were ended because they sent much without an admitted call"},
-    {"stranger_memory", "without an admitted call were ended to free memory"},
+    {"stranger_memory",
+     "without an admitted call were ended to free memory, so raise --client-memory-bytes if many "
+     "sound clients connect"},
     {"wasted_calls", "were slowed down because most of their calls are cancelled or refused"},
     {"max_age", ""},
 };

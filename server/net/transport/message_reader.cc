@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 
 namespace rasputin::server {
 namespace {
@@ -17,7 +17,6 @@ namespace {
 // A cord would cut a larger copy into several chunks.
 constexpr size_t kCordChunkBytes = 4000;
 constexpr size_t kMessageOverheadBytes = 64;
-constexpr char kTooLargeWords[] = " message larger than max (";
 
 absl::Status Unsupported(Encoding encoding) {
   if (encoding == Encoding::kIdentity) {
@@ -31,11 +30,12 @@ absl::Status Unsupported(Encoding encoding) {
 // Clients recognise this refusal by gRPC's own words (docs/reference/errors.md).
 absl::Status MessageReader::TooLarge(size_t bytes, size_t bytes_max, bool words_of_go) {
   return absl::ResourceExhaustedError(absl::StrCat(words_of_go ? "grpc: received" : "Received",
-                                                   kTooLargeWords, bytes, " vs. ", bytes_max, ")"));
+                                                   api::PhraseOf(api::Reason::kMessageTooLarge),
+                                                   bytes, " vs. ", bytes_max, ")"));
 }
 
 bool MessageReader::IsTooLarge(const absl::Status& status) {
-  return absl::IsResourceExhausted(status) && absl::StrContains(status.message(), kTooLargeWords);
+  return absl::IsResourceExhausted(status) && api::IsBecause(status, api::Reason::kMessageTooLarge);
 }
 
 absl::Status MessageReader::TooLarge(size_t bytes) const {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "range/startup/manifest.h"
 #include "range/types/formats.h"
 #include "server/node/bootstrap/bootstrap_plan.h"
@@ -19,7 +20,8 @@ absl::Status FailedAt(const std::string& seed, const absl::Status& cause) {
         absl::StrCat("seed ", seed, " refused: ", cause.message()));
   }
   return absl::UnavailableError(absl::StrCat("seed ", seed, " cannot be reached (", cause.message(),
-                                             "); start all seeds and initialise again"));
+                                             "); ", api::PhraseOf(api::Reason::kSeedsDown),
+                                             " and initialise again"));
 }
 
 // Returns the error for a failed call to the appointed seed. `own` is this node's manifest. If the
@@ -34,10 +36,9 @@ absl::Status AppointedSeedFailed(const std::string& appointed,
                     " already, another seed may not");
   }
   if (absl::IsFailedPrecondition(cause)) return absl::FailedPreconditionError(text);
-  return absl::UnavailableError(
-      absl::StrCat(text,
-                   "; start all seeds and initialise again, which changes nothing that is "
-                   "done already"));
+  return absl::UnavailableError(absl::StrCat(text, "; ", api::PhraseOf(api::Reason::kSeedsDown),
+                                             " and initialise again, which changes nothing that is "
+                                             "done already"));
 }
 
 storage::v1::StoreManifest ManifestOf(const storage::v1::BootstrapRecord& record, uint64_t store) {

@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/text/reason.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/node/membership/departure_markers.h"
 
@@ -50,8 +51,8 @@ void MembershipWatch::OnStoreList(const std::vector<type::v1::StoreDescriptor>& 
 std::string MembershipWatch::RetiredText() const {
   if (!retired_) return "";
   return absl::StrCat("store ", store_->manifest()->store_id(), " of this node, ",
-                      node_.peer_address,
-                      ", was taken off the list of stores for good (`rasputin store forget`): stop "
+                      node_.peer_address, ", was ", api::PhraseOf(api::Reason::kStoreRemoved),
+                      " of stores for good (`rasputin store forget`): stop "
                       "the node, or start it with an empty --storage-dir (a node that the cluster "
                       "began with: and --join-as-new-store), with which it joins as another store; "
                       "other nodes answer what this one refuses");

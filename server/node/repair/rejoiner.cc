@@ -7,9 +7,8 @@
 #include <cstddef>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "range/types/rollback.h"
+#include "api/text/reason.h"
 #include "server/node/bootstrap/random_id.h"
 #include "server/node/storage/owner_markers.h"
 #include "server/node/storage/quarantine.h"
@@ -68,11 +67,11 @@ void Rejoiner::IdentifyStore(const std::optional<storage::v1::StoreManifest>& ma
 
 std::string Rejoiner::Obstacle() const {
   if (!enabled_) return "--quarantine-rejoin is off: start without it to have the store replaced";
-  if (absl::StrContains(damage_, range::kMayHaveServed))
+  if (api::GivesReason(damage_, api::Reason::kMayHaveServed))
     return "you must choose a side; see \"A copy with a quorum of its own\" in disasters.md";
   if (contacts_.empty()) return "there is no other node to ask in --seed-peers";
   // The files on such a volume may be those of a clone, and the right one may only be unmounted.
-  if (absl::StrContains(damage_, kRanWithoutLog) && store_->quarantine().HasVolumes()) {
+  if (api::GivesReason(damage_, api::Reason::kRanWithoutLog) && store_->quarantine().HasVolumes()) {
     return "mount this node's own volumes, and run `rasputind verify --clear`; if these are its "
            "own, empty the file DAMAGED and restart the node";
   }
@@ -168,7 +167,7 @@ void Rejoiner::Report(const std::string& state) {
         "the store in ", node_.storage_dir, " is damaged and not in service: ", damage_,
         "; as soon as other stores are known to have its data, the store is set aside and "
         "replaced; if its cluster cannot live without it, ",
-        range::TellsOfRollback(damage_)
+        api::GivesReason(damage_, api::Reason::kRolledBack)
             ? "bring its newest directory back, or recover from a survivor"
             : "try `rasputind verify --clear`, and then see replica-damaged in "
               "docs/operate/troubleshooting.md",

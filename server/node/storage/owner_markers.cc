@@ -23,6 +23,7 @@
 #include "absl/strings/str_split.h"
 #include "api/base/files/durable_file.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/reason.h"
 
 namespace rasputin::server {
 namespace {
@@ -76,7 +77,8 @@ absl::Status CheckStarts(const StorageDir& directory) {
     // Blob files may return after more starts than the log remembers. Their values have checksums.
     if (marker->starts.back() < log->starts.front() && folder != directory.state_path()) continue;
     return absl::DataLossError(absl::StrCat(
-        folder, kRanWithoutLog, ": it stems from a clone, or one of the two went back in time",
+        folder, api::PhraseOf(api::Reason::kRanWithoutLog),
+        ": it stems from a clone, or one of the two ", api::PhraseOf(api::Reason::kRolledBack),
         folder == directory.state_path() ? "" : "; to use these files anyway, delete log/OWNER"));
   }
   return absl::OkStatus();
@@ -95,9 +97,9 @@ absl::Status CheckNewestSegment(const StorageDir& directory) {
     if (name.starts_with("segment-") && name >= marked) return absl::OkStatus();
   }
   if (error) return absl::FailedPreconditionError(absl::StrCat("log/: ", error.message()));
-  return absl::DataLossError(
-      absl::StrCat("the log is damaged: ", marked, " is missing; put it back, or delete ", marker,
-                   " to go on without its writes; then run `rasputind verify --clear`"));
+  return absl::DataLossError(absl::StrCat(
+      api::PhraseOf(api::Reason::kLogDamaged), marked, " is missing; put it back, or delete ",
+      marker, " to go on without its writes; then run `rasputind verify --clear`"));
 }
 
 }  // namespace

@@ -15,10 +15,8 @@
 
 namespace rasputin::server {
 
-inline constexpr char kRanWithoutLog[] = " has run without this log/";
-
 // Returns FAILED_PRECONDITION if a folder names another owner, or its marker cannot be read.
-// Returns DATA_LOSS, with the words above, if it has had a start that the log does not know, and
+// Returns DATA_LOSS, for kRanWithoutLog, if it has had a start that the log does not know, and
 // DATA_LOSS if the log has lost its end. Call it before the engine opens, which deletes unknown
 // blob files.
 absl::Status CheckOwner(const StorageDir& directory, const storage::v1::StoreManifest& manifest);

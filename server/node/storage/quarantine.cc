@@ -26,6 +26,7 @@
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
 #include "api/base/files/durable_file.h"
+#include "api/text/reason.h"
 #include "consensus/log/frame.h"
 #include "server/node/storage/owner_markers.h"
 #include "server/node/storage/store_files.h"
@@ -118,14 +119,14 @@ std::string StoreName(uint64_t store) {
 }
 
 // Returns whether the verdict only says that some file fails its checks. Any unknown one is final.
-bool ChecksumsCanRefute(absl::string_view reason) {
-  const auto has = [reason](const char* words) { return absl::StrContains(reason, words); };
+bool ChecksumsCanRefute(absl::string_view verdict) {
+  using enum api::Reason;
+  const auto has = [verdict](api::Reason reason) { return api::GivesReason(verdict, reason); };
   if (has(kRanWithoutLog)) return true;
-  if (has("went back in time") || has("checksums cannot refute this")) return false;
-  return has(": Corruption: ") || has("reading the engine: ") || has("the log is damaged: ") ||
-         has("the engine directory ") || has("/FORMAT is damaged") ||
-         has("log/MANIFEST is damaged") || has("log/ASYNC is damaged") ||
-         has("values in bulk files were damaged");
+  if (has(kRolledBack) || has(kIrrefutable)) return false;
+  return has(kEngineCorrupt) || has(kEngineUnreadable) || has(kEngineFolder) ||
+         has(kFormatDamaged) || has(kLogDamaged) || has(kManifestDamaged) || has(kLedgerDamaged) ||
+         has(kBlobsDamaged);
 }
 
 }  // namespace

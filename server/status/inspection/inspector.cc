@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "api/route/router.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/strict_request.h"
@@ -82,7 +81,7 @@ void MarkSilentStores(const Survey& survey, admin::v1::HeatColumn* last) {
 bool LacksTlsWithMost(const Survey& survey) {
   const std::vector<SurveyedNode> nodes = ListSurveyedNodes(survey);
   const auto lacks_tls = [](const SurveyedNode& node) {
-    return node[0]->lacks_tls() && !absl::StrContains(node[0]->failure, "expired");
+    return node[0]->lacks_tls() && !node[0]->tells_of_expiry();
   };
   return 2 * static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), lacks_tls)) >
          nodes.size();

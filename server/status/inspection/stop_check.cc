@@ -9,10 +9,9 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "range/types/descriptor.h"
-#include "server/loop/turn/arrival.h"
 #include "server/status/inspection/coverage.h"
 #include "server/status/inspection/problem_kinds.h"
 
@@ -70,7 +69,7 @@ SoundReplicas::SoundReplicas(const Survey& survey) {
     const inspection::v1::StoreHealth& own = health.store();
     if (store.lacks_data()) lacking_.insert(store.id());
     if (health.disk_stalled() || health.shard_hung() || own.disk_full()) continue;
-    if (absl::StartsWith(store.answer.not_ready(), Arrival::kCatchingUp)) continue;
+    if (api::GivesReason(store.answer.not_ready(), api::Reason::kCatchingUp)) continue;
     for (const auto* ranges : {&own.led_range_ids(), &own.other_range_ids()}) {
       for (const uint64_t range : *ranges) working_.emplace(range, store.id());
     }

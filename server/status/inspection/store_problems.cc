@@ -9,7 +9,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "api/text/amounts.h"
-#include "range/types/rollback.h"
+#include "api/text/reason.h"
 #include "server/status/inspection/sickness_problems.h"
 
 namespace rasputin::server {
@@ -53,7 +53,7 @@ void FindDiskProblems(uint64_t id, const Health& health, Problems* problems) {
 }
 
 void FindDamage(uint64_t id, const std::string& name, const Health& health, Problems* problems) {
-  if (range::TellsOfRollback(health.damage())) {
+  if (api::GivesReason(health.damage(), api::Reason::kRolledBack)) {
     problems->push_back(
         MakeProblem("replica-damaged/rollback", id,
                     absl::StrCat(name, " reports a rollback: ", health.damage(), ".")));

@@ -29,6 +29,8 @@ struct SurveyedStore {
 
   uint64_t id() const { return descriptor.store_id(); }
   bool answered() const { return contact == Contact::kAnswered; }
+  // `failure` may quote OpenSSL or the other node, so only these terms tell.
+  bool tells_of_expiry() const { return absl::StrContains(failure, "expired"); }
   bool lacks_tls() const {
     return absl::StrContains(failure, "certificate") || absl::StrContains(failure, "TLS");
   }

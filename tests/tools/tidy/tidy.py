@@ -24,6 +24,7 @@ import formatting
 import layers
 import name_clashes
 import new_files
+import reasons
 import references
 import shape
 import source_file
@@ -37,6 +38,7 @@ _RULES = (
     shape.check_words,
     shape.check_names,
     awaits.check_awaits,
+    reasons.check_reasons,
     layers.check_includes,
     layers.check_build_file,
     layers.check_package_groups,

@@ -16,6 +16,7 @@ import cpp_text
 import determinism
 import formatting
 import layers
+import reasons
 import shape
 import tidy
 from source_file import SourceFile
@@ -349,6 +350,25 @@ class AwaitsTest(unittest.TestCase):
         for text in ('A a{}; auto [i, x] = co_await P(a[0], "{?");',
                      "while (!co_await F()) {}", "if (Ok(co_await F())) co_return a ? x : A{};"):
             self.assertEqual(self.lines(text), [], text)
+
+
+class ReasonsTest(unittest.TestCase):
+    def found(self, condition, path="server/a.cc"):
+        return lines_of(reasons.check_reasons(SourceFile(path, f"\nif ({condition}) f();\n")))
+
+    def test_a_branch_on_the_words_of_a_message_is_flagged(self):
+        for text in ('absl::StrContains(F(x).status().message(), "full")',
+                     "absl::EndsWith(\nresponse.message, kAdvice)", 'why.starts_with("a")',
+                     'absl::StrContains(status.ToString(), "a")', "a.message == kv::kText",
+                     'a.message() != "b"', 'damage_.find("a") != npos'):
+            self.assertEqual(self.found(text), [(2, "reason")], text)
+
+    def test_types_other_texts_boundaries_and_tests_pass(self):
+        for text in ("a.reason == api::Reason::kHalted", "api::GivesReason(a.message, kHalted)",
+                     'absl::StartsWith(path, "/")', "a.message.empty()", "a.message != last_"):
+            self.assertEqual(self.found(text), [], text)
+        for path in ("kv/engine/rocks_status.h", "server/a_test.cc", "tests/sim/a.cc"):
+            self.assertEqual(self.found('a.message() == "b"', path), [], path)
 
 
 if __name__ == "__main__":

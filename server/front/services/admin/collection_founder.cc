@@ -12,6 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "api/text/reason.h"
 #include "range/placement/demands.h"
 #include "range/types/descriptor.h"
 #include "rasputin/admin/v1/admin.pb.h"
@@ -127,7 +128,7 @@ Task<RangeAnswer> CollectionFounder::CheckLabels(type::v1::CollectionOptions opt
   }
   co_return RefusedAnswer(
       range::Outcome::kFailedPrecondition,
-      absl::StrCat("no store has the labels ",
+      absl::StrCat(api::PhraseOf(api::Reason::kNoSuchLabels),
                    absl::StrJoin(demands.required_labels, ",", absl::PairFormatter("=")),
                    ": correct them, or start nodes with this --locality; nothing was created"));
 }
@@ -248,7 +249,7 @@ Task<CollectionFounder::Round> CollectionFounder::Decide(Founding* founding) {
     case range::FoundingStep::Kind::kNoStore:
       co_return Round::Last(founding->Refusal(
           range::Outcome::kFailedPrecondition,
-          absl::StrCat("no store has the labels ",
+          absl::StrCat(api::PhraseOf(api::Reason::kNoSuchLabels),
                        absl::StrJoin(demands.required_labels, ",", absl::PairFormatter("=")),
                        ": start nodes with this --locality, or drop the collection")));
   }

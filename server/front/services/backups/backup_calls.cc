@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "api/base/random/splitmix64.h"
+#include "api/text/reason.h"
 #include "kv/history/history_start.h"
 #include "kv/log/log_keys.h"
 #include "kv/timeseries/journal_rows.h"
@@ -63,7 +64,7 @@ backup::v1::CursorResult FailedCursor(const RangeAnswer& failure, const api::Rou
   result.set_code(passes ? static_cast<int>(absl::StatusCode::kUnavailable) : status.code());
   result.set_message(status.message());
   result.set_disowned(failure.outcome() == range::Outcome::kHistoryGone &&
-                      kv::HistoryStart::IsRefusalAfterLoss(status.message()));
+                      failure.response.reason == api::Reason::kOtherHistory);
   return result;
 }
 

@@ -7,7 +7,9 @@
 #include <cstdint>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "server/front/calls/admin_message.h"
 #include "server/front/calls/call_status.h"
 #include "server/front/calls/collection_checks.h"
@@ -63,8 +65,9 @@ Task<CallResult> DirectoryCalls::LookupRange(OpenCall call, admin::v1::LookupRan
   response.set_cluster_id(store_->manifest().cluster_id());
   *response.mutable_route() = RouteOf(*range, *router_);
   if (!CutRange(calls_->CallerOf(call.id), *router_, response.mutable_route()->mutable_range())) {
-    co_return RefuseCall(absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_RANGE_MISMATCH,
-                         "the collection is being created or dropped; try again");
+    co_return RefuseCall(
+        absl::StatusCode::kUnavailable, rasputin::v1::ERROR_REASON_RANGE_MISMATCH,
+        absl::StrCat(api::PhraseOf(api::Reason::kBeingCreated), " or dropped; try again"));
   }
   for (const auto& replica : range->replicas()) {
     const auto* store = router_->FindStore(replica.store_id());

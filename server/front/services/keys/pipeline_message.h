@@ -9,9 +9,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "api/wire/flat_fields.h"
 
 namespace rasputin::server {
@@ -35,6 +37,8 @@ enum class PipelineKind : uint8_t {
 inline constexpr char kUnclearOperation[] =
     "an operation needs exactly one of get, set, cas and delete, and no field that is "
     "unknown to this server: is the client newer?";
+static_assert(
+    std::string_view(kUnclearOperation).ends_with(api::PhraseOf(api::Reason::kUnknownField)));
 
 // One operation. The views point into the message.
 struct PipelineEntry {

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/checksum/crc32.h"
+#include "api/text/reason.h"
 #include "api/wire/flat_fields.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
@@ -202,7 +203,8 @@ class LogAppends::Parser {
 
   absl::Status Unknown(const api::FlatFields& field) const {
     return Invalid("field ", field.tag() >> 3, " of ", name(),
-                   " is unknown to this server or has a wrong type: is the client newer?");
+                   " is unknown to this server or has a wrong type: ",
+                   api::PhraseOf(api::Reason::kUnknownField));
   }
 
   kv::ByteSpan SpanOf(absl::string_view part) const {
@@ -211,9 +213,9 @@ class LogAppends::Parser {
 
   absl::Status TakeRecord(const api::FlatFields& field) {
     if (!IsWellFormedRecord(field.bytes(), &content_bytes_)) {
-      return Invalid(
-          "records[", append_->count,
-          "] is malformed or has a field that is unknown to this server: is the client newer?");
+      return Invalid("records[", append_->count,
+                     "] is malformed or has a field that is unknown to this server: ",
+                     api::PhraseOf(api::Reason::kUnknownField));
     }
     ++append_->count;
     const kv::ByteSpan span = SpanOf(field.encoded());
@@ -260,8 +262,9 @@ class LogAppends::Parser {
         break;
       case api::NumberTag(AppendRequest::kDurabilityFieldNumber):
         if (field.number() > type::v1::Durability_MAX) {
-          status = Invalid("durability ", field.number(),
-                           " is unknown to this server: is the client newer?");
+          status =
+              Invalid("durability ", field.number(),
+                      " is unknown to this server: ", api::PhraseOf(api::Reason::kUnknownField));
         }
         append_->early &= field.number() != type::v1::DURABILITY_QUORUM;
         break;

@@ -11,6 +11,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
+#include "api/text/reason.h"
 #include "kv/format/item_key.h"
 #include "kv/format/wire.h"
 #include "rasputin/object/v1/object.pb.h"
@@ -92,8 +93,8 @@ template <typename Request>
 Task<RefusalOr<RangeAnswer>> ObjectCalls::Read(const Request* request, ObjectTarget target,
                                                ObjectQuery query) {
   if (!type::v1::Consistency_IsValid(request->consistency())) {
-    co_return RefuseInvalid(
-        absl::InvalidArgumentError("consistency has an unknown value: is the client newer?"));
+    co_return RefuseInvalid(absl::InvalidArgumentError(absl::StrCat(
+        "consistency has an unknown value: ", api::PhraseOf(api::Reason::kUnknownField))));
   }
   target.read_index = request->consistency() == type::v1::CONSISTENCY_READ_INDEX;
   const uint64_t at = request->at();

@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "api/timeseries/series.h"
 #include "kv/format/key.h"
 #include "kv/timeseries/journal_rows.h"
@@ -72,7 +72,7 @@ Task<bool> Handover::Step(Items::Collection collection) {
   const std::vector<Delivered> results =
       co_await WhenAll(scheduler_, std::move(deliveries), kHandoverCommandsMax);
   for (const Delivered& delivered : results) {
-    is_frugal_ |= absl::StrContains(delivered.response.response.message, "is full: writes");
+    is_frugal_ |= delivered.response.response.reason == api::Reason::kDiskFull;
     if (!delivered.response.ok()) co_return false;
     handed_over_ = std::max(handed_over_, delivered.response->version());
   }

@@ -15,6 +15,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
+#include "api/text/reason.h"
 #include "api/timeseries/histogram.h"
 #include "api/timeseries/series.h"
 #include "google/protobuf/arena.h"
@@ -99,8 +100,8 @@ absl::StatusOr<ParsedRecord> ParseRecord(absl::Cord request) {
   RecordRequest& given = *RecordRequest::default_instance().New(&arena);
   if (absl::Status status = ParseRequest(request.Flatten(), &given); !status.ok()) return status;
   if (!type::v1::Durability_IsValid(given.durability())) {
-    return absl::InvalidArgumentError(
-        "this server does not know the durability: is the client newer?");
+    return absl::InvalidArgumentError(absl::StrCat("this server does not know the durability: ",
+                                                   api::PhraseOf(api::Reason::kUnknownField)));
   }
   ParsedRecord record;
   record.collection = given.collection();

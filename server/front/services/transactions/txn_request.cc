@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
 #include "api/route/full_key.h"
+#include "api/text/reason.h"
 #include "google/protobuf/arena.h"
 #include "kv/format/wire.h"
 #include "kv/pairs/request_parser.h"
@@ -72,9 +73,9 @@ class Fields {
     const bool is_number = type == 'n' || type == 'N';
     if (type == '-' ||
         reader_.type() != (is_number ? kv::WireType::kVarint : kv::WireType::kBytes)) {
-      return Fail(
-          absl::StrCat("field ", field, " of ", name_,
-                       " is unknown to this server or has a wrong type: is the client newer?"));
+      return Fail(absl::StrCat("field ", field, " of ", name_,
+                               " is unknown to this server or has a wrong type: ",
+                               api::PhraseOf(api::Reason::kUnknownField)));
     }
     const bool in_oneof = type == 'N' || type == 'B';
     const uint32_t bit = in_oneof ? 1 : 1u << field;
@@ -325,9 +326,10 @@ class Parser {
       if (field != 5) continue;
       TxnAppend::Record& record = append->records.emplace_back();
       bytes_.AppendTo(fields->span(), &record.encoded);
-      Require(IsWellFormedRecord(record.encoded, &record.content_bytes),
-              "a record is malformed or has a field that is unknown to this server: is the client "
-              "newer?");
+      if (!IsWellFormedRecord(record.encoded, &record.content_bytes))
+        Require(false, absl::StrCat(
+                           "a record is malformed or has a field that is unknown to this server: ",
+                           api::PhraseOf(api::Reason::kUnknownField)));
       Limit(record.content_bytes, kBatchContentBytesMax, "a record", "bytes");
       Limit(++records_, kAppendedRecordsMax, "the transaction", "or more records");
     }

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "api/text/reason.h"
 #include "rasputin/admin/v1/admin.pb.h"
 #include "server/front/ports/replica_report.h"
 #include "server/front/routing/node_stores.h"
@@ -45,7 +46,7 @@ Task<std::optional<MemberService::NodeReplica>> MemberService::FindNodeReplica(R
                         StoreId(told->leader_store_id()),
                         told->committed_index(),
                         told->applied_index(),
-                        told.response.message == kReportOfHalted};
+                        told.response.reason == api::Reason::kHalted};
   }
   co_return found;
 }

@@ -11,6 +11,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "api/text/reason.h"
 #include "api/text/utf8.h"
 #include "api/wire/flat_fields.h"
 #include "etcd/rpc.pb.h"
@@ -25,8 +26,6 @@ using Code = absl::StatusCode;
 namespace reasons = ::rasputin::v1;
 
 constexpr char kEtcdPrefix[] = "etcdserver: ";
-// A range that refuses a write for lack of room begins its message with these words [C-8].
-constexpr char kFullDiskPrefix[] = "the disk of store ";
 
 struct Wording {
   EtcdError error;
@@ -130,7 +129,7 @@ const Wording& WordingOf(EtcdError error) {
 
 bool LacksRoom(const CallResult& result, const google::rpc::Status& status) {
   reasons::ErrorDetail detail;
-  return absl::StartsWith(result.message, kFullDiskPrefix) ||
+  return api::GivesReason(result.message, api::Reason::kDiskShort) ||
          (!status.details().empty() && status.details(0).UnpackTo(&detail) &&
           detail.reason() == reasons::ERROR_REASON_QUOTA_EXCEEDED);
 }
