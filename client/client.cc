@@ -102,7 +102,7 @@ CallPlan PlanOfMutation() {
   return plan;
 }
 
-// Aims at the leader of the home [T-11] or of the pivot [T-96]. A collection whose id is unknown
+// Aims at the leader of the primary [T-11] or of the pivot [T-96]. A collection whose id is unknown
 // comes first, so that it is looked up for the next time.
 CallPlan PlanOfCommit(const txn::v1::CommitRequest& request, const Caller& caller) {
   CallPlan plan;

@@ -51,6 +51,7 @@ class Client {
   // Returns the one that `With` was given, or null.
   const Cancellation* cancellation() const;
 
+  // A `prefix` of any request applies together with its start and end.
   // Gets and scans with `at`, `staleness_max_ms` or `snapshot` ask a follower first.
   absl::StatusOr<kv::v1::GetResponse> Get(const kv::v1::GetRequest& request);
   // The request id is set by the client; what the caller set is replaced.
