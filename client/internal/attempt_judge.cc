@@ -43,16 +43,6 @@ absl::Status AttemptJudge::UseToken(const std::string& token) {
   return absl::OkStatus();
 }
 
-AttemptJudge::Next AttemptJudge::OnNotReached(const std::string& message, bool better_route,
-                                              api::RetryDuration time_left) {
-  api::AttemptResult result;
-  result.failure = api::Failure::kNotSent;
-  result.repeatable = options_.repeatable;
-  result.better_route = better_route;
-  result.time_left = time_left;
-  return {Decide(result), true, NotReachedError(message)};
-}
-
 AttemptJudge::Next AttemptJudge::OnError(const CallError& error, const std::string& address,
                                          bool better_route, api::RetryDuration time_left) {
   reached_ = true;

@@ -49,10 +49,8 @@ class AttemptJudge {
   // Notes the token of the next attempt, or returns the error that must end the call instead. A new
   // token may be another user's, for whom the request id would not stop a second execution.
   absl::Status UseToken(const std::string& token);
-  // Handles an attempt that was never sent because there was no connection. `better_route` says
-  // that the caller knows a route that it has not tried yet.
-  Next OnNotReached(const std::string& message, bool better_route, api::RetryDuration time_left);
   // Handles an attempt that was sent and failed. `address` names the node in error messages.
+  // `better_route` says that the caller knows a route that it has not tried yet.
   Next OnError(const CallError& error, const std::string& address, bool better_route,
                api::RetryDuration time_left);
 

@@ -45,14 +45,12 @@ TEST(AttemptJudge, AMutationOfWhichAnAttemptWasLostIsUnknownWhateverRefusesItLat
   }
 }
 
-TEST(AttemptJudge, RefusalsAndNodesOutOfReachLeaveNothingUnknown) {
+TEST(AttemptJudge, RefusalsLeaveNothingUnknown) {
   AttemptJudge judge(Mutation());
-  EXPECT_TRUE(judge.OnNotReached("nobody", false, seconds(1)).decision.retry);
   EXPECT_FALSE(judge.reached());
   judge.OnError(Refusal(v1::ERROR_REASON_NOT_LEADER), "a", false, seconds(1));
   EXPECT_TRUE(judge.reached());
-  judge.OnError(Refusal(v1::ERROR_REASON_RANGE_MISMATCH), "a", false, seconds(1));
-  const auto last = judge.OnNotReached("nobody", false, {});
+  const auto last = judge.OnError(Refusal(v1::ERROR_REASON_RANGE_MISMATCH), "a", false, {});
   EXPECT_FALSE(last.decision.retry);
   EXPECT_FALSE(OutcomeIsUnknown(judge.Conclude(last.status)));
 }
