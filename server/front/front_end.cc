@@ -90,6 +90,7 @@
 #include "server/front/services/prometheus/remote_reads.h"
 #include "server/front/services/prometheus/remote_writes.h"
 #include "server/front/services/timeseries/delete_calls.h"
+#include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/ingestion.h"
 #include "server/front/services/timeseries/query_calls.h"
 #include "server/front/services/timeseries/record_calls.h"
@@ -152,7 +153,7 @@ class FrontEnd::Impl {
       &router, &counters, &responder, std::bind_front(&MetaClient::LookUpOnce, &meta)};
 
   Workers workers{&parts, ports.workers};
-  LeaderFinder leaders{&parts, &options, self, &router, &dispatcher};
+  LeaderFinder leaders{&parts, &options, &router, &dispatcher};
   MetaClient meta{&parts, &options, store, &counters, &router, &dispatcher, &version};
   ClusterVersion version{&parts, &options, store, &meta, ports.versions};
   Upgrader upgrader{&parts, &options, store, &dispatcher, &meta, &version};
@@ -178,7 +179,7 @@ class FrontEnd::Impl {
   LeaseReaper lease_reaper{&parts,    &options, self,          store,
                            &counters, &router,  &lease_ranges, &lease_sweeper};
   RangeSplitter splitter{&parts, &router, &dispatcher, &meta};
-  RangeMerger merger{&parts, self, &router, &dispatcher, &meta, &merge_guard};
+  RangeMerger merger{&parts, &router, &dispatcher, &meta, &merge_guard};
   CollectionDropper dropper{&parts, &router, &dispatcher, &meta};
 
   InnerCalls inner_calls{&parts, &calls, std::bind_front(&Impl::Start, this)};
@@ -198,7 +199,7 @@ class FrontEnd::Impl {
   ProtectedTimestampCalls protected_timestamp_calls{&parts, &options, &router, &meta, &closer};
   ChangeCalls change_calls{&parts,      &options, store,  &counters,    &router,
                            &dispatcher, &meta,    &calls, &protections, &order};
-  BackupCalls backup_calls{&parts,      &options, self,         store, &router,
+  BackupCalls backup_calls{&parts,      &options, store,        &router,
                            &dispatcher, &meta,    &protections, &order};
   BackupListCalls backup_list_calls{&parts, &router, &meta, &calls};
   LeaseHolders lease_holders{&parts, &options, &dispatcher, &lease_ranges, &lease_sweeper};
@@ -212,13 +213,13 @@ class FrontEnd::Impl {
                      &inner_calls, &upkeep,     &coordinator, &lease_ranges, &protections};
   ObjectCalls object_calls{&parts,   &options, store,  &counters, &router,     &dispatcher,
                            &version, &calls,   &items, &upkeep,   &protections};
-  RollUpJob roll_up_job{&parts,  &options,    self,  store,    &counters,
-                        &router, &dispatcher, &meta, &version, &upkeep};
+  CellSender cell_sender{&options, &counters, &router, &scheduler, &dispatcher, &version};
+  RollUpJob roll_up_job{&parts,      &options, self,         store,  &counters,
+                        &dispatcher, &meta,    &cell_sender, &upkeep};
   Ingestion ingestion{&parts,      &options, store,  &counters, &router,
-                      &dispatcher, &version, &calls, &items};
-  RecordCalls record_calls{&parts, &options, &counters, &router,   &dispatcher,
-                           &meta,  &version, &items,    &ingestion};
-  DeleteCalls delete_calls{&parts, &options, &counters, &router, &dispatcher, &version, &items};
+                      &dispatcher, &version, &calls, &items,    &cell_sender};
+  RecordCalls record_calls{&parts, &options, &router, &meta, &cell_sender, &items, &ingestion};
+  DeleteCalls delete_calls{&parts, &options, &counters, &router, &dispatcher, &cell_sender, &items};
   QueryCalls query_calls{&parts, &options, store, &counters, &router, &dispatcher, &calls, &items};
   RemoteWrites remote_writes{&parts, &ingestion};
   RemoteReads remote_reads{&parts,  &options,    store,  &counters,
@@ -231,8 +232,7 @@ class FrontEnd::Impl {
   ClusterLeaseCalls lease_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
   ClusterReplicaCalls replica_calls{&parts, &options, &router, &dispatcher, &meta, &leaders};
   ClusterVerifyCalls verify_calls{&parts, &router, &dispatcher, &meta};
-  ClusterStatusCalls status_calls{&parts,  &options,    self,  store,
-                                  &router, &dispatcher, &meta, &version};
+  ClusterStatusCalls status_calls{&parts, &options, store, &router, &dispatcher, &meta, &version};
   ClusterUpgradeCalls upgrade_calls{&parts, &router, &upgrader};
   ClusterLoadCalls load_calls{&parts, &options, &router, &dispatcher};
   ClusterPlacementCalls placement_calls{&parts, &options, &router, &dispatcher, &meta};

@@ -5,7 +5,6 @@
 #include <array>
 #include <cstddef>
 #include <iterator>
-#include <utility>
 
 #include "server/front/calls/handler.h"
 #include "server/front/services/admin/cluster_lease_calls.h"

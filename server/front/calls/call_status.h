@@ -53,7 +53,7 @@ google::rpc::Status ToRpcStatus(const RangeAnswer& answer, const api::Router& ro
 CallResult RefuseCall(absl::StatusCode code, rasputin::v1::ErrorReason reason, std::string message);
 // Returns INVALID_ARGUMENT with the message of `status`.
 CallResult RefuseInvalid(const absl::Status& status);
-// Works like RefuseInvalid, but passes on the UNAVAILABLE of Holds::CheckNotAhead as CLOCKS_DIFFER.
+// Works like RefuseInvalid, but passes on the UNAVAILABLE of CheckNotAhead as CLOCKS_DIFFER.
 CallResult RefuseChecked(const absl::Status& status);
 CallResult RefusePrecondition(std::string message);
 // Refuses a position or a call that belongs to another history [T-41].

@@ -3,7 +3,6 @@
 #include "server/front/directory/upgrade_pause.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"

@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <deque>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 

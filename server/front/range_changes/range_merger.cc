@@ -371,7 +371,7 @@ void RangeMerger::OnDescriptor(const RangeDescriptor& descriptor, bool leads) {
 void RangeMerger::OnLeader(RangeId range, StoreId leader) {
   const auto it = noted_.find(range.value());
   if (it == noted_.end()) return;
-  it->second.leads = leader == self_;
+  it->second.leads = leader == dispatcher_->self();
   if (it->second.leads) tasks_.Spawn(RollBackIfOrphaned(range.value()));
 }
 

@@ -32,14 +32,9 @@ class RangeMerger : public FrontPart {
     bool waits = false;
   };
 
-  RangeMerger(PartList* parts, StoreId self, api::Router* router, Dispatcher* dispatcher,
-              MetaClient* meta, MergeGuard* guard)
-      : FrontPart(parts),
-        self_(self),
-        router_(router),
-        dispatcher_(dispatcher),
-        meta_(meta),
-        guard_(guard) {}
+  RangeMerger(PartList* parts, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+              MergeGuard* guard)
+      : FrontPart(parts), router_(router), dispatcher_(dispatcher), meta_(meta), guard_(guard) {}
 
   // Merges the left range with its right neighbour, and returns the merged range.
   // kFailedPrecondition means that the merge did not happen, and the message says why. After
@@ -69,7 +64,6 @@ class RangeMerger : public FrontPart {
   // Rolls back a merge that is still noted after the grace period, unless this node drives it.
   Task<> RollBackIfOrphaned(uint64_t left_range_id);
 
-  const StoreId self_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
   MetaClient* const meta_;

@@ -97,7 +97,6 @@ class Dispatcher {
   void CountWaits(const ClockReading& now, WaitTally* tally) const;
 
   StoreId self() const { return self_; }
-  FrontCounters& counters() const { return *counters_; }
 
  private:
   void TrySend(const ClockReading& now, PendingCall* pending, const range::RangeDescriptor* found);

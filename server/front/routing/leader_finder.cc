@@ -19,7 +19,7 @@ Task<AnswerOr<LeaderFinder::Report>> LeaderFinder::Find(range::RangeDescriptor r
     const auto it = std::find(remaining.begin(), remaining.end(), store);
     if (it != remaining.end()) std::rotate(remaining.begin(), it, it + 1);
   };
-  ask_next(self_);
+  ask_next(dispatcher_->self());
   ask_next(StoreId(router_->Leader(range.range_id())));
 
   std::optional<Report> first;

@@ -14,13 +14,9 @@ namespace rasputin::server {
 
 class LeaderFinder : public FrontPart {
  public:
-  LeaderFinder(PartList* parts, const FrontOptions* options, StoreId self, api::Router* router,
+  LeaderFinder(PartList* parts, const FrontOptions* options, api::Router* router,
                Dispatcher* dispatcher)
-      : FrontPart(parts),
-        options_(options),
-        self_(self),
-        router_(router),
-        dispatcher_(dispatcher) {}
+      : FrontPart(parts), options_(options), router_(router), dispatcher_(dispatcher) {}
   using Report = admin::v1::DescribeRangeResponse;
 
   // Returns the report of the serving leader, or else the first report of any member, or else the
@@ -29,7 +25,6 @@ class LeaderFinder : public FrontPart {
 
  private:
   const FrontOptions* const options_;
-  const StoreId self_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
 };

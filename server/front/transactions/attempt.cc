@@ -157,7 +157,7 @@ void VotedAttempt::Begin() {
   attempt_.set_client_id(id.client_id);
   attempt_.set_first_sequence(id.first_sequence);
   attempt_.set_issued_at_ms(clock_ms > kDatedBackMs ? clock_ms - kDatedBackMs : 1);
-  attempt_.set_coordinator_store(self_.value());
+  attempt_.set_coordinator_store(dispatcher_->self().value());
   attempt_.set_rank(order_.rank);
   if (order_.kind != VoteOrder::Kind::kAtOnce) ++counters_->transactions.ordered_attempts;
   const auto contested = std::find_if(parts.begin(), parts.end(), [this](const Plan::Part& part) {

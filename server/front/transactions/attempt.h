@@ -85,10 +85,9 @@ struct AnswerWatch {
 // not be cancelled, because the locks would be left to a lock resolver.
 class VotedAttempt {
  public:
-  VotedAttempt(StoreId self, StorePort* store, FrontCounters* counters, Scheduler* scheduler,
+  VotedAttempt(StorePort* store, FrontCounters* counters, Scheduler* scheduler,
                Dispatcher* dispatcher, Resolver* resolver, AttemptNumbers* numbers, VoteOrder order)
-      : self_(self),
-        store_(store),
+      : store_(store),
         counters_(counters),
         scheduler_(scheduler),
         dispatcher_(dispatcher),
@@ -114,7 +113,6 @@ class VotedAttempt {
   // Takes note of what has become of an attempt that its coordinator could not commit.
   void NoteOutcome(const storage::v1::TxnOutcome& stands);
 
-  const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
   Scheduler* const scheduler_;

@@ -226,9 +226,7 @@ Task<> CommitQueue::Run(std::unique_ptr<Group> group) {
   while (!members.empty()) {
     is_single = members.size() == 1;
     const Instant began = scheduler_->now().boot;
-    attempt =
-        std::make_unique<GroupAttempt>(options_, self_, store_, counters_, router_, scheduler_,
-                                       dispatcher_, resolver_, numbers_, gate_, group->common);
+    attempt = new_attempt_(group->common);
     const AttemptResult::Kind kind = co_await attempt->Decide(&members, expects_locks);
     NoteResult(kind, scheduler_->now().boot - began, group.get());
     if (members.empty()) break;

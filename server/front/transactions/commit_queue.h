@@ -10,11 +10,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <utility>
 
 #include "absl/container/flat_hash_map.h"
 #include "rasputin/storage/v1/txn.pb.h"
-#include "server/front/transactions/attempt_numbers.h"
 #include "server/front/transactions/ballot.h"
 #include "server/front/transactions/group_attempt.h"
 
@@ -22,21 +23,16 @@ namespace rasputin::server {
 
 class CommitQueue {
  public:
+  using NewAttempt = std::function<std::unique_ptr<GroupAttempt>(const RangeIds& common)>;
+
   // The attempts run in `tasks`. All pointers must outlive the queue.
-  CommitQueue(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
-              api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, Resolver* resolver,
-              AttemptNumbers* numbers, CommitGate* gate, TaskGroup* tasks)
+  CommitQueue(const FrontOptions* options, api::Router* router, TaskGroup* tasks,
+              NewAttempt new_attempt)
       : options_(options),
-        self_(self),
-        store_(store),
-        counters_(counters),
         router_(router),
-        scheduler_(scheduler),
-        dispatcher_(dispatcher),
-        resolver_(resolver),
-        numbers_(numbers),
-        gate_(gate),
-        tasks_(tasks) {}
+        scheduler_(tasks->scheduler()),
+        tasks_(tasks),
+        new_attempt_(std::move(new_attempt)) {}
 
   // Returns true if the ballot has to wait for others. Only a task may call this.
   bool Enter(std::shared_ptr<Ballot> ballot);
@@ -64,16 +60,10 @@ class CommitQueue {
   void Release(Group* group);
 
   const FrontOptions* const options_;
-  const StoreId self_;
-  StorePort* const store_;
-  FrontCounters* const counters_;
   api::Router* const router_;
   Scheduler* const scheduler_;
-  Dispatcher* const dispatcher_;
-  Resolver* const resolver_;
-  AttemptNumbers* const numbers_;
-  CommitGate* const gate_;
   TaskGroup* const tasks_;
+  const NewAttempt new_attempt_;
   uint64_t last_group_ = 0;
   // Ballots without a common key share a group up to this size. One of them can make all fail, so
   // the size falls with failures and rises with successes.

@@ -40,18 +40,20 @@ Coordinator::Coordinator(PartList* parts, const FrontOptions* options, StoreId s
                          Dispatcher* dispatcher, MetaClient* meta, Resolver* resolver)
     : FrontPart(parts),
       options_(options),
-      self_(self),
       store_(store),
       counters_(counters),
       router_(router),
       dispatcher_(dispatcher),
       meta_(meta),
-      numbers_(options_->seed ^ (self_.value() << 48), options_->transactions.crowded_sequences),
+      numbers_(options_->seed ^ (self.value() << 48), options_->transactions.crowded_sequences),
       gate_(std::make_unique<CommitGate>(options, counters, router, parts->scheduler, dispatcher,
                                          &tasks_)),
-      queue_(std::make_unique<CommitQueue>(options, self, store, counters, router, parts->scheduler,
-                                           dispatcher, resolver, &numbers_, gate_.get(), &tasks_)) {
-}
+      queue_(std::make_unique<CommitQueue>(
+          options, router, &tasks_, [this, resolver](const RangeIds& common) {
+            return std::make_unique<GroupAttempt>(options_, store_, counters_, router_, scheduler_,
+                                                  dispatcher_, resolver, &numbers_, gate_.get(),
+                                                  common);
+          })) {}
 
 Coordinator::~Coordinator() = default;
 
@@ -95,7 +97,7 @@ Task<RangeAnswer> Coordinator::CommitAsJob(CommitCall call, bool maybe_executed)
   const uint64_t ticket = next_ticket_++;
   call.bytes = MemoryOfJob(*call.transaction);
   call.share = TakeShare(call.bytes);
-  Job job(options_, self_, store_, counters_, router_, scheduler_, dispatcher_, meta_, gate_.get(),
+  Job job(options_, store_, counters_, router_, scheduler_, dispatcher_, meta_, gate_.get(),
           queue_.get(), ticket, std::move(call), maybe_executed);
   jobs_.emplace_hint(jobs_.end(), ticket, &job);
   const absl::Cleanup forget = [this, ticket] { jobs_.erase(ticket); };

@@ -48,7 +48,6 @@ class Coordinator : public FrontPart {
   std::shared_ptr<void> TakeShare(uint64_t bytes);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
   api::Router* const router_;

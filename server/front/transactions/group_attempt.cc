@@ -102,7 +102,7 @@ Task<AttemptResult::Kind> GroupAttempt::Decide(Members* undecided, bool expects_
     co_return AttemptResult::Kind::kStale;
   }
   const VoteOrder order = OrderFor(members, *plan, expects_locks);
-  attempt_.emplace(self_, store_, counters_, scheduler_, dispatcher_, resolver_, numbers_, order);
+  attempt_.emplace(store_, counters_, scheduler_, dispatcher_, resolver_, numbers_, order);
   common.result = co_await Vote(&members, plan.get(), order.kind);
   common.order = order.kind;
   common.took = scheduler_->now().boot - began;

@@ -23,11 +23,10 @@ class GroupAttempt {
   using Members = std::vector<std::shared_ptr<Ballot>>;
 
   // Several members must all have a key in each of the `common` ranges.
-  GroupAttempt(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+  GroupAttempt(const FrontOptions* options, StorePort* store, FrontCounters* counters,
                api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
                Resolver* resolver, AttemptNumbers* numbers, CommitGate* gate, RangeIds common)
       : options_(options),
-        self_(self),
         store_(store),
         counters_(counters),
         router_(router),
@@ -60,7 +59,6 @@ class GroupAttempt {
   static Members AnswerFailed(const Members& members, const Voted& common);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
   api::Router* const router_;

@@ -75,12 +75,11 @@ void AdmitUnknown(RangeAnswer* answer) {
   answer->unreachable = false;
 }
 
-Job::Job(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
+Job::Job(const FrontOptions* options, StorePort* store, FrontCounters* counters,
          api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
          CommitGate* gate, CommitQueue* queue, uint64_t ticket, CommitCall call,
          bool maybe_executed)
     : options_(options),
-      self_(self),
       store_(store),
       counters_(counters),
       router_(router),
@@ -93,7 +92,7 @@ Job::Job(const FrontOptions* options, StoreId self, StorePort* store, FrontCount
       began_(scheduler_->now().boot),
       attempts_until_(call_.deadline - std::min((call_.deadline - began_) / 10, kAbortReserveMax)),
       maybe_executed_(maybe_executed) {
-  contention_.rank = RankOf(store_->ClockVersion(scheduler_->now()), ticket, self_);
+  contention_.rank = RankOf(store_->ClockVersion(scheduler_->now()), ticket, dispatcher->self());
 }
 
 Job::~Job() {

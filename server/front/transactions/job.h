@@ -31,9 +31,9 @@ class Job {
  public:
   // `maybe_executed` says that the transaction was sent as one command, with an unknown outcome.
   // Only a task may construct a job.
-  Job(const FrontOptions* options, StoreId self, StorePort* store, FrontCounters* counters,
-      api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta,
-      CommitGate* gate, CommitQueue* queue, uint64_t ticket, CommitCall call, bool maybe_executed);
+  Job(const FrontOptions* options, StorePort* store, FrontCounters* counters, api::Router* router,
+      Scheduler* scheduler, Dispatcher* dispatcher, MetaClient* meta, CommitGate* gate,
+      CommitQueue* queue, uint64_t ticket, CommitCall call, bool maybe_executed);
   Job(const Job&) = delete;
   // An attempt that has begun goes on.
   ~Job();
@@ -74,7 +74,6 @@ class Job {
   Task<RangeAnswer> Conclude(Conclusion conclusion);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
   api::Router* const router_;

@@ -22,7 +22,7 @@ Task<CallResult> ClusterStatusCalls::GetStatus(OpenCall call, admin::v1::GetStat
   admin::v1::GetStatusResponse response;
   response.set_initialized(true);
   response.set_cluster_id(store_->manifest().cluster_id());
-  response.set_store_id(self_.value());
+  response.set_store_id(dispatcher_->self().value());
 
   const Instant directory_deadline = std::min(call.deadline, now().boot + options_->status_wait);
   uint32_t version = version_->in_force();

@@ -21,12 +21,11 @@ namespace rasputin::server {
 
 class ClusterStatusCalls : public FrontPart {
  public:
-  ClusterStatusCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+  ClusterStatusCalls(PartList* parts, const FrontOptions* options, StorePort* store,
                      api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
                      ClusterVersion* version)
       : FrontPart(parts),
         options_(options),
-        self_(self),
         store_(store),
         router_(router),
         dispatcher_(dispatcher),
@@ -50,7 +49,6 @@ class ClusterStatusCalls : public FrontPart {
   Task<StoreStatuses> AskStores(Census census, Instant deadline);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;

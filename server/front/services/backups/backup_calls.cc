@@ -82,9 +82,10 @@ Task<CallResult> BackupCalls::ReadChanges(OpenCall call, backup::v1::ReadChanges
   const uint64_t clock = store_->ClockVersion(now());
   if (const Duration ahead = TimeBetween(clock, request.until()); ahead > kPollAheadMax) {
     if (now().boot + ahead >= call.deadline) {
-      co_return RefuseChecked(absl::UnavailableError(absl::StrCat(
-          "`until` lies ", WholeMs(ahead), " ms ahead of the clock of store ", self_.value(),
-          ": try again, and set the clock that is wrong; not executed")));
+      co_return RefuseChecked(absl::UnavailableError(
+          absl::StrCat("`until` lies ", WholeMs(ahead), " ms ahead of the clock of store ",
+                       dispatcher_->self().value(),
+                       ": try again, and set the clock that is wrong; not executed")));
     }
     co_await Sleep(ahead - kPollAheadMax);
   }
@@ -134,9 +135,10 @@ Task<RefusalOr<std::string>> BackupCalls::ExtendHistory(std::string seen, Instan
   storage::v1::ExtendHistory& extend = *command.mutable_extend_history();
   extend.set_seen_counter(counter);
   extend.set_seen_count(count);
-  extend.set_counter(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value()) *
-                         kCountersPerStart +
-                     counter % kCountersPerStart);
+  extend.set_counter(
+      api::SplitMix64(api::SplitMix64(options_->seed) ^ dispatcher_->self().value()) *
+          kCountersPerStart +
+      counter % kCountersPerStart);
   auto extended = co_await meta_->Command(command, /*repeatable=*/true, deadline);
   if (extended.ok()) co_return absl::StrCat(extend.counter(), "/", extended->number());
   if (extended.outcome() == range::Outcome::kFailedPrecondition)

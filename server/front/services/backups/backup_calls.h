@@ -22,12 +22,11 @@ namespace rasputin::server {
 
 class BackupCalls : public FrontPart {
  public:
-  BackupCalls(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-              api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
-              ProtectedTimestamps* protections, RealTimeOrder* order)
+  BackupCalls(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+              Dispatcher* dispatcher, MetaClient* meta, ProtectedTimestamps* protections,
+              RealTimeOrder* order)
       : FrontPart(parts),
         options_(options),
-        self_(self),
         store_(store),
         router_(router),
         dispatcher_(dispatcher),
@@ -59,7 +58,6 @@ class BackupCalls : public FrontPart {
                                                            Instant deadline);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;

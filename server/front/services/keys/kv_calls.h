@@ -23,7 +23,6 @@
 
 namespace rasputin::server {
 
-class ClusterVersion;
 class InnerCalls;
 class TxnCalls;
 

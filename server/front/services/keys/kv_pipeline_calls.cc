@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
-#include <string>
 #include <utility>
 
 #include "api/route/full_key.h"

@@ -52,15 +52,13 @@ ObjectCalls::ObjectCalls(PartList* parts, const FrontOptions* options, StorePort
                          const ProtectedTimestamps* protections)
     : FrontPart(parts),
       options_(options),
-      store_(store),
-      counters_(counters),
       router_(router),
       dispatcher_(dispatcher),
-      version_(version),
-      calls_(calls),
       items_(items),
       protections_(protections),
-      streams_(parts, options, counters, router, dispatcher, version, calls, items, &uploads_) {
+      uploads_(options, counters, scheduler_, dispatcher),
+      streams_(parts, options, counters, router, dispatcher, version, calls, items, &uploads_),
+      collector_(options, store, counters, scheduler_, dispatcher) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_OBJECT,
                  [this](UpkeepRange range) { return collector_.Visit(std::move(range)); });
 }

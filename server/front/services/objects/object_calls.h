@@ -53,17 +53,13 @@ class ObjectCalls : public FrontPart {
   CallResult Confirm(const RangeAnswer& answer) const;
 
   const FrontOptions* const options_;
-  StorePort* const store_;
-  FrontCounters* const counters_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
-  CallTable* const calls_;
   Items* const items_;
   const ProtectedTimestamps* const protections_;
-  Uploads uploads_{options_, counters_, scheduler_, dispatcher_};
+  Uploads uploads_;
   ObjectStreams streams_;
-  ChunkCollector collector_{options_, store_, counters_, scheduler_, dispatcher_};
+  ChunkCollector collector_;
 };
 
 }  // namespace rasputin::server

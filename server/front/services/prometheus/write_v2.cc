@@ -10,7 +10,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/string_view.h"
-#include "api/wire/field_head.h"
 #include "api/wire/flat_fields.h"
 #include "kv/format/wire.h"
 #include "prometheus/remote.pb.h"

@@ -103,7 +103,7 @@ class DeleteCalls::Deletion {
   // [C-55] Returns whether the journal is rid of the samples that the first call found there.
   Task<AnswerOr<bool>> Drain(Items::Collection collection) {
     if (request_.dry_run()) co_return true;
-    JournalAccess journal(owner_->options_, owner_->scheduler_, owner_->dispatcher_, collection_);
+    JournalAccess journal = owner_->sender_->JournalOf(collection_);
     read_.set_start(next_);
     if (request_.page_token().empty()) {
       const AnswerOr<uint64_t> sealed = co_await journal.SealFor(read_, deadline_);
@@ -111,8 +111,7 @@ class DeleteCalls::Deletion {
       sealed_run_ = *sealed;
     }
     const bool erases = sealed_run_ != 0 || request_.page_token().empty();
-    Erasure erasure(owner_->options_, owner_->counters_, owner_->router_, owner_->scheduler_,
-                    owner_->dispatcher_, owner_->version_, std::move(collection), read_, deadline_);
+    Erasure erasure(owner_->sender_, std::move(collection), read_, deadline_);
     auto draining = erases ? erasure.Run(&sealed_run_, ends_)
                            : journal.AwaitHandover(sealed_run_, ends_, deadline_);
     const auto drained = co_await std::move(draining);

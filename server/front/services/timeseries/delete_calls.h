@@ -9,20 +9,20 @@
 
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
+#include "server/front/services/timeseries/delivery.h"
 
 namespace rasputin::server {
 
 class DeleteCalls : public FrontPart {
  public:
   DeleteCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
-              api::Router* router, Dispatcher* dispatcher, ClusterVersion* version, Items* items)
+              api::Router* router, Dispatcher* dispatcher, const CellSender* sender, Items* items)
       : FrontPart(parts),
         options_(options),
         counters_(counters),
         router_(router),
         dispatcher_(dispatcher),
-        version_(version),
+        sender_(sender),
         items_(items) {}
 
   Task<CallResult> DeleteSeries(OpenCall call);
@@ -37,7 +37,7 @@ class DeleteCalls : public FrontPart {
   FrontCounters* const counters_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   Items* const items_;
 };
 

@@ -19,7 +19,6 @@
 #include "kv/format/wire.h"
 #include "kv/timeseries/receipt.h"
 #include "range/types/formats.h"
-#include "server/front/directory/cluster_version.h"
 
 namespace rasputin::server {
 namespace {
@@ -75,17 +74,13 @@ void DescribeByLineage(RecordedCell* cell) {
   cell->clear_former_stream();
 }
 
-class Delivery {
+}  // namespace
+
+class CellSender::Delivery {
  public:
-  Delivery(const FrontOptions* options, FrontCounters* counters, api::Router* router,
-           Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version,
-           const Items::Collection& collection, Shipment shipment, Instant deadline)
-      : options_(options),
-        counters_(counters),
-        router_(router),
-        scheduler_(scheduler),
-        dispatcher_(dispatcher),
-        version_(version),
+  Delivery(const CellSender* sender, const Items::Collection& collection, Shipment shipment,
+           Instant deadline)
+      : sender_(sender),
         collection_(collection.id()),
         id_(shipment.id),
         is_idempotent_(shipment.is_idempotent),
@@ -98,12 +93,12 @@ class Delivery {
     *command_.mutable_levels() = LevelsOf(collection);
     command_.set_replace(shipment.replace);
     command_.set_series_max(shipment.is_restored ? UINT64_MAX
-                                                 : options_->timeseries.metric_series_max);
+                                                 : sender_->options_->timeseries.metric_series_max);
     // Ranges apply a command without these in the ways that stored logs still need.
     command_.set_new_format(true);
     command_.set_packs(true);
     command_.set_keeps_points(true);
-    command_.set_by_identity(version_->in_force() >= range::kDeclaredStreamsVersion);
+    command_.set_by_identity(sender_->version_->in_force() >= range::kDeclaredStreamsVersion);
     command_.set_keeps_samples(shipment.keeps_samples);
     command_.set_keeps_recorded(shipment.keeps_recorded);
     command_.set_serves_deletion(shipment.serves_deletion);
@@ -154,9 +149,9 @@ class Delivery {
   // Cells without a known range go together, and the dispatcher finds out whether that is right.
   void Divide(size_t begin, size_t end) {
     while (begin < end) {
-      const range::RangeDescriptor* const range = router_->Locate(KeyAt(begin));
+      const range::RangeDescriptor* const range = sender_->router_->Locate(KeyAt(begin));
       const auto is_there = [&](const RecordedCell* cell) {
-        return router_->Locate(api::FullKey(collection_, cell->series())) == range;
+        return sender_->router_->Locate(api::FullKey(collection_, cell->series())) == range;
       };
       const RecordedCell* const* const cells = sorted_.data();
       const size_t next =
@@ -188,12 +183,13 @@ class Delivery {
   }
 
   Task<> Send(size_t begin, size_t end) {
-    const auto result = co_await dispatcher_->Ask<storage::v1::RecordResult>(CallFor(begin, end));
+    const auto result =
+        co_await sender_->dispatcher_->Ask<storage::v1::RecordResult>(CallFor(begin, end));
     maybe_executed_ |= result.maybe_executed || result.ok() ||
                        result.outcome() == range::Outcome::kOutcomeUnknown ||
                        result.outcome() == range::Outcome::kSessionExpired;
-    if (result.must_split && scheduler_->now().boot < deadline_) {
-      ++counters_->timeseries.records_divided_again;
+    if (result.must_split && sender_->scheduler_->now().boot < deadline_) {
+      ++sender_->counters_->timeseries.records_divided_again;
       Divide(begin, end);
     } else if (result.ok()) {
       response_.set_version(std::max(response_.version(), result->version()));
@@ -235,17 +231,13 @@ class Delivery {
       refusal.set_message(ExplainFate(fate, command_));
       *response_.add_refusals() = std::move(refusal);
     }
-    if (!command_.has_handover()) counters_->timeseries.cells_recorded += cells_.size() - refused;
-    counters_->timeseries.cells_refused += refused;
+    if (!command_.has_handover())
+      sender_->counters_->timeseries.cells_recorded += cells_.size() - refused;
+    sender_->counters_->timeseries.cells_refused += refused;
     return std::move(response_);
   }
 
-  const FrontOptions* const options_;
-  FrontCounters* const counters_;
-  api::Router* const router_;
-  Scheduler* const scheduler_;
-  Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   const uint64_t collection_;
   const std::optional<kv::RequestId> id_;
   const bool is_idempotent_;
@@ -260,17 +252,12 @@ class Delivery {
   bool maybe_executed_ = false;
   std::optional<RangeAnswer> failure_;
   RecordResponse response_;
-  TaskGroup parts_{scheduler_};
+  TaskGroup parts_{sender_->scheduler_};
 };
 
-}  // namespace
-
-Task<Delivered> DeliverCells(const FrontOptions* options, FrontCounters* counters,
-                             api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
-                             ClusterVersion* version, Items::Collection collection,
-                             Shipment shipment, Instant deadline) {
-  Delivery delivery(options, counters, router, scheduler, dispatcher, version, collection,
-                    std::move(shipment), deadline);
+Task<Delivered> CellSender::Deliver(Items::Collection collection, Shipment shipment,
+                                    Instant deadline) const {
+  Delivery delivery(this, collection, std::move(shipment), deadline);
   co_return co_await delivery.Run();
 }
 

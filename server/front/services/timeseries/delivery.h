@@ -15,6 +15,7 @@
 #include "rasputin/timeseries/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
 #include "server/front/directory/cluster_version.h"
+#include "server/front/services/timeseries/journal_access.h"
 #include "server/front/services/timeseries/series_requests.h"
 
 namespace rasputin::server {
@@ -43,11 +44,33 @@ struct Delivered {
   std::bitset<api::kRecordCellsMax> baselines;   // See storage::v1::RecordResult.
 };
 
-// Run it in the group of a part, so that all ranges get their cells even if the client goes.
-Task<Delivered> DeliverCells(const FrontOptions* options, FrontCounters* counters,
-                             api::Router* router, Scheduler* scheduler, Dispatcher* dispatcher,
-                             ClusterVersion* version, Items::Collection collection,
-                             Shipment shipment, Instant deadline);
+class CellSender {
+ public:
+  CellSender(const FrontOptions* options, FrontCounters* counters, api::Router* router,
+             Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version)
+      : options_(options),
+        counters_(counters),
+        router_(router),
+        scheduler_(scheduler),
+        dispatcher_(dispatcher),
+        version_(version) {}
+
+  // Run it in the group of a part, so that all ranges get their cells even if the client goes.
+  Task<Delivered> Deliver(Items::Collection collection, Shipment shipment, Instant deadline) const;
+  JournalAccess JournalOf(uint64_t collection) const {
+    return {options_, scheduler_, dispatcher_, collection};
+  }
+
+ private:
+  class Delivery;
+
+  const FrontOptions* const options_;
+  FrontCounters* const counters_;
+  api::Router* const router_;
+  Scheduler* const scheduler_;
+  Dispatcher* const dispatcher_;
+  ClusterVersion* const version_;
+};
 
 }  // namespace rasputin::server
 

@@ -10,7 +10,6 @@
 
 #include "kv/timeseries/series_rows.h"
 #include "rasputin/storage/v1/journal.pb.h"
-#include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/handover.h"
 
 namespace rasputin::server {
@@ -72,8 +71,7 @@ Task<AnswerOr<bool>> Erasure::ErasePage(storage::v1::LaneRun run, storage::v1::J
     shipment.serves_deletion = true;
     shipment.drained = {run};
     const Delivered delivered =
-        co_await DeliverCells(options_, counters_, router_, scheduler_, dispatcher_, version_,
-                              collection_, std::move(shipment), deadline_);
+        co_await sender_->Deliver(collection_, std::move(shipment), deadline_);
     if (!delivered.response.ok()) co_return static_cast<const RangeAnswer&>(delivered.response);
   }
   co_return co_await Send(std::move(command));

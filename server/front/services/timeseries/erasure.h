@@ -14,7 +14,7 @@
 #include "rasputin/storage/v1/journal.pb.h"
 #include "rasputin/storage/v1/timeseries.pb.h"
 #include "server/front/calls/items.h"
-#include "server/front/directory/cluster_version.h"
+#include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_access.h"
 
 namespace rasputin::server {
@@ -22,17 +22,11 @@ namespace rasputin::server {
 class Erasure {
  public:
   // `read` lists the series.
-  Erasure(const FrontOptions* options, FrontCounters* counters, api::Router* router,
-          Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version,
-          Items::Collection collection, storage::v1::TimeseriesRead read, Instant deadline)
-      : options_(options),
-        counters_(counters),
-        router_(router),
-        scheduler_(scheduler),
-        dispatcher_(dispatcher),
-        version_(version),
+  Erasure(const CellSender* sender, Items::Collection collection, storage::v1::TimeseriesRead read,
+          Instant deadline)
+      : sender_(sender),
         collection_(std::move(collection)),
-        journal_(options, scheduler, dispatcher, collection_.id()),
+        journal_(sender->JournalOf(collection_.id())),
         read_(std::move(read)),
         deadline_(deadline) {}
 
@@ -52,12 +46,7 @@ class Erasure {
   Task<AnswerOr<bool>> ErasePage(storage::v1::LaneRun run, storage::v1::JournalPage* page);
   Task<AnswerOr<bool>> Send(storage::v1::JournalUpkeep command);
 
-  const FrontOptions* const options_;
-  FrontCounters* const counters_;
-  api::Router* const router_;
-  Scheduler* const scheduler_;
-  Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   const Items::Collection collection_;
   JournalAccess journal_;
   storage::v1::TimeseriesRead read_;

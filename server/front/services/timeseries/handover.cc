@@ -54,7 +54,7 @@ std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::
 
 Task<bool> Handover::Step(Items::Collection collection) {
   const Instant deadline = scheduler_->now().boot + kHandoverStepDuration;
-  JournalAccess journal(options_, scheduler_, dispatcher_, collection.id());
+  JournalAccess journal = sender_->JournalOf(collection.id());
   storage::v1::JournalRead request;
   request.set_first_lane(run_.lane());
   request.set_run(run_.run());
@@ -66,8 +66,7 @@ Task<bool> Handover::Step(Items::Collection collection) {
 
   std::vector<Task<Delivered>> deliveries;
   for (Shipment& shipment : ShipmentsOf(run_, &*page, is_frugal_)) {
-    deliveries.push_back(DeliverCells(options_, counters_, router_, scheduler_, dispatcher_,
-                                      version_, collection, std::move(shipment), deadline));
+    deliveries.push_back(sender_->Deliver(collection, std::move(shipment), deadline));
   }
   const std::vector<Delivered> results =
       co_await WhenAll(scheduler_, std::move(deliveries), kHandoverCommandsMax);

@@ -23,15 +23,12 @@ std::vector<Shipment> ShipmentsOf(const storage::v1::LaneRun& run, storage::v1::
 
 class Handover {
  public:
-  Handover(const FrontOptions* options, FrontCounters* counters, api::Router* router,
-           Scheduler* scheduler, Dispatcher* dispatcher, ClusterVersion* version,
-           storage::v1::LaneRun run)
+  Handover(const FrontOptions* options, FrontCounters* counters, Scheduler* scheduler,
+           const CellSender* sender, storage::v1::LaneRun run)
       : options_(options),
         counters_(counters),
-        router_(router),
         scheduler_(scheduler),
-        dispatcher_(dispatcher),
-        version_(version),
+        sender_(sender),
         run_(std::move(run)) {}
 
   uint64_t run() const { return run_.run(); }
@@ -44,10 +41,8 @@ class Handover {
  private:
   const FrontOptions* const options_;
   FrontCounters* const counters_;
-  api::Router* const router_;
   Scheduler* const scheduler_;
-  Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   const storage::v1::LaneRun run_;
   std::string next_;          // The pieces before this key are delivered.
   uint64_t handed_over_ = 0;  // No command that has delivered them had a higher version.

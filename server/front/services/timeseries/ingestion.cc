@@ -24,11 +24,8 @@
 #include "api/timeseries/series.h"
 #include "range/types/formats.h"
 #include "server/front/calls/call_status.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/ports/otlp_envelope.h"
-#include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/otlp_labels.h"
-#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -217,9 +214,8 @@ class Ingestion::Job {
 
   // The portion has given its cells to the shipment.
   Task<> Deliver(Shipment shipment, CellPortion portion) {
-    const Delivered delivered = co_await DeliverCells(
-        owner_->options_, owner_->counters_, owner_->router_, owner_->scheduler_,
-        owner_->dispatcher_, owner_->version_, collection_, std::move(shipment), deadline_);
+    const Delivered delivered =
+        co_await owner_->sender_->Deliver(collection_, std::move(shipment), deadline_);
     if (delivered.baselines.any()) NoteBaselines(delivered, portion);
     if (!delivered.response.ok()) co_return Fail(delivered.response);
     const size_t sent = delivered.cells.size() - portion.implied;

@@ -14,6 +14,7 @@
 #include "server/front/directory/cluster_version.h"
 #include "server/front/services/timeseries/bypass_tally.h"
 #include "server/front/services/timeseries/cell_source.h"
+#include "server/front/services/timeseries/delivery.h"
 #include "server/front/services/timeseries/journal_writer.h"
 #include "server/front/services/timeseries/refusal_tally.h"
 #include "server/front/services/timeseries/sender_sample.h"
@@ -26,16 +27,15 @@ class Ingestion : public FrontPart {
  public:
   Ingestion(PartList* parts, const FrontOptions* options, StorePort* store, FrontCounters* counters,
             api::Router* router, Dispatcher* dispatcher, ClusterVersion* version, CallTable* calls,
-            Items* items)
+            Items* items, const CellSender* sender)
       : FrontPart(parts),
-        options_(options),
         store_(store),
         counters_(counters),
         router_(router),
-        dispatcher_(dispatcher),
         version_(version),
         calls_(calls),
         items_(items),
+        sender_(sender),
         journal_(parts, options, store, counters, dispatcher) {}
 
   // Serves and finishes a call whose request is that of server/front/ports/otlp_envelope.h. If the
@@ -51,14 +51,13 @@ class Ingestion : public FrontPart {
 
   Task<> Ingest(OpenCall call, std::unique_ptr<CellSource> source);
 
-  const FrontOptions* const options_;
   StorePort* const store_;
   FrontCounters* const counters_;
   api::Router* const router_;
-  Dispatcher* const dispatcher_;
   ClusterVersion* const version_;
   CallTable* const calls_;
   Items* const items_;
+  const CellSender* const sender_;
   RefusalTally refusals_;
   BypassTally bypasses_;
   StreamBirths births_;

@@ -35,7 +35,7 @@ bool IsWaiting(const JournalRun& run) { return run.sealed() && run.handed_over()
 class JournalJob::Tending {
  public:
   Tending(JournalJob* job, uint64_t collection)
-      : job_(job), journal_(job->options_, job->scheduler_, job->dispatcher_, collection) {}
+      : job_(job), journal_(job->sender_->JournalOf(collection)) {}
 
   uint64_t live_bytes() const { return live_bytes_; }
 
@@ -173,8 +173,7 @@ class JournalJob::Tending {
     }
     std::optional<Handover>& handover = notes_[oldest.lane()].handover;
     if (!handover.has_value() || handover->run() != oldest.run())
-      handover.emplace(job_->options_, job_->counters_, job_->router_, job_->scheduler_,
-                       job_->dispatcher_, job_->version_, oldest);
+      handover.emplace(job_->options_, job_->counters_, job_->scheduler_, job_->sender_, oldest);
     const Semaphore::Permit permit = co_await job_->handovers_.Acquire();
     do {
       if (!Leads()) co_return false;

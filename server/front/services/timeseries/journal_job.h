@@ -12,8 +12,8 @@
 
 #include "rasputin/inspection/v1/inspection.pb.h"
 #include "server/front/calls/upkeep.h"
-#include "server/front/directory/cluster_version.h"
 #include "server/front/routing/front_part.h"
+#include "server/front/services/timeseries/delivery.h"
 #include "server/front/tasks/semaphore.h"
 
 namespace rasputin::server {
@@ -21,16 +21,13 @@ namespace rasputin::server {
 class JournalJob : public FrontPart {
  public:
   JournalJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-             FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
-             ClusterVersion* version)
+             FrontCounters* counters, const CellSender* sender)
       : FrontPart(parts),
         options_(options),
         self_(self),
         store_(store),
         counters_(counters),
-        router_(router),
-        dispatcher_(dispatcher),
-        version_(version) {}
+        sender_(sender) {}
 
   // Learns that a range of time series has changed, or has a new leader.
   void Visit(const UpkeepRange& range);
@@ -46,9 +43,7 @@ class JournalJob : public FrontPart {
   const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
-  api::Router* const router_;
-  Dispatcher* const dispatcher_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   std::map<uint64_t, std::shared_ptr<Tending>> tended_;  // By the id of the range.
   Semaphore handovers_{scheduler_, 1};
 };

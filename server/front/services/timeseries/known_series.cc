@@ -7,7 +7,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <utility>
 
 #include "absl/numeric/int128.h"
 #include "absl/strings/string_view.h"

@@ -113,8 +113,7 @@ Task<CallResult> RecordCalls::Record(OpenCall call) {
     if (!ready.ok()) co_return ToCallResult(ready, *router_);
   }
   const Delivered delivered = co_await Shield(
-      &tasks_, DeliverCells(options_, counters_, router_, scheduler_, dispatcher_, version_,
-                            std::move(*collection), std::move(shipment), call.deadline));
+      &tasks_, sender_->Deliver(std::move(*collection), std::move(shipment), call.deadline));
   if (!delivered.response.ok()) co_return ToCallResult(delivered.response, *router_);
   co_return OkResult(*delivered.response);
 }
@@ -125,7 +124,7 @@ Task<RangeAnswer> RecordCalls::MindSamples(const Items::Collection* collection, 
   const std::optional<storage::v1::TimeseriesRead> read =
       ReadOfReplaced(*collection, shipment->cells, keeps_samples, options_->timeseries.page_steps);
   if (!read.has_value()) co_return RangeAnswer();
-  JournalAccess journal(options_, scheduler_, dispatcher_, collection->id());
+  JournalAccess journal = sender_->JournalOf(collection->id());
   const AnswerOr<uint64_t> sealed = co_await journal.SealFor(*read, deadline);
   if (!sealed.ok()) co_return sealed;
   // Even a run that is over needs its fence, because a former leader may repeat its handover.

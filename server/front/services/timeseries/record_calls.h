@@ -14,16 +14,13 @@ namespace rasputin::server {
 
 class RecordCalls : public FrontPart {
  public:
-  RecordCalls(PartList* parts, const FrontOptions* options, FrontCounters* counters,
-              api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
-              ClusterVersion* version, Items* items, Ingestion* ingestion)
+  RecordCalls(PartList* parts, const FrontOptions* options, api::Router* router, MetaClient* meta,
+              const CellSender* sender, Items* items, Ingestion* ingestion)
       : FrontPart(parts),
         options_(options),
-        counters_(counters),
         router_(router),
-        dispatcher_(dispatcher),
         meta_(meta),
-        version_(version),
+        sender_(sender),
         items_(items),
         ingestion_(ingestion) {}
 
@@ -37,11 +34,9 @@ class RecordCalls : public FrontPart {
                                 Shipment* shipment, Instant deadline);
 
   const FrontOptions* const options_;
-  FrontCounters* const counters_;
   api::Router* const router_;
-  Dispatcher* const dispatcher_;
   MetaClient* const meta_;
-  ClusterVersion* const version_;
+  const CellSender* const sender_;
   Items* const items_;
   Ingestion* const ingestion_;
 };

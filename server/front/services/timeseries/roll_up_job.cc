@@ -261,18 +261,16 @@ class RollUpJob::Visit {
 };
 
 RollUpJob::RollUpJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-                     FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
-                     MetaClient* meta, ClusterVersion* version, Upkeep* upkeep)
+                     FrontCounters* counters, Dispatcher* dispatcher, MetaClient* meta,
+                     const CellSender* sender, Upkeep* upkeep)
     : FrontPart(parts),
       options_(options),
       self_(self),
       store_(store),
       counters_(counters),
-      router_(router),
       dispatcher_(dispatcher),
       meta_(meta),
-      version_(version),
-      journal_(parts, options, self, store, counters, router, dispatcher, version) {
+      journal_(parts, options, self, store, counters, sender) {
   upkeep->SetJob(type::v1::COLLECTION_TYPE_TIMESERIES,
                  [this](UpkeepRange range) { return VisitRange(std::move(range)); });
 }

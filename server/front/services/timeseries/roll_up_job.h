@@ -24,8 +24,8 @@ class RollUpJob : public FrontPart {
  public:
   // The object makes itself the job of time series.
   RollUpJob(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-            FrontCounters* counters, api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
-            ClusterVersion* version, Upkeep* upkeep);
+            FrontCounters* counters, Dispatcher* dispatcher, MetaClient* meta,
+            const CellSender* sender, Upkeep* upkeep);
 
   // Returns the largest metrics of the ranges that this store leads, if they may be worth a
   // warning.
@@ -45,10 +45,8 @@ class RollUpJob : public FrontPart {
   const StoreId self_;
   StorePort* const store_;
   FrontCounters* const counters_;
-  api::Router* const router_;
   Dispatcher* const dispatcher_;
   MetaClient* const meta_;
-  ClusterVersion* const version_;
   std::map<uint64_t, std::shared_ptr<Notes>> notes_;  // By the id of the range.
   Instant next_sweep_ = Instant::min();
   JournalJob journal_;

@@ -23,7 +23,6 @@ namespace rasputin::server {
 namespace {
 
 namespace auth_v1 = auth::v1;
-using range::Outcome;
 using storage::v1::AccessEntry;
 
 // See auth.v1.Change.

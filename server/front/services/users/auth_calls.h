@@ -24,7 +24,6 @@ class AuthCalls : public FrontPart {
         options_(options),
         store_(store),
         router_(router),
-        dispatcher_(dispatcher),
         meta_(meta),
         calls_(calls),
         changer_(parts, options, dispatcher, meta) {}
@@ -54,7 +53,6 @@ class AuthCalls : public FrontPart {
   const FrontOptions* const options_;
   StorePort* const store_;
   api::Router* const router_;
-  Dispatcher* const dispatcher_;
   MetaClient* const meta_;
   CallTable* const calls_;
   PermissionsChanger changer_;

@@ -73,7 +73,7 @@ Task<CallResult> ClusterService::MemberList(KeyspaceCall call,
                         (call.etcd_user != nullptr && call.etcd_user->over_tls);
   const char* const scheme = over_tls ? "https" : "http";
   co_return Answer(*seen, ListEtcdMembers(seen->range, call.collection.options().keyspace(),
-                                          *router_, self_.value(), scheme));
+                                          *router_, dispatcher_->self().value(), scheme));
 }
 
 Task<CallResult> ClusterService::Status(KeyspaceCall call,
@@ -97,11 +97,12 @@ Task<CallResult> ClusterService::Status(KeyspaceCall call,
   response.set_raftappliedindex(report.applied_index());
   response.mutable_downgradeinfo();
   if (response.leader() == 0) response.add_errors(EtcdRefusal(EtcdError::kNoLeader).message);
-  const auto* const own = range::FindStore(seen->range, HolderOnNode(*router_, seen->range, self_));
+  const auto* const own =
+      range::FindStore(seen->range, HolderOnNode(*router_, seen->range, dispatcher_->self()));
   response.set_islearner(own != nullptr && range::IsLearner(*own));
   for (const etcdserverpb::AlarmType type : ListAlarms(*seen)) {
-    response.add_errors(
-        absl::StrCat("memberID:", self_.value(), " alarm:", etcdserverpb::AlarmType_Name(type)));
+    response.add_errors(absl::StrCat("memberID:", dispatcher_->self().value(),
+                                     " alarm:", etcdserverpb::AlarmType_Name(type)));
   }
   co_return Answer(*seen, std::move(response));
 }
@@ -184,7 +185,7 @@ std::vector<etcdserverpb::AlarmType> ClusterService::ListAlarms(const Seen& seen
   std::vector<etcdserverpb::AlarmType> types;
   const range::Health* const health = store_->Health();
   if (IsFull(seen.keyspace) ||
-      (health != nullptr && LacksRoomOnDisks(seen.range, self_, *health))) {
+      (health != nullptr && LacksRoomOnDisks(seen.range, dispatcher_->self(), *health))) {
     types.push_back(etcdserverpb::NOSPACE);
   }
   if (seen.local.has_value() && seen.local->halted) types.push_back(etcdserverpb::CORRUPT);
@@ -196,7 +197,7 @@ CallResult ClusterService::AnswerAlarm(const Seen& seen,
   etcdserverpb::AlarmResponse response;
   for (const etcdserverpb::AlarmType type : types) {
     etcdserverpb::AlarmMember* const alarm = response.add_alarms();
-    alarm->set_memberid(self_.value());
+    alarm->set_memberid(dispatcher_->self().value());
     alarm->set_alarm(type);
   }
   return Answer(seen, std::move(response));
@@ -215,7 +216,8 @@ Task<CallResult> ClusterService::MoveLeader(KeyspaceCall call,
   const Instant deadline = EtcdStepDeadline(now(), call.deadline);
   const RefusalOr<Seen> seen = co_await Look(call.keyspace, /*linearizable=*/false, deadline);
   if (!seen.ok()) co_return seen.refusal;
-  if (!seen->local.has_value() || FirstStoreOfNode(*router_, seen->local->leader_store) != self_) {
+  if (!seen->local.has_value() ||
+      FirstStoreOfNode(*router_, seen->local->leader_store) != dispatcher_->self()) {
     co_return EtcdRefusal(EtcdError::kNotLeader);
   }
   const StoreId named(request.targetid());

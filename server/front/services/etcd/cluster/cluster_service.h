@@ -22,10 +22,10 @@ namespace rasputin::server {
 
 class ClusterService : public MemberService {
  public:
-  ClusterService(PartList* parts, StoreId self, StorePort* store, api::Router* router,
-                 Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces,
-                 InnerCalls* inner_calls)
-      : MemberService(parts, self, store, router, dispatcher, meta, calls, keyspaces),
+  ClusterService(PartList* parts, StorePort* store, api::Router* router, Dispatcher* dispatcher,
+                 MetaClient* meta, CallTable* calls, Keyspaces* keyspaces, InnerCalls* inner_calls)
+      : MemberService(parts, store, router, dispatcher, calls, keyspaces),
+        meta_(meta),
         inner_calls_(inner_calls) {}
 
   Task<CallResult> MemberList(KeyspaceCall call, etcdserverpb::MemberListRequest request);
@@ -56,6 +56,7 @@ class ClusterService : public MemberService {
   template <typename Response>
   CallResult Answer(const Seen& seen, Response response) const;
 
+  MetaClient* const meta_;
   InnerCalls* const inner_calls_;
   std::map<RangeId, StoreId> leaders_;  // The local replicas of keyspaces have reported these last.
 };

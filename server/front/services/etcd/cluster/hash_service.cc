@@ -151,7 +151,7 @@ Task<RefusalOr<storage::v1::KeyspaceAnswer>> HashService::ReadOwn(const Pass* pa
   Backoff backoff(scheduler_, kHashPauseMin, kHashPauseMax);
   while (true) {
     const range::RangeDescriptor* const range = keyspaces_->RangeOf(pass->keyspace);
-    if (range != nullptr) call.store = HolderOnNode(*router_, *range, self_);
+    if (range != nullptr) call.store = HolderOnNode(*router_, *range, dispatcher_->self());
     auto answer = co_await dispatcher_->Ask<storage::v1::KeyspaceAnswer>(call);
     // The attempt has found the range, so this check is as fresh as the answer.
     Failure failure = co_await CheckOwnReplica(pass);

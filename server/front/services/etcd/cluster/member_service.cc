@@ -25,13 +25,13 @@ Task<std::optional<MemberService::NodeReplica>> MemberService::FindNodeReplica(R
   std::optional<NodeReplica> found;
   const range::RangeDescriptor* known = router_->Find(id.value());
   if (const std::optional<ReplicaSummary> own = store_->FindReplica(now(), id)) {
-    found = NodeReplica{
-        self_,      own->descriptor, own->leader_store, own->committed_index, own->applied_index,
-        own->halted};
+    found = NodeReplica{dispatcher_->self(),  own->descriptor,    own->leader_store,
+                        own->committed_index, own->applied_index, own->halted};
     known = &found->descriptor;
   }
-  const StoreId holder = known == nullptr ? StoreId() : HolderOnNode(*router_, *known, self_);
-  if (!holder.IsSet() || holder == self_) co_return found;
+  const StoreId holder =
+      known == nullptr ? StoreId() : HolderOnNode(*router_, *known, dispatcher_->self());
+  if (!holder.IsSet() || holder == dispatcher_->self()) co_return found;
   RangeCall call;
   call.kind = ForwardKind::kDescribeRange;
   call.range = id;

@@ -15,10 +15,10 @@ namespace rasputin::server {
 
 class MemberService : public EtcdService {
  public:
-  MemberService(PartList* parts, StoreId self, StorePort* store, api::Router* router,
-                Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces)
-      : EtcdService(parts, store, meta, calls, keyspaces),
-        self_(self),
+  MemberService(PartList* parts, StorePort* store, api::Router* router, Dispatcher* dispatcher,
+                CallTable* calls, Keyspaces* keyspaces)
+      : EtcdService(parts, calls, keyspaces),
+        store_(store),
         router_(router),
         dispatcher_(dispatcher) {}
 
@@ -35,7 +35,7 @@ class MemberService : public EtcdService {
   // Returns nothing if this node has no replica of the range, or has it on a silent store.
   Task<std::optional<NodeReplica>> FindNodeReplica(RangeId id, Instant deadline);
 
-  const StoreId self_;
+  StorePort* const store_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
 };

@@ -55,12 +55,14 @@ class KeyReads : public FrontPart {
   // This is for the parts of larger answers, so that those hold up no others.
   BudgetQueue& parts() { return part_line_; }
   RevisionPins* pins() const { return pins_; }
+  // An answer keeps its pin for this long while its client takes nothing.
+  Duration pin_duration() const { return options_->history.snapshot_hold; }
+  Scheduler* scheduler() const { return scheduler_; }
+  CallTable* calls() const { return calls_; }
   RememberedCounts* counts() { return &counts_; }
   const Keyspaces& keyspaces() const { return *keyspaces_; }
 
  private:
-  friend class ListedAnswer;
-
   const FrontOptions* const options_;
   CallTable* const calls_;
   Keyspaces* const keyspaces_;

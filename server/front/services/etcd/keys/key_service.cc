@@ -12,7 +12,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/cord.h"
 #include "server/front/services/etcd/keys/listed_answer.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 #include "server/front/tasks/waits.h"
@@ -51,13 +50,13 @@ Task<CallResult> CompleteResponse(std::shared_ptr<TxnResponder> responder) {
 
 }  // namespace
 
-KeyService::KeyService(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-                       api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
-                       CallTable* calls, Keyspaces* keyspaces, Upkeep* upkeep, RevisionPins* pins)
-    : EtcdService(parts, store, meta, calls, keyspaces),
+KeyService::KeyService(PartList* parts, const FrontOptions* options, StorePort* store,
+                       api::Router* router, Dispatcher* dispatcher, CallTable* calls,
+                       Keyspaces* keyspaces, Upkeep* upkeep, RevisionPins* pins)
+    : EtcdService(parts, calls, keyspaces),
       reads_(parts, options, calls, keyspaces, pins),
       combiner_(parts, keyspaces),
-      compactor_(parts, options, self, store, router, dispatcher, keyspaces, upkeep, pins) {}
+      compactor_(parts, options, store, router, dispatcher, keyspaces, upkeep, pins) {}
 
 void KeyService::Range(const ClockReading& now, OpenCall call, const Collection& keyspace) {
   etcdserverpb::RangeRequest request;

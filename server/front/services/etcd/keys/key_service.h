@@ -32,9 +32,9 @@ inline constexpr Duration kPatientWriteDuration = 4 * kEtcdCallDuration;
 class KeyService : public EtcdService {
  public:
   // Gives `upkeep` the job that compacts by age and sweeps [E-11].
-  KeyService(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-             api::Router* router, Dispatcher* dispatcher, MetaClient* meta, CallTable* calls,
-             Keyspaces* keyspaces, Upkeep* upkeep, RevisionPins* pins);
+  KeyService(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+             Dispatcher* dispatcher, CallTable* calls, Keyspaces* keyspaces, Upkeep* upkeep,
+             RevisionPins* pins);
 
   // A write or a range of one page takes one step. A task takes over only if more is needed.
   void Range(const ClockReading& now, OpenCall call, const Collection& keyspace);

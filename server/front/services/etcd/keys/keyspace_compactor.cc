@@ -27,12 +27,11 @@ constexpr Duration kSweepRest = std::chrono::seconds(2);
 
 }  // namespace
 
-KeyspaceCompactor::KeyspaceCompactor(PartList* parts, const FrontOptions* options, StoreId self,
-                                     StorePort* store, api::Router* router, Dispatcher* dispatcher,
+KeyspaceCompactor::KeyspaceCompactor(PartList* parts, const FrontOptions* options, StorePort* store,
+                                     api::Router* router, Dispatcher* dispatcher,
                                      Keyspaces* keyspaces, Upkeep* upkeep, const RevisionPins* pins)
     : FrontPart(parts),
       options_(options),
-      self_(self),
       store_(store),
       router_(router),
       dispatcher_(dispatcher),
@@ -152,7 +151,8 @@ Task<uint64_t> KeyspaceCompactor::FindLowestPin(uint64_t keyspace, uint64_t belo
     question.store = StoreId(store.store_id());
     question.body = api::BigEndian(keyspace, sizeof(keyspace));
     question.deadline = now().boot + options_->status_wait;
-    if (question.store != self_) answers.push_back(dispatcher_->Post(std::move(question)));
+    if (question.store != dispatcher_->self())
+      answers.push_back(dispatcher_->Post(std::move(question)));
   }
   for (const Promise<RangeAnswer>& promised : answers) {
     const RangeAnswer answer = co_await promised.Take();

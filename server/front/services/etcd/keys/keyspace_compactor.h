@@ -26,7 +26,7 @@ class KeyspaceCompactor : public FrontPart {
   static constexpr Duration kSweepDelay = std::chrono::seconds(60);
 
   // Gives `upkeep` its job.
-  KeyspaceCompactor(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
+  KeyspaceCompactor(PartList* parts, const FrontOptions* options, StorePort* store,
                     api::Router* router, Dispatcher* dispatcher, Keyspaces* keyspaces,
                     Upkeep* upkeep, const RevisionPins* pins);
 
@@ -61,7 +61,6 @@ class KeyspaceCompactor : public FrontPart {
   Task<uint64_t> FindLowestPin(uint64_t keyspace, uint64_t below);
 
   const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;

@@ -71,7 +71,7 @@ RangeListing* ListedAnswer::Activate(size_t index) {
 
 Task<> ListedAnswer::ReadRound() {
   if (active_.size() == 1) co_return co_await ReadOnce(&active_[0]);
-  TaskGroup reads(reads_->scheduler_);
+  TaskGroup reads(reads_->scheduler());
   for (Active& active : active_) reads.Spawn(ReadOnce(&active));
   co_await reads.Join();
 }

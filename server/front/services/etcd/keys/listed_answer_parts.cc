@@ -146,17 +146,17 @@ void ListedAnswer::Emit() {
 Task<> ListedAnswer::Flush() {
   if (unsent_.empty() || call_.is_inner || error_.has_value()) co_return;
   if (unannounced_bytes_ != 0) {
-    reads_->calls_->AnnounceResponse(call_.id, std::exchange(unannounced_bytes_, 0));
+    reads_->calls()->AnnounceResponse(call_.id, std::exchange(unannounced_bytes_, 0));
   }
   const uint64_t bytes = unsent_.size();
   share_.Resize(bytes + kept_bytes_ + (CountSortingBytes() != 0 ? sorting_bytes_max_ : 0));
-  if (reads_->calls_->Page(call_.id, std::exchange(unsent_, {}))) co_return;
-  const Instant pinned_until = reads_->now().boot + reads_->options_->history.snapshot_hold;
+  if (reads_->calls()->Page(call_.id, std::exchange(unsent_, {}))) co_return;
+  const Instant pinned_until = reads_->scheduler()->now().boot + reads_->pin_duration();
   while (true) {
-    const bool is_taken =
-        co_await reads_->calls_->AwaitResume(call_.id, reads_->now().boot + kClientPatience);
+    const bool is_taken = co_await reads_->calls()->AwaitResume(
+        call_.id, reads_->scheduler()->now().boot + kClientPatience);
     if (is_taken) co_return;
-    if (reads_->now().boot >= pinned_until) pin_.reset();
+    if (reads_->scheduler()->now().boot >= pinned_until) pin_.reset();
     if (request_share_ != nullptr) *request_share_ = BudgetQueue::Share();
     if (!share_.IsWanted()) continue;
     ForgetKept();
@@ -187,7 +187,7 @@ Task<CallResult> ListedAnswer::Stream() {
   if (share_) {
     co_await Flush();
   } else {
-    reads_->calls_->Page(call_.id, std::move(unsent_));
+    reads_->calls()->Page(call_.id, std::move(unsent_));
   }
   co_return CallResult();
 }

@@ -10,7 +10,6 @@
 #include "server/front/calls/admin_message.h"
 #include "server/front/services/etcd/leases/keep_alive_stream.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
-#include "server/front/tasks/waits.h"
 
 namespace rasputin::server {
 namespace {
@@ -28,10 +27,8 @@ constexpr uint64_t kLeaseListingsAtOnce = 2;
 
 }  // namespace
 
-LeaseService::LeaseService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
-                           Keyspaces* keyspaces)
-    : EtcdService(parts, store, meta, calls, keyspaces),
-      listings_(scheduler_, kLeaseListingsAtOnce) {}
+LeaseService::LeaseService(PartList* parts, CallTable* calls, Keyspaces* keyspaces)
+    : EtcdService(parts, calls, keyspaces), listings_(scheduler_, kLeaseListingsAtOnce) {}
 
 Task<BudgetQueue::Share> LeaseService::AwaitTurnToChange(const KeyspaceCall& call) {
   BudgetQueue& line =

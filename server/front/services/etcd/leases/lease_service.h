@@ -19,8 +19,7 @@ namespace rasputin::server {
 
 class LeaseService : public EtcdService {
  public:
-  LeaseService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
-               Keyspaces* keyspaces);
+  LeaseService(PartList* parts, CallTable* calls, Keyspaces* keyspaces);
 
   Task<CallResult> LeaseGrant(KeyspaceCall call, etcdserverpb::LeaseGrantRequest request);
   Task<CallResult> LeaseRevoke(KeyspaceCall call, etcdserverpb::LeaseRevokeRequest request);

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kv/format/wire.h"
-#include "server/front/directory/meta_client.h"
 #include "server/front/services/etcd/link/etcd_errors.h"
 
 namespace rasputin::server {
@@ -80,8 +79,7 @@ Task<> EtcdService::ResolveAndAdmit(OpenCall call, Begin begin) {
   if (!keyspace.ok()) co_return calls_->Finish(call.id, keyspace.refusal);
   if (keyspace->closed_by() != 0) {
     // [T-92] The restore may have ended at another node.
-    const auto newest =
-        co_await meta_->FindCollection(keyspace->name(), EtcdStepDeadline(now(), call.deadline));
+    const auto newest = co_await keyspaces_->FindByName(keyspace->name(), call.deadline);
     if (!newest.ok() || newest->id() != call.keyspace)
       co_return calls_->Finish(call.id, EtcdRefusal(storage::v1::KEYSPACE_REFUSAL_LOADING));
   }
@@ -99,11 +97,8 @@ Task<> EtcdService::CheckLeaderAndAdmit(OpenCall call, Begin begin) {
 // The two streams wait longer for a leader, by their own rules.
 std::optional<bool> EtcdService::HasLeader(const ClockReading& now, const OpenCall& call) const {
   if (call.rpc == Rpc::kEtcdWatch || call.rpc == Rpc::kEtcdLeaseKeepAlive) return true;
-  if (const range::RangeDescriptor* const range = keyspaces_->RangeOf(call.keyspace)) {
-    const auto replica = store_->FindReplica(now, RangeId(range->range_id()));
-    if (replica.has_value()) return replica->leader_store.IsSet();
-  }
-  return keyspaces_->leader_checks().HasLeader(call.keyspace);
+  const std::optional<bool> known = keyspaces_->ReplicaKnowsLeader(now, call.keyspace);
+  return known.has_value() ? known : keyspaces_->leader_checks().HasLeader(call.keyspace);
 }
 
 void EtcdService::AdmitByName(OpenCall call, Begin begin) {

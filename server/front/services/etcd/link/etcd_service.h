@@ -29,9 +29,8 @@ class EtcdService : public FrontPart {
   using Begin = void (*)(EtcdService* service, CallTable* calls, const ClockReading& now,
                          OpenCall call, const Collection& collection);
 
-  EtcdService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
-              Keyspaces* keyspaces)
-      : FrontPart(parts), store_(store), meta_(meta), calls_(calls), keyspaces_(keyspaces) {}
+  EtcdService(PartList* parts, CallTable* calls, Keyspaces* keyspaces)
+      : FrontPart(parts), calls_(calls), keyspaces_(keyspaces) {}
 
   // Takes a call of etcd's API. `begin` may run at once, and once more after each refusal [E-31].
   void Admit(const ClockReading& now, OpenCall call, Begin begin);
@@ -39,8 +38,6 @@ class EtcdService : public FrontPart {
   void AdmitByName(OpenCall call, Begin begin);
 
  protected:
-  StorePort* const store_;
-  MetaClient* const meta_;
   CallTable* const calls_;
   Keyspaces* const keyspaces_;
 

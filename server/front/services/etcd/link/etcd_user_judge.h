@@ -44,7 +44,7 @@ class EtcdUserJudge : public FrontPart {
         store_(store),
         calls_(calls),
         link_(link),
-        lookups_(parts, store, link),
+        lookups_(parts, link),
         tokens_(parts, store, link) {}
 
   // Returns true if the handler may take the call now. Otherwise the call is refused, or comes to

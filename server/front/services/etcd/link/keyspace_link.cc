@@ -81,18 +81,16 @@ std::optional<CallResult> ParseEtcdRequest(const absl::Cord& bytes,
   return std::nullopt;
 }
 
-KeyspaceLink::KeyspaceLink(PartList* parts, const FrontOptions* options, StoreId self,
-                           StorePort* store, api::Router* router, Dispatcher* dispatcher,
-                           MetaClient* meta, Items* items)
+KeyspaceLink::KeyspaceLink(PartList* parts, const FrontOptions* options, StorePort* store,
+                           api::Router* router, Dispatcher* dispatcher, MetaClient* meta,
+                           Items* items)
     : FrontPart(parts),
-      options_(options),
-      self_(self),
       store_(store),
       router_(router),
       dispatcher_(dispatcher),
       meta_(meta),
       items_(items),
-      seed_(api::SplitMix64(api::SplitMix64(options_->seed) ^ self_.value())),
+      seed_(api::SplitMix64(api::SplitMix64(options->seed) ^ dispatcher->self().value())),
       request_numbers_(seed_, 0),
       lease_number_(api::SplitMix64(seed_)) {}
 
@@ -128,6 +126,10 @@ KeyspaceReply<Message> KeyspaceLink::ReplyOf(uint64_t keyspace, bool mutates, Ra
     reply.error = ToEtcdResult(ToCallResult(*answer, *router_));
   }
   return reply;
+}
+
+Task<AnswerOr<type::v1::Collection>> KeyspaceLink::FindByName(std::string name, Instant deadline) {
+  return meta_->FindCollection(std::move(name), EtcdStepDeadline(now(), deadline));
 }
 
 Task<KeyspaceWriteReply> KeyspaceLink::Write(uint64_t keyspace, kv::Operation operation,
@@ -256,6 +258,15 @@ void KeyspaceLink::FillHeader(uint64_t keyspace, uint64_t revision,
 const range::RangeDescriptor* KeyspaceLink::RangeOf(uint64_t keyspace) const {
   const range::RangeDescriptor* range = router_->Locate(api::KeyPrefix(keyspace));
   return range != nullptr && range->collection_id() == keyspace ? range : nullptr;
+}
+
+std::optional<bool> KeyspaceLink::ReplicaKnowsLeader(const ClockReading& now,
+                                                     uint64_t keyspace) const {
+  const range::RangeDescriptor* const range = RangeOf(keyspace);
+  if (range == nullptr) return std::nullopt;
+  const auto replica = store_->FindReplica(now, RangeId(range->range_id()));
+  if (!replica.has_value()) return std::nullopt;
+  return replica->leader_store.IsSet();
 }
 
 KeyspaceReport& KeyspaceLink::ReportOf(uint64_t keyspace) {

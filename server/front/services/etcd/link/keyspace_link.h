@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "absl/strings/cord.h"
@@ -69,13 +70,15 @@ class KeyspaceLink : public FrontPart {
   template <typename Message>
   using Then = std::function<void(const ClockReading& now, KeyspaceReply<Message> reply)>;
 
-  KeyspaceLink(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-               api::Router* router, Dispatcher* dispatcher, MetaClient* meta, Items* items);
+  KeyspaceLink(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+               Dispatcher* dispatcher, MetaClient* meta, Items* items);
 
   // Returns the collection if it is cached, or else null. Do not keep the pointer.
   const Collection* Find(uint64_t keyspace) const;
   // Finds the collection in the cache or in the meta range. It is refused if the keyspace is gone.
   Task<RefusalOr<Collection>> Resolve(uint64_t keyspace, Instant deadline);
+  // See MetaClient::FindCollection.
+  Task<AnswerOr<Collection>> FindByName(std::string name, Instant deadline);
 
   // The next three note the state in each answer. `error` is worded as by etcd. It is also set for
   // the `refusal` of a result or an answer, which `message` then still shows. RangeCall explains
@@ -112,6 +115,8 @@ class KeyspaceLink : public FrontPart {
   void FillHeader(uint64_t keyspace, uint64_t revision, etcdserverpb::ResponseHeader* header) const;
   // Returns the keyspace's range if it is cached, or else null. Do not keep the pointer.
   const range::RangeDescriptor* RangeOf(uint64_t keyspace) const;
+  // Returns whether the local replica knows a leader, or nothing if there is no such replica.
+  std::optional<bool> ReplicaKnowsLeader(const ClockReading& now, uint64_t keyspace) const;
   // Returns the entry of a keyspace, whose figures about watches the caller may set.
   KeyspaceReport& ReportOf(uint64_t keyspace);
   // Lists the keyspaces that were used at this node and still exist, by id.
@@ -126,15 +131,10 @@ class KeyspaceLink : public FrontPart {
   template <typename Message>
   KeyspaceReply<Message> ReplyOf(uint64_t keyspace, bool mutates, RangeAnswer* answer);
 
- protected:
-  const FrontOptions* const options_;
-  const StoreId self_;
   StorePort* const store_;
   api::Router* const router_;
   Dispatcher* const dispatcher_;
   MetaClient* const meta_;
-
- private:
   Items* const items_;
   const uint64_t seed_;
   // A command needs what a vote needs: a sequence that displaces no outcome that is still awaited.

@@ -27,10 +27,9 @@ enum class ClusterRight : uint8_t { kAnyGrant, kReadAll, kWriteAll, kOperate, kA
 
 class Keyspaces : public KeyspaceLink {
  public:
-  Keyspaces(PartList* parts, const FrontOptions* options, StoreId self, StorePort* store,
-            api::Router* router, Dispatcher* dispatcher, MetaClient* meta, CallTable* calls,
-            Items* items)
-      : KeyspaceLink(parts, options, self, store, router, dispatcher, meta, items),
+  Keyspaces(PartList* parts, const FrontOptions* options, StorePort* store, api::Router* router,
+            Dispatcher* dispatcher, MetaClient* meta, CallTable* calls, Items* items)
+      : KeyspaceLink(parts, options, store, router, dispatcher, meta, items),
         calls_(calls),
         etcd_users_(parts, store, calls, this),
         leader_checks_(parts, dispatcher) {}

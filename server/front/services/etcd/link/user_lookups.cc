@@ -47,7 +47,8 @@ Task<> UserLookups::Send(Key key, Question question) {
     read.mutable_users()->set_token(question.token);
   }
   const Instant deadline = now().boot + kEtcdCallDuration;
-  read.set_any_replica(question.takes_any_replica && KnowsNoLeader(question.keyspace));
+  read.set_any_replica(question.takes_any_replica &&
+                       link_->ReplicaKnowsLeader(now(), question.keyspace) == false);
   const bool has_second_try = question.takes_any_replica && !read.any_replica();
   KeyspaceReadReply reply;
   if (has_second_try) {
@@ -68,13 +69,6 @@ Task<> UserLookups::Send(Key key, Question question) {
     result.message = found;
   }
   lookup->ended.NotifyAll();
-}
-
-bool UserLookups::KnowsNoLeader(uint64_t keyspace) const {
-  const range::RangeDescriptor* const range = link_->RangeOf(keyspace);
-  if (range == nullptr) return false;
-  const auto replica = store_->FindReplica(now(), RangeId(range->range_id()));
-  return replica.has_value() && !replica->leader_store.IsSet();
 }
 
 // Unauthenticated connections can make up any number of names, so only users who exist are

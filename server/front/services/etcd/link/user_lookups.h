@@ -43,8 +43,7 @@ class UserLookups : public FrontPart {
   };
   using Reply = KeyspaceReply<std::shared_ptr<const FoundUser>>;
 
-  UserLookups(PartList* parts, StorePort* store, KeyspaceLink* link)
-      : FrontPart(parts), store_(store), link_(link) {}
+  UserLookups(PartList* parts, KeyspaceLink* link) : FrontPart(parts), link_(link) {}
 
   // Returns null unless the user is remembered with this stamp.
   std::shared_ptr<const FoundUser> Find(uint64_t keyspace, absl::string_view user,
@@ -61,10 +60,8 @@ class UserLookups : public FrontPart {
   };
 
   Task<> Send(Key key, Question question);
-  bool KnowsNoLeader(uint64_t keyspace) const;
   void Remember(const Question& question, std::shared_ptr<const FoundUser> found);
 
-  StorePort* const store_;
   KeyspaceLink* const link_;
   std::map<Key, std::shared_ptr<Lookup>> unsent_;
   std::map<uint64_t, absl::flat_hash_map<std::string, std::shared_ptr<const FoundUser>>> known_;

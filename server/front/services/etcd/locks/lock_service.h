@@ -27,9 +27,9 @@ namespace rasputin::server {
 
 class LockService : public EtcdService {
  public:
-  LockService(PartList* parts, StorePort* store, MetaClient* meta, CallTable* calls,
-              Keyspaces* keyspaces, KeyService* keys, WatchService* watches)
-      : EtcdService(parts, store, meta, calls, keyspaces), keys_(keys), watches_(watches) {}
+  LockService(PartList* parts, CallTable* calls, Keyspaces* keyspaces, KeyService* keys,
+              WatchService* watches)
+      : EtcdService(parts, calls, keyspaces), keys_(keys), watches_(watches) {}
 
   Task<CallResult> Lock(KeyspaceCall call, v3lockpb::LockRequest request);
   Task<CallResult> Unlock(KeyspaceCall call, v3lockpb::UnlockRequest request);

@@ -21,12 +21,9 @@ class SnapshotService : public EtcdService {
  public:
   static constexpr size_t kSnapshotsAtOnce = 2;
 
-  SnapshotService(PartList* parts, const FrontOptions* options, StorePort* store, MetaClient* meta,
-                  CallTable* calls, Keyspaces* keyspaces, RevisionPins* pins, Workers* workers)
-      : EtcdService(parts, store, meta, calls, keyspaces),
-        options_(options),
-        pins_(pins),
-        workers_(workers) {}
+  SnapshotService(PartList* parts, const FrontOptions* options, CallTable* calls,
+                  Keyspaces* keyspaces, RevisionPins* pins, Workers* workers)
+      : EtcdService(parts, calls, keyspaces), options_(options), pins_(pins), workers_(workers) {}
 
   Task<CallResult> Snapshot(KeyspaceCall call, etcdserverpb::SnapshotRequest request);
 

@@ -20,12 +20,12 @@ namespace rasputin::server {
 
 class TransferService : public EtcdService {
  public:
-  TransferService(PartList* parts, const FrontOptions* options, StorePort* store,
-                  api::Router* router, MetaClient* meta, CallTable* calls, Keyspaces* keyspaces,
-                  KeyService* keys)
-      : EtcdService(parts, store, meta, calls, keyspaces),
+  TransferService(PartList* parts, const FrontOptions* options, api::Router* router,
+                  MetaClient* meta, CallTable* calls, Keyspaces* keyspaces, KeyService* keys)
+      : EtcdService(parts, calls, keyspaces),
         options_(options),
         router_(router),
+        meta_(meta),
         keys_(keys) {}
 
   Task<CallResult> Describe(KeyspaceCall call, keyspace::v1::DescribeRequest request);
@@ -42,6 +42,7 @@ class TransferService : public EtcdService {
 
   const FrontOptions* const options_;
   api::Router* const router_;
+  MetaClient* const meta_;
   KeyService* const keys_;
 };
 

@@ -25,10 +25,11 @@ std::string NewKeyspaceSecret(const FrontOptions& options);
 
 class UserService : public EtcdService {
  public:
-  UserService(PartList* parts, const FrontOptions* options, StorePort* store, MetaClient* meta,
-              CallTable* calls, Keyspaces* keyspaces, Workers* workers)
-      : EtcdService(parts, store, meta, calls, keyspaces),
+  UserService(PartList* parts, const FrontOptions* options, StorePort* store, CallTable* calls,
+              Keyspaces* keyspaces, Workers* workers)
+      : EtcdService(parts, calls, keyspaces),
         options_(options),
+        store_(store),
         passwords_(options, parts->scheduler, workers) {}
 
   Task<CallResult> Authenticate(KeyspaceCall call, etcdserverpb::AuthenticateRequest request);
@@ -72,6 +73,7 @@ class UserService : public EtcdService {
                     Response response) const;
 
   const FrontOptions* const options_;
+  StorePort* const store_;
   PasswordChecks passwords_;
 };
 

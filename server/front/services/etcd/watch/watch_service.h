@@ -21,10 +21,9 @@ namespace rasputin::server {
 
 class WatchService : public EtcdService {
  public:
-  WatchService(PartList* parts, const FrontOptions* options, StorePort* store,
-               FrontCounters* counters, api::Router* router, Dispatcher* dispatcher,
-               MetaClient* meta, CallTable* calls, Keyspaces* keyspaces)
-      : EtcdService(parts, store, meta, calls, keyspaces),
+  WatchService(PartList* parts, const FrontOptions* options, FrontCounters* counters,
+               api::Router* router, Dispatcher* dispatcher, CallTable* calls, Keyspaces* keyspaces)
+      : EtcdService(parts, calls, keyspaces),
         options_(options),
         counters_(counters),
         router_(router),
