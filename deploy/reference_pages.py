@@ -70,7 +70,7 @@ _METRIC_SECTIONS = (
     ("Transactions, leases and locks", "txn_|client_lease|lock_", ""),
     ("Changes", "change_|subscription|watches", ""),
     ("Asynchronous writes", "async_",
-     "An early write is one with a [leader-only acknowledgement](../guide/async.md)."),
+     "See [Asynchronous writes](../guide/async.md)."),
     ("Logs", "records_|group_", ""),
     ("Objects", "object_", ""),
     ("Time series", "timeseries_", "A cell is the histogram of one series for one interval."),

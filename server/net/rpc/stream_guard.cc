@@ -28,14 +28,14 @@ constexpr size_t kLoginBytesMax = 4 << 10;
 // An executor has at most this many logins in the event loop.
 constexpr size_t kLoginsMax = 8;
 // The other calls of its unauthenticated connections cost their bytes and a surcharge, and together
-// at most so much.
+// at most this much.
 constexpr size_t kUnauthenticatedCostMax = 4 << 20;
 constexpr size_t kCostPerUnauthenticatedCall = 16 << 10;
 
 Counter* AddRefusals(MetricsRegistry* registry, const char* reason) {
   return registry->AddCounter(
       "rasputin_access_refusals_total",
-      "Calls, and operations of pipelines, that the check of rights has refused.",
+      "Calls, and operations of pipelines, that the check of permissions has refused.",
       absl::StrCat("reason=\"", reason, "\""));
 }
 
@@ -54,7 +54,7 @@ bool IsClusterToken(absl::string_view text) {
 
 // The header is empty, because an unauthenticated connection learns nothing of the keyspace.
 template <typename Response>
-CallResult AnswerStranger(Response response) {
+CallResult AnswerUnauthenticated(Response response) {
   response.mutable_header();
   return {absl::StatusCode::kOk, "", absl::Cord(response.SerializeAsString()), ""};
 }
@@ -147,7 +147,7 @@ StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
   if (logs_in || (rpc == Rpc::kEtcdAuthStatus && etcd_user_ == nullptr)) {
     checks_ = false;
     stream->MarkAsProbe(kLoginBytesMax);
-    if (logs_in) line_ = &executor->logins_;
+    if (logs_in) login_queue_ = &executor->logins_;
     return;
   }
   if (etcd_user_ == nullptr) return;
@@ -158,7 +158,7 @@ StreamGuard::StreamGuard(ExecutorGuard* executor, ServerStream* stream, Rpc rpc)
     return;
   }
   stream->MarkAsProbe(stream->remote().etcd_port->message_bytes_max);
-  line_ = &executor->waiting_logins_;
+  login_queue_ = &executor->waiting_logins_;
 }
 
 absl::Status StreamGuard::Review() {
@@ -167,8 +167,8 @@ absl::Status StreamGuard::Review() {
   if (!checks_) return absl::OkStatus();
   Denials denials;
   absl::Status status = check_.Review(now_seconds, &denials);
-  // The event loop holds such a call of a user until it knows the refused keys, but not an
-  // etcd user's.
+  // The event loop delays such a call until it knows the refused keys, unless an etcd user makes
+  // it.
   if (status.ok() && etcd_user_ != nullptr && check_.principal()->provisional()) {
     status = NoCopyOfPermissions();
   }
@@ -194,9 +194,10 @@ absl::Status StreamGuard::Check(absl::Cord* request, absl::Cord* results) {
 }
 
 bool StreamGuard::AwaitTurn(StreamHandler* handler) {
-  if (line_ == nullptr || line_->HasRoom() || !stream_->input().HasMessage()) return true;
+  if (login_queue_ == nullptr || login_queue_->HasRoom() || !stream_->input().HasMessage())
+    return true;
   if (ticket_ != 0) return false;
-  ticket_ = line_->Wait(stream_->remote().address, [this, handler] {
+  ticket_ = login_queue_->Wait(stream_->remote().address, [this, handler] {
     ticket_ = 0;
     if (!stream_->finished() && handler->Advance()) stream_->Resume();
   });
@@ -208,7 +209,7 @@ std::optional<CallResult> StreamGuard::AnswerAtPort(const absl::Cord& request) {
     etcdserverpb::AuthStatusResponse response;
     response.set_enabled(true);
     response.set_authrevision(1);
-    return AnswerStranger(std::move(response));
+    return AnswerUnauthenticated(std::move(response));
   }
   if (rpc_ != Rpc::kEtcdAuthenticate) return std::nullopt;
   etcdserverpb::AuthenticateRequest login;
@@ -230,7 +231,7 @@ CallResult StreamGuard::Authenticate(const std::string& user, const std::string&
   if (!status.ok()) return ToRefusal(status);
   etcdserverpb::AuthenticateResponse response;
   response.set_token(password);
-  return AnswerStranger(std::move(response));
+  return AnswerUnauthenticated(std::move(response));
 }
 
 void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
@@ -241,16 +242,18 @@ void StreamGuard::Prepare(const absl::Cord& request, RelayedCall* call) {
     if (call->shape() != CallShape::kPipeline && call->shape() != CallShape::kDialogue) {
       check_.KeepRequest(request);
     }
-  } else if (line_ != nullptr) {
-    etcd_user_->TakeTurn(
-        line_, line_ == &executor_->logins_ ? 1 : kCostPerUnauthenticatedCall + request.size());
+  } else if (login_queue_ != nullptr) {
+    etcd_user_->EnterQueue(login_queue_, login_queue_ == &executor_->logins_
+                                             ? 1
+                                             : kCostPerUnauthenticatedCall + request.size());
   }
   Audit* const audit = check_.rule().audited() ? executor_->audit_ : nullptr;
-  if (audit == nullptr && line_ == nullptr) return;
-  // A turn lasts as long as the event loop has the call, so that cancelling is no way around it.
-  call->SetWitness([audit, etcd_user = etcd_user_, who = Describe(), request,
-                    at_etcd_port =
-                        stream_->remote().etcd_port != nullptr](const CallResult& result) mutable {
+  if (audit == nullptr && login_queue_ == nullptr) return;
+  // The call keeps its place as long as the event loop has it, so that cancelling is no way around
+  // it.
+  call->SetResultObserver([audit, etcd_user = etcd_user_, who = Describe(), request,
+                           at_etcd_port = stream_->remote().etcd_port !=
+                                          nullptr](const CallResult& result) mutable {
     if (etcd_user != nullptr) {
       etcd_user->EndTurn();
       if (etcd_user->recognized()) who.principal = etcd_user->ShownName();
@@ -281,7 +284,7 @@ void StreamGuard::OnResult(const CallResult& result) {
 void StreamGuard::OnEnded() {
   check_.ForgetRequest();
   if (etcd_user_ != nullptr) etcd_user_->ForgetStream();
-  if (ticket_ != 0) line_->Forget(std::exchange(ticket_, 0));
+  if (ticket_ != 0) login_queue_->Forget(std::exchange(ticket_, 0));
 }
 
 AuditedCall StreamGuard::Describe() const {

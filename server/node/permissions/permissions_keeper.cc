@@ -43,14 +43,14 @@ PermissionsKeeper::PermissionsKeeper(const Flags& flags, PermissionsHolder* hold
                                           "Failed attempts to write the file ACCESS.")),
       enforcer_([this] { EnforceUntilStopped(); }),
       saver_([this] { SaveUntilStopped(); }) {
-  registry->AddGauge("rasputin_rights_revision", "Revision of the rights that this node enforces.",
-                     [this] {
+  registry->AddGauge("rasputin_rights_revision",
+                     "Revision of the permissions that this node enforces.", [this] {
                        const std::lock_guard<std::mutex> lock(mutex_);
                        return static_cast<double>(enforced_.position.revision());
                      });
   registry->AddGauge(
       "rasputin_rights_age_seconds",
-      "Time since this node's copy of the rights was known to be current, or -1 without a copy.",
+      "Time since this node's copy of the permissions was last confirmed, or -1 without a copy.",
       [this] {
         const std::lock_guard<std::mutex> lock(mutex_);
         if (permissions_ == nullptr) return -1.0;

@@ -21,7 +21,7 @@ Scrubber::Scrubber(uint64_t bytes_per_second, WorkScheduler* scheduler, Ports po
 
 void Scrubber::AddMetrics(MetricsRegistry* registry) const {
   registry->AddCounterSource("rasputin_scrubbed_bytes_total",
-                             "Bytes of tables and bulk files that were read to find damage.",
+                             "Bytes of tables and blob files that were read to find damage.",
                              [this] { return static_cast<double>(scrubbed_bytes_.load()); });
 }
 

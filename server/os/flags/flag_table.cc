@@ -375,7 +375,8 @@ std::vector<Flag> SecurityFlags() {
   return {
       Path("secret-file", "FILE", &Flags::secret_file,
            "File with the secret that all nodes share. It switches on encryption, authentication "
-           "and rights, and is read every ten seconds. `rasputin secret create` makes one, and so "
+           "and permissions, and is read every ten seconds. `rasputin secret create` makes one, "
+           "and so "
            "does a new --single-node. It is not used with --certs-dir or --tls=off."),
       TlsHosts(),
       Switch("accept-new-secret", &Flags::accept_new_secret,
@@ -401,7 +402,8 @@ std::vector<Flag> SecurityFlags() {
              "nobody connects without a certificate."),
       Number("rights-age-max-seconds", "SECONDS", &Flags::permissions_age_max_seconds, 0,
              86400 * 365,
-             "If a node cannot refresh its copy of the rights for this long, it admits only root. "
+             "If a node cannot refresh its copy of the permissions for this long, it admits only "
+             "root. "
              "With 0, it refuses only stale reads, after a minute."),
   };
 }
@@ -455,14 +457,14 @@ std::vector<Flag> SizeFlags() {
              "The node reserves at most this much space, so that data can be deleted on a full "
              "disk."),
       Number("async-window-ms", "MS", &Flags::async_window_ms, 1, 60'000,
-             "A range stops answering asynchronous writes early while one of them has waited this "
+             "A range gives no leader-only acknowledgements while such a write has waited this "
              "long for a quorum."),
       Number("async-window-bytes", "BYTES", &Flags::async_window_bytes, 0, uint64_t{1} << 32,
              "Most bytes of asynchronous writes that this store has answered before a quorum has "
              "them. With 0, every write waits for its quorum."),
       Number(
           "scrub-bytes-per-second", "BYTES", &Flags::scrub_bytes_per_second, 0, uint64_t{1} << 36,
-          "How fast tables and bulk files are read to find damage early. 0 disables this check."),
+          "How fast tables and blob files are read to find damage early. 0 disables this check."),
       Number("compare-interval-seconds", "S", &Flags::compare_interval_seconds, 0, 86400 * 365ull,
              "How often the replicas of each range that this node leads are compared. With 0, they "
              "are compared only on command."),
@@ -582,9 +584,8 @@ std::vector<Flag> ObjectFlags() {
       Number("object-upload-seconds", "S", &Flags::object_upload_seconds, 1, 3600,
              "An upload is given up when its client has been away for so long."),
       Number("object-piece-bytes", "BYTES", &Flags::object_piece_bytes, 64 << 10, 1 << 20,
-             "Size of the pieces into which new uploads are cut. It also limits the bytes of large "
-             "uploads and appends in flight while clients also write keys. A smaller size delays "
-             "writes of keys less, but slows uploads and large appends."),
+             "Size of the chunks into which new uploads are cut. A smaller size lets large uploads "
+             "and appends delay the writes of keys less, but slows them down."),
       Number("object-memory-bytes", "BYTES", &Flags::object_memory_bytes, 32 << 20,
              uint64_t{1} << 40,
              "Memory that all uploads and downloads of objects may take together."),
@@ -608,8 +609,8 @@ Flag ConfirmDate() {
 std::vector<Flag> HistoryFlags() {
   return {
       Number("subscription-hold-seconds", "S", &Flags::subscription_hold_seconds, 1, 86400,
-             "A subscriber may be disconnected for this long and still resume. A subscription may "
-             "stall for as long, and a scan for longer only while the disks have room."),
+             "A subscriber may be disconnected for this long and still resume. A subscription or "
+             "a scan may pause for as long. If the disks have room, a scan may pause for longer."),
       Number("group-stall-seconds", "S", &Flags::group_stall_seconds, 1, 604800,
              "`rasputin doctor` reports a member of a consumer group that has unread records and "
              "moves no position for this long."),

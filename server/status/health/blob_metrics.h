@@ -27,15 +27,15 @@ inline void AddBlobMetrics(const DiskEngine* disk, MetricsRegistry* registry) {
   registry->AddGauge("rasputin_bulk_live_bytes",
                      "Estimated size of the large values that are still in use.",
                      count(&kv::BlobCounts::live_bytes));
-  registry->AddCounterSource("rasputin_bulk_written_bytes_total", "Bytes appended to bulk files.",
+  registry->AddCounterSource("rasputin_bulk_written_bytes_total", "Bytes appended to blob files.",
                              count(&kv::BlobCounts::written_bytes));
   registry->AddCounterSource("rasputin_bulk_freed_bytes_total",
-                             "Bytes of bulk files that were freed.",
+                             "Bytes of blob files that were freed.",
                              count(&kv::BlobCounts::freed_bytes));
   registry->AddCounterSource("rasputin_bulk_checked_values_total",
                              "Large values that the sweeper has compared with their rows.",
                              count(&kv::BlobCounts::checked_values));
-  registry->AddGauge("rasputin_bulk_unsynced_bytes", "Bytes of bulk files that wait for a sync.",
+  registry->AddGauge("rasputin_bulk_unsynced_bytes", "Bytes of blob files that wait for a sync.",
                      [disk] { return static_cast<double>(disk->files->UnsyncedBytes()); });
   registry->AddGauge("rasputin_bulk_reserve_bytes", "Space reserved for deletions on a full disk.",
                      [disk] { return static_cast<double>(disk->files->ReserveBytes()); });

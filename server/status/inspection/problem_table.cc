@@ -412,7 +412,8 @@ constexpr ProblemKind kProblemTable[] = {
          "service.instance.id. This report goes 10 minutes after the cause.")}},
     {"async-writes-lost",
      ProblemKind::kWarning,
-     "Writes that a store had [answered early](../guide/async.md#what-is-counted) are gone, or may "
+     "Writes that a store had [acknowledged alone](../guide/async.md#what-is-counted) are gone, or "
+     "may "
      "be.",
      {GeneralAdvice(
          "Search the node's log for `event=async-` to see the ranges and the versions, and write "

@@ -1,4 +1,4 @@
-// The writes that this store answers early, and those that it has lost, as metrics.
+// The leader-only writes of this store, and those that it has lost, as metrics.
 //
 // The class is thread-safe, and must live for as long as the registry is rendered.
 
@@ -23,23 +23,26 @@ class AsyncMetrics {
       return [value] { return static_cast<double>(value->load()); };
     };
     registry->AddCounterSource("rasputin_async_answered_total",
-                               "Writes that this store has answered early.", read(&answered_));
-    registry->AddCounterSource("rasputin_async_waited_total",
-                               "Commands that allowed an early answer but awaited the quorum.",
-                               read(&waited_));
+                               "Writes with a leader-only acknowledgement from this store.",
+                               read(&answered_));
+    registry->AddCounterSource(
+        "rasputin_async_waited_total",
+        "Commands that allowed a leader-only acknowledgement but awaited the quorum.",
+        read(&waited_));
     registry->AddGauge("rasputin_async_window_seconds",
-                       "Age of the oldest early write that is not applied yet.", read(&seconds_));
+                       "Age of the oldest leader-only write that is not applied yet.",
+                       read(&seconds_));
     registry->AddGauge("rasputin_async_window_bytes",
-                       "Size of the early writes that are not applied yet.", read(&bytes_));
+                       "Size of the leader-only writes that are not applied yet.", read(&bytes_));
     registry->AddGauge("rasputin_async_in_doubt",
-                       "Early writes that may or may not have survived a change of leader.",
+                       "Leader-only writes that may or may not have survived a change of leader.",
                        read(&in_doubt_));
-    registry->AddCounterSource("rasputin_async_lost_total",
-                               "Early writes that were lost, over the whole life of this store.",
-                               read(&lost_));
+    registry->AddCounterSource(
+        "rasputin_async_lost_total",
+        "Leader-only writes that were lost, over the whole life of this store.", read(&lost_));
     registry->AddCounterSource(
         "rasputin_async_unknown_total",
-        "Early writes that were in doubt when this store lost its replica of their range.",
+        "Leader-only writes that were in doubt when this store lost its replica of their range.",
         read(&unknown_));
   }
 

@@ -68,7 +68,7 @@ constexpr struct {
     {&ObjectCounters::uploads_timed_out, "rasputin_object_uploads_timed_out_total",
      "Uploads that this node gave up because nobody prolonged them."},
     {&ObjectCounters::uploads_collected, "rasputin_object_uploads_collected_total",
-     "Uploads and deleted, replaced or expired objects whose pieces this node has removed for "
+     "Uploads and deleted, replaced or expired objects whose chunks this node has removed for "
      "good."},
 };
 
