@@ -84,7 +84,7 @@ class Archive {
 // Returns the error of a writer that has found the work of another.
 absl::Status TakenOverError(const Archive& archive);
 
-// If `status` tells of damage, adds that the backup can still be restored up to `mark`.
+// If `status` tells of damage, adds that the backup can still be restored up to `checkpoint`.
 absl::Status WithLastGoodCheckpoint(const absl::Status& status, uint64_t checkpoint);
 
 }  // namespace rasputin::client::backup

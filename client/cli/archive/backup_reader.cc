@@ -23,8 +23,8 @@ namespace {
 
 using archive::v1::Pieces;
 
-// The small pieces of this many bytes are sorted by collection, so that a restore writes few
-// batches.
+// Small pieces are gathered up to this many bytes and then sorted by collection, so that a restore
+// writes few batches.
 constexpr uint64_t kGatheredBytesMax = 16 << 20;
 // Files are fetched ahead, because each takes a round trip. Those of a journal are mostly small.
 constexpr size_t kLargeFilesAhead = 2;

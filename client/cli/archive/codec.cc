@@ -47,8 +47,8 @@ std::string Derive(absl::string_view key, absl::string_view purpose) {
 // A key in text stays the same however an editor saves it. Any other file counts byte for byte.
 std::string SecretOf(absl::string_view file) {
   absl::string_view rest = file;
-  for (const char* checkpoint : {"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"})
-    absl::ConsumePrefix(&rest, checkpoint);
+  for (const char* byte_order_mark : {"\xef\xbb\xbf", "\xff\xfe", "\xfe\xff"})
+    absl::ConsumePrefix(&rest, byte_order_mark);
   std::string text(rest);
   std::erase_if(text, [](char c) { return c == '\0' || absl::ascii_isspace(c); });
   if (std::all_of(text.begin(), text.end(), absl::ascii_isxdigit))

@@ -101,7 +101,7 @@ absl::StatusOr<Index> ReadIndexOnce(Archive* archive) {
   index.spare = copy.status();
 
   const absl::StatusOr<std::vector<std::string>> names = archive->List(kCommitPrefix);
-  // A reader of a backup without commits needs no right to list it.
+  // A reader of a backup without commits needs no permission to list it.
   if (!names.ok() && !(copy.ok() && HasEarlierFormat(index.file.value_or(""))))
     return names.status();
   const std::vector<std::string> listed = names.value_or(std::vector<std::string>());

@@ -20,7 +20,7 @@ namespace {
 constexpr uint64_t kChangedBytesMin = 8 << 20;
 constexpr uint64_t kBasesPerWindowMax = 100;
 
-// A collection to which the right was lost stays for kGraceMs, however short the window is.
+// A collection to which the permission was lost stays for kGraceMs, however short the window is.
 uint64_t KeptMs(const Manifest& manifest) {
   uint64_t kept_ms = manifest.window_ms();
   if (const archive::v1::Closure* closure = FindClosedWithCopy(manifest))

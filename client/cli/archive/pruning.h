@@ -14,8 +14,8 @@
 
 namespace rasputin::client::backup {
 
-// Returns whether the backup's user has lost the right to the collection, and so cannot tell if it
-// still exists. Such a collection stays in the manifest, so that the warning stays too.
+// Returns whether the backup's user has lost the permission to the collection, and so cannot tell
+// if it still exists. Such a collection stays in the manifest, so that the warning stays too.
 inline bool IsHidden(const SavedCollection& saved) {
   return saved.dropped() && saved.interrupted();
 }
@@ -65,9 +65,8 @@ struct Expired {
 // base must have been durable before `names` were listed, or a new reader could be overlooked.
 Expired FindExpired(const std::vector<std::string>& names, const Base& oldest, uint64_t now);
 
-// Chooses the files that a killed command has written in vain. They
-// may be removed once the caller has written a manifest after listing `names`,
-// which proves that none of them is a successor's.
+// Chooses the files that a killed command has written in vain. They may be removed once the caller
+// has written a manifest after listing `names`, which proves that none of them is a successor's.
 std::vector<std::string> FindOrphans(const std::vector<std::string>& names,
                                      const Manifest& manifest);
 // Returns a file of the newest base or of its journals that the sorted `names` lack, or "".

@@ -50,7 +50,7 @@ absl::Status UnlistedError(const storage::Storage& place) {
 
 }  // namespace
 
-absl::Status AwaitTurn(Archive* archive) {
+absl::Status AwaitVacantPlace(Archive* archive) {
   if (absl::Status locked = archive->Lock(); !locked.ok()) return locked;
   return storage::AwaitVacancy(
       archive->storage()->location(), [archive] { return LookForCommits(archive); },

@@ -21,11 +21,11 @@
 namespace rasputin::client::backup {
 
 // Locks the place, and refuses if another command is seen to write there.
-absl::Status AwaitTurn(Archive* archive);
+absl::Status AwaitVacantPlace(Archive* archive);
 
 class Publisher {
  public:
-  // `found` was read after AwaitTurn. The archive must outlive the publisher.
+  // `found` was read after AwaitVacantPlace. The archive must outlive the publisher.
   Publisher(Archive* archive, const Index& found);
   ~Publisher() { End().IgnoreError(); }
 

@@ -17,9 +17,8 @@ namespace rasputin::client::backup {
 
 class ReaderLease {
  public:
-  // Keeps the files from `epoch` on. The storage must outlive the lease. `mark` is the newest
-  // restore
-  // point, which shows if this machine's clock is behind.
+  // Keeps the files from `epoch` on. The storage must outlive the lease. `checkpoint` is the newest
+  // restore point, which shows if this machine's clock is behind.
   ReaderLease(storage::Storage* storage, uint64_t epoch, uint64_t checkpoint);
   ~ReaderLease();
 

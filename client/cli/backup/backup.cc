@@ -46,8 +46,8 @@ bool ComesBeforeManifest(const std::string& name) {
   return IsDraft(name) || absl::StartsWith(name, kPermissionsName);
 }
 
-// Removes what an interrupted backup has left, and marks the new one as unfinished. It refuses a
-// place that holds anything else.
+// Removes what an interrupted backup has left, and writes the marker that the new one is
+// unfinished. It refuses a place that holds anything else.
 absl::Status Clear(Archive* archive, Publisher* publisher) {
   absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok()) return names.status();
@@ -231,7 +231,7 @@ absl::StatusOr<BackedUp> BackUp(const ClientOptions& cluster, const BackupOption
   ClientOptions bound = cluster;
   bound.cluster_id = *cluster_id;
   Source source(bound, &options);
-  if (absl::Status vacant = AwaitTurn(archive); !vacant.ok()) return vacant;
+  if (absl::Status vacant = AwaitVacantPlace(archive); !vacant.ok()) return vacant;
   absl::StatusOr<Index> found = ReadIndex(archive);
   if (!found.ok()) return found.status();
   std::optional<Manifest>& manifest = found->manifest;

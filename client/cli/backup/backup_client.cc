@@ -53,7 +53,7 @@ BackupClient::BackupClient(const ClientOptions& cluster)
 
 BackupClient::~BackupClient() = default;
 
-// Only a user with the right `inspect` may read the cluster version. But any user may open no
+// Only a user with the permission `inspect` may read the cluster version. But any user may open no
 // collections, which needs version 13. No release had the versions 12 to 14.
 absl::Status BackupClient::CheckClusterVersion() const {
   absl::Status status =

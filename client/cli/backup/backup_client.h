@@ -26,7 +26,7 @@ class BackupClient {
   explicit BackupClient(const ClientOptions& cluster);
   ~BackupClient();
 
-  // Gives FAILED_PRECONDITION below cluster version 15. It needs no right, and changes nothing.
+  // Gives FAILED_PRECONDITION below cluster version 15. It only reads, and needs no permission.
   absl::Status CheckClusterVersion() const;
 
   absl::StatusOr<service::ReadChangesResponse> ReadChanges(

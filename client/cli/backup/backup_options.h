@@ -37,8 +37,8 @@ struct BackupOptions {
   std::function<void(uint64_t cluster_id)> on_begin;
   // Comes before a manifest is written. It notes there which permissions the archive has.
   std::function<void(Manifest*)> save_permissions;
-  std::function<void(const Manifest&)> on_checkpoint;  // A new last mark is durable.
-  // Says why the window is not kept although marks go on, or gives OK when it is kept again.
+  std::function<void(const Manifest&)> on_checkpoint;  // A new last checkpoint is durable.
+  // Says why the window is not kept although checkpoints go on, or gives OK when it is kept again.
   std::function<void(const absl::Status&)> on_problem;
 };
 

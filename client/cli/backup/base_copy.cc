@@ -17,15 +17,15 @@ namespace {
 
 constexpr size_t kCopyingThreads = 4;
 constexpr int kMomentAttemptsMax = 100;
-// A damaged file costs all collections in it, so the small ones are spread over so many files.
+// A damaged file costs all collections in it, so the small ones are spread over this many files.
 constexpr size_t kSharedFilesMin = 64;
 
-// Holds the cursors, closes them at `until`, and returns their highest floor. It gives up when none
-// has succeeded for the time of `patience`.
-absl::StatusOr<uint64_t> HoldAll(Source* source, Cursors cursors, uint64_t until,
-                                 std::chrono::nanoseconds patience,
-                                 const Source::ShouldStop& should_stop,
-                                 std::string* history = nullptr) {
+// Protects the history at the cursors, closes them at `until`, and returns their highest floor. It
+// gives up when none has succeeded for the time of `patience`.
+absl::StatusOr<uint64_t> ProtectAll(Source* source, Cursors cursors, uint64_t until,
+                                    std::chrono::nanoseconds patience,
+                                    const Source::ShouldStop& should_stop,
+                                    std::string* history = nullptr) {
   uint64_t floor = 0;
   auto deadline = std::chrono::steady_clock::now() + patience;
   absl::Status failure;
@@ -86,18 +86,18 @@ absl::StatusOr<Moment> ChooseMoment(Source* source) {
       return moment;
     }
     absl::StatusOr<uint64_t> floor =
-        HoldAll(source, fresh, moment.version, patience, options.should_stop, &moment.history);
+        ProtectAll(source, fresh, moment.version, patience, options.should_stop, &moment.history);
     if (floor.ok() && moment.version != 0) continue;
     if (absl::IsOutOfRange(floor.status())) {  // The moment must move to where all have a history.
       for (service::Cursor& cursor : fresh) cursor.clear_after();
-      floor = HoldAll(source, fresh, 0, patience, options.should_stop, &moment.history);
+      floor = ProtectAll(source, fresh, 0, patience, options.should_stop, &moment.history);
     }
     if (!floor.ok()) return floor.status();
     moment.version = std::max(moment.version, *floor);
     Cursors all;
     for (const auto& [id, collection] : *listed)
       all.push_back(CursorOf(collection, moment.version));
-    floor = HoldAll(source, all, moment.version, patience, options.should_stop, &moment.history);
+    floor = ProtectAll(source, all, moment.version, patience, options.should_stop, &moment.history);
     if (!floor.ok()) return floor.status();
   }
   return absl::AbortedError(
@@ -113,7 +113,7 @@ absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment
   ProtectionKeeper keeper(source, source->options().hold);
   keeper.Keep(cursors);
   absl::Status status =
-      HoldAll(source, cursors, moment.version, source->options().hold, should_stop).status();
+      ProtectAll(source, cursors, moment.version, source->options().hold, should_stop).status();
 
   const FileName name{moment.version, FileName::Kind::kBase};
   BaseCopy copy;

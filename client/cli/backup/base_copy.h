@@ -35,10 +35,10 @@ struct BaseCopy {
   std::vector<std::string> closed;  // These keyspaces were being loaded.
 };
 
-// Holds a version above all acknowledged writes, and numbers the collections that exist at it.
+// Protects a version above all acknowledged writes, and numbers the collections that exist at it.
 absl::StatusOr<Moment> ChooseMoment(Source* source);
 
-// The history at the moment must be held when the call begins. After an error, no file is left.
+// The caller must have protected the history at that moment. An error leaves no file behind.
 absl::StatusOr<BaseCopy> CopyBase(Source* source, Archive* archive, const Moment& moment,
                                   const Source::ShouldStop& should_stop);
 // Removes the files of a base that no manifest lists, as far as the storage allows.

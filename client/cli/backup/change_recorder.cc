@@ -73,7 +73,7 @@ absl::StatusOr<Saved> ChangeRecorder::Save(uint64_t to, std::optional<Changes> p
   if (!status.ok()) return status;
   if (asks_by_name) {
     // [T-105] After a swap, the other collection may have answered for versions before it. Neither
-    // a drop nor a lost right spoils what has arrived.
+    // a drop nor a lost permission spoils what has arrived.
     absl::Status same = source_->CheckSame(collection_, should_stop);
     if (!same.ok() && !absl::IsNotFound(same) && !absl::IsPermissionDenied(same)) return same;
   }

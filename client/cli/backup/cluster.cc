@@ -23,7 +23,8 @@ absl::Status Cluster::CheckNodesForRestore() {
   const auto state = admin.GetStatus();
   bool has_old = state.ok() && std::ranges::any_of(state->stores(), IsTooOldForRestore);
   if (absl::IsPermissionDenied(state.status())) {
-    // Without the right `inspect`, only a node's refusal tells. It parses before it looks further.
+    // Without the permission `inspect`, only a refusal shows an old node. It refuses an unknown
+    // field before it checks anything else.
     kv::v1::ScanRequest scan;
     scan.set_limit(1);
     scan.set_each_page(true);

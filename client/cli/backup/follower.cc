@@ -20,7 +20,7 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kStopCheckPause{20};
-// The stores keep only recent changes in memory, so rounds do not wait for a long mark interval.
+// The stores keep only recent changes in memory, so rounds go on between rare checkpoints.
 constexpr milliseconds kRoundPauseMax{1000};
 // Each range of a round costs the cluster one write.
 constexpr milliseconds kPausePerRange{1};

@@ -1,4 +1,4 @@
-// Follows all collections of a backup, and moves its last mark [T-27].
+// Follows all collections of a backup, and moves its last checkpoint [T-27].
 //
 // The checkpoint is the lowest position of all collections. The class is not thread-safe.
 
@@ -21,8 +21,8 @@ namespace rasputin::client::backup {
 
 class Follower {
  public:
-  // Follows until the backup should stop, and then until the checkpoint covers all that was
-  // acknowledged.
+  // Follows until the backup should stop, and then until the checkpoint covers all that the cluster
+  // had acknowledged by then.
   static absl::StatusOr<Manifest> Run(Source* source, Archive* archive, Publisher* publisher,
                                       Manifest manifest);
 

@@ -33,7 +33,7 @@ class ItemCopier {
  public:
   virtual ~ItemCopier() = default;
 
-  // Saves the state at a version that a snapshot holds. After an error of the cluster, the same
+  // Saves the state at a version that a snapshot protects. After an error of the cluster, the same
   // call goes on behind the last record. The journal of time series is saved by itself [C-56].
   virtual absl::Status Save(uint64_t at, const AddRecord& add) = 0;
   // Saves a change with all that it refers to. Load accepts a change that was saved again.
@@ -75,7 +75,7 @@ class ItemCopier {
   virtual bool KeepsUsers() const { return false; }
   virtual absl::Status BeginLoad() { return absl::OkStatus(); }
   // Returns the revision at which it goes on, which is at least `revision_min`.
-  virtual absl::StatusOr<uint64_t> EndLoad(uint64_t /*mark*/, uint64_t /*revision_min*/) {
+  virtual absl::StatusOr<uint64_t> EndLoad(uint64_t /*checkpoint*/, uint64_t /*revision_min*/) {
     return 0;
   }
 

@@ -27,9 +27,9 @@ class KeyspaceSurvey {
   // Its `ttl_ms` is 0 if the backup has only keys that name it.
   keyspace::v1::Lease LeaseOf(int64_t id) const;
 
-  // Call this after the last record. If the last users may be of a time after `mark`, it goes back
-  // to those before them, unless only the last ones can protect the keys. If the two differ, it
-  // returns the version by which they had changed, and otherwise 0.
+  // Call this after the last record. If the last users may be of a time after `checkpoint`, it goes
+  // back to those before them, unless only the last ones can protect the keys. If the two differ,
+  // it returns the version by which they had changed, and otherwise 0.
   uint64_t ChooseUsers(uint64_t checkpoint);
   // There are none if the keyspace has never had users. Only the last part can have `enabled`.
   const std::vector<keyspace::v1::Users>& users() const { return users_.parts; }

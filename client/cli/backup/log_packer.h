@@ -51,7 +51,7 @@ class LogPacker {
 
   std::map<Place, Pending> pending_;
   std::map<Place, Pending>::iterator last_ = pending_.end();
-  uint64_t bytes_ = 0;  // So much was added since the last Flush.
+  uint64_t bytes_ = 0;  // This much was added since the last Flush.
 };
 
 }  // namespace rasputin::client::backup

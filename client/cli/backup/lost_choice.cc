@@ -151,8 +151,8 @@ bool IsCopyOf(const type::v1::Collection& saved, const LostCollection& lost) {
          (saved.name() == live.name() || may_be_renamed);
 }
 
-// Sets `saved` and `mark`, or returns why the backup cannot restore the collection. A lost range
-// serves no backup, so all that is saved under this id is from before the loss.
+// Sets `saved` and `checkpoint`, or returns why the backup cannot restore the collection. A lost
+// range serves no backup, so all that is saved under this id is from before the loss.
 std::string ChooseState(const Manifest& manifest, uint64_t at,
                         const std::vector<service::Backup>& listed, LostCollection* lost) {
   if (lost->live.loss().accepted())

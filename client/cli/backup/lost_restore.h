@@ -31,9 +31,9 @@ struct RestoredLosses {
   uint64_t leases_revoked = 0;
 };
 
-// The collections keep their names and options. Changes nothing before it
-// has checked the files and all collections. What a collection will lack goes to `on_note` before
-// it opens, because a repeat would no longer know.
+// The collections keep their names and options. Changes nothing before it has checked the files and
+// all collections. What a collection will lack goes to `on_note` before it opens, because a repeat
+// would no longer know.
 absl::Status RestoreLost(const ClientOptions& cluster, const BackupReader& reader,
                          const RestoreOptions& options, RestoredLosses* result);
 

@@ -29,11 +29,11 @@
 namespace rasputin::client::backup {
 namespace {
 
-// A thread reads so much of an object before it waits for its turn to pass it on.
+// A thread reads this much of an object before it waits for its turn to pass it on.
 constexpr uint64_t kObjectReadAheadBytes = 4 << 20;
 constexpr size_t kObjectsListedTogether = 1000;
 
-bool LacksPiece(const absl::Status& status) {
+bool LacksChunk(const absl::Status& status) {
   return absl::IsDataLoss(status) || ReasonOf(status) == v1::ERROR_REASON_OBJECT_GONE;
 }
 
@@ -106,7 +106,7 @@ class ObjectRebuild final : public Rebuild {
       if (!found.ok()) return found.status();
       const absl::Status read =
           Get(name, [](const auto&, absl::string_view) { return absl::OkStatus(); });
-      if (!read.ok() && !LacksPiece(read)) return read;
+      if (!read.ok() && !LacksChunk(read)) return read;
       if (!read.ok()) hollow_[name].live = found->info().version();
     }
     return absl::OkStatus();
@@ -153,7 +153,7 @@ class ObjectRebuild final : public Rebuild {
       if (bytes_read > kObjectReadAheadBytes) taken = pass_on();
       return taken;
     });
-    if (!taken.ok() || !LacksPiece(read)) return read.ok() ? pass_on() : read;
+    if (!taken.ok() || !LacksChunk(read)) return read.ok() ? pass_on() : read;
     // An earlier recovery has hollowed it. The hole ends what was passed on.
     Hole hole;
     hole.set_name(name);

@@ -1,7 +1,8 @@
 // Waits until the ranges of a collection lie where its options demand.
 //
 // An update of a collection returns before its replicas have moved. A restore into a collection
-// that exists must not write meanwhile. The function blocks, and needs the right `inspect`.
+// that exists must not write meanwhile. The functions block. Both look at the stores, which
+// needs the permission `inspect`.
 
 #ifndef RASPUTIN_CLIENT_CLI_BACKUP_PLACEMENT_WAIT_H_
 #define RASPUTIN_CLIENT_CLI_BACKUP_PLACEMENT_WAIT_H_

@@ -8,10 +8,10 @@
 namespace rasputin::client::backup {
 namespace {
 
-// A cluster that is short of space ends holds that were not renewed for longer [T-62].
+// [T-62] After a longer pause, a cluster that is short of space may end a protected timestamp.
 constexpr std::chrono::milliseconds kRenewalPauseMax = std::chrono::seconds(60);
 
-// The cluster holds a new collection only for a while, and the follower may not be looking.
+// The cluster protects a new collection only for a while, and the follower may not be looking.
 void AddNewCollections(Source* source, Cursors* cursors) {
   absl::StatusOr<Source::Collections> listed = source->List(source->options().collections);
   if (!listed.ok()) return;

@@ -20,7 +20,7 @@ class ProtectionKeeper {
   // See Source::Poll for `hold`. The source must outlive the keeper.
   ProtectionKeeper(Source* source, std::chrono::milliseconds hold);
 
-  // Replaces the cursors by ones that the caller has just held.
+  // Replaces the cursors by ones that the caller has just protected.
   void Keep(Cursors cursors);
 
  private:

@@ -38,7 +38,7 @@ class Reporter {
   void SetProblem(const absl::Status& problem);
   void SetOutage(const absl::Status& outage);
   // Makes the last report, whose problem stays until the next run. Unless `stays_due`, the cluster
-  // expects no further marks.
+  // expects no further checkpoints.
   void End(const absl::Status& problem, bool stays_due);
 
  private:

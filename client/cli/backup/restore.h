@@ -22,12 +22,12 @@
 
 namespace rasputin::client::backup {
 
-// Restores below cluster version 15 did not close a kv collection, and marked it with this key
+// Restores below cluster version 15 did not close a kv collection, and wrote this key into it
 // until they had finished. Such a collection may still be stored in a cluster or a backup.
 inline constexpr char kUnfinishedKey[] = "!rasputin-restore-unfinished";
 
 struct RestoreOptions {
-  uint64_t at = 0;                       // 0 means the last mark.
+  uint64_t at = 0;                       // 0 means the last checkpoint.
   std::vector<std::string> collections;  // None means all.
   // Another name for the only collection, or one for each, with `*` for its own. It may be empty.
   std::string into;
@@ -59,16 +59,16 @@ struct Restored {
   bool begun = false;  // The cluster may have been changed.
   uint64_t checkpoint = 0;
   std::vector<std::string> collections;
-  // These were left out, because they were dropped at some time after the given mark. If one may
-  // still have existed at `mark`, the restore is incomplete.
+  // These were left out, because they were dropped at some time after the given checkpoint. If one
+  // may still have existed at `checkpoint`, the restore is incomplete.
   std::map<std::string, uint64_t> dropped;
-  // These were left out, because the backup was still copying their changes after the given mark.
+  // These were left out, because their saved changes end at the given checkpoint so far.
   std::map<std::string, uint64_t> behind;
   // These count rows and changes. The last two are not part of the first.
   uint64_t written = 0;
   uint64_t expired = 0;
   uint64_t leased = 0;
-  uint64_t leases = 0;  // Keyspaces have got so many back.
+  uint64_t leases = 0;  // Keyspaces have got this many back.
   // These keyspaces have their own authentication enabled again.
   std::vector<std::string> authenticating;
   // These sentences say what is left out. A restore is incomplete if that is still missing.
@@ -92,8 +92,8 @@ class RestoreSteps {
   virtual std::vector<type::v1::Collection> Collections() const = 0;
 };
 
-// `chosen` has the collections at `result->mark` by their names in the cluster. They must outlive
-// the steps, as must the reader, the options and the result.
+// `chosen` has the collections at `result->checkpoint` by their names in the cluster. They must
+// outlive the steps, as must the reader, the options and the result.
 std::unique_ptr<RestoreSteps> NewRestoreSteps(
     const ClientOptions& cluster, const BackupReader& reader, const RestoreOptions& options,
     const std::map<std::string, const SavedCollection*>& chosen, Restored* result);

@@ -91,8 +91,8 @@ absl::StatusOr<uint64_t> ChooseCheckpoint(const BackupReader& reader,
     }
     return std::max(checkpoint, last);
   }
-  // A date names the start of a millisecond. That of the first or the last mark means the
-  // checkpoint.
+  // A date names the start of a millisecond. If the first or the last checkpoint lies within that
+  // millisecond, the date means that checkpoint.
   for (const uint64_t checkpoint : {last, manifest.first_mark()}) {
     if (at == VersionAtMs(MsOfVersion(checkpoint))) return checkpoint;
   }

@@ -19,8 +19,8 @@ namespace rasputin::client::backup {
 absl::StatusOr<uint64_t> ChooseCheckpoint(const BackupReader& reader,
                                           const RestoreOptions& options);
 
-// Returns the collections at `result->mark` by their names in the cluster, and notes in `result`
-// what is missing.
+// Returns the collections at `result->checkpoint` by their names in the cluster, and notes in
+// `result` what is missing.
 absl::StatusOr<std::map<std::string, const SavedCollection*>> ChooseCollections(
     const Manifest& manifest, const RestoreOptions& options, Restored* result);
 

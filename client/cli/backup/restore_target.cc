@@ -292,7 +292,7 @@ absl::Status RestoreTarget::BeginInPlace() {
   if (status.ok() && options_.with_options &&
       (options.replication_factor() > 1 || !options.placement().required_labels().empty())) {
     status = AwaitPlacement(&cluster_->admin, name_, options);
-    // Only a restore that moves replicas itself needs the right to look at them.
+    // Only a restore that moves replicas itself needs the permission to look at them.
     const bool had_them = before.replication_factor() == options.replication_factor() &&
                           MessageDifferencer::Equivalent(before.placement(), options.placement());
     if (had_them && absl::IsPermissionDenied(status)) status = absl::OkStatus();

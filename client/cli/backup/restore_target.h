@@ -22,7 +22,7 @@ namespace rasputin::client::backup {
 
 class RestoreTarget {
  public:
-  // `origin` describes the restore point `mark`. The pointers must outlive the target.
+  // `origin` describes the restore point `checkpoint`. The pointers must outlive the target.
   RestoreTarget(Cluster* cluster, const RestoreOptions* options, std::string name,
                 const SavedCollection* saved, uint64_t checkpoint, std::string origin);
 
@@ -44,7 +44,7 @@ class RestoreTarget {
   const type::v1::Collection& collection() const { return collection_; }
   ItemCopier* copier() const { return copier_.get(); }  // It is null for kv.
   bool is_begun() const { return is_begun_; }
-  // Nodes may still answer its writes early.
+  // Nodes may still give its writes leader-only acknowledgements.
   bool was_async() const { return was_async_; }
   type::v1::CollectionOptions FinalOptions() const;
 

@@ -30,8 +30,8 @@ namespace rasputin::client::backup {
 
 class RetentionForecast {
  public:
-  // `options` are those that the collection will have. What had expired by `mark` does not count.
-  // `may_be_foreign` says that the collection may have had other options at `mark`.
+  // `options` are those that the collection will have. What had expired by `checkpoint` does not
+  // count. `may_be_foreign` says that the collection may have had other options at `checkpoint`.
   RetentionForecast(type::v1::CollectionType type, type::v1::CollectionOptions options,
                     bool may_be_foreign, uint64_t checkpoint, uint64_t now_ms)
       : type_(type),

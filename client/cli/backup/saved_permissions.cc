@@ -218,7 +218,7 @@ absl::Status CheckPermissionsFit(Auth* auth, const SavedRights& permissions) {
   return status;
 }
 
-// Stolen keys are refused before their users get any right back.
+// Stolen keys are refused before their users get any permission back.
 absl::StatusOr<uint64_t> RestorePermissions(Auth* auth, const SavedRights& permissions) {
   for (const type::v1::RefusedCertificate& key : permissions.refused()) {
     auth::v1::RefuseCertificateRequest request;

@@ -137,7 +137,7 @@ absl::StatusOr<bool> IsOfLostHistory(Source* source, const Manifest& old, const 
 
 // Gives an error if a restore or a follower uses the backup. A reader's clock may be a day behind.
 absl::Status CheckUnused(Archive* archive, uint64_t now) {
-  if (absl::Status vacant = AwaitTurn(archive); !vacant.ok()) return vacant;
+  if (absl::Status vacant = AwaitVacantPlace(archive); !vacant.ok()) return vacant;
   const absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
@@ -154,7 +154,7 @@ absl::StatusOr<bool> IsUnfinished(Archive* archive) {
   return manifests->size() == 1 && manifests->front() == kDraftName;
 }
 
-// The caller has awaited its turn.
+// The caller has called AwaitVacantPlace.
 absl::Status DeleteFilesOf(Archive* archive) {
   absl::StatusOr<std::vector<std::string>> names = archive->List();
   if (!names.ok()) return names.status();
@@ -200,7 +200,7 @@ absl::Status VanishedError(const Archive& place) {
 
 absl::StatusOr<std::unique_ptr<Archive>> Series::Begin() {
   absl::Status status = place_->Lock();
-  if (status.ok() && can_rename()) status = AwaitTurn(place_->Child(kUnfinishedName).get());
+  if (status.ok() && can_rename()) status = AwaitVacantPlace(place_->Child(kUnfinishedName).get());
   if (status.ok()) status = DeleteUnfinished();
   if (!status.ok()) return status;
   name_ = can_rename() ? kUnfinishedName : NameInSeries(LocalVersion());
@@ -260,7 +260,7 @@ absl::StatusOr<std::vector<std::pair<std::string, bool>>> Series::ListAlike(
                              place_->codec().encrypts() && !place_->storage()->is_folder();
     if (without_key) other = ReadManifest(OpenChild(name, without_key).get());
     // A backup that somebody has renamed is meant to stay. The backups of an empty new cluster, or
-    // of fewer collections, must not push out those that protected timestamp the data.
+    // of fewer collections, must not push out those that have the data.
     if (name != name_ && other.ok() &&
         (!can_rename() || name == NameInSeries(other->first_mark())) &&
         other->cluster_id() == manifest.cluster_id() &&
@@ -388,7 +388,7 @@ absl::Status Series::DeleteUnfinished() const {
     const std::unique_ptr<Archive> archive = place_->Child(name);
     absl::StatusOr<bool> is_unfinished = IsUnfinished(archive.get());
     if (is_unfinished.value_or(false)) {
-      if (absl::Status vacant = AwaitTurn(archive.get()); !vacant.ok()) return vacant;
+      if (absl::Status vacant = AwaitVacantPlace(archive.get()); !vacant.ok()) return vacant;
       // Its writer may have finished it meanwhile, and deleted the older ones.
       is_unfinished = IsUnfinished(archive.get());
     }
@@ -404,7 +404,7 @@ absl::Status Series::DeleteUnfinished() const {
 absl::Status Series::Delete(const std::string& name) const {
   if (can_rename()) return DeleteFolder(place_, name);
   const std::unique_ptr<Archive> archive = place_->Child(name);
-  if (absl::Status locked = AwaitTurn(archive.get()); !locked.ok()) return locked;
+  if (absl::Status locked = AwaitVacantPlace(archive.get()); !locked.ok()) return locked;
   return DeleteFilesOf(archive.get());
 }
 

@@ -1,4 +1,4 @@
-// The cluster that is being saved: lists its collections, holds their history, and copies rows.
+// The cluster that is being saved: lists its collections, protects their history, and copies rows.
 //
 // The class writes no manifest. It is thread-safe.
 
@@ -28,7 +28,7 @@ namespace rasputin::client::backup {
 
 using Cursors = std::vector<service::Cursor>;
 
-// Returns a cursor that only holds the history from `after` on.
+// Returns a cursor that only protects the history from `after` on.
 service::Cursor CursorOf(const type::v1::Collection& collection, uint64_t after);
 absl::Status StatusOfResult(const service::CursorResult& result);
 // [T-105] Returns whether a swap of names has caused the error.
@@ -53,11 +53,10 @@ class Source {
   // The options must outlive the source.
   Source(const ClientOptions& cluster, const BackupOptions* options);
 
-  // Returns 0 if the user lacks the right `inspect`, and sees no collection.
+  // Returns 0 if the user lacks the permission `inspect`, and sees no collection.
   absl::StatusOr<uint64_t> ClusterId();
-  // Lists those of the named collections that protected timestamp users' data at present. No name
-  // means all. Closed ones are left out, noted once, and added to `closed`, unless they are set
-  // aside.
+  // Lists the named collections that exist and are for users' data. No name means all. Closed ones
+  // are left out, noted once, and added to `closed`, unless they are set aside.
   absl::StatusOr<Collections> List(const std::vector<std::string>& names,
                                    std::set<std::string>* closed = nullptr);
   // Lists what the options choose. It notes once if that leaves out idempotency keys [T-97].
@@ -81,12 +80,12 @@ class Source {
   // Names each of the holes that `saved` does not have yet.
   void NoteHoles(const SavedCollection& saved, const std::vector<Hole>& holes) const;
 
-  // Copies the rows at a version that the caller holds. See CheckSame for errors.
+  // Copies the rows at a version that the caller protects. See CheckSame for errors.
   absl::StatusOr<Saved> CopyRows(const SavedCollection& saved, uint64_t at, PieceWriter* writer,
                                  const ShouldStop& should_stop);
 
-  // Repeats `attempt` while the cluster fails, until it has added no record for the time of the
-  // protected timestamp. A stop gives CANCELLED.
+  // Repeats `attempt` while the cluster fails, until it has added no record for as long as a
+  // protected timestamp lasts. A stop gives CANCELLED.
   absl::Status Persist(const ShouldStop& should_stop, PieceWriter* writer,
                        const std::function<absl::Status(const AddRecord&)>& attempt);
   absl::Status Persist(const ShouldStop& should_stop, const std::function<absl::Status()>& attempt);
@@ -114,7 +113,7 @@ class Source {
                          const AddRecord& add);
   // See DisownedWrites. A collection that cannot be saved gives false, since a restore knows that.
   absl::StatusOr<bool> Disowns(const std::string& name, uint64_t version);
-  // Waits until the limit allows so many bytes more.
+  // Waits until the limit allows this many bytes more.
   void Pace(uint64_t bytes, const ShouldStop& should_stop);
 
   const BackupOptions* const options_;

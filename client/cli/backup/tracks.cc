@@ -361,7 +361,7 @@ absl::Status Tracks::NoteUnseen(uint64_t until) {
     if (!sees_all.ok()) return sees_all.status();
     // The collection may also have lived between the poll and a list that came late.
     const bool is_late = std::chrono::steady_clock::now() > polled_at_ + kListDelayMax;
-    // For other users, each collection of a stranger looks like a gap.
+    // For other users, each collection of another tenant looks like a gap.
     if (*sees_all || listed_at_ == resumed_at_ || until > listed_at_ + VersionAtMs(kListGapMsMax))
       NotePause(listed_at_, is_late ? 0 : until, *sees_all, manifest_);
   }

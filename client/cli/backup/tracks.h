@@ -49,7 +49,7 @@ class Tracks {
   uint64_t closed_at() const { return closed_at_; }
   // The manifest has every collection that existed at this version.
   uint64_t listed_at() const { return listed_at_; }
-  // Returns cursors that protected timestamp all that is not saved yet.
+  // Returns cursors that protect all that is not saved yet.
   Cursors Unsaved() const;
 
  private:
@@ -57,7 +57,7 @@ class Tracks {
     uint64_t position() const { return saved->version() == 0 ? rows_at : saved->complete_to(); }
 
     SavedCollection* saved = nullptr;
-    uint64_t rows_at = 0;                      // Its missing rows are held at this version.
+    uint64_t rows_at = 0;                      // Its missing rows are protected at this version.
     std::shared_ptr<ChangeRecorder> recorder;  // A job has it for itself.
     std::future<absl::StatusOr<Saved>> job;
     uint64_t job_round = 0;

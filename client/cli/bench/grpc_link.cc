@@ -24,7 +24,7 @@
 namespace rasputin::client {
 namespace {
 
-// After so many events the worker starts new calls, so that the servers do not run dry.
+// After this many events the worker starts new calls, so that the servers do not run dry.
 constexpr int kEventsPerPoll = 32;
 constexpr int kConnectPatienceSeconds = 5;
 constexpr int kReconnectMs = 200;

@@ -23,7 +23,7 @@ namespace rasputin::client {
 using LoopClock = std::chrono::steady_clock;
 
 struct LoadOptions {
-  uint32_t connections = 4;  // So many go to each address that is used.
+  uint32_t connections = 4;  // This many go to each address that is used.
   uint32_t threads = 1;      // At most one runs for each connection.
   bool pipeline = false;     // Operations travel in batches, except for scans.
   bool request_ids = false;
@@ -57,10 +57,10 @@ struct LoopResult {
   Histogram latency;
   // For each split, this is the longest latency of an operation that began in its interval.
   std::vector<uint64_t> split_stalls_ns;
-  size_t ranges = 0;       // The directory listed so many when it was last read.
+  size_t ranges = 0;       // The directory listed this many when it was last read.
   uint64_t conflicts = 0;  // So often a transfer began again within the counted time.
-  uint64_t events = 0;     // All subscribers together got so many changes within the counted time.
-  Histogram delay;         // It runs from the start of a set to its arrival at a subscriber.
+  uint64_t events = 0;  // All subscribers together got this many changes within the counted time.
+  Histogram delay;      // It runs from the start of a set to its arrival at a subscriber.
 };
 
 // Only the atomic fields and the routes change while the loop runs.

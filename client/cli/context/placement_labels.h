@@ -1,7 +1,7 @@
 // Reads and shows --require and --prefer-leaders, and says where a preference is not met.
 //
-// The remarks cost further calls. They are left out if one of those fails, such as for want of
-// permissions.
+// The remarks cost further calls. If one of those fails, for example because the user lacks a
+// permission, the remark is left out.
 
 #ifndef RASPUTIN_CLIENT_CLI_CONTEXT_PLACEMENT_LABELS_H_
 #define RASPUTIN_CLIENT_CLI_CONTEXT_PLACEMENT_LABELS_H_

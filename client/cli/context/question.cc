@@ -44,7 +44,7 @@ std::optional<int> Confirm(const Context& context, const std::function<Loss()>& 
   const Loss loss = measure();
   if (MayAsk(context) && absl::IsNotFound(loss.uncounted))
     return context.Fail(loss.uncounted, false);
-  // Removing data needs neither the right to read it nor, for a drop, a quorum of its ranges.
+  // Removing data needs neither the permission to read it nor, for a drop, a quorum of its ranges.
   if (!loss.uncounted.ok())
     context.Note(absl::StrCat("the amount is not known: ", loss.uncounted.message()));
   if (!MayAsk(context)) {

@@ -38,7 +38,7 @@ class TextInput {
   // Returns the text that has arrived, and waits until that has `bytes_min` bytes or is all. It is
   // valid until the next call.
   absl::string_view Ahead(size_t bytes_min = 1);
-  // Passes over so many bytes of Ahead.
+  // Passes over this many bytes of Ahead.
   void Skip(size_t bytes) { at_ += bytes; }
 
   // The bytes went through iconv. Otherwise they come as they are, even if they are no UTF-8.

@@ -42,7 +42,7 @@ class EtcdSource {
 
   // These reads are linearizable.
   absl::StatusOr<int64_t> PresentRevision();
-  // It needs the right to read all keys. With 0, it counts the present ones.
+  // It needs the permission to read all keys. With 0, it counts the present ones.
   absl::StatusOr<uint64_t> CountKeys(int64_t revision);
   // Returns a few MiB of the present keys from `start` on. An empty `start` means the first key.
   absl::StatusOr<etcdserverpb::RangeResponse> ReadPage(const std::string& start);

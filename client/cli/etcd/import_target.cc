@@ -184,7 +184,7 @@ absl::StatusOr<keyspace::v1::DescribeResponse> ImportTarget::Describe() const {
 
 absl::StatusOr<keyspace::v1::DumpResponse> ImportTarget::ReadPage(const std::string& start) const {
   absl::StatusOr<keyspace::v1::DumpResponse> page = keyspace::v1::DumpResponse();
-  // A first attempt needs no right to read the keyspace.
+  // A first attempt needs no permission to read the keyspace.
   if (!may_hold_data_) return page;
   keyspace::v1::DumpRequest request;
   request.set_resume_key(start);

@@ -22,7 +22,7 @@ namespace rasputin::client::etcd {
 inline constexpr uint64_t kKeyspaceKeyBytesMax = 3 << 19;
 inline constexpr uint64_t kKeyspaceRequestBytesMax = 32 << 20;
 
-// Returns the sentence for so many keys that name a lease which etcd lacks.
+// Returns the sentence for this many keys that name a lease which etcd lacks.
 std::string OrphanedKeysText(uint64_t keys);
 
 class ImportTarget {

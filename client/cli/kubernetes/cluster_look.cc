@@ -1,4 +1,4 @@
-// Implements cluster_look.h with calls that need only the right to inspect.
+// Implements cluster_look.h with calls that need only the permission to inspect.
 
 #include "client/cli/kubernetes/cluster_look.h"
 

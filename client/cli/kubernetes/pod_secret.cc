@@ -20,7 +20,7 @@ namespace rasputin::client::kubernetes {
 namespace {
 
 constexpr char kKeyOfSecret[] = "secret";
-constexpr char kKeyOfSecuredMark[] = "secured";
+constexpr char kKeyOfSecuredMarker[] = "secured";
 
 absl::Status NoAnswerAbout(const std::string& object, const absl::Status& error) {
   return {error.code(),
@@ -45,7 +45,7 @@ std::string HowToUndo(const std::string& name) {
 
 // Returns why a volume without a copy may not make the secret. The ConfigMap has been read.
 absl::Status CheckSecretMayBeMade(const PodSecret& pod, const SharedRecord& config_map) {
-  if (config_map.Value(kKeyOfSecuredMark).has_value()) {
+  if (config_map.Value(kKeyOfSecuredMarker).has_value()) {
     // A restart would do it too, but the hook holds that back while another pod is down.
     return absl::FailedPreconditionError(absl::StrCat(
         "the Secret ", pod.name,
@@ -118,10 +118,10 @@ absl::StatusOr<std::string> PrepareSecret(const PodSecret& pod) {
         "delete this pod's PVC and the pod instead"));
   }
 
-  // The mark must precede the first copy. Later starts only repair it, if they can.
+  // The marker must precede the first copy. Later starts only repair it, if they can.
   SharedRecord config_map(pod.ask_for_config_map);
   absl::Status marked = config_map.Read();
-  if (marked.ok()) marked = config_map.SetOnce(kKeyOfSecuredMark, "true");
+  if (marked.ok()) marked = config_map.SetOnce(kKeyOfSecuredMarker, "true");
   if (!marked.ok() && !own.ok()) return NoAnswerAbout("the ConfigMap", marked);
 
   // A node must be able to start on a full disk.

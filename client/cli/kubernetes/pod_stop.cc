@@ -141,7 +141,7 @@ class DepartureWait {
       return End(who + " left the cluster, so this pod stops.", "pod-store-removed");
     }
     const std::string name = absl::StrCat("Store ", own->id);
-    if (fate_ == Fate::kWanted) return TakeTurn(view);
+    if (fate_ == Fate::kWanted) return RestartInOrder(view);
     Report(own->decommissioning
                ? absl::StrCat(name, " still has replicas of ", own->ranges, " ranges.",
                               view.obstacle.empty() ? "" : " ", view.obstacle)
@@ -152,7 +152,7 @@ class DepartureWait {
   // Kubernetes cannot take a deletion back, so each pod restarts. Two at once could be the majority
   // of a range. A store stays marked until it is back and has caught up, so the marks give an
   // order. The ids of pods with several stores interleave, so those go by their names.
-  std::optional<absl::Status> TakeTurn(const ClusterView& view) {
+  std::optional<absl::Status> RestartInOrder(const ClusterView& view) {
     for (const StoreView& store : view.stores) {
       if (!store.decommissioning || IsOfPod(store, view)) continue;
       if (std::tie(store.node, store.id) < std::tie(view.own_node, view.own_store)) continue;

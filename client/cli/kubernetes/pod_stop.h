@@ -1,7 +1,7 @@
 // Holds back the stop of a pod until its stores have left the cluster, if the pod is scaled away.
 // A pod that only restarts is held back while a store of another pod is down, or another pod stops.
 //
-// It changes nothing in the cluster, and needs only the right to inspect. It creates the file
+// It changes nothing in the cluster, and needs only the permission to inspect. It creates the file
 // LEAVING, and the pod's node does the rest; server/node/membership/departure.h describes that. So
 // it may be killed or repeated at any moment. It blocks, and is for one thread.
 

@@ -57,8 +57,7 @@ class Storage {
   // next Swap takes effect. It needs no lock.
   virtual absl::Status Write(const std::string& name, absl::string_view bytes) = 0;
   // Creates or replaces a file atomically and durably, after Lock. Gives ALREADY_EXISTS if the file
-  // has
-  // neither `bytes` nor `expected`, where nullopt stands for none. Of two creations only one
+  // has neither `bytes` nor `expected`, where nullopt stands for none. Of two creations only one
   // succeeds.
   virtual absl::Status Swap(const std::string& name, const std::optional<std::string>& expected,
                             absl::string_view bytes) = 0;

@@ -27,7 +27,7 @@
 #include "client/cli/commands/backup/backup_flags.h"
 #include "client/cli/commands/backup/backup_permissions.h"
 #include "client/cli/commands/commands.h"
-#include "client/cli/context/admin_right.h"
+#include "client/cli/context/admin_permission.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/context/interrupt.h"
 #include "client/cli/context/progress.h"
@@ -176,15 +176,15 @@ int FailUnlessWhole(const Context& context, const Manifest& manifest) {
 int Describe(const Context& context, backup::Archive* archive, const Manifest& manifest,
              backup::Amounts amounts) {
   Json json = {{"encrypted", archive->codec().encrypts()}, {"bases", manifest.bases_size()}};
-  SetLastPoint(&json, "first_", manifest.first_mark());
-  SetLastPoint(&json, "last_", manifest.last_mark());
+  SetCheckpointFields(&json, "first_", manifest.first_mark());
+  SetCheckpointFields(&json, "last_", manifest.last_mark());
   std::vector<Columns> rows;
-  std::string marks =
+  std::string checkpoints =
       absl::StrCat("first restore point ", CheckpointText(manifest.first_mark()),
                    "\nlast restore point  ", CheckpointText(manifest.last_mark()), "\n");
   const uint64_t latest = std::max(manifest.last_mark(), manifest.partial_mark());
   if (latest > manifest.last_mark())
-    absl::StrAppend(&marks, "some collections reach to ", CheckpointText(latest), "\n");
+    absl::StrAppend(&checkpoints, "some collections reach to ", CheckpointText(latest), "\n");
   for (const backup::SavedCollection& saved : manifest.collections()) {
     const uint64_t first =
         std::max({saved.version(), saved.absent_at() + 1, manifest.first_mark()});
@@ -192,27 +192,27 @@ int Describe(const Context& context, backup::Archive* archive, const Manifest& m
     if (last < first) continue;
     const std::string& name = saved.collection().name();
     rows.push_back(SavedColumns(saved, amounts[saved.number()]));
-    SetLastPoint(&rows.back().json(), "first_", first);
-    SetLastPoint(&rows.back().json(), "last_", last);
+    SetCheckpointFields(&rows.back().json(), "first_", first);
+    SetCheckpointFields(&rows.back().json(), "last_", last);
     if (first > manifest.first_mark())
-      absl::StrAppend(&marks, name, " is saved from ", CheckpointText(first), "\n");
+      absl::StrAppend(&checkpoints, name, " is saved from ", CheckpointText(first), "\n");
     if (saved.dropped())
-      absl::StrAppend(&marks, name, " was dropped after ", CheckpointText(last), "\n");
+      absl::StrAppend(&checkpoints, name, " was dropped after ", CheckpointText(last), "\n");
     const auto follows_on = [&saved](const backup::SavedCollection& next) {
       return next.collection().id() == saved.collection().id() &&
              next.version() == saved.complete_to() + 1;
     };
     if (saved.interrupted() &&
         std::none_of(manifest.collections().begin(), manifest.collections().end(), follows_on))
-      absl::StrAppend(&marks, name, " has a gap after ", CheckpointText(last), "\n");
+      absl::StrAppend(&checkpoints, name, " has a gap after ", CheckpointText(last), "\n");
   }
   const Printout table = TableOf(std::move(rows), SavedColumns({}, {}));
   if (!table.json.empty()) json["collections"] = table.json;
-  marks += DescribeLacks(manifest, &json);
+  checkpoints += DescribeLacks(manifest, &json);
   const absl::StatusOr<std::string> permissions =
       DescribeSavedPermissions(archive, manifest, &json);
   if (!permissions.ok()) return context.FailTransfer(permissions.status());
-  const int code = context.Print({json, table.text + marks + *permissions});
+  const int code = context.Print({json, table.text + checkpoints + *permissions});
   return code == kDone ? FailUnlessWhole(context, manifest) : code;
 }
 
@@ -277,7 +277,7 @@ class BackupCommand {
   // [T-106] The disk of the backup may not be mounted, or two backups may have one name.
   absl::Status CheckMayBeEmpty() const {
     const auto found = backup::FindListed(context_.options, report_.name());
-    // A node of an earlier release lists backups only for a user with the right `inspect`.
+    // A node of an earlier release lists backups only for a user with the permission `inspect`.
     if (absl::IsPermissionDenied(found.status())) return absl::OkStatus();
     if (!found.ok() || !found->has_value()) return found.status();
     const backup::service::Backup& listed = **found;
@@ -297,7 +297,7 @@ class BackupCommand {
     if (!keep.ok()) return keep.status();
     keep_ = *keep;
     options_.should_stop = [] { return Interrupt::signal().load() != 0; };
-    options_.on_note = [this](const std::string& sentence) { NoteInTurn(context_, sentence); };
+    options_.on_note = [this](const std::string& sentence) { NoteUnderLock(context_, sentence); };
     backup::Archive::Options patience;
     patience.patience = options_.follow ? kFollowerPatience : options_.hold;
     if (options_.follow) patience.first_patience = kFollowerFirstPatience;
@@ -326,7 +326,7 @@ class BackupCommand {
     if (context_.options.uses_tls()) {
       const auto me = Auth(context_.options).WhoAmI();
       if (!me.ok()) return me.status();
-      taker = {me->user(), HasAdminRight(*me)};
+      taker = {me->user(), HasAdminPermission(*me)};
     }
     backup::Series series(place_.get(), &source, taker, context_.line.Has("without-rights"));
     absl::StatusOr<std::unique_ptr<backup::Archive>> child = series.Begin();
@@ -379,7 +379,7 @@ class BackupCommand {
       progress.End();
       context_.status_line->ExpectSilence();
       Json json;
-      SetLastPoint(&json, "", manifest.last_mark());
+      SetCheckpointFields(&json, "", manifest.last_mark());
       *context_.streams.out << (context_.json ? json.dump()
                                               : "mark " + CheckpointText(manifest.last_mark()))
                             << std::endl;

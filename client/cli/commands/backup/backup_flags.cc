@@ -33,7 +33,7 @@ absl::Status ReadCollectionNames(const CommandLine& line, std::vector<std::strin
   return absl::OkStatus();
 }
 
-void NoteInTurn(const Context& context, const std::string& sentence) {
+void NoteUnderLock(const Context& context, const std::string& sentence) {
   static std::mutex mutex;
   const std::lock_guard<std::mutex> lock(mutex);
   context.Note(sentence);
@@ -49,8 +49,9 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const Context& cont
     options.codec = *codec;
   }
   options.on_outage = [&context, also = options.on_outage](const absl::Status& outage) {
-    NoteInTurn(context, outage.ok() ? "the storage answers again"
-                                    : absl::StrCat("waiting for the storage: ", outage.message()));
+    NoteUnderLock(context, outage.ok()
+                               ? "the storage answers again"
+                               : absl::StrCat("waiting for the storage: ", outage.message()));
     also(outage);
   };
   return std::make_unique<backup::Archive>(*std::move(place), std::move(options));
@@ -62,9 +63,9 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenForReading(const Context& c
   return OpenArchive(context, options);
 }
 
-void SetLastPoint(Json* json, const std::string& prefix, uint64_t mark) {
-  (*json)[prefix + "mark"] = absl::StrCat(mark);
-  (*json)[prefix + "time"] = backup::DateOf(mark);
+void SetCheckpointFields(Json* json, const std::string& prefix, uint64_t checkpoint) {
+  (*json)[prefix + "mark"] = absl::StrCat(checkpoint);
+  (*json)[prefix + "time"] = backup::DateOf(checkpoint);
 }
 
 }  // namespace rasputin::client

@@ -1,6 +1,6 @@
 // The flags, notes and errors that `backup`, `verify-backup` and `restore` have in common.
 //
-// The errors of the flags are those of usage. Only NoteInTurn is thread-safe.
+// The errors of the flags are those of usage. Only NoteUnderLock is thread-safe.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMANDS_BACKUP_BACKUP_FLAGS_H_
 #define RASPUTIN_CLIENT_CLI_COMMANDS_BACKUP_BACKUP_FLAGS_H_
@@ -23,9 +23,9 @@ absl::StatusOr<std::unique_ptr<backup::Archive>> OpenArchive(const Context& cont
                                                              backup::Archive::Options options);
 absl::StatusOr<std::unique_ptr<backup::Archive>> OpenForReading(const Context& context);
 
-void NoteInTurn(const Context& context, const std::string& sentence);
+void NoteUnderLock(const Context& context, const std::string& sentence);
 // Sets the fields PREFIXmark and PREFIXtime.
-void SetLastPoint(Json* json, const std::string& prefix, uint64_t mark);
+void SetCheckpointFields(Json* json, const std::string& prefix, uint64_t checkpoint);
 
 }  // namespace rasputin::client
 

@@ -24,14 +24,15 @@ const char* CommandStateOf(const ListedBackup& one) {
   constexpr uint64_t kSilenceMsMax = 60'000;
   if (!one.running()) return "ended";
   // The age tells the cluster's time, from which this machine's may differ.
-  const uint64_t mark_ms = std::min<uint64_t>(one.last_mark() >> 16, one.last_report_ms());
-  const uint64_t now_ms = one.age_ms() + (one.last_mark() == 0 ? one.first_report_ms() : mark_ms);
+  const uint64_t checkpoint_ms = std::min<uint64_t>(one.last_mark() >> 16, one.last_report_ms());
+  const uint64_t now_ms =
+      one.age_ms() + (one.last_mark() == 0 ? one.first_report_ms() : checkpoint_ms);
   if (now_ms >= one.last_report_ms() + kSilenceMsMax) return "silent";
   return one.follows() ? "following" : "running";
 }
 
 Columns ListedBackupColumns(const ListedBackup& one) {
-  const auto mark = [](uint64_t at) { return at == 0 ? Json() : Json(absl::StrCat(at)); };
+  const auto checkpoint = [](uint64_t at) { return at == 0 ? Json() : Json(absl::StrCat(at)); };
   const auto time = [](uint64_t at) { return at == 0 ? Json() : Json(backup::DateOf(at)); };
   const uint64_t limit_ms = one.overdue_after_ms();
   const bool overdue = limit_ms != 0 && one.age_ms() >= limit_ms;
@@ -41,9 +42,9 @@ Columns ListedBackupColumns(const ListedBackup& one) {
       .Field("name_crc32", api::Crc32(one.name()))
       .Field("collections", one.collections())
       .Add("COMMAND", "command", CommandStateOf(one))
-      .Field("first_mark", mark(one.first_mark()))
+      .Field("first_mark", checkpoint(one.first_mark()))
       .Field("first_time", time(one.first_mark()))
-      .Field("last_mark", mark(one.last_mark()))
+      .Field("last_mark", checkpoint(one.last_mark()))
       .Add("LAST MARK", "last_time", time(one.last_mark()))
       .Add("AGE", "age_ms", one.age_ms(), TimeText(one.age_ms() / 1000))
       .Field("overdue_after_ms", limit_ms)

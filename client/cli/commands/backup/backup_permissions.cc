@@ -9,12 +9,12 @@
 #include "client/cli/backup/cluster.h"
 #include "client/cli/backup/keyspace_client.h"
 #include "client/cli/backup/saved_permissions.h"
-#include "client/cli/context/admin_right.h"
+#include "client/cli/context/admin_permission.h"
 
 namespace rasputin::client {
 namespace {
 
-// Marks must go on while the meta range is down.
+// Checkpoints must go on while the meta range is down.
 constexpr std::chrono::seconds kFollowedPermissionsWait{2};
 constexpr std::chrono::seconds kFollowedPermissionsPause{20};
 // The file is read again this often, which finds out if it is missing or cannot be read.
@@ -43,7 +43,7 @@ absl::StatusOr<std::string> FindKeyspaceWithDeniedUsers(const ClientOptions& opt
     if (!keyspace.has_value()) {
       const auto me = Auth(options).WhoAmI();
       if (!me.ok()) return me.status();
-      if (HasAdminRight(*me)) break;
+      if (HasAdminPermission(*me)) break;
       keyspace.emplace(options, "");
     }
     keyspace->Rename(saved.collection().name());
@@ -69,7 +69,7 @@ absl::Status PermissionsBackup::Begin() {
   Auth auth(context_.options);
   const auto me = auth.WhoAmI();
   if (!me.ok()) return me.status();
-  if (HasAdminRight(*me)) {
+  if (HasAdminPermission(*me)) {
     Enable();
     return auth.ReadRightsState().status();
   }

@@ -1,5 +1,4 @@
-// The permissions in the commands `backup`, `verify-backup` and `restore`: their flags and their
-// words.
+// Reads the flags and words the results of permissions in `backup`, `verify-backup` and `restore`.
 //
 // client/cli/backup/saved_permissions.h does the work. The classes are not thread-safe.
 
@@ -27,8 +26,8 @@ class PermissionsBackup {
   // Decides whether permissions are saved, and says so if the caller may not. Call it first.
   absl::Status Begin();
   // Call it once the backup is known to have permissions. They are then kept up to date whatever
-  // Begin has decided, because old ones would revive revoked tokens. With --without-rights it
-  // warns.
+  // Begin has decided, because old ones would revive revoked tokens. It warns if the user has given
+  // --without-rights.
   void KeepUpToDate();
   // Brings the archive up to date. `cluster_id` is that of the manifest.
   absl::Status Save(backup::Archive* archive, uint64_t cluster_id);
@@ -58,8 +57,7 @@ class PermissionsBackup {
   absl::Status keyspace_problem_;
 };
 
-// Returns a line about the permissions of a backup, and adds them to `json`. Without any it returns
-// "".
+// Returns a line about a backup's permissions, or "" if it has none. It adds them to `json`.
 absl::StatusOr<std::string> DescribeSavedPermissions(backup::Archive* archive,
                                                      const backup::Manifest& manifest, Json* json);
 

@@ -67,19 +67,19 @@ absl::Status ReadRestoreOptions(const CommandLine& line, backup::RestoreOptions*
   return usage;
 }
 
-// Notes the collections with the latest marks, and returns the names of all.
-Json NoteLeftOut(const Context& context, const std::map<std::string, uint64_t>& marks,
+// Notes the collections with the latest checkpoints, and returns the names of all.
+Json NoteLeftOut(const Context& context, const std::map<std::string, uint64_t>& checkpoints,
                  decltype(&backup::DroppedText) text_of) {
   Json names = Json::array();
   std::multimap<uint64_t, std::string> latest;
-  for (const auto& [name, mark] : marks) {
+  for (const auto& [name, checkpoint] : checkpoints) {
     names.push_back(name);
-    latest.emplace(mark, name);
+    latest.emplace(checkpoint, name);
     if (latest.size() > kLeftOutNotesMax) latest.erase(latest.begin());
   }
-  for (const auto& [mark, name] : latest) context.Note(text_of(name, mark));
-  if (marks.size() > latest.size()) {
-    context.Note(absl::StrCat("the same is true of ", marks.size() - latest.size(),
+  for (const auto& [checkpoint, name] : latest) context.Note(text_of(name, checkpoint));
+  if (checkpoints.size() > latest.size()) {
+    context.Note(absl::StrCat("the same is true of ", checkpoints.size() - latest.size(),
                               " more collections; `rasputin verify-backup` lists them"));
   }
   return names;
@@ -92,7 +92,7 @@ std::string DescribeLosses(const backup::RestoredLosses& losses, bool dry_run, J
   for (const backup::RestoredLoss& one : losses.collections) {
     const uint64_t age_ms = MsOfVersion(one.lost_at - std::min(one.checkpoint, one.lost_at));
     Json entry = {{"name", one.name}, {"age_ms", age_ms}, {"set_aside", one.set_aside}};
-    SetLastPoint(&entry, "", one.checkpoint);
+    SetCheckpointFields(&entry, "", one.checkpoint);
     (*json)["lost"].push_back(std::move(entry));
     absl::StrAppend(&text, dry_run ? "would restore" : "restored", " the lost ranges of ", one.name,
                     " as of ", CheckpointText(one.checkpoint), ", ", TimeText(age_ms / 1000),
@@ -130,7 +130,7 @@ std::string DescribeRestored(const Context& context, const backup::RestoredLosse
                         absl::StrJoin(restored.collections, ", "), " at restore point ",
                         CheckpointText(restored.checkpoint), "\n");
   }
-  SetLastPoint(json, "", restored.checkpoint);
+  SetCheckpointFields(json, "", restored.checkpoint);
   if (!dry_run) {
     absl::StrAppend(&text, restored.written,
                     " rows and changes written; left out: ", restored.expired, " expired, ",

@@ -68,7 +68,7 @@ int HoldUpgrade(const Context& context, bool release) {
   json["released"] = release;
   json["saved_store_ids"] = std::vector<uint64_t>(saved.begin(), saved.end());
   json["failures"] = std::vector<std::string>(failures.begin(), failures.end());
-  context.Write(json, saved.empty() ? "" : HoldResultText(*response, release));
+  context.Write(json, saved.empty() ? "" : PauseResultText(*response, release));
   for (const std::string& failure : failures) context.Note("warning: " + Printable(failure));
   // One store is enough for a pause, so one that has missed the release may keep it.
   if (!saved.empty()) return release && !failures.empty() ? kNo : kDone;
@@ -96,8 +96,8 @@ int ShowUpgrade(const Context& context) {
   const uint32_t version = response->upgrade().cluster_version();
   std::vector<std::string> sentences = UpgradeWarnings(*response);
   const bool finished = sentences.empty();
-  const std::vector<uint64_t> held = HeldStores(*response);
-  if (finished && !held.empty()) sentences.push_back(HoldText(held));
+  const std::vector<uint64_t> held = PausedStores(*response);
+  if (finished && !held.empty()) sentences.push_back(UpgradePauseText(held));
   Json json = UpgradeJson(*response);
   const Printout stores = ListOf(response->stores(), [&](const admin::v1::StoreStatus& one) {
     return StoreColumns(one.store())
@@ -173,7 +173,7 @@ int AwaitAllEndpoints(const Context& context, uint64_t cluster_id) {
     found = AskEndpointsForClusters(options);
   }
   std::vector<std::string> outside = found.uninitialized;
-  for (const auto& stranger : found.strangers) outside.push_back(stranger.text());
+  for (const auto& refusal : found.refusals) outside.push_back(refusal.text());
   if (!found.mixed.ok()) outside.emplace_back(found.mixed.message());
   for (const std::string& sentence : outside) context.Note(Printable(sentence));
   if (!outside.empty()) {

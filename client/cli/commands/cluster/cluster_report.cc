@@ -103,7 +103,7 @@ Json UpgradeJson(const admin::v1::GetStatusResponse& status) {
       upgrade.has_finishes_in_seconds() ? Json(upgrade.finishes_in_seconds()) : Json();
   json["obstacles"] = upgrade.obstacles();
   json["holding_store_ids"] = upgrade.holding_store_ids();
-  json["held_store_ids"] = HeldStores(status);
+  json["held_store_ids"] = PausedStores(status);
   json["prepared_store_ids"] = upgrade.prepared_store_ids();
   return json;
 }
@@ -133,7 +133,7 @@ Json SecurityJson(const admin::v1::StoreStatus& store) {
   return json;
 }
 
-std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status) {
+std::vector<uint64_t> PausedStores(const admin::v1::GetStatusResponse& status) {
   const uint32_t version = std::max(status.upgrade().cluster_version(), 1U);
   std::vector<uint64_t> held;
   for (const admin::v1::StoreStatus& one : status.stores()) {
@@ -142,12 +142,12 @@ std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status) {
   return held;
 }
 
-std::string HoldText(const std::vector<uint64_t>& stores) {
+std::string UpgradePauseText(const std::vector<uint64_t>& stores) {
   return absl::StrCat("an operator's hold at ", StoreIdsText(stores),
                       " keeps the way back open; `rasputin cluster upgrade --release` ends it");
 }
 
-std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool release) {
+std::string PauseResultText(const admin::v1::HoldUpgradeResponse& response, bool release) {
   const admin::v1::UpgradeStatus& upgrade = response.upgrade();
   const std::string stores = StoreIdsText(response.saved_store_ids());
   if (!release) {
@@ -175,7 +175,7 @@ std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& sta
       upgrade.newest_version(),
       " is unfinished; `rasputin cluster upgrade --finish` ends it and closes the way back")};
   for (const std::string& obstacle : upgrade.obstacles()) warnings.push_back(Show(obstacle, false));
-  const std::vector<uint64_t> held = HeldStores(status);
+  const std::vector<uint64_t> held = PausedStores(status);
   std::vector<uint64_t> flagged;
   for (const admin::v1::StoreStatus& one : status.stores()) {
     const uint64_t id = one.store().store_id();
@@ -190,7 +190,7 @@ std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& sta
                      "; the way back is closed at ", StoreIdsText(upgrade.prepared_store_ids())));
     return warnings;
   }
-  if (!held.empty()) warnings.push_back(HoldText(held));
+  if (!held.empty()) warnings.push_back(UpgradePauseText(held));
   if (!flagged.empty()) {
     warnings.push_back(absl::StrCat("--finish-upgrade-after-seconds=0 at ", StoreIdsText(flagged),
                                     " keeps the way back open"));

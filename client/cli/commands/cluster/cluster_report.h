@@ -19,11 +19,11 @@ Json UpgradeJson(const admin::v1::GetStatusResponse& status);
 Json SecurityJson(const admin::v1::StoreStatus& store);
 
 // Returns the stores that `cluster upgrade --hold` has paused.
-std::vector<uint64_t> HeldStores(const admin::v1::GetStatusResponse& status);
+std::vector<uint64_t> PausedStores(const admin::v1::GetStatusResponse& status);
 // Returns a sentence on a pause at these stores, of which there must be one.
-std::string HoldText(const std::vector<uint64_t>& stores);
+std::string UpgradePauseText(const std::vector<uint64_t>& stores);
 // Returns a line on a pause or release that some store has saved.
-std::string HoldResultText(const admin::v1::HoldUpgradeResponse& response, bool release);
+std::string PauseResultText(const admin::v1::HoldUpgradeResponse& response, bool release);
 
 // Returns sentences on an unfinished upgrade, or none if there is no such upgrade.
 std::vector<std::string> UpgradeWarnings(const admin::v1::GetStatusResponse& status);

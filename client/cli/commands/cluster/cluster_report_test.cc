@@ -1,4 +1,4 @@
-// What is said about holds of an upgrade, and about plaintext.
+// What is said about pauses of an upgrade, and about plaintext.
 
 #include "client/cli/commands/cluster/cluster_report.h"
 
@@ -25,18 +25,18 @@ TEST(UpgradeWarnings, TellAnOperatorsHoldFromTheFlag) {
     if (id != 3) upgrade->add_holding_store_ids(id);
   }
   status.mutable_stores(0)->mutable_version()->set_held_at(2);
-  status.mutable_stores(2)->mutable_version()->set_held_at(1);  // That hold is over.
+  status.mutable_stores(2)->mutable_version()->set_held_at(1);  // That pause is over.
   EXPECT_THAT(UpgradeWarnings(status),
               ElementsAre(HasSubstr("is unfinished"), HasSubstr("hold at store 1 keeps"),
                           HasSubstr("--finish-upgrade-after-seconds=0 at store 2 keeps")));
   EXPECT_EQ(UpgradeJson(status)["held_store_ids"].dump(), "[1]");
 }
 
-TEST(HoldResultText, SaysWhoStillKeepsTheVersionAfterARelease) {
+TEST(PauseResultText, SaysWhoStillKeepsTheVersionAfterARelease) {
   admin::v1::HoldUpgradeResponse response;
   response.add_saved_store_ids(1);
   response.mutable_upgrade()->add_holding_store_ids(2);
-  EXPECT_THAT(HoldResultText(response, /*release=*/true),
+  EXPECT_THAT(PauseResultText(response, /*release=*/true),
               HasSubstr("ended at store 1; the version is still kept by store 2"));
 }
 

@@ -1,5 +1,5 @@
 // See target_file.h. All work is relative to an open folder, so a link that appears meanwhile leads
-// nowhere. A mark is a symbolic link whose text is the version, because that is written at once.
+// nowhere. A marker is a symbolic link whose text is the version, because that is written at once.
 
 #include "client/cli/commands/collections/target_file.h"
 
@@ -51,7 +51,7 @@ absl::Status InTheWay(const std::string& path, const struct stat& there) {
 
 TargetFile::~TargetFile() {
   if (draft_.empty() || keeps_) return;
-  if (marked_) unlinkat(folder_.fd(), MarkName().c_str(), 0);
+  if (marked_) unlinkat(folder_.fd(), MarkerName().c_str(), 0);
   unlinkat(folder_.fd(), draft_.c_str(), 0);
 }
 
@@ -171,20 +171,20 @@ bool TargetFile::OpenLastingDraft() {
   file_ = std::move(file);
   draft_ = draft;
   std::array<char, 24> text{};
-  const ssize_t size = readlinkat(folder_.fd(), MarkName().c_str(), text.data(), text.size());
+  const ssize_t size = readlinkat(folder_.fd(), MarkerName().c_str(), text.data(), text.size());
   marked_ = size > 0;
   if (marked_ && absl::SimpleAtoi({text.data(), static_cast<size_t>(size)}, &kept_version_))
     kept_bytes_ = static_cast<uint64_t>(opened.st_size);
   return true;
 }
 
-std::string TargetFile::MarkName() const {
+std::string TargetFile::MarkerName() const {
   return absl::StrCat(absl::StripSuffix(draft_, kDraftSuffix), ".version", kDraftSuffix);
 }
 
 absl::Status TargetFile::Clear() {
   kept_bytes_ = 0;
-  if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkName().c_str(), 0);
+  if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkerName().c_str(), 0);
   // Truncating an empty file would make ext4 write it out when it is closed.
   return Check(draft_.empty() || lseek(file_.fd(), 0, SEEK_END) == 0 ||
                ftruncate(file_.fd(), 0) == 0);
@@ -192,7 +192,7 @@ absl::Status TargetFile::Clear() {
 
 void TargetFile::Mark(uint64_t version) {
   marked_ = is_lasting_ &&
-            symlinkat(absl::StrCat(version).c_str(), folder_.fd(), MarkName().c_str()) == 0;
+            symlinkat(absl::StrCat(version).c_str(), folder_.fd(), MarkerName().c_str()) == 0;
 }
 
 absl::Status TargetFile::Write(absl::string_view bytes) {
@@ -212,7 +212,7 @@ void TargetFile::SetTime(uint64_t version) const {
 
 absl::Status TargetFile::Finish() {
   if (draft_.empty()) return absl::OkStatus();
-  if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkName().c_str(), 0);
+  if (std::exchange(marked_, false)) unlinkat(folder_.fd(), MarkerName().c_str(), 0);
   if (old_.has_value()) {
     const LocalFile old(openat(folder_.fd(), name_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
     if (old.is_open() && !api::CopyOwnerAndPermissions(old.fd(), file_.fd())) return CopyInPlace();

@@ -1,8 +1,9 @@
 // The file of a download, which gets its name only when it is whole.
 //
-// Until then it is a hidden draft beside that name. The draft of a large object has a mark with the
-// object's version, so that a later run can go on with it. Errors have the code INVALID_ARGUMENT.
-// The class is not thread-safe, but several threads or processes may write the same name.
+// Until then it is a hidden draft beside that name. The draft of a large object has a marker with
+// the object's version, so that a later run can go on with it. Errors have the code
+// INVALID_ARGUMENT. The class is not thread-safe, but several threads or processes may write the
+// same name.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMANDS_COLLECTIONS_TARGET_FILE_H_
 #define RASPUTIN_CLIENT_CLI_COMMANDS_COLLECTIONS_TARGET_FILE_H_
@@ -40,7 +41,7 @@ class TargetFile {
 
   // Opens the draft. The following functions need it.
   absl::Status Open();
-  // An earlier run has left so many bytes of this version. Writing continues behind them.
+  // An earlier run has left this many bytes of this version. Writing continues behind them.
   uint64_t kept_bytes() const { return kept_bytes_; }
   uint64_t kept_version() const { return kept_version_; }
   std::optional<uint32_t> Checksum() const { return file_.Checksum(); }
@@ -62,7 +63,7 @@ class TargetFile {
   absl::Status Enter(const std::string& part, const std::string& shown);
   bool OpenLastingDraft();
   absl::Status CopyInPlace();
-  std::string MarkName() const;
+  std::string MarkerName() const;
   absl::Status Check(bool ok);
 
   std::string path_;  // It serves only for messages.

@@ -31,7 +31,7 @@ std::string NumberText(double number) {
   return std::isnan(number) ? "NaN" : absl::StrFormat("%.15g", number);
 }
 
-// Writes so many significant digits for people. Seconds down to a nanosecond get no exponent.
+// Writes this many significant digits for people. Seconds down to a nanosecond get no exponent.
 std::string DigitsText(double number, int digits) {
   const double size = std::fabs(number);
   if (size >= 1e-4 || size < 1e-9) return absl::StrFormat("%.*g", digits, number);

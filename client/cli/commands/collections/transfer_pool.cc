@@ -19,7 +19,7 @@ constexpr size_t kQueuedTransfersMax = 16384;
 // timeouts.
 constexpr uint64_t kTransferWeightMax = 8 << 20;
 constexpr uint64_t kPoolWeightMax = 2 * kTransferWeightMax;
-// If the cluster refuses so many transfers before any succeeds, the command itself is wrong.
+// If the cluster refuses this many transfers before any succeeds, the command itself is wrong.
 constexpr uint64_t kFirstRefusalsMax = 16;
 constexpr size_t kFailuresInJsonMax = 1000;
 constexpr const char* kTransferWords[] = {"sent", "received", "removed"};

@@ -113,9 +113,9 @@ std::string ChangeLine(const Context& context, const change::v1::Change& change)
   return json.dump();
 }
 
-std::string MarkLine(const Context& context, uint64_t mark) {
-  if (!context.json) return absl::StrCat("mark\t", mark);
-  return Json{{"event", "mark"}, {"version", absl::StrCat(mark)}}.dump();
+std::string CheckpointLine(const Context& context, uint64_t checkpoint) {
+  if (!context.json) return absl::StrCat("mark\t", checkpoint);
+  return Json{{"event", "mark"}, {"version", absl::StrCat(checkpoint)}}.dump();
 }
 
 }  // namespace
@@ -141,12 +141,12 @@ int Subscribe(const Context& context) {
   if (!limit.ok()) return context.FailUsage(limit.status());
   std::ostream& out = *context.streams.out;
   uint64_t changes = 0;
-  uint64_t mark = 0;
+  uint64_t checkpoint = 0;
   const auto show = [&](const change::v1::SubscribeResponse& response) {
     for (const auto& change : response.changes()) out << ChangeLine(context, change) << "\n";
     changes += static_cast<uint64_t>(response.changes_size());
-    if (std::exchange(mark, response.complete_to()) != response.complete_to()) {
-      out << MarkLine(context, mark) << "\n";
+    if (std::exchange(checkpoint, response.complete_to()) != response.complete_to()) {
+      out << CheckpointLine(context, checkpoint) << "\n";
     } else if (context.streams.reader_gone != nullptr && context.streams.reader_gone()) {
       out.setstate(std::ios::badbit);  // An idle stream writes nothing that could fail.
     }
@@ -155,8 +155,8 @@ int Subscribe(const Context& context) {
   const absl::Status status = Client(context.options).Subscribe(*request, show);
   if (status.ok()) return kDone;
   const int code = context.Fail(status, false);
-  if (mark != 0 && !HistoryIsGone(status) && !absl::IsNotFound(status)) {
-    context.Note(absl::StrCat("to go on without a gap, run it again with --after ", mark));
+  if (checkpoint != 0 && !HistoryIsGone(status) && !absl::IsNotFound(status)) {
+    context.Note(absl::StrCat("to go on without a gap, run it again with --after ", checkpoint));
   }
   return code;
 }

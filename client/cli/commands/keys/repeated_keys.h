@@ -52,7 +52,7 @@ class RepeatedKeys {
 
   const size_t memory_bytes_;
   std::vector<Row> rows_;
-  size_t bytes_ = 0;  // `rows_` takes about so much memory.
+  size_t bytes_ = 0;  // `rows_` takes about this much memory.
   std::string last_key_;
   bool ascends_ = true;
   int file_ = -1;

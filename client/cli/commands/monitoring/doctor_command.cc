@@ -133,7 +133,7 @@ int Doctor(const Context& context) {
   const auto foreign = std::find_if(answers.begin(), answers.end(), is_foreign);
   if (!first.has_value() && foreign != answers.end()) return context.Fail(foreign->status(), false);
   if (!first.has_value()) return ReportEndpoints(context, answers);
-  for (const auto& stranger : clusters.strangers) *answers[*first]->add_problems() = stranger;
+  for (const auto& refusal : clusters.refusals) *answers[*first]->add_problems() = refusal;
   AddUnfinishedRestores(context, options.endpoints[*first], &*answers[*first]);
   return ReportProblems(context, options.endpoints[*first], *answers[*first]);
 }

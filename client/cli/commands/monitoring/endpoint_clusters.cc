@@ -69,7 +69,7 @@ EndpointClusters AskEndpointsForClusters(const ClientOptions& options,
       clusters.emplace_back(addresses[i], *cluster);
       if (*cluster != 0) found.cluster_id = *cluster;
     } else if (refusal.has_value()) {
-      found.strangers.push_back(*refusal);
+      found.refusals.push_back(*refusal);
     } else if (ReasonOf(cluster.status()) == v1::ERROR_REASON_NOT_INITIALIZED) {
       found.uninitialized.push_back(
           absl::StrCat(addresses[i], " says: ", cluster.status().message()));

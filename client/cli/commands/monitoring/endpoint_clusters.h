@@ -21,7 +21,7 @@ struct EndpointClusters {
   absl::Status mixed;       // It is FAILED_PRECONDITION if the endpoints tell different clusters.
   uint64_t cluster_id = 0;  // One of them has told it.
   // These refuse the caller's credentials, as nodes with another secret do.
-  std::vector<admin::v1::Problem> strangers;
+  std::vector<admin::v1::Problem> refusals;
   std::vector<std::string> uninitialized;  // Each sentence names a node, and what it waits for.
   std::vector<std::string> silent;
 };

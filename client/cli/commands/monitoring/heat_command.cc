@@ -32,7 +32,7 @@ constexpr std::chrono::seconds kHeatRefresh(5);
 constexpr uint64_t kSpanSecondsMin = 10;
 constexpr uint64_t kSpanSecondsMax = uint64_t{7} * 86400;
 constexpr uint64_t kHeatRowsMax = 128;
-// The title, the axis, the legend and the names of two collections take so many lines.
+// The title, the axis, the legend and the names of two collections take this many lines.
 constexpr size_t kLinesAroundRows = 10;
 // Names need the meta range, and the map must not.
 constexpr std::chrono::milliseconds kNamesTimeMax = std::chrono::seconds(2);

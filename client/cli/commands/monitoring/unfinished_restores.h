@@ -1,6 +1,6 @@
 // Finds, for `rasputin doctor`, the collections whose restore has not ended.
 //
-// A restore is a client's work, of which the nodes know nothing. So its marks are read here, in the
+// A restore is a client's work, of which the nodes know nothing. So its notes are read here, in the
 // collections that the caller may see. The function blocks for a few seconds at most.
 
 #ifndef RASPUTIN_CLIENT_CLI_COMMANDS_MONITORING_UNFINISHED_RESTORES_H_

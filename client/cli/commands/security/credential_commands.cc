@@ -25,7 +25,7 @@
 #include "client/cli/commands/commands.h"
 #include "client/cli/commands/security/grant_text.h"
 #include "client/cli/commands/security/permissions_change.h"
-#include "client/cli/context/admin_right.h"
+#include "client/cli/context/admin_permission.h"
 #include "client/cli/context/exit_code.h"
 #include "client/cli/output/output.h"
 #include "client/cli/syntax/command_line.h"
@@ -141,7 +141,7 @@ int TokenCreate(const Context& context) {
 
   const type::v1::Token& token = response->token();
   // This asks before the file is replaced, which may be that of the caller's own token.
-  if (const auto me = auth.WhoAmI(); me.ok() && !HasAdminRight(*me)) {
+  if (const auto me = auth.WhoAmI(); me.ok() && !HasAdminPermission(*me)) {
     context.Note(absl::StrCat("the new token ENDS WITH THE ",
                               absl::AsciiStrToUpper(CredentialName(me->credential())), " ",
                               me->credential_id(),

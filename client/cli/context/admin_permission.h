@@ -1,9 +1,9 @@
-// Tells whether the grants that WhoAmI lists include the right admin.
+// Tells whether the grants that WhoAmI lists include the permission admin.
 //
 // The function is pure.
 
-#ifndef RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_RIGHT_H_
-#define RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_RIGHT_H_
+#ifndef RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_PERMISSION_H_
+#define RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_PERMISSION_H_
 
 #include <algorithm>
 
@@ -12,11 +12,11 @@
 
 namespace rasputin::client {
 
-inline bool HasAdminRight(const auth::v1::WhoAmIResponse& me) {
+inline bool HasAdminPermission(const auth::v1::WhoAmIResponse& me) {
   return std::any_of(me.grants().begin(), me.grants().end(),
                      [](const auto& grant) { return grant.action() == type::v1::ACTION_ADMIN; });
 }
 
 }  // namespace rasputin::client
 
-#endif  // RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_RIGHT_H_
+#endif  // RASPUTIN_CLIENT_CLI_CONTEXT_ADMIN_PERMISSION_H_
