@@ -30,7 +30,7 @@
 #include "server/front/routing/id_sequence.h"
 #include "server/front/routing/leaderless_ranges.h"
 #include "server/front/routing/local_attempts.h"
-#include "server/front/routing/overload_lines.h"
+#include "server/front/routing/overload_queues.h"
 #include "server/front/routing/patience.h"
 #include "server/front/routing/peer_reach.h"
 #include "server/front/routing/peer_requests.h"

@@ -18,7 +18,7 @@
 #include "server/front/services/etcd/keys/key_reads.h"
 #include "server/front/services/etcd/keys/keyspace_compactor.h"
 #include "server/front/services/etcd/keys/range_listing.h"
-#include "server/front/services/etcd/keys/request_lines.h"
+#include "server/front/services/etcd/keys/request_budgets.h"
 #include "server/front/services/etcd/keys/txn_combiner.h"
 #include "server/front/services/etcd/keys/txn_responder.h"
 #include "server/front/services/etcd/link/etcd_service.h"

@@ -1,6 +1,6 @@
 // Tests the order and the pace at which calls leave their lines [C-65].
 
-#include "server/front/routing/overload_lines.h"
+#include "server/front/routing/overload_queues.h"
 
 #include <chrono>
 #include <cstdint>

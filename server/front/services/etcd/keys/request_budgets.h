@@ -4,8 +4,8 @@
 // Together the lines let enough through to keep a leader busy, and less than fills its queue. The
 // class is deterministic and not thread-safe.
 
-#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_LINES_H_
-#define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_LINES_H_
+#ifndef RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_BUDGETS_H_
+#define RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_BUDGETS_H_
 
 #include <cstdint>
 #include <map>
@@ -41,4 +41,4 @@ class RequestLines {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_LINES_H_
+#endif  // RASPUTIN_SERVER_FRONT_SERVICES_ETCD_KEYS_REQUEST_BUDGETS_H_

@@ -1,6 +1,6 @@
-// See request_lines.h.
+// See request_budgets.h.
 
-#include "server/front/services/etcd/keys/request_lines.h"
+#include "server/front/services/etcd/keys/request_budgets.h"
 
 namespace rasputin::server {
 namespace {

@@ -5,8 +5,8 @@
 // go, and a refusal none. The class sets no timers and ends no calls. It is deterministic and not
 // thread-safe.
 
-#ifndef RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_LINES_H_
-#define RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_LINES_H_
+#ifndef RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_QUEUES_H_
+#define RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_QUEUES_H_
 
 #include <chrono>
 #include <cstddef>
@@ -72,4 +72,4 @@ class OverloadLines {
 
 }  // namespace rasputin::server
 
-#endif  // RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_LINES_H_
+#endif  // RASPUTIN_SERVER_FRONT_ROUTING_OVERLOAD_QUEUES_H_

@@ -1,6 +1,6 @@
-// Implements overload_lines.h.
+// Implements overload_queues.h.
 
-#include "server/front/routing/overload_lines.h"
+#include "server/front/routing/overload_queues.h"
 
 #include <glog/logging.h>
 
