@@ -30,11 +30,6 @@ absl::Status UnusableSecret(const Parts&... parts) {
   return absl::FailedPreconditionError(absl::StrCat(parts...));
 }
 
-std::string ParentFolder(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == path.npos ? "." : path.substr(0, slash + 1);
-}
-
 std::string OwnUserName() {
   passwd entry;
   passwd* found = nullptr;
@@ -131,7 +126,7 @@ int FillAndClose(int descriptor, absl::string_view content, mode_t mode) {
 
 // Makes the name of a file durable, where the file system allows that. It returns 0 or an errno.
 int SyncName(const std::string& path) {
-  const int error = api::SyncFolder(ParentFolder(path));
+  const int error = SyncFolderOf(path);
   return error == EACCES || error == EINVAL ? 0 : error;
 }
 

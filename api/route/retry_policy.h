@@ -73,7 +73,6 @@ class Backoff {
   // it. Advice is prolonged by a random part of up to a half: whoever got the same advice does not
   // return at once either.
   RetryDecision Next(const AttemptResult& result);
-  uint32_t attempts_failed() const { return attempts_failed_; }
 
  private:
   uint64_t NextRandom();

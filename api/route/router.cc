@@ -135,14 +135,6 @@ void Router::LearnCollection(const type::v1::Collection& collection) {
   ++collections_changed_;
 }
 
-void Router::ForgetCollection(absl::string_view name) {
-  const auto it = collections_.find(name);
-  if (it == collections_.end()) return;
-  collection_names_.erase(it->second.id());
-  collections_.erase(it);
-  ++collections_changed_;
-}
-
 void Router::ForgetCollectionById(uint64_t collection_id) {
   ++collections_changed_;
   const auto named = collection_names_.find(collection_id);

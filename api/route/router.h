@@ -49,7 +49,7 @@ class Router {
   // Drops every hint that names this store: it has become unreachable.
   void ForgetLeadersOn(uint64_t store_id);
 
-  // Null: not cached. Valid until the next LearnCollection or ForgetCollection.
+  // Null: not cached. Valid until the next change of the collections.
   const type::v1::Collection* FindCollection(absl::string_view name) const;
   // Returns the name of the cached collection with this id, or null.
   const std::string* CollectionName(uint64_t collection_id) const;
@@ -65,7 +65,6 @@ class Router {
   }
   // Ignores a row from before a swap that is already known.
   void LearnCollection(const type::v1::Collection& collection);
-  void ForgetCollection(absl::string_view name);
   void ForgetCollectionById(uint64_t collection_id);
   void ForgetCollections();
 

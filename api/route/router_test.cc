@@ -114,7 +114,7 @@ TEST(Router, KeepsCollectionsByName) {
   router.LearnCollection(collection);
   ASSERT_NE(router.FindCollection("orders"), nullptr);
   EXPECT_EQ(router.FindCollection("orders")->id(), 7u);
-  router.ForgetCollection("orders");
+  router.ForgetCollectionById(7);
   EXPECT_EQ(router.FindCollection("orders"), nullptr);
 }
 

@@ -52,7 +52,6 @@ class RangeIndex {
  public:
   const LogPosition& start() const { return start_; }
   LogPosition last() const;
-  uint64_t floor() const { return floor_; }  // See LogStartRecord.
   bool Holds(Index index) const { return index > start_.index && index <= last_index(); }
   const EntryRef& At(Index index) const;  // CHECK: held.
   Index last_index() const { return start_.index.Plus(entries_.size() - head_); }
@@ -129,7 +128,6 @@ class LogIndex {
   size_t segments() const { return live_.size(); }
   uint64_t LiveIn(uint32_t segment) const;
   uint64_t live_bytes() const { return live_total_; }
-  size_t ranges() const { return ranges_.size(); }
 
  private:
   struct NoteRef {

@@ -79,7 +79,6 @@ class SegmentSet {
   bool reserve_is_low() const { return reserve_is_low_.load(std::memory_order_relaxed); }
 
   uint64_t end() const { return tail_.end; }
-  size_t spares() const { return tail_.spares.size(); }
   uint64_t syncs() const { return syncs_; }
   uint64_t bytes_written() const { return bytes_written_; }
   // Largest sum of record bytes that fits one frame of one segment of the usual size.

@@ -76,7 +76,6 @@ struct WriteJob::Body {
 
 WriteJob::WriteJob(std::unique_ptr<Body> body) : body_(std::move(body)) {}
 WriteJob::~WriteJob() = default;
-uint64_t WriteJob::size_bytes() const { return body_->own_bytes - kBufferHeadBytes; }
 
 class SharedLog::Impl {
  public:

@@ -74,8 +74,6 @@ struct Recovered {
 class WriteJob {
  public:
   ~WriteJob();
-  // Of the records that were queued, encoded.
-  uint64_t size_bytes() const;
 
  private:
   friend class SharedLog;

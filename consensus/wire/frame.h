@@ -98,7 +98,7 @@ struct Frame {
 absl::Cord EncodeFrame(absl::Span<const Message> messages,
                        absl::Span<const ForwardRequest> requests = {},
                        absl::Span<const ForwardReply> replies = {});
-// The first frame of a stream.
+// The first frame of a stream of either kind.
 absl::Cord EncodeHelloFrame(const Hello& hello);
 absl::Cord EncodePieceFrame(const Piece& piece);
 // What one element adds to a frame, in bytes.
@@ -117,7 +117,6 @@ struct LeaseFrame {
 
 // An encoded LeasesRequest.
 absl::Cord EncodeLeaseFrame(absl::Span<const lease::LeaseMessage> messages);
-absl::Cord EncodeLeaseHelloFrame(const Hello& hello);
 // Returns a field of so many bytes, which all versions skip.
 absl::Cord EncodeLeasePadding(size_t bytes);
 absl::StatusOr<LeaseFrame> DecodeLeaseFrame(const absl::Cord& bytes);

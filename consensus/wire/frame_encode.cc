@@ -348,6 +348,4 @@ absl::Cord EncodeLeaseFrame(absl::Span<const lease::LeaseMessage> messages) {
   return writer.Finish();
 }
 
-absl::Cord EncodeLeaseHelloFrame(const Hello& hello) { return EncodeHelloFrame(hello); }
-
 }  // namespace rasputin::consensus::wire

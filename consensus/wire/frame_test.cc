@@ -398,7 +398,7 @@ TEST(LeaseFrame, GivesBackRequestsAndReplies) {
   padded.Append(encoded);
   EXPECT_EQ(EncodeLeaseFrame(DecodeLeaseFrame(padded).value().messages), encoded);
   const absl::StatusOr<LeaseFrame> hello =
-      DecodeLeaseFrame(EncodeLeaseHelloFrame({ClusterId(1), StoreId(2), StoreId(3), kFormat}));
+      DecodeLeaseFrame(EncodeHelloFrame({ClusterId(1), StoreId(2), StoreId(3), kFormat}));
   EXPECT_EQ(hello->hello->store, StoreId(2));
 }
 

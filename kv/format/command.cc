@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "api/checksum/crc32c.h"
 #include "api/wire/big_endian.h"
-#include "api/wire/field_head.h"
 #include "kv/format/wire.h"
 
 namespace rasputin::kv {
@@ -37,12 +36,6 @@ uint8_t FormatOf(const Command& command) {
   CHECK(!command.unlimited || !command.fingerprinted) << "[H-26] no format has both marks";
   if (command.fingerprinted) return kFingerprintedFormat;
   return command.unlimited ? kUnlimitedFormat : kFormat;
-}
-
-bool TakeVarint(absl::string_view* in, uint64_t* value) {
-  const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
-  if (next != nullptr) in->remove_prefix(next - in->begin());
-  return next != nullptr;
 }
 
 // Returns the CRC-32C of what follows the checksum. It begins with the three bytes before that, as

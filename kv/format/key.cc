@@ -168,12 +168,6 @@ std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes) {
   return row;
 }
 
-std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload) {
-  std::string row = EncodeRowHeader({version}, payload.size);
-  bytes.AppendTo(payload, &row);
-  return row;
-}
-
 absl::Status DecodeRow(absl::string_view row, RowView* view) {
   return DecodeWithFlags(row, kDataFlags, view);
 }

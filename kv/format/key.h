@@ -82,8 +82,6 @@ struct RowHeader {
 inline constexpr size_t kRowHeaderBytes = 10;
 // Returns the start of a row, with the capacity for a payload of `payload_bytes`.
 std::string EncodeRowHeader(const RowHeader& header, size_t payload_bytes);
-// Returns a row without flags.
-std::string EncodeRow(uint64_t version, const CordBytes& bytes, ByteSpan payload);
 
 struct RowView : RowHeader {
   absl::string_view payload;

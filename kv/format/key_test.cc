@@ -100,8 +100,7 @@ TEST(Key, WhatIsNotEscapedIsRefused) {
 }
 
 TEST(Row, HasTheDocumentedBytesAndComesBack) {
-  const absl::Cord payload("hello");
-  const std::string row = EncodeRow(0x018bcfe568000001, CordBytes(payload), {1, 4});
+  const std::string row = EncodeRowHeader({0x018bcfe568000001}, 4) + "ello";
   EXPECT_EQ(Hex(row),
             "01"
             "00"
@@ -132,8 +131,7 @@ TEST(Row, WithFlagsAndInTheHistoryHasTheDocumentedBytes) {
 }
 
 TEST(Row, OfANewerFormatOrCutShortIsDataLoss) {
-  const absl::Cord payload("v");
-  const std::string row = EncodeRow(1, CordBytes(payload), {0, 1});
+  const std::string row = EncodeRowHeader({1}, 1) + "v";
   RowView view;
   for (size_t size = 0; size < kRowHeaderBytes; ++size) {
     EXPECT_EQ(DecodeRow(row.substr(0, size), &view).code(), absl::StatusCode::kDataLoss);

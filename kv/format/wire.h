@@ -21,6 +21,12 @@ using WireReader = api::CordFields;
 
 size_t VarintSize(uint64_t value);
 void AppendVarint(uint64_t value, std::string* out);
+// Removes a varint from the front of `in`, or returns false.
+inline bool TakeVarint(absl::string_view* in, uint64_t* value) {
+  const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
+  if (next != nullptr) in->remove_prefix(next - in->begin());
+  return next != nullptr;
+}
 
 // Fields with the default value are left out, as proto3 does.
 void AppendNumberField(uint32_t field, uint64_t value, std::string* out);

@@ -25,6 +25,28 @@ absl::StatusOr<std::optional<AppliedState>> Decode(absl::StatusOr<std::optional<
   return std::optional<AppliedState>(*state);
 }
 
+// Returns the value of the row `key_of(id)` of each range that has it.
+absl::StatusOr<std::vector<std::string>> ListRowOfEachRange(const Engine& engine,
+                                                            std::string (*key_of)(uint64_t id)) {
+  std::vector<std::string> values;
+  const std::string begin(1, kRangeSpace);
+  const std::unique_ptr<EngineIterator> rows =
+      engine.NewIterator(begin, std::string(1, kRangeSpace + 1));
+  for (rows->Seek(begin); rows->Valid();) {
+    if (rows->key().size() < 10) return absl::DataLossError("a range row's key is cut short");
+    const uint64_t id = ReadFixed64(rows->key().substr(1));
+    const std::string key = key_of(id);
+    if (rows->key() < absl::string_view(key)) {
+      rows->Seek(key);
+      continue;
+    }
+    if (rows->key() == absl::string_view(key)) values.emplace_back(rows->value());
+    rows->Seek(RangeRowsEnd(id));  // This skips the session rows, which may be many.
+  }
+  if (!rows->status().ok()) return rows->status();
+  return values;
+}
+
 }  // namespace
 
 std::string EncodeAppliedState(const AppliedState& state) {
@@ -72,23 +94,7 @@ void WriteDescriptor(uint64_t range_id, std::string encoded, IndexedBatch* batch
 }
 
 absl::StatusOr<std::vector<std::string>> ListDescriptors(const Engine& engine) {
-  std::vector<std::string> descriptors;
-  const std::string begin(1, kRangeSpace);
-  const std::unique_ptr<EngineIterator> rows =
-      engine.NewIterator(begin, std::string(1, kRangeSpace + 1));
-  for (rows->Seek(begin); rows->Valid();) {
-    if (rows->key().size() < 10) return absl::DataLossError("a range row's key is cut short");
-    const uint64_t id = ReadFixed64(rows->key().substr(1));
-    const std::string key = RangeRowKey(id, kDescriptorRow);
-    if (rows->key() < absl::string_view(key)) {
-      rows->Seek(key);
-      continue;
-    }
-    if (rows->key() == absl::string_view(key)) descriptors.emplace_back(rows->value());
-    rows->Seek(RangeRowsEnd(id));  // This skips the session rows, which may be many.
-  }
-  if (!rows->status().ok()) return rows->status();
-  return descriptors;
+  return ListRowOfEachRange(engine, [](uint64_t id) { return RangeRowKey(id, kDescriptorRow); });
 }
 
 std::string TombstoneKey(uint64_t range_id) { return RangeRowKey(range_id, kTombstoneRow); }
@@ -136,23 +142,7 @@ void WriteAbsorbed(uint64_t range_id, std::string encoded, IndexedBatch* batch) 
 }
 
 absl::StatusOr<std::vector<std::string>> ListAbsorbed(const Engine& engine) {
-  std::vector<std::string> absorbed;
-  const std::string begin(1, kRangeSpace);
-  const std::unique_ptr<EngineIterator> rows =
-      engine.NewIterator(begin, std::string(1, kRangeSpace + 1));
-  for (rows->Seek(begin); rows->Valid();) {
-    if (rows->key().size() < 10) return absl::DataLossError("a range row's key is cut short");
-    const uint64_t id = ReadFixed64(rows->key().substr(1));
-    const std::string key = AbsorbedKey(id);
-    if (rows->key() < absl::string_view(key)) {
-      rows->Seek(key);
-      continue;
-    }
-    if (rows->key() == absl::string_view(key)) absorbed.emplace_back(rows->value());
-    rows->Seek(RangeRowsEnd(id));
-  }
-  if (!rows->status().ok()) return rows->status();
-  return absorbed;
+  return ListRowOfEachRange(engine, AbsorbedKey);
 }
 
 absl::StatusOr<bool> IsAbsorbedPersisted(uint64_t range_id, const Engine& engine) {

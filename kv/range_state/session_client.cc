@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "api/wire/big_endian.h"
-#include "api/wire/field_head.h"
 #include "kv/format/key.h"
 #include "kv/format/wire.h"
 
@@ -21,12 +20,6 @@ constexpr char kFingerprintsFormat = 3;
 constexpr size_t kTimesBytes = 1 + 2 * 8;
 // A run with the outcome of a set takes about this much.
 constexpr size_t kUsualRunBytes = 16;
-
-bool TakeNumber(absl::string_view* in, uint64_t* value) {
-  const char* next = api::DecodeVarint(in->begin(), in->end(), api::kVarintBytesMax, value);
-  if (next != nullptr) in->remove_prefix(next - in->begin());
-  return next != nullptr;
-}
 
 }  // namespace
 
@@ -50,12 +43,12 @@ absl::Status SessionClient::Decode(absl::string_view row) {
 
 bool SessionClient::DecodeRuns(absl::string_view in, bool has_fingerprints) {
   uint64_t unlisted = 0;
-  if (!TakeNumber(&in, &unlisted) || !TakeNumber(&in, &acked_below_)) return false;
+  if (!TakeVarint(&in, &unlisted) || !TakeVarint(&in, &acked_below_)) return false;
   if (unlisted > 1 || acked_below_ == 0 || acked_below_ > ~kSessionSlots) return false;
   has_unlisted = unlisted == 1;
   if (has_fingerprints) {
     uint64_t count = 0;
-    if (!TakeNumber(&in, &count) || count > in.size() / kFingerprintBytes) return false;
+    if (!TakeVarint(&in, &count) || count > in.size() / kFingerprintBytes) return false;
     fingerprints_.assign(in.data(), count * kFingerprintBytes);
     in.remove_prefix(fingerprints_.size());
   }
@@ -64,12 +57,12 @@ bool SessionClient::DecodeRuns(absl::string_view in, bool has_fingerprints) {
     uint64_t gap = 0;
     uint64_t count = 0;
     uint64_t kind = 0;
-    if (!TakeNumber(&in, &gap) || !TakeNumber(&in, &count) || !TakeNumber(&in, &kind)) return false;
+    if (!TakeVarint(&in, &gap) || !TakeVarint(&in, &count) || !TakeVarint(&in, &kind)) return false;
     if (std::max(gap, count - 1) >= kSessionSlots || !CanList(next + gap + count - 1)) return false;
     runs_.push_back({next + gap, next + gap + count, static_cast<Operation>(kind)});
     if (runs_.back().in_slots()) continue;
     uint64_t length = 0;
-    if (!TakeNumber(&in, &length) || length > in.size() + 1) return false;
+    if (!TakeVarint(&in, &length) || length > in.size() + 1) return false;
     if (length != 0) {
       outcome = in.substr(0, length - 1);
       in.remove_prefix(outcome.size());

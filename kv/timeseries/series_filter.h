@@ -65,8 +65,7 @@ class SeriesFilter {
                    absl::FunctionRef<void(std::optional<size_t> name, ValueTest test)> visit);
   bool empty() const { return tests_.empty(); }
   size_t size() const { return tests_.size(); }
-  // These describe the series of the last call. A missing label has the escaped empty value.
-  const std::vector<Label>& labels() const { return labels_; }
+  // Returns a label of the series of the last call. A missing one has the escaped empty value.
   absl::string_view ValueOf(absl::string_view escaped_name) const;
   // The work of that call besides reading the key, in the steps of a page.
   uint64_t steps() const { return steps_; }
@@ -78,7 +77,7 @@ class SeriesFilter {
     std::string NextValue(absl::string_view escaped) const;
 
     std::string name;
-    std::string last_name;  // No label with a greater name has a say. Both are escaped.
+    std::string last_name;  // Labels with greater names do not affect the result. Both are escaped.
     bool is_job = false;
     std::set<std::string, std::less<>> values;
     std::shared_ptr<const re2::RE2> pattern;

@@ -58,33 +58,6 @@ uint32_t BucketOf(uint64_t value) {
 
 double ValueOfBucket(uint32_t bucket) { return std::expm1(static_cast<double>(bucket) / 100); }
 
-double Quantile(const type::v1::Histogram& histogram, double share) {
-  uint64_t total = 0;
-  for (const auto& bucket : histogram.buckets()) total += bucket.count();
-  const double wanted = share * static_cast<double>(total);
-  uint64_t below = 0;
-  for (const auto& bucket : histogram.buckets()) {
-    below += bucket.count();
-    if (static_cast<double>(below) >= wanted) return ValueOfBucket(bucket.bucket());
-  }
-  return 0;
-}
-
-void AddHistogram(const type::v1::Histogram& from, type::v1::Histogram* to) {
-  type::v1::Histogram sum;
-  int a = 0;
-  int b = 0;
-  while (a < from.buckets_size() || b < to->buckets_size()) {
-    const uint32_t next_a = a < from.buckets_size() ? from.buckets(a).bucket() : ~uint32_t{0};
-    const uint32_t next_b = b < to->buckets_size() ? to->buckets(b).bucket() : ~uint32_t{0};
-    type::v1::HistogramBucket* bucket = sum.add_buckets();
-    bucket->set_bucket(std::min(next_a, next_b));
-    if (next_a <= next_b) bucket->set_count(from.buckets(a++).count());
-    if (next_b <= next_a) bucket->set_count(bucket->count() + to->buckets(b++).count());
-  }
-  *to = std::move(sum);
-}
-
 OperationHistograms::OperationHistograms(size_t slots) : keys_(slots), counts_(slots) {
   CHECK(slots >= kSlotsOfRange && (slots & (slots - 1)) == 0) << slots;
 }

@@ -23,11 +23,6 @@ namespace rasputin::range {
 uint32_t BucketOf(uint64_t value);
 // The value in the middle of the bucket: e^(b/100) - 1.
 double ValueOfBucket(uint32_t bucket);
-// A value that the given share (0 to 1) of the values does not exceed, to within a bucket; 0 where
-// there are none.
-double Quantile(const type::v1::Histogram& histogram, double share);
-// Adds the counts of `from`; buckets ascend in both.
-void AddHistogram(const type::v1::Histogram& from, type::v1::Histogram* to);
 
 class OperationHistograms {
  public:

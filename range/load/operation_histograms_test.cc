@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cmath>
 #include <random>
+#include <vector>
 
 namespace rasputin::range {
 namespace {
@@ -86,35 +87,18 @@ TEST(OperationHistograms, AUsualRangeKeepsGoodQuantiles) {
   }
   std::sort(values.begin(), values.end());
   const double tolerance = 0.03 + 0.01 * (1 << histograms.coarseness());
-  type::v1::Histogram all;
+  std::vector<double> counted;
   for (const type::v1::OperationLoad& load : histograms.Export()) {
-    AddHistogram(load.latency_us(), &all);
+    for (const auto& bucket : load.latency_us().buckets())
+      counted.insert(counted.end(), bucket.count(), ValueOfBucket(bucket.bucket()));
   }
-  EXPECT_EQ(CountOf(all), 20'000u);
+  std::sort(counted.begin(), counted.end());
+  ASSERT_EQ(counted.size(), values.size());
   for (const double share : {0.1, 0.5, 0.9, 0.99}) {
-    const double exact = values[static_cast<size_t>(share * 20'000)];
-    EXPECT_NEAR(Quantile(all, share), exact, tolerance * exact) << share;
+    const auto rank = static_cast<size_t>(share * 20'000);
+    EXPECT_NEAR(counted[rank], values[rank], tolerance * values[rank]) << share;
   }
   EXPECT_LE(histograms.coarseness(), 3u);
-}
-
-TEST(OperationHistograms, MergingAddsCounts) {
-  type::v1::Histogram a;
-  type::v1::Histogram b;
-  const auto add = [](uint32_t bucket, uint64_t count, type::v1::Histogram* to) {
-    to->add_buckets()->set_bucket(bucket);
-    to->mutable_buckets(to->buckets_size() - 1)->set_count(count);
-  };
-  add(1, 10, &a);
-  add(5, 20, &a);
-  add(5, 3, &b);
-  add(9, 4, &b);
-  AddHistogram(a, &b);
-  ASSERT_EQ(b.buckets_size(), 3);
-  EXPECT_EQ(b.buckets(0).count(), 10u);
-  EXPECT_EQ(b.buckets(1).count(), 23u);
-  EXPECT_EQ(b.buckets(2).count(), 4u);
-  EXPECT_EQ(Quantile(type::v1::Histogram(), 0.5), 0);
 }
 
 }  // namespace

@@ -93,10 +93,8 @@ class PlacementModel {
   bool is_strained() const { return is_strained_; }
   // The time since the last copy of a busy range ended. It is 0 if the snapshot has one under way.
   consensus::Duration since_copy() const { return since_copy_; }
-  const Balance& replicas() const { return replicas_; }
   const Balance& bytes() const { return bytes_; }
   const Balance& demand() const { return demand_; }
-  const Balance& leaders() const { return leaders_; }
   const Balance& led_demand() const { return led_demand_; }
 
   // Whether the store has the labels that the range's collection requires.

@@ -48,9 +48,8 @@ class DirectReaderTest : public testing::Test, public range::Clock {
     return granted;
   }
   void Put(const std::string& key, const std::string& value) {
-    const absl::Cord bytes(value);
     kv::EngineBatch batch;
-    batch.Put(kv::DataKey(2, key), kv::EncodeRow(7, kv::CordBytes(bytes), {0, value.size()}));
+    batch.Put(kv::DataKey(2, key), kv::EncodeRowHeader({7}, value.size()).append(value));
     ASSERT_TRUE(engine.Write(batch).ok());
   }
   static std::string Request(const std::string& key, const std::string& collection = "") {

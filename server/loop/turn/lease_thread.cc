@@ -78,7 +78,7 @@ absl::Cord LeaseThread::Link::NextFrame(bool first) {
   wire::Hello hello = hello_;
   hello.wall_us = static_cast<uint64_t>(std::max<int64_t>(ReadClocks().wall_us, 0));
   if (!first) hello.peer_address.clear();
-  absl::Cord frame = wire::EncodeLeaseHelloFrame(hello);
+  absl::Cord frame = wire::EncodeHelloFrame(hello);
   if (now < doubted_until_ && (first || now >= pads_at_)) {
     frame.Append(wire::EncodeLeasePadding(kPaddingBytes));
     pads_at_ = now + kPaddingInterval;

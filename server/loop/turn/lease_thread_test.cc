@@ -35,7 +35,7 @@ class LeaseThreadTest : public ::testing::Test {
     hello.known_version = range::kNewestClusterVersion;
     hello.lease_duration = rules.lease_duration;
     hello.clock_rate_error_max_ppb = rules.clock_rate_error_max_ppb;
-    return thread_.OnFrame(++stream_, true, wire::EncodeLeaseHelloFrame(hello));
+    return thread_.OnFrame(++stream_, true, wire::EncodeHelloFrame(hello));
   }
 
   range::TestCluster cluster_;

@@ -40,9 +40,9 @@ std::string AnyString(Random* random, uint64_t bytes_max) {
 
 TEST(FuzzRows, OfDataAndOfRanges) {
   TryInputs({"rows", 1}, [&](Random* random, uint64_t, bool* accepted) {
-    const absl::Cord payload(AnyString(random, 30));
+    const std::string payload = AnyString(random, 30);
     const std::string row =
-        Mutated(random, kv::EncodeRow((*random)(), kv::CordBytes(payload), {0, payload.size()}));
+        Mutated(random, kv::EncodeRowHeader({(*random)()}, payload.size()) + payload);
     kv::RowView view;
     const absl::Status status = kv::DecodeRow(row, &view);
     if (status.ok()) {
